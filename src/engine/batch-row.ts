@@ -10,13 +10,13 @@ import { randomUUID } from 'node:crypto'
 import type { Limits } from '../core/limits.ts'
 import type { Database, TransactionOptions } from '../postgres/executor.ts'
 import { literal } from '../postgres/literal.ts'
-import { claimedRow, claimSetup, claimStatement, lockStatement } from './claim.ts'
-import type { ClaimedRow, Selection } from './claim.ts'
+import { claimSetup, claimStatement, type Selection } from './claim.ts'
+import { lockedEvent, type LockedEvent } from './read-claimed.ts'
 
 /** The row of one batch. */
 export class BatchRow {
   /** The locked events, once the transaction has begun. */
-  claimed: readonly ClaimedRow[] = []
+  claimed: readonly LockedEvent[] = []
   readonly #id = randomUUID()
   readonly #db: Database
 
@@ -34,13 +34,11 @@ export class BatchRow {
         insert into ${s}inbox_batches (batch_id, event_keys, alone, worker)
         select '${this.#id}', array_agg(event_key), ${selection.kind === 'suspect'}, ${literal(worker)}
         from (${claimStatement(s, selection)}) c having count(*) > 0`,
-      setup: `${setup};
-        with batch as (delete from ${s}inbox_batches where batch_id = '${this.#id}' returning event_keys)
-        ${lockStatement(s, selection, '(select event_keys from batch)::bigint[]')}`,
+      setup: `${setup}; select * from ${s}open_batch('${this.#id}')`,
       // A rollback unlocks the row, which makes a batch that waited for a lock look dead.
       afterRollback: `delete from ${s}inbox_batches where batch_id = '${this.#id}'`,
       onSetup: (rows) => {
-        this.claimed = rows.map(claimedRow)
+        this.claimed = rows.map(lockedEvent)
       },
     }
   }

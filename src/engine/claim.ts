@@ -3,7 +3,6 @@
  * zombie. A worker's scan goes round: each claim starts after the last key, so that events left behind
  * (their order is held by somebody else) do not stand in the way of those after them.
  */
-import type { Database, Executor, Row } from '../postgres/executor.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
 
 /** A claimed ready row. */
@@ -61,34 +60,4 @@ export function claimStatement(schema: string, selection: Selection): string {
       : `event_key > ${selection.after} and event_key <> all ('{${selection.except?.join() ?? ''}}')
         order by event_key limit ${selection.limit}`
   return `select event_key from ${schema}inbox_ready where ${which} for update skip locked`
-}
-
-/** Locks and reads the rows with these keys, an SQL array. All columns are text. */
-export function lockStatement(schema: string, { kind }: Selection, keys: string): string {
-  return `select event_key::text, received_on::text, attempts::text, waits_for, overdue::text,
-      floor(extract(epoch from deadline_at) * 1000)::text as deadline_ms
-    from ${schema}${kind === 'suspect' ? 'inbox_suspects' : 'inbox_ready'} r
-    where r.event_key = any (${keys}) order by r.event_key for update of r skip locked`
-}
-
-/** Parses a row of {@link lockStatement}. */
-export function claimedRow(row: Row): ClaimedRow {
-  return {
-    key: BigInt(row['event_key'] as string),
-    receivedOn: row['received_on'] as string,
-    attempts: Number(row['attempts']),
-    deadlineAt: row['deadline_ms'] === null ? null : new Date(Number(row['deadline_ms'])),
-    waitsFor: row['waits_for'] as string | null,
-    overdue: row['overdue'] === 'true',
-  }
-}
-
-/** Locks rows. What it returns must be re-read: another worker may have finished it meanwhile. */
-export async function claim(
-  { schema }: Database,
-  tx: Executor,
-  selection: Selection,
-): Promise<ClaimedRow[]> {
-  const text = lockStatement(schema, selection, `array(${claimStatement(schema, selection)})`)
-  return (await tx.query({ text })).map(claimedRow)
 }

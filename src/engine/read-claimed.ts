@@ -1,8 +1,5 @@
-/**
- * Reads claimed events again under their locks, with their bodies: what was locked may have been
- * finished by another worker in the meantime, and only this second reading knows.
- */
-import type { Database, Executor } from '../postgres/executor.ts'
+/** Turns the rows that `open_batch` locked and returned into events. */
+import type { Database, Executor, Row } from '../postgres/executor.ts'
 import { operationOfKey } from '../workflow/caused-by.ts'
 import type { EventContent, InboxEvent } from '../workflow/event.ts'
 import type { ClaimedRow } from './claim.ts'
@@ -24,61 +21,64 @@ export interface EventReading {
   readonly parse: (bytes: Uint8Array) => EventContent
 }
 
-/** As the database's function answers: text, times in milliseconds since 1970, and the bytes. */
-interface EventRow {
+/** A row of `open_batch`. The event's columns are null if its record no longer exists. */
+interface EventRow extends StoredEvent {
   readonly event_key: string
-  readonly source_id: string
-  readonly event_id: string
-  readonly event_type: string
-  readonly via: string
-  readonly received_ms: string
-  readonly occurred_ms: string | null
-  readonly finished: string
+  readonly received_on: string
+  readonly attempts: string
+  readonly deadline_ms: string | null
+  readonly waits_for: string | null
+  readonly overdue: string
+  readonly finished: string | null
   readonly decision_id: string
-  /** Null where there is none, or where the driver may not have carried it exactly. */
+  readonly body: string | null
+}
+
+/** A claimed ready row and what is stored of its event. */
+export interface LockedEvent {
+  readonly row: ClaimedRow
+  readonly stored: Omit<EventRow, 'body'>
   readonly body: Uint8Array | null
 }
 
-/** The statement that re-reads events and their bodies, exported so that its plan can be asserted. */
-export function claimedStatement(schema: string): string {
-  return `select * from ${schema}claimed_events($1::bigint[])`
+/** Parses a row of `open_batch`. */
+export function lockedEvent(given: Row): LockedEvent {
+  const stored = given as unknown as EventRow
+  const row = {
+    key: BigInt(stored.event_key),
+    receivedOn: stored.received_on,
+    attempts: Number(stored.attempts),
+    deadlineAt: stored.deadline_ms === null ? null : new Date(Number(stored.deadline_ms)),
+    waitsFor: stored.waits_for,
+    overdue: stored.overdue === 'true',
+  }
+  const body = stored.body === null ? null : Buffer.from(stored.body, 'hex')
+  given['body'] = null // twice the size of the bytes, and the row lives as long as its batch
+  return { row, stored, body }
 }
 
-/**
- * Events in the order of their keys, with their bodies and an id for each one's decision. `rows` must
- * come in that order.
- */
+/** The events in the same order, with their bodies and an id for each one's decision. */
 export async function readClaimed(
   db: Database,
   tx: Executor,
-  rows: readonly ClaimedRow[],
+  locked: readonly LockedEvent[],
   reading: EventReading,
 ): Promise<ClaimedEvent[]> {
-  const keys = rows.map((row) => row.key.toString())
-  const found = await tx.query<EventRow>({
-    text: claimedStatement(db.schema),
-    repeated: true,
-    values: [keys],
-    binary: true,
-  })
+  const found = locked.filter(({ stored }) => stored.finished !== null)
   const sources = await knownSources(db, tx, found, reading.sources)
-  const bodies = await inexactBodies(db, tx, found)
-  const byKey = new Map(found.map((event) => [event.event_key, event]))
+  const bodies = await otherBodies(db, tx, found)
   const claimed: ClaimedEvent[] = []
-  rows.forEach((row, index) => {
-    const key = keys[index] ?? ''
-    const event = byKey.get(key)
-    const source = event === undefined ? undefined : sources.get(Number(event.source_id))
-    if (event === undefined || source === undefined) return
-    const body = event.body ?? bodies.get(key)
-    const content = body === undefined ? expired : reading.parse(body)
+  for (const { row, stored, body: small } of found) {
+    const source = sources.get(Number(stored.source_id))
+    if (source === undefined) continue
+    const body = small ?? bodies.get(stored.event_key)
     claimed.push({
       row,
-      event: eventOf(row.key, event, source, content),
-      finished: event.finished === 'true',
-      decisionId: BigInt(event.decision_id),
+      event: eventOf(row.key, stored, source, body === undefined ? expired : reading.parse(body)),
+      finished: stored.finished === 'true',
+      decisionId: BigInt(stored.decision_id),
     })
-  })
+  }
   return claimed
 }
 
@@ -90,13 +90,14 @@ const sourceRows = new WeakMap<SourceLookup, Map<number, KnownSource>>()
 async function knownSources(
   db: Database,
   tx: Executor,
-  events: readonly EventRow[],
+  events: readonly LockedEvent[],
   lookup: SourceLookup,
 ): Promise<ReadonlyMap<number, KnownSource>> {
   const known = sourceRows.get(lookup) ?? new Map<number, KnownSource>()
   sourceRows.set(lookup, known)
   const missing = new Set<number>()
-  for (const { source_id: id } of events) if (!known.has(Number(id))) missing.add(Number(id))
+  for (const { stored } of events)
+    if (!known.has(Number(stored.source_id))) missing.add(Number(stored.source_id))
   if (missing.size === 0) return known
   const rows = await tx.query<{
     source_id: number
@@ -119,18 +120,18 @@ interface BodyRow {
   readonly body: Uint8Array | null
 }
 
-/** Bodies that are not plain UTF-8, or not there: the few that the binary form left null, read as text. */
-async function inexactBodies(
+/** Bodies that are large, or held beyond their retention. */
+async function otherBodies(
   db: Database,
   tx: Executor,
-  events: readonly EventRow[],
+  events: readonly LockedEvent[],
 ): Promise<ReadonlyMap<string, Uint8Array>> {
   const bodies = new Map<string, Uint8Array>()
-  const missing = events.filter(({ body, finished }) => body === null && finished === 'false')
+  const missing = events.filter(({ body, stored }) => body === null && stored.finished === 'false')
   if (missing.length === 0) return bodies
   for (const { event_key: key, body } of await tx.query<BodyRow>({
     text: `select event_key::text as event_key, body from ${db.schema}claimed_payloads($1::bigint[])`,
-    values: [missing.map((event) => event.event_key)],
+    values: [missing.map(({ stored }) => stored.event_key)],
   })) {
     if (body !== null) bodies.set(key, body)
   }

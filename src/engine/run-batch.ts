@@ -7,7 +7,8 @@ import { classify, sqlstateOf } from '../postgres/sqlstate.ts'
 import { linkedOutcome } from '../workflow/caused-by.ts'
 import { deadOutcome } from '../workflow/orderless-outcome.ts'
 import { judgeEventFailure, remedyOf, type EventFailure } from './batch-failure.ts'
-import { claim, claimSetup, type Selection } from './claim.ts'
+import { BatchRow } from './batch-row.ts'
+import type { Selection } from './claim.ts'
 import type { UnopenedEvent } from './decided-batch.ts'
 import { readClaimed } from './read-claimed.ts'
 import { notGathered } from './ask-parts.ts'
@@ -268,10 +269,10 @@ async function failEvent(
   const own: Selection =
     selection.kind === 'suspect' ? { kind: 'suspect', key } : { kind: 'these', keys: [key] }
   let retried: string[] = []
+  const batch = new BatchRow(db)
   const dead = await db.transaction(
     async (tx) => {
-      const rows = await claim(db, tx, own)
-      const [found] = await readClaimed(db, tx, rows, reading)
+      const [found] = await readClaimed(db, tx, batch.claimed, reading)
       // another worker has it, or has finished it
       if (found === undefined || found.finished) return []
       const verdict = judgeEventFailure(error, found.row.attempts, limits)
@@ -318,7 +319,7 @@ async function failEvent(
       )
       return settled
     },
-    { setup: claimSetup(limits) },
+    batch.claiming(own, worker, limits),
   )
   report.settled.push(...dead)
   report.retried.push(...retried)

@@ -140,10 +140,10 @@ class Batch {
 
   async run(tx: Executor): Promise<BatchReport> {
     const { db } = this.#ctx
-    const rows = this.row.claimed
+    const rows = this.row.claimed.map(({ row }) => row)
     if (rows.length === 0) return nothing
     this.#ctx.onClaimed?.(rows.map((row) => row.key))
-    const claimed = await readClaimed(db, tx, rows, this.#ctx.reading)
+    const claimed = await readClaimed(db, tx, this.row.claimed, this.#ctx.reading)
     await reach('W1')
     const open = claimed.filter((each) => !each.finished)
     await this.tracer?.read(db.schema, tx, open)

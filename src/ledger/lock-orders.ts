@@ -51,10 +51,8 @@ export async function lockOrders(
 ): Promise<LockedOrders> {
   const wanted = [...new Set(ids)].sort(byteOrder)
   if (wanted.length === 0) return { ledgers: new Map(), held: new Set() }
-  const ledgers = await lockExisting(db, tx, wanted)
-  const missing = wanted.filter((id) => !ledgers.has(id))
-  for (const id of await insertNew(db, tx, missing, openable)) ledgers.set(id.id, newLedger(id))
-  const free = missing.filter((id) => !ledgers.has(id))
+  const ledgers = await lockOrInsert(db, tx, wanted, openable)
+  const free = wanted.filter((id) => !ledgers.has(id))
   const held = free.length === 0 ? new Set<string>() : await existingAmong(db, tx, free)
   // what can be opened and was neither locked nor inserted is being made by somebody else
   for (const order of openable)
@@ -67,18 +65,41 @@ export function lockedStatement(schema: string): string {
   return `select * from ${schema}locked_orders($1::text[])`
 }
 
-/** Locks what nobody else holds, with everything that hangs on it. */
-async function lockExisting(
-  db: Database,
+/** Locks what nobody else holds, with everything that hangs on it, then inserts what is missing. */
+async function lockOrInsert(
+  { schema }: Database,
   tx: Executor,
   ids: readonly string[],
+  openable: readonly NewOrder[],
 ): Promise<Map<string, OrderLedger>> {
-  const rows = await tx.query<LedgerRow>({
-    text: lockedStatement(db.schema),
-    repeated: true,
-    values: [ids],
-  })
-  return ledgersOf(rows)
+  const byId = new Map(openable.map((order) => [order.id, order]))
+  const orders = ids.flatMap((id) => byId.get(id) ?? [])
+  const rows = await tx.query<LedgerRow & { inserted?: string | null }>(
+    orders.length === 0
+      ? { text: lockedStatement(schema), repeated: true, values: [ids] }
+      : {
+          text: `with locked as materialized (${lockedStatement(schema)}),
+            inserted as (insert into ${schema}orders (order_id, workflow, state)
+              select * from unnest($2::text[], $3::text[], $4::text[]) as n(order_id, workflow, state)
+              where order_id not in (select order_id from locked where kind = 'order') order by order_id
+              on conflict (order_id) do nothing returning order_id)
+            select *, null as inserted from locked
+            union all select l.*, i.order_id from inserted i left join locked l on false`,
+          repeated: true,
+          values: [
+            ids,
+            orders.map((order) => order.id),
+            orders.map((order) => order.workflow),
+            orders.map((order) => order.initial),
+          ],
+        },
+  )
+  const ledgers = ledgersOf(rows.filter(({ inserted }) => inserted == null))
+  for (const { inserted } of rows) {
+    const order = inserted == null ? undefined : byId.get(inserted)
+    if (order !== undefined) ledgers.set(order.id, newLedger(order))
+  }
+  return ledgers
 }
 
 /** Orders out of rows, which must come with the order before all that hangs on it. */
@@ -93,28 +114,6 @@ export function ledgersOf(rows: readonly LedgerRow[]): Map<string, OrderLedger> 
     else ledger?.effects.push(effectOf(row))
   }
   return ledgers
-}
-
-async function insertNew(
-  db: Database,
-  tx: Executor,
-  missing: readonly string[],
-  openable: readonly NewOrder[],
-): Promise<NewOrder[]> {
-  const absent = new Set(missing)
-  const orders = new Map(
-    openable.filter((order) => absent.has(order.id)).map((order) => [order.id, order]),
-  )
-  const sorted = [...orders.values()].sort((a, b) => byteOrder(a.id, b.id))
-  if (sorted.length === 0) return []
-  const rows = await tx.query<{ order_id: string }>({
-    text: `insert into ${db.schema}orders (order_id, workflow, state)
-      select * from unnest($1::text[], $2::text[], $3::text[]) as n(order_id, workflow, state) order by order_id
-      on conflict (order_id) do nothing returning order_id`,
-    repeated: true,
-    values: [sorted.map((o) => o.id), sorted.map((o) => o.workflow), sorted.map((o) => o.initial)],
-  })
-  return rows.flatMap((row) => orders.get(row.order_id) ?? [])
 }
 
 async function existingAmong(

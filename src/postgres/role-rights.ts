@@ -180,7 +180,7 @@ const creditWrites = execute(
 const decisionColumns =
   'decision_id, event_key, order_id, workflow, kind, final, from_state, to_state, entitles, reason, evidence, workflow_version, actor, attempts, supersedes'
 
-/** Decides and records. It adds to the ledger and takes nothing from it; bodies come from `claimed_events`. */
+/** Decides and records. It adds to the ledger and takes nothing from it; bodies come from `open_batch`. */
 const worker: readonly Right[] = [
   ...records,
   ...operations,
@@ -335,7 +335,7 @@ const worker: readonly Right[] = [
   ['usage', 'sequence', 'outbox_lease_seq'],
   ['select, insert, delete', 'table', 'notified_problems'],
   ...execute('index_customers(integer)', 'resend_operation(uuid, uuid, text, text)'),
-  ...execute('watch_ledger(boolean)'),
+  ...execute('watch_ledger(boolean)', 'open_batch(uuid)'),
   ...execute('claimed_events(bigint[])', 'claimed_payloads(bigint[])', 'locked_orders(text[])'),
   // events that did not come as a delivery: made from a provider's records, or acts of persons
   ['insert (provider, provider_account, environment)', 'table', 'sources'],

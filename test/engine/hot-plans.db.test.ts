@@ -129,7 +129,7 @@ describe('the plans of hot statements', () => {
     // every kind of access was really seen
     for (const part of [
       'for update skip locked',
-      'claimed_events',
+      'open_batch',
       'order_names n',
       'no key update',
       'ledger_payments p where',

@@ -4,7 +4,6 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type pg from 'pg'
-import { claimedStatement } from '../../src/engine/read-claimed.ts'
 import { lockedStatement } from '../../src/ledger/lock-orders.ts'
 import { lookupNames } from '../../src/ledger/names.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
@@ -65,8 +64,13 @@ describe('statements whose plan was kept from when the tables were empty', () =>
     const orderIds = Array.from({ length: keys }, (_, n) => `o${n * 100 + 1}`)
     const names = orderIds.map((_, n) => ({ sourceId: 1, kind: 'k', value: `n${n * 100 + 1}` }))
     const calls = {
-      claimed: () =>
-        db.query({ text: claimedStatement(db.schema), repeated: true, values: [eventKeys] }),
+      claimed: async () => {
+        const [batch] = await db.query<{ id: string }>({
+          text: `insert into inbox_batches values (gen_random_uuid(), $1, false, 'w') returning batch_id as id`,
+          values: [eventKeys],
+        })
+        return db.query({ text: 'select * from open_batch($1)', values: [batch?.id ?? null] })
+      },
       locked: () =>
         db.query({ text: lockedStatement(db.schema), repeated: true, values: [orderIds] }),
       names: () => lookupNames(db, db as never, names),

@@ -111,7 +111,7 @@ describe('a batch in which nothing is looked at', () => {
     await bench.deliver(probe('paid', { order: 'o-plain' }))
     await batch()
     const texts = explaining.plans.map(({ text }) => text)
-    expect(texts.some((text) => text.includes('claimed_events'))).toBe(true)
+    expect(texts.some((text) => text.includes('open_batch'))).toBe(true)
     expect(
       texts.filter((text) =>
         /looked_at|inbox_gathers|\.evidence|\.fetches|customer_links/.test(text),
