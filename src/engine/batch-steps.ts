@@ -1,7 +1,7 @@
 /**
  * Runs the user functions of a batch. Each event with a function is one step under one savepoint, so a
- * failure undoes only that event. When time is up or a lock is contended, the finished steps commit and
- * the remaining events are postponed.
+ * failure undoes only that event. An event that meets a lock is postponed. When time is up or a second one
+ * does, the finished steps commit and the remaining events are postponed too.
  */
 import type { Limits } from '../core/limits.ts'
 import type { AddOperation } from '../outbox/add.ts'
@@ -53,6 +53,7 @@ export class BatchSteps {
   /** Orders with a step that did not succeed. Their later decisions are void. */
   readonly #voided = new Set<string | null>()
   readonly #slow = new Set<bigint>()
+  readonly #contended = new Set<bigint>()
   #finished = 0
   #userMs = 0
   #stopped = false
@@ -130,7 +131,12 @@ export class BatchSteps {
       ...plan.asking.map(({ row, claim }) => ({ row, orderId: claim.orderId })),
     ]
       .filter(({ row }) => !done.has(row))
-      .map(({ row: { key }, orderId }) => ({ key, orderId, alone: this.#slow.has(key) }))
+      .map(({ row: { key }, orderId }) => ({
+        key,
+        orderId,
+        alone: this.#slow.has(key),
+        contended: this.#contended.has(key),
+      }))
     return { written, postponed }
   }
 
@@ -169,6 +175,7 @@ export class BatchSteps {
         this.#fail(of, error.cause)
       // Nothing is lost by rolling back, so the caller handles it as a failure of the batch.
       else if (this.#finished === 0) throw error
+      else if (yielded) this.#stopped = this.#contended.add(key).size > 1
       else this.#stopped = true
     }
     this.#finished++

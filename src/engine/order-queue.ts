@@ -10,12 +10,14 @@ export interface Postponed {
   readonly orderId: string | null
   /** Its function is slow, so it needs a batch of its own. */
   readonly alone?: boolean
+  /** It gave way in a lock conflict, and would wait for the same lock if it ran again at once. */
+  readonly contended?: boolean
 }
 
 /** One batch's place in the queue. */
 export interface Turn {
-  /** Takes queued events that can run now, at most `limit`. */
-  take(limit: number): bigint[]
+  /** Takes queued events that can run now, at most `limit`. With `hasOtherWork`, contended events stay. */
+  take(limit: number, hasOtherWork?: boolean): bigint[]
   /** Lets the next batch claim. */
   claimed(): void
   /** Returns the claims that may run, and queues those behind an earlier event of their order. */
@@ -64,7 +66,7 @@ export class OrderQueue {
     const batch: Batch = { orders: [], ended: false }
     await previous?.claimed.wait()
     return {
-      take: (limit) => this.#take(batch, limit),
+      take: (limit, hasOtherWork = false) => this.#take(batch, limit, hasOtherWork),
       claimed: () => claimed.open(),
       admit: async (claims) => {
         await previous?.admitted.wait()
@@ -107,11 +109,12 @@ export class OrderQueue {
     return from.ended && (orderId === null || (this.#owners.get(orderId) ?? batch) === batch)
   }
 
-  #take(batch: Batch, limit: number): bigint[] {
+  #take(batch: Batch, limit: number, hasOtherWork: boolean): bigint[] {
     const keys: bigint[] = []
     for (const [group, entries] of this.#queued) {
       for (const entry of [...entries]) {
-        if (!this.#isFree(entry, batch) || (entry.alone === true && keys.length > 0)) break
+        const mustWait = (entry.alone && keys.length > 0) || (entry.contended && hasOtherWork)
+        if (mustWait || !this.#isFree(entry, batch)) break
         keys.push(entry.key)
         this.#keys.delete(entry.key)
         entries.shift()

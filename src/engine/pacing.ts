@@ -53,7 +53,7 @@ export class Pacing {
   ran(eventType: string, ms: number, yielded: boolean): void {
     const limit = this.#conflictLimit
     this.#conflictLimit = yielded
-      ? Math.max(1, limit * 0.6)
+      ? Math.max(1, limit - Math.max(1, limit / 8))
       : Math.min(maxFunctions, limit + growth)
     const remaining = this.#slowTypes.get(eventType)
     if (ms >= slowMs) this.#slowTypes.set(eventType, quickRuns)

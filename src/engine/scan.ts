@@ -77,13 +77,13 @@ class ReadyScan implements Scan {
   async #run(turn: Turn): ReturnType<Scan['next']> {
     const ctx = { ...this.#ctx, turn }
     const limit = this.#pacing.size
-    const keys = turn.take(limit)
+    if (performance.now() - this.#wrappedAt > wrapMs) this.rewind()
+    const keys = turn.take(limit, this.#after !== -1n)
     if (keys.length > 0) {
       this.#onFull()
       const report = await runBatch(ctx, { kind: 'these', keys }, () => turn.claimed())
       return { more: true, report }
     }
-    if (performance.now() - this.#wrappedAt > wrapMs) this.rewind()
     const after = this.#after
     const except = [...this.#cooling.keys(), ...this.#queue.keys].filter((key) => key > after)
     let full = false

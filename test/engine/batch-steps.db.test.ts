@@ -59,7 +59,7 @@ describe.each([
   ['plain handlers', (id: string) => probe('plain', { id })],
   ['apply on separate orders', (id: string) => probe('note', { id, order: id })],
   ['apply on one order', (id: string) => probe('note', { id, order: 'one' })],
-])('%s', (_, event) => {
+])('%s', (kind, event) => {
   it('runs each healthy function once when a neighbor throws', async () => {
     await bench.deliver(...['a', 'bad', 'c'].map(event))
     await bench.work()
@@ -73,17 +73,21 @@ describe.each([
     ).toEqual([])
   })
 
-  it('commits finished events at a lock conflict, and uses no attempt', async () => {
+  it('commits the other events at a lock conflict, stops at a second, and uses no attempt', async () => {
     const app = await bench.pool.connect()
-    await app.query(`begin; insert into shop.accounts values ('b', 0)`)
-    await bench.deliver(...['a', 'b', 'c'].map(event))
+    await app.query(`begin; insert into shop.accounts values ('b', 0), ('d', 0)`)
+    await bench.deliver(...['a', 'b', 'c', 'd', 'e'].map(event))
     const working = bench.work()
-    await expect.poll(commits).toEqual(['a'])
-    await app.query('rollback')
-    app.release()
+    const isOneOrder = kind === 'apply on one order'
+    try {
+      await expect.poll(commits).toEqual([isOneOrder ? 'a' : 'a c'])
+    } finally {
+      await app.query('rollback')
+      app.release()
+    }
     await working
-    expect(runs).toEqual(['a', 'b', 'b', 'c'])
-    expect(await bench.rows(`select from ledger_decisions where attempts = 1`)).toHaveLength(3)
+    expect(runs.join(' ')).toBe(isOneOrder ? 'a b b c d e' : 'a b c d b d e')
+    expect(await bench.rows(`select from ledger_decisions where attempts = 1`)).toHaveLength(5)
   })
 
   it('commits when the batch has used its time', async () => {
@@ -92,6 +96,17 @@ describe.each([
     await bench.another({ limits: { workBatchMs: 1 } }).runOnce({ budgetMs: 60_000 })
     expect(await commits()).toEqual(['a', 'b', 'c'])
   })
+})
+
+it('gives handlers whole bodies on both sides of the size that a claim returns', async () => {
+  const lengths: number[] = []
+  const read = handle('probe', 'plain', async ({ event }) => {
+    lengths.push(String(event['text']).length)
+  })
+  const sizes = [0, 8000, 8100, 8200, 100_000]
+  await bench.deliver(...sizes.map((size) => probe('plain', { text: 'é'.repeat(size) })))
+  await bench.another({ handlers: [read] }).runOnce({ budgetMs: 60_000 })
+  expect(lengths).toEqual(sizes)
 })
 
 it('shows apply its own effect, no later one, and the default planner settings', async () => {

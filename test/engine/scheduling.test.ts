@@ -25,6 +25,17 @@ it('keeps a later event behind a postponed one of its order', async () => {
   expect([third.take(10), third.take(10), third.take(10)]).toEqual([[1n, 2n], [3n], []])
 })
 
+it('holds back a contended event and its order only while there is other work', async () => {
+  const queue = new OrderQueue()
+  const first = await queue.begin()
+  first.postpone({ key: 1n, orderId: 'a', contended: true })
+  first.postpone({ key: 2n, orderId: 'a' })
+  first.postpone({ key: 3n, orderId: 'b' })
+  first.end()
+  const second = await queue.begin()
+  expect([second.take(10, true), second.take(10, false)]).toEqual([[3n], [1n, 2n]])
+})
+
 it('sizes batches by time, and keeps those without functions large', () => {
   const pacing = new Pacing(defaultLimits, true)
   for (let run = 0; run < 100; run++) pacing.ran('type', 42, false)
