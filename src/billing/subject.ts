@@ -61,15 +61,34 @@ export function buyerSearch(
     needsEmail(buyer) {
       if (buyer.email !== undefined) return false
       try {
+        const subject = subjectOf(catalogue, source, buyer, null)
+        // A function that knows only some addresses would not react to a sample.
+        if (subject === undefined) return readsEmail(catalogue, source, buyer)
         const sample = { ...buyer, email: 'buyer@example.com' }
-        return (
-          subjectOf(catalogue, source, buyer, null) !== subjectOf(catalogue, source, sample, null)
-        )
+        return subject !== subjectOf(catalogue, source, sample, null)
       } catch {
         return true
       }
     },
   }
+}
+
+function readsEmail(
+  { subject }: Catalogue,
+  source: string,
+  { metadata, reference }: Buyer,
+): boolean {
+  let isRead = false
+  subject?.({
+    source,
+    metadata,
+    reference,
+    get email() {
+      isRead = true
+      return undefined
+    },
+  })
+  return isRead
 }
 
 /** The other fix for a catalogue's order that has no subject. */
