@@ -102,8 +102,7 @@ export const routes: Readonly<Record<string, Route>> = {
           subject: ({ metadata }) => metadata['user'],
           inTransaction: { paid: ({ db, fact }) => credit(db, schema, fact.id) },
         },
-        // There is no provider to call, so its rate limit is lifted and reconciliation is off.
-        gather: { callsPerSecond: 100_000, callsPerSecondPerAccount: 100_000 },
+        // There is no provider to call.
         reconcile: false,
       },
     ),

@@ -46,6 +46,8 @@ export interface SaleEvents<Api = unknown> {
   route(event: AnyEvent): Route
   /** Fetches what the event lacks, as plain JSON. */
   gather?(input: SaleGatherInput<Api>): Promise<unknown>
+  /** True if this event lacks nothing. It then skips `gather` and its rate limit, and `fetched` is undefined. */
+  isComplete?(event: AnyEvent, search: BuyerSearch): boolean
   /**
    * Instead of `gather`, for what can change back and forth, such as a dispute. An older response
    * never replaces a newer one. `fetch` returns the shape of the provider's own record, and its

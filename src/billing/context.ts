@@ -83,6 +83,7 @@ export function contextLookup(
     })
     const rows = await sql.query<BillingContext & { readonly mayLeave: boolean }>({
       text: `${contextSql(sql.schema)} order by k.index`,
+      repeated: true,
       values: [storable(JSON.stringify(keys)), workflowName(provider, 'sale'), version],
     })
     return inputs.map(({ event }, index) => {

@@ -64,7 +64,7 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
 }
 
 function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
-  const { gather, mirror } = events
+  const { gather, isComplete, mirror } = events
   const read = (event: AnyEvent, fetched: unknown): Pick<SaleInput, 'facts' | 'names'> => {
     const facts = mirror !== undefined && fetched === null ? {} : events.facts(event, fetched)
     return { facts, names: present([...events.route(event).names, ...(facts.names ?? [])]) }
@@ -80,6 +80,11 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
           ...buyerSearch(setup.catalogue, input.source, input.order?.subject),
           withHistory: commandOf(input.event) !== undefined,
         })),
+    skipsGather:
+      isComplete &&
+      ((event) =>
+        commandOf(event) === undefined &&
+        isComplete(event, buyerSearch(setup.catalogue, event.source.name ?? '', null))),
     mirror: mirror && { object: ({ event }) => mirror.object(event), fetch: mirror.fetch },
     customer({ event }) {
       const { opens, customer } = events.route(event)

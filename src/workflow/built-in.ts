@@ -8,6 +8,8 @@ export interface BuiltInSql {
   query<R extends object>(statement: {
     readonly text: string
     readonly values?: readonly unknown[] | undefined
+    /** Prepares the statement. */
+    readonly repeated?: boolean
   }): Promise<R[]>
 }
 

@@ -110,13 +110,15 @@ function claimOf(
 ): Resolved {
   const bids: Bids = { claims: [], waits: [], refusals: [], errors: [] }
   const ranked: CandidateWait[] = []
-  for (const candidate of candidates) {
+  for (const { workflow, handler } of candidates) {
     try {
-      const resolution = checkedResolution(candidate.handler.order({ event: body }))
+      const resolution = checkedResolution(handler.order({ event: body }))
       if (resolution.kind === 'not_ours') {
-        bids.refusals.push(`${candidate.workflow.name}: ${resolution.reason}`)
+        bids.refusals.push(`${workflow.name}: ${resolution.reason}`)
         continue
       }
+      const skips = handler.skipsGather?.(body) === true
+      const candidate = { workflow, handler: skips ? { ...handler, gather: undefined } : handler }
       const learned = checkedNames(candidate.handler.learn?.({ event: body }) ?? [])
       if (resolution.kind === 'order')
         bids.claims.push({ kind: 'claim', event, body, candidate, orderId: resolution.id, learned })
@@ -126,8 +128,7 @@ function claimOf(
       else ranked.unshift({ ...resolution, candidate, learned })
     } catch (error) {
       // What billing cannot read may still be fine for the app's workflow that claims it.
-      if (candidate.workflow.generated === undefined || bids.claims.length === 0)
-        bids.errors.push(error)
+      if (workflow.generated === undefined || bids.claims.length === 0) bids.errors.push(error)
     }
   }
   if (ranked.length === 0) return winnerOf(event, body, bids, plain)

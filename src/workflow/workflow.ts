@@ -209,6 +209,8 @@ export interface AnyHandler {
   readonly learn?: EventHandler['learn']
   readonly gather?:
     ((input: GatherInput<AnyEvent, string, string | null, never>) => Promise<unknown>) | undefined
+  /** Built-in workflows only: true for an event that is decided without `gather`. */
+  readonly skipsGather?: ((event: AnyEvent) => boolean) | undefined
   readonly mirror?: MirrorLook | undefined
   readonly customer?:
     | ((input: {

@@ -54,6 +54,7 @@ const adjustment = z.object({
   currency_code: z.string(),
   totals: z.object({ total: z.string() }),
 })
+const adjusted = z.object({ adjustments: z.array(adjustment) })
 const subscription = owned.extend({
   status: z.string(),
   created_at: time,
@@ -64,14 +65,20 @@ const subscription = owned.extend({
 })
 type Transaction = z.infer<typeof transaction>
 
+/** The customer whose email address is needed to find the subject. */
+function customerToFetch(search: BuyerSearch, object: unknown): string | undefined {
+  const { customer_id: customer, custom_data } = read(owned, object)
+  const isNeeded = customer && search.needsBuyer && search.needsEmail({ metadata: custom_data })
+  return isNeeded ? customer : undefined
+}
+
 async function emailOf(
   api: RestApi,
   search: BuyerSearch,
   object: unknown,
 ): Promise<Buyer['email']> {
-  const { customer_id: customer, custom_data } = read(owned, object)
-  if (!customer || !search.needsBuyer || !search.needsEmail({ metadata: custom_data }))
-    return undefined
+  const customer = customerToFetch(search, object)
+  if (customer === undefined) return undefined
   return (await api.get<{ data: { email: string } }>(path`/customers/${customer}`)).data.email
 }
 
@@ -113,7 +120,7 @@ const disputeStatus = {
 
 /** A chargeback takes the money at once, and winning marks it reversed. A credit returns no money. */
 function returnsOf(fetched: unknown): SaleFacts {
-  const { adjustments } = read(z.object({ adjustments: z.array(adjustment) }), fetched)
+  const { adjustments } = read(adjusted, fetched)
   const of = <S>(actions: string[], statuses: Record<keyof typeof refundStatus, S>) =>
     adjustments
       .filter(({ action }) => actions.includes(action))
@@ -151,7 +158,8 @@ const sales: SaleEvents<RestApi> = {
     email: await emailOf(api, search, event['data']),
     adjustments: withHistory ? await adjustmentsOf(api, read(owned, event['data']).id) : [],
   }),
-  facts(event, fetched) {
+  isComplete: (event, search) => customerToFetch(search, event['data']) === undefined,
+  facts(event, fetched = { adjustments: [] }) {
     const sale = read(transaction, event['data'])
     const total = money(sale.details.totals.grand_total, sale.currency_code)
     return {

@@ -149,6 +149,11 @@ function reasonOf({ billing_reason: reason, subscription }: Order): Sale['reason
   return reason === 'subscription_create' && subscription.trial_end ? 'trial' : 'period'
 }
 
+/** The subscription that an order renews. Only its prices tell which lines are metered. */
+function renewedBy({ subscription, billing_reason: reason }: Order): string | undefined {
+  return reason.endsWith('cycle') ? subscription?.id : undefined
+}
+
 const toOrder = (event: AnyEvent): Route => ({
   names: [name('polar_order', read(returned, event['data']).order_id)],
 })
@@ -161,20 +166,15 @@ const sales: SaleEvents<RestApi>[] = [
       return { ...opening('polar_order', sale), subscription: sale.subscription?.id }
     },
     async gather({ api, event, withHistory }) {
-      const {
-        id: order_id,
-        subscription: plan,
-        billing_reason: reason,
-      } = read(order, event['data'])
+      const sale = read(order, event['data'])
+      const plan = renewedBy(sale)
       const history = async (kind: string): Promise<Json[]> =>
-        withHistory ? allPages(api, pages(kind, { order_id })) : []
-      const prices =
-        plan && reason.endsWith('cycle')
-          ? (await api.get<Json>(path`/v1/subscriptions/${plan.id}`))['prices']
-          : []
+        withHistory ? allPages(api, pages(kind, { order_id: sale.id })) : []
+      const prices = plan ? (await api.get<Json>(path`/v1/subscriptions/${plan}`))['prices'] : []
       return { prices, refunds: await history('refund'), disputes: await history('dispute') }
     },
-    facts(event, fetched) {
+    isComplete: (event) => renewedBy(read(order, event['data'])) === undefined,
+    facts(event, fetched = { prices: [], refunds: [], disputes: [] }) {
       const sale = read(order, event['data'])
       const { prices, refunds, disputes } = read(gathered, fetched)
       const metered = prices

@@ -122,7 +122,7 @@ async function foldable(
   for (const claim of claims) {
     const { handler } = claim.candidate
     const { eventType } = claim.event
-    if (handler.gather !== undefined) {
+    if ((handler.gather ?? handler.skipsGather) !== undefined) {
       ignored.push(`${eventType} needs gathered data: run hookledger reconcile`)
     } else if (handler.mirror === undefined) {
       kept.push(claim)

@@ -2,7 +2,7 @@ import { onTestFinished } from 'vitest'
 import { createShop } from '../../support/shop.ts'
 
 /** A catalogue over mock sellers, by source name. `settle` delivers and processes their webhooks. */
-export async function sellerShop(sellers) {
+export async function sellerShop(sellers, subject = () => 'user:42') {
   const each = (pick) =>
     Object.fromEntries(Object.entries(sellers).map(([name, seller]) => [name, pick(seller)]))
   const product = (kind) => ({
@@ -18,7 +18,7 @@ export async function sellerShop(sellers) {
     gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
     billing: {
       products: { once: product('once'), monthly: product('monthly') },
-      subject: () => 'user:42',
+      subject,
     },
   })
   onTestFinished(() => shop.close())

@@ -30,6 +30,33 @@ it('sells to one subject through three providers, with confirmation and portal',
   expect(await shop.settle()).toEqual({ access: ['monthly', 'once'], tokens: 300 })
 })
 
+it('fetches nothing for a Paddle or Polar purchase, unless its subject needs the email address', async () => {
+  const sellers = { paddle: await mockPaddle(), polar: await mockPolar() }
+  const shop = await sellerShop(sellers, ({ email }) =>
+    email === 'ada@example.com' ? 'user:42' : undefined,
+  )
+  const fetches = () => shop.rows('select from evidence')
+  for (const [source, seller] of Object.entries(sellers))
+    seller.pay((await shop.checkout(source, 'once')).id)
+  expect(await shop.settle()).toEqual({ access: ['once'], tokens: 200 })
+  expect(await fetches()).toHaveLength(0)
+
+  const { paddle } = sellers
+  paddle.add('customers', { id: 'ctm_ada', email: 'ada@example.com' })
+  paddle.send({
+    event_id: 'evt_untagged',
+    event_type: 'transaction.completed',
+    data: {
+      ...paddle.all('transactions')[0],
+      id: 'txn_b',
+      customer_id: 'ctm_ada',
+      custom_data: null,
+    },
+  })
+  expect(await shop.settle()).toEqual({ access: ['once'], tokens: 300 })
+  expect(await fetches()).toHaveLength(1)
+})
+
 it('imports earlier subscriptions and refunded sales, without credits', async () => {
   const sellers = await allSellers()
   const shop = await sellerShop(sellers)
