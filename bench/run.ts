@@ -17,6 +17,7 @@ import { benchEndToEnd, benchWorkers } from './end-to-end/end-to-end.ts'
 import { benchSources } from './sources.ts'
 import { benchSupport } from './support.ts'
 import { benchIdle } from './idle.ts'
+import { benchSlowHandler } from './slow-handler.ts'
 
 const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report>>> = {
   'end-to-end': benchEndToEnd,
@@ -27,6 +28,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   sources: benchSources,
   process: benchProcess,
   latency: benchLatency,
+  'slow-handler': benchSlowHandler,
   backlog: benchBacklog,
   'hot-order': benchHotOrder,
   dispatch: benchDispatch,
