@@ -69,13 +69,14 @@ export function withHistories(
   )
 }
 
-/** Whether the first batch only requests fetches, so that the user's SQL runs in the second. */
-export function fetchesFirst({ workflow, history }: PlayedHistory): boolean {
+/** Whether the first batch requests fetches, so that the user's SQL for them runs in the second. */
+export function fetchesFirst({ workflow, history, looks }: PlayedHistory): boolean {
   const fetches = (event: object): boolean => {
     const handler = workflow.handlers.get(factsOfBody(event).eventType)
-    return (handler?.gather ?? handler?.mirror) !== undefined
+    return handler?.skipsGather ? looks : (handler?.gather ?? handler?.mirror) !== undefined
   }
-  return workflow.generated !== undefined || history.events.every(fetches)
+  if (workflow.generated === undefined) return history.events.every(fetches)
+  return looks || history.events.some(fetches)
 }
 
 /** The history under which a case is played: its own, or with more events. */

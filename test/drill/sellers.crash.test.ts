@@ -26,3 +26,10 @@ test.each(['paddle', 'polar', 'lemonsqueezy'])(
     expect([report.faults, report.no_go]).toEqual([[], null])
   },
 )
+
+test('a purchase that needs no fetch is killed in its only batch', async () => {
+  const cases = ['paddle', 'polar'].map((each) => `kill/W6.kill/billing-${each}-sale/pack-bought/0`)
+  const report = await drill(['--case', cases.join(',')])
+  expect(report.faults).toEqual([])
+  expect(report.cases.filter(({ exercised, holds }) => !exercised || !holds)).toEqual([])
+})
