@@ -256,6 +256,23 @@ describe('a look at a subscription', () => {
     expect(await look(served, id)).toMatchObject({ unpaid_since: periodOf(third) })
   })
 
+  test("rejects another subscription's invoices or items, and succeeds on the retry", async () => {
+    await using served = await serveWithClient()
+    const { double } = served
+    const [other, own] = [subscribed(served), subscribed(served)]
+    for (const { id } of [other, own]) double.renewSubscription(id, { outcome: 'failed' })
+    await look(served, other.id)
+    double.fault({ match: { path: /invoices/ }, list: 'repeated' })
+    await expect(look(served, own.id)).rejects.toThrow(/invoices: the page belongs to another/)
+    expect(await look(served, own.id)).toMatchObject({ id: own.id, status: 'past_due' })
+
+    const respond = (path, body) =>
+      double.fault({ match: { path }, respond: { status: 200, body } })
+    respond(/subscriptions\//, { ...own, items: { ...own.items, has_more: true } })
+    respond(/subscription_items/, other.items)
+    await expect(look(served, own.id)).rejects.toThrow(/items: the page belongs to another/)
+  })
+
   test('a change in the middle of a period that nobody pays is unpaid from the change', async () => {
     await using served = await serveWithClient()
     const { id, items } = subscribed(served)

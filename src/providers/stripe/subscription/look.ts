@@ -53,7 +53,14 @@ async function withAllItems(api: Stripe, found: Stripe.Subscription): Promise<St
 async function allItems(api: Stripe, subscription: string): Promise<Stripe.SubscriptionItem[]> {
   const items: Stripe.SubscriptionItem[] = []
   const ask = (page: PageParameters) => api.subscriptionItems.list({ subscription, ...page })
-  for await (const data of pagesOf({ path: 'GET /v1/subscription_items', ask })) items.push(...data)
+  const isForeign = (each: Partial<Stripe.SubscriptionItem>) =>
+    (each.subscription ?? subscription) !== subscription
+  for await (const data of pagesOf<Stripe.SubscriptionItem>({
+    path: 'GET /v1/subscription_items',
+    ask,
+    isForeign,
+  }))
+    items.push(...data)
   return items
 }
 

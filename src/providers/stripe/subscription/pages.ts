@@ -19,6 +19,8 @@ export interface PageParameters {
 export interface PagedList<T> {
   /** For messages: `GET /v1/invoices`. */
   readonly path: string
+  /** True for an entry that the request's filter excludes. The whole page is then rejected. */
+  readonly isForeign?: (entry: T) => boolean
   /** Asks for one page. */
   readonly ask: (parameters: PageParameters) => Promise<{
     readonly data: readonly T[]
@@ -34,6 +36,7 @@ export interface PagedList<T> {
 export async function* pagesOf<T extends { readonly id: string }>({
   path,
   ask,
+  isForeign,
 }: PagedList<T>): AsyncGenerator<readonly T[], void, undefined> {
   let after: string | undefined
   for (let page = 0; page < mostPages; page++) {
@@ -43,6 +46,8 @@ export async function* pagesOf<T extends { readonly id: string }>({
     )
     if (!Array.isArray(data) || !data.every(isObject))
       throw garbage(path, 'the response is not a list')
+    if (isForeign && data.some(isForeign))
+      throw garbage(path, 'the page belongs to another request')
     yield data
     if (!hasMore) return
     after = data.at(-1)?.id

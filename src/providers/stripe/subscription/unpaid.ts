@@ -4,6 +4,7 @@
  * middle; the invoices do.
  */
 import type Stripe from 'stripe'
+import { subscriptionOf } from '../stripe-names.ts'
 import { garbage, pagesOf, type PageParameters } from './pages.ts'
 
 const path = 'GET /v1/invoices'
@@ -18,8 +19,10 @@ const usualDraftSeconds = 2 * 3600
  */
 export async function recentInvoices(api: Stripe, subscription: string): Promise<Stripe.Invoice[]> {
   const ask = (page: PageParameters) => api.invoices.list({ subscription, ...page })
+  const isForeign = (each: Stripe.Invoice) =>
+    (subscriptionOf(each) ?? subscription) !== subscription
   const all: Stripe.Invoice[] = []
-  for await (const invoices of pagesOf({ path, ask })) {
+  for await (const invoices of pagesOf({ path, ask, isForeign })) {
     all.push(...invoices)
     if (invoices.some((each) => isPaid(each) && each.billing_reason !== 'subscription_update'))
       break
