@@ -241,7 +241,10 @@ export class Fleet {
       onFault(name, report.step, report.action)
     })
     child.on('error', () => {})
-    child.once('exit', (code, signal) => this.#died(name, signal ?? `exit code ${code}`))
+    // 'exit' can come before the message that announces a planned kill. 'close' cannot.
+    child.once('close', (code, signal) => {
+      if (member.child === child) this.#died(name, signal ?? `exit code ${code}`)
+    })
   }
 
   #died(name: ProcessName, how: string): void {
