@@ -60,7 +60,11 @@ export async function simulateSeller({
     const { type = '' } = event as { type?: string }
     return source.sign({ id: `msg_${++count}`, type, body: JSON.stringify(event) }, Date.now())
   }
+  const refund = simulator.refund.bind(simulator)
+  const requestRefund = simulator.requestRefund?.bind(simulator)
   const seller = Object.assign(simulator, {
+    refund: withAmount(refund),
+    ...(requestRefund && { requestRefund: withAmount(requestRefund) }),
     requests: 0,
     source,
     ids,
@@ -72,4 +76,16 @@ export async function simulateSeller({
     },
   })
   return seller
+}
+
+/** Without this check, a missing amount would only show later, as a dead event. */
+function withAmount<Rest extends unknown[], Result>(
+  refund: (sale: string, amount: number, ...rest: Rest) => Result,
+): typeof refund {
+  return (sale, amount, ...rest) => {
+    if (Number.isSafeInteger(amount) && amount > 0) return refund(sale, amount, ...rest)
+    throw new TypeError(
+      `the refund's amount is ${amount}: pass a positive integer in minor units, such as 1000 for one unit of a simulated price`,
+    )
+  }
 }

@@ -57,6 +57,15 @@ it('fetches nothing for a Paddle or Polar purchase, unless its subject needs the
   expect(await fetches()).toHaveLength(1)
 })
 
+it('rejects a simulated refund without a valid amount, and sends nothing', async () => {
+  for (const seller of Object.values(await allSellers())) {
+    for (const amount of [undefined, 0, 9.99, '1000'])
+      for (const refund of [seller.refund, seller.requestRefund ?? seller.refund])
+        expect(() => refund('sale', amount)).toThrow(/positive integer in minor units/)
+    expect(seller.takeDeliveries()).toEqual([])
+  }
+})
+
 it('imports earlier subscriptions and refunded sales, without credits', async () => {
   const sellers = await allSellers()
   const shop = await sellerShop(sellers)
