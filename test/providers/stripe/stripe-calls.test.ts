@@ -262,7 +262,7 @@ describe('a look at a subscription', () => {
     const [other, own] = [subscribed(served), subscribed(served)]
     for (const { id } of [other, own]) double.renewSubscription(id, { outcome: 'failed' })
     await look(served, other.id)
-    double.fault({ match: { path: /invoices/ }, list: 'repeated' })
+    double.fault({ match: { path: /invoices/ }, list: 'repeated', once: true })
     await expect(look(served, own.id)).rejects.toThrow(/invoices: the page belongs to another/)
     expect(await look(served, own.id)).toMatchObject({ id: own.id, status: 'past_due' })
 
