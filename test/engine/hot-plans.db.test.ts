@@ -157,7 +157,12 @@ describe('the plans of hot statements', () => {
       plans.length = 0
       await hookledger.runOnce({ budgetMs: 1, checks: false })
       await hookledger.runOnce({ budgetMs: 5000, checks: false })
-      const claims = plans.filter(({ text }) => text.includes('inbox_ready where event_key >'))
+      // The text is the whole message, which also calls `open_batch`.
+      const claims = plans.filter(
+        ({ text, nodes }) =>
+          text.includes('inbox_ready where event_key >') &&
+          nodes.some(({ table }) => table === 'inbox_ready'),
+      )
       expect(claims.length).toBeGreaterThan(0)
       for (const { nodes } of claims) {
         const types = nodes.map(({ type }) => type)
