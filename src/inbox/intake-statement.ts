@@ -7,6 +7,7 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import type { TraceContext } from '../core/tracing.ts'
 import type { Statement } from '../postgres/executor.ts'
+import { flushedCommit, singleSql, singleValues } from './intake-single.ts'
 import type { SourceNamespace } from './source.ts'
 import { namespaceKey } from './source.ts'
 
@@ -88,10 +89,12 @@ export function intakeStatement(
   batch: readonly IncomingDelivery[],
   { schema, lockTimeoutMs, bodies, prepared }: IntakeStatementOptions,
 ): NamedStatement {
-  const { namespaces, columns } = layOut(batch)
   // a column more only where there is something to write into it
   const isTraced = batch.some(({ trace }) => trace != null)
-  const { text, name } = intakeSql(schema, isTraced)
+  const single = singleValues(batch, lockTimeoutMs)
+  const { text, name } = intakeSql(schema, isTraced, single !== undefined)
+  if (single !== undefined) return { text, ...(prepared && { name }), values: [bodies, ...single] }
+  const { namespaces, columns } = layOut(batch)
   return {
     text,
     ...(prepared && { name }),
@@ -173,11 +176,11 @@ interface NamedSql {
 const known = new Map<string, NamedSql>()
 
 /** The name has the text's hash in it: behind a pooler, one name must never mean two texts. */
-function intakeSql(schema: string, isTraced: boolean): NamedSql {
-  const key = isTraced ? `${schema} traced` : schema
+function intakeSql(schema: string, isTraced: boolean, isSingle: boolean): NamedSql {
+  const key = `${schema} ${isTraced} ${isSingle}`
   let sql = known.get(key)
   if (sql === undefined) {
-    const text = buildIntakeSql(schema, isTraced)
+    const text = (isSingle ? singleSql : buildIntakeSql)(schema, isTraced)
     const hash = createHash('sha256').update(text).digest('hex').slice(0, 16)
     sql = { text, name: `hookledger_intake_${hash}` }
     known.set(key, sql)
@@ -196,8 +199,7 @@ function buildIntakeSql(schema: string, isTraced: boolean): string {
   const trace = isTraced ? ', trace' : ''
   return `with settings as materialized (
   select
-    set_config('synchronous_commit', case when current_setting('synchronous_commit') in ('off', 'local')
-      then 'on' else current_setting('synchronous_commit') end, true) as level,
+    ${flushedCommit} as level,
     set_config('lock_timeout', $14::text, true) as lock_timeout,
     (select array_agg(s.source_id order by n.position)
      from unnest($3::text[], $4::text[], $5::text[]) with ordinality n(provider, account, environment, position)

@@ -17,7 +17,7 @@ function fakeDatabase(
   let keys = 0
   const query = async (statement: NamedStatement): Promise<unknown[]> => {
     if (!statement.text.startsWith('with settings')) return []
-    const ids = statement.values?.[6] as readonly string[]
+    const ids = [statement.values?.[6]].flat() as readonly string[]
     batches.push([...ids])
     await onBatch(ids, statement)
     return [

@@ -269,6 +269,24 @@ describe('ingest', () => {
     }
   })
 
+  it('writes the same rows for a request alone and in a batch, new or repeated', async () => {
+    const receive = (...ids: string[]) =>
+      Promise.all(ids.map((id) => bench.receiver.ingest(signed(eventBody(id)))))
+    for (const ids of [['evt_a'], ['evt_a'], ['evt_b', 'evt_c'], ['evt_b', 'evt_c']])
+      await receive(...ids)
+    const [alone, ...together] = await bench.rows(
+      `select to_jsonb(e) - '{event_key,event_id,received_at,body_sha256}'::text[] as event,
+         to_jsonb(r) - 'event_key' as ready, p.received_on, sha256(p.body) = e.body_sha256 as whole,
+         (select count(*)::int from hookledger.deliveries d
+          where d.event_id = e.event_id and d.body_sha256 = e.body_sha256) as deliveries,
+         (select count(*)::int from hookledger.inbox_redeliveries d where d.event_id = e.event_id) as repeats
+       from hookledger.inbox_events e join hookledger.payloads p using (event_key)
+       join hookledger.inbox_ready r using (event_key) order by e.event_id`,
+    )
+    expect(alone).toMatchObject({ whole: true, deliveries: 2, repeats: 1 })
+    expect(together).toEqual([alone, alone])
+  })
+
   it('signals what was new and what was not, once for each batch', async () => {
     const details = heard(bench.signals, 'inbox.events.stored')
     await bench.receiver.ingest(signed(eventBody('evt_signal')))
