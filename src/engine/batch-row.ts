@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Limits } from '../core/limits.ts'
 import type { Database, TransactionOptions } from '../postgres/executor.ts'
+import { indexScans } from '../postgres/keyed-plans.ts'
 import { literal } from '../postgres/literal.ts'
 import { claimSetup, claimStatement, type Selection } from './claim.ts'
 import { lockedEvent, type LockedEvent } from './read-claimed.ts'
@@ -27,14 +28,13 @@ export class BatchRow {
   /** Options for a transaction that begins by claiming the selection. */
   claiming(selection: Selection, worker: string, limits: Limits): TransactionOptions {
     const s = this.#db.schema
-    const setup = claimSetup(limits)
     return {
       // No flush is needed: a server that loses this row has also ended the batch.
-      committedFirst: `${setup}; set local synchronous_commit = off;
+      committedFirst: `${claimSetup(limits, indexScans)}; set local synchronous_commit = off;
         insert into ${s}inbox_batches (batch_id, event_keys, alone, worker)
         select '${this.#id}', array_agg(event_key), ${selection.kind === 'suspect'}, ${literal(worker)}
         from (${claimStatement(s, selection)}) c having count(*) > 0`,
-      setup: `${setup}; select * from ${s}open_batch('${this.#id}')`,
+      setup: `${claimSetup(limits)}; select * from ${s}open_batch('${this.#id}')`,
       // A rollback unlocks the row, which makes a batch that waited for a lock look dead.
       afterRollback: `delete from ${s}inbox_batches where batch_id = '${this.#id}'`,
       onSetup: (rows) => {

@@ -32,14 +32,14 @@ export type Selection =
  * server's deadlock_timeout, so that a worker always yields; plans of keyed access stay what they are
  * whatever the statistics say.
  */
-export function claimSetup(limits: {
-  readonly lockTimeoutMs: number
-  readonly statementTimeoutMs: number
-}): string {
+export function claimSetup(
+  limits: { readonly lockTimeoutMs: number; readonly statementTimeoutMs: number },
+  plans: string = keyedPlans,
+): string {
   return [
     `set local lock_timeout = ${Math.trunc(limits.lockTimeoutMs)}`,
     `set local statement_timeout = ${Math.trunc(limits.statementTimeoutMs)}`,
-    keyedPlans,
+    plans,
   ].join('; ')
 }
 

@@ -69,6 +69,7 @@ export function lockClaimed(
       id,
       workflow: workflow.name,
       initial: workflow.initial,
+      isExpected: workflow.opens === 'app',
     }))
   return ledger.lockOrders(tx, ids, openable)
 }

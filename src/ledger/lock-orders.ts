@@ -21,6 +21,8 @@ export interface NewOrder {
   readonly id: string
   readonly workflow: string
   readonly initial: string
+  /** The app opens it, so it usually exists. */
+  readonly isExpected?: boolean
 }
 
 /** The orders of a batch, under lock. */
@@ -51,7 +53,13 @@ export async function lockOrders(
 ): Promise<LockedOrders> {
   const wanted = [...new Set(ids)].sort(byteOrder)
   if (wanted.length === 0) return { ledgers: new Map(), held: new Set() }
-  const ledgers = await lockOrInsert(db, tx, wanted, openable)
+  // A statement that can insert is slower, even if it inserts nothing.
+  const tryFirst = openable.every(({ isExpected }) => isExpected === true)
+  let ledgers = await lockOrInsert(db, tx, wanted, tryFirst ? [] : openable)
+  if (tryFirst && openable.some(({ id }) => !ledgers.has(id))) {
+    const missing = wanted.filter((id) => !ledgers.has(id))
+    ledgers = new Map([...ledgers, ...(await lockOrInsert(db, tx, missing, openable))])
+  }
   const free = wanted.filter((id) => !ledgers.has(id))
   const held = free.length === 0 ? new Set<string>() : await existingAmong(db, tx, free)
   // what can be opened and was neither locked nor inserted is being made by somebody else

@@ -3,9 +3,13 @@
  * statistics, which are as old as the last ANALYZE.
  */
 
+/** Enough for a statement that locks rows of one table, which is never joined or run in parallel. */
+export const indexScans: string =
+  'set local enable_seqscan = off; set local enable_bitmapscan = off'
+
 /** Simple statements to be sent together with BEGIN. */
 export const keyedPlans: string = [
-  'set local enable_seqscan = off; set local enable_bitmapscan = off',
+  indexScans,
   'set local enable_hashjoin = off; set local enable_mergejoin = off; set local jit = off',
   // keys of a batch are looked up in less time than it takes to start a process
   'set local max_parallel_workers_per_gather = 0',
