@@ -270,7 +270,7 @@ async function failEvent(
     selection.kind === 'suspect' ? { kind: 'suspect', key } : { kind: 'these', keys: [key] }
   let retried: string[] = []
   const batch = new BatchRow(db)
-  const dead = await db.transaction(
+  const recording = db.transaction(
     async (tx) => {
       const [found] = await readClaimed(db, tx, batch.claimed, reading)
       // another worker has it, or has finished it
@@ -321,6 +321,10 @@ async function failEvent(
     },
     batch.claiming(own, worker, limits),
   )
+  const dead = await recording.catch(async (failure: unknown) => {
+    await batch.unregister()
+    throw failure
+  })
   report.settled.push(...dead)
   report.retried.push(...retried)
 }

@@ -197,6 +197,21 @@ describe('one bad event among 500', () => {
     })
   })
 
+  it('is not taken for a crash when the connection is lost while its failure is recorded', async () => {
+    const evidence = { figure: 10n ** 140_000n }
+    hooks.decide = () => fulfill({ effects: [{ type: 'note' }], evidence }) as Decision
+    await bench.rows(`create function shop.cut() returns trigger language plpgsql
+      as $$ begin perform pg_terminate_backend(pg_backend_pid()), pg_sleep(5); end $$;
+      create trigger cut before insert on inbox_dead execute function shop.cut()`)
+    await bench.deliver(probe('pay', { id: 'evt_bad', order: bad }))
+    const failure = await bench.work().catch((error: unknown) => error)
+    await bench.rows(`drop function shop.cut cascade`)
+    expect(failure).toMatchObject({ code: '57P01' })
+    expect(await bench.rows(`select from inbox_batches`)).toEqual([])
+    await bench.work()
+    expect(await inboxOf('evt_bad')).toMatchObject({ state: 'dead', attempts: 1 })
+  })
+
   it.each([
     [
       'flags',
