@@ -5,8 +5,19 @@ import type { Buyer, Line } from '../../billing/facts.ts'
 import { PermanentError } from '../../core/errors.ts'
 import { RestError } from './rest-api.ts'
 
+/** Results by value and shape. An event's body is frozen, and several steps read it. */
+const parsed = new WeakMap<object, Map<z.ZodType, unknown>>()
+
 /** Parses provider data. The error names the field and never its value. */
 export function read<T>(shape: z.ZodType<T>, value: unknown): T {
+  if (typeof value !== 'object' || value === null || !Object.isFrozen(value))
+    return parse(shape, value)
+  const results = parsed.get(value) ?? new Map<z.ZodType, unknown>()
+  if (!results.has(shape)) parsed.set(value, results.set(shape, parse(shape, value)))
+  return results.get(shape) as T
+}
+
+function parse<T>(shape: z.ZodType<T>, value: unknown): T {
   const { data, error } = shape.safeParse(value)
   if (!error) return data
   const field = error.issues[0]?.path.join('.') || 'object'
