@@ -137,7 +137,8 @@ const orders: SaleEvents<RestApi> = {
       ? await get(api, 'price', line.price_id)
       : await newestPrice(api, line.variant_id)
     if (plan.attributes['category'] !== 'subscription') return { plan }
-    const [current] = await allPages(api, pages('subscription', 'order_id', id))
+    const listed = pages('subscription', 'order_id', id)
+    const [current] = await allPages(api, listed, ['attributes.order_id', id])
     if (!current) throw new Error("the order's subscription is not listed yet")
     return { plan, current }
   },

@@ -137,7 +137,7 @@ function returnsOf(fetched: unknown): SaleFacts {
 }
 
 const adjustmentsOf = (api: RestApi, transaction_id: string): Promise<Json[]> =>
-  allPages(api, pages('adjustments', { transaction_id }))
+  allPages(api, pages('adjustments', { transaction_id }), ['transaction_id', transaction_id])
 
 const sales: SaleEvents<RestApi> = {
   // `transaction.paid` comes earlier, but lacks the subscription's id.

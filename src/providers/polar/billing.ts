@@ -169,7 +169,7 @@ const sales: SaleEvents<RestApi>[] = [
       const sale = read(order, event['data'])
       const plan = renewedBy(sale)
       const history = async (kind: string): Promise<Json[]> =>
-        withHistory ? allPages(api, pages(kind, { order_id: sale.id })) : []
+        withHistory ? allPages(api, pages(kind, { order_id: sale.id }), ['order_id', sale.id]) : []
       const prices = plan ? (await api.get<Json>(path`/v1/subscriptions/${plan}`))['prices'] : []
       return { prices, refunds: await history('refund'), disputes: await history('dispute') }
     },
@@ -296,9 +296,9 @@ export const polarBilling: BillingAdapter<RestApi> = {
     const found = await orMissing(api.get(path`/v1/checkouts/${id}`))
     if (found === null) return null
     const checkout = read(z.object({ metadata, created_at: time }), found)
-    const paid = (await allPages(api, pages('order', { checkout_id: id }))).find(
-      (each) => each['paid'],
-    )
+    const paid = (
+      await allPages(api, pages('order', { checkout_id: id }), ['checkout_id', id])
+    ).find((each) => each['paid'])
     const sale = paid && read(order, paid)
     return {
       tag: checkout.metadata['hookledger'],

@@ -82,11 +82,17 @@ async function listWindow(
   return { records, next: isPast ? null : next }
 }
 
-/** Every item of a short list, such as one order's refunds. */
-export async function allPages(api: RestApi, page: Listing['page']): Promise<Json[]> {
+/** Every item of a short list, such as one order's refunds. Throws if an item's `field` is another id. */
+export async function allPages(
+  api: RestApi,
+  page: Listing['page'],
+  [field, id]: readonly [field: string, id: string],
+): Promise<Json[]> {
   const all: Json[] = []
   for (let cursor: string | null | undefined; cursor !== null;) {
     const { items, next } = await page(api, cursor)
+    if (items.some((item) => String(fieldOf(item, field) ?? id) !== id))
+      throw new Error(`the provider listed an object with another ${field}`)
     all.push(...items)
     cursor = next
   }

@@ -3,7 +3,7 @@ import type Stripe from 'stripe'
 import type { BuyerSearch } from '../../../billing/adapter.ts'
 import type { Buyer } from '../../../billing/facts.ts'
 import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
-import { unlessMissing } from '../subscription/pages.ts'
+import { matching, unlessMissing } from '../subscription/pages.ts'
 import { metadataIn } from './fields.ts'
 
 /** The buyer of a Checkout Session. */
@@ -21,7 +21,11 @@ export function sessionBuyer(session: Json): Buyer {
 /** The buyer of the Checkout Session that created a subscription. Empty if there is none. */
 export async function fetchSessionBuyer(api: Stripe, subscription: string): Promise<Buyer> {
   const page = await unlessMissing(api.checkout.sessions.list({ subscription }))
-  const sessions = recordsIn({ ...page }, 'data')
+  const sessions = matching(
+    'GET /v1/checkout/sessions',
+    { subscription },
+    recordsIn({ ...page }, 'data'),
+  )
   return sessionBuyer(sessions.find((each) => idIn(each, 'subscription') === subscription) ?? {})
 }
 

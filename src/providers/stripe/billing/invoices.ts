@@ -9,7 +9,7 @@ import type { Name } from '../../../workflow/order.ts'
 import { names } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { paymentOf, subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
-import { allOf } from '../subscription/pages.ts'
+import { allOf, matching } from '../subscription/pages.ts'
 import { timeOf } from '../subscription/period.ts'
 import { invoiceLines, priceFinder } from '../subscription/prices.ts'
 import { fetchSubscriber } from './buyer.ts'
@@ -101,7 +101,8 @@ async function fetchCheckout(
   const filter = intent ? { payment_intent: intent } : customer ? { customer } : undefined
   if (filter === undefined) return undefined
   const page = await api.checkout.sessions.list({ ...filter, limit: 100 })
-  const session = recordsIn({ ...page }, 'data').find(
+  const sessions = matching('GET /v1/checkout/sessions', filter, recordsIn({ ...page }, 'data'))
+  const session = sessions.find(
     (each) => idIn(each, 'payment_intent') === intent || idIn(each, 'invoice') === invoice.id,
   )
   return textIn(session ?? {}, 'id') ?? undefined
@@ -116,11 +117,14 @@ async function fetchPayments(
   if (paymentNames(invoice).length > 0)
     return [{ amount_paid, currency, payment: { payment_intent, charge } }]
   if (!('parent' in invoice)) return []
+  const [path, filter] = ['GET /v1/invoice_payments', { invoice: id }]
   const found = await allOf({
-    path: 'GET /v1/invoice_payments',
-    ask: (page) => api.invoicePayments.list({ invoice: id, ...page }),
+    path,
+    ask: (page) => api.invoicePayments.list({ ...filter, ...page }),
   })
-  return found.filter((each) => each['status'] === 'paid' && idIn(each, 'invoice') === id)
+  return matching(path, filter, found).filter(
+    (each) => each['status'] === 'paid' && idIn(each, 'invoice') === id,
+  )
 }
 
 function invoiceFacts(invoice: Json & { readonly id: string }, fetched: Fetched): SaleFacts {

@@ -5,7 +5,7 @@ import type { Dispute, Refund, SaleFacts } from '../../../billing/facts.ts'
 import { name, names } from '../../../workflow/resolution.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
 import { idIn, textIn, type Json } from '../records/json-fields.ts'
-import { allOf } from '../subscription/pages.ts'
+import { allOf, matching } from '../subscription/pages.ts'
 import { choiceIn, moneyIn, objectOf, required, unexpected } from './fields.ts'
 
 const refundStatuses: Readonly<Record<string, Refund['status']>> = {
@@ -43,11 +43,12 @@ export async function fetchReturns(api: Stripe, payments: readonly string[]): Pr
 
 async function listFor(api: Stripe, kind: keyof Returns, payment: string): Promise<Json[]> {
   const field = payment.startsWith('pi_') ? 'payment_intent' : 'charge'
+  const [path, filter] = [`GET /v1/${kind}`, { [field]: payment }]
   const found = await allOf<{ id: string }>({
-    path: `GET /v1/${kind}`,
-    ask: (page) => api[kind].list({ [field]: payment, ...page }),
+    path,
+    ask: (page) => api[kind].list({ ...filter, ...page }),
   })
-  return found.filter((each) => idIn(each, field) === payment)
+  return matching(path, filter, found).filter((each) => idIn(each, field) === payment)
 }
 
 /** Translates refunds and disputes. */

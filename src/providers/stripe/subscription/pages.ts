@@ -3,7 +3,7 @@
  * that is missing says nothing of the subscription: only asking for that itself does.
  */
 import { RecordsError } from '../../../workflow/records.ts'
-import { recordsIn, type Json } from '../records/json-fields.ts'
+import { idIn, recordsIn, type Json } from '../records/json-fields.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
 
 /** More pages than anything here has: past it the list does not end. */
@@ -46,8 +46,7 @@ export async function* pagesOf<T extends { readonly id: string }>({
     )
     if (!Array.isArray(data) || !data.every(isObject))
       throw garbage(path, 'the response is not a list')
-    if (isForeign && data.some(isForeign))
-      throw garbage(path, 'the page belongs to another request')
+    if (isForeign && data.some(isForeign)) throw foreign(path)
     yield data
     if (!hasMore) return
     after = data.at(-1)?.id
@@ -65,6 +64,21 @@ export async function allOf<T extends { readonly id: string }>(
   const all: Json[] = []
   for await (const page of pagesOf(list)) all.push(...page)
   return all
+}
+
+/** Returns the entries of a filtered list. Throws if one names another id than the filter. */
+export function matching(
+  path: string,
+  filter: Readonly<Partial<Record<string, string>>>,
+  entries: readonly Json[],
+): readonly Json[] {
+  for (const [field, id] of Object.entries(filter))
+    if (entries.some((each) => (idIn(each, field) ?? id) !== id)) throw foreign(path)
+  return entries
+}
+
+function foreign(path: string): RecordsError {
+  return garbage(path, 'the page belongs to another request')
 }
 
 /** The response, or null for a 404. */

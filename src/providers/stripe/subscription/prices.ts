@@ -2,7 +2,7 @@
 import type Stripe from 'stripe'
 import type { Item } from '../../../billing/facts.ts'
 import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
-import { allOf, unlessMissing } from './pages.ts'
+import { allOf, matching, unlessMissing } from './pages.ts'
 
 /** The ids under which a price can be listed: its lookup key, its own and its product's. */
 export function priceIds(given: Json | null): Pick<Item, 'ids' | 'price'> {
@@ -37,12 +37,12 @@ export function priceFinder(api: Stripe, subscription: Json): (line: Json) => Pr
 }
 
 /** All lines of an invoice, which itself carries only the first few. */
-export function invoiceLines(api: Stripe, invoice: Json): Promise<readonly Json[]> {
+export async function invoiceLines(api: Stripe, invoice: Json): Promise<readonly Json[]> {
   const id = String(invoice['id'])
-  return allOf(
-    { path: 'GET /v1/invoices/…/lines', ask: (page) => api.invoices.listLineItems(id, page) },
-    recordIn(invoice, 'lines') ?? {},
-  )
+  const path = 'GET /v1/invoices/…/lines'
+  const first = recordIn(invoice, 'lines') ?? {}
+  const lines = await allOf({ path, ask: (page) => api.invoices.listLineItems(id, page) }, first)
+  return first['has_more'] === true ? matching(path, { invoice: id }, lines) : lines
 }
 
 /** The part of a line that has its proration fields. */
