@@ -2,7 +2,9 @@
  * The demo shop as a deployment: nine processes on one database, a front before the receivers, a provider and a mail
  * service beside them. It can be lived through, waited for and judged; what happens to it meanwhile is the caller's.
  */
-import { createServer, type AddressInfo } from 'node:net'
+import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { partsOf } from '../src/hookledger.ts'
@@ -147,13 +149,23 @@ export function handledTypes(): ReadonlySet<string> {
   ])
 }
 
-/** A port that nobody has now: a receiver that comes back must be found where it was. */
+/** The next port to try. The system assigns ports from 32768 to other sockets, so these stay below. */
+let nextPort = randomInt(10_000)
+
+/** A free port that a receiver gets back after a restart. */
 async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
+  for (;;) {
+    const port = 10_000 + (nextPort++ % 10_000)
+    const server = createServer().listen(port, '127.0.0.1')
+    try {
+      await once(server, 'listening')
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') continue
+      throw error
+    }
+    await new Promise((resolve) => server.close(resolve))
+    return port
+  }
 }
 
 /** The shop's own checkout, through the same door as the webhooks. */
