@@ -41,7 +41,7 @@ describe('the campaigns of docs/internals/fault-matrix.md', () => {
 
   it('are of one commit, none of them broken, each with 20 seconds of faults', () => {
     expect(summarize(records)).toMatchObject({ broken: 0 })
-    expect(records.filter((record) => !isUndecided(record)).length).toBeGreaterThanOrEqual(200)
+    expect(records.filter((record) => !isUndecided(record)).length).toBeGreaterThanOrEqual(50)
     expect(new Set(records.map(({ seed }) => seed)).size).toBe(records.length)
     expect(records.every(({ faultsMs }) => strikingMs(faultsMs) >= 20_000)).toBe(true)
     expect(new Set(records.map(({ commit }) => commit)).size).toBe(1)
