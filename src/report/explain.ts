@@ -17,7 +17,8 @@ import {
   type CustomerMatch,
 } from './customer/find-customer.ts'
 import { customerProblems, type CustomerProblem } from './customer/problems.ts'
-import { creditBalances, type CreditBalance } from '../billing/credits/reads.ts'
+import { creditBalances, creditHistory } from '../billing/credits/reads.ts'
+import type { CreditBalance, CreditEntry } from '../billing/credits/reads.ts'
 
 /** The answer of `hookledger explain`; the keys are what `--json` prints. */
 export interface Explanation {
@@ -31,7 +32,12 @@ export interface Explanation {
   readonly problems: readonly CustomerProblem[]
   /** The current balances of the customer, or of the subjects of those orders. */
   readonly credits: readonly (CreditBalance & { readonly subject: string })[]
+  /** The latest entries of each of those subjects, oldest first. */
+  readonly credit_history: readonly (CreditEntry & { readonly subject: string })[]
 }
+
+/** How many credit entries are shown per subject. */
+export const creditEntryLimit = 20
 
 /** A record with its story. */
 export interface ExplainedRecord extends OrderRecord {
@@ -56,12 +62,17 @@ export async function explain(
     records.push({ ...record, timeline: timelineOf(record) })
   }
   const credits = []
+  const history = []
   const owners = records.flatMap(({ order }) => order?.subject ?? [])
-  for (const subject of new Set([...(customer?.subjects ?? []), ...owners]))
+  for (const subject of new Set([...(customer?.subjects ?? []), ...owners])) {
     for (const balance of await creditBalances(db.schema, db, subject))
       credits.push({ subject, ...balance })
+    const entries = await creditHistory(db.schema, db, subject, { limit: creditEntryLimit })
+    history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
+  }
   const problems = customer === undefined ? [] : await customerProblems(db, customer)
-  return { asked, subject_acts: await actsAboutSubjects(db, asked), records, problems, credits }
+  const acts = await actsAboutSubjects(db, asked)
+  return { asked, subject_acts: acts, records, problems, credits, credit_history: history }
 }
 
 /** An operation that belongs to no order is explained by itself, and so is a finding about one. */

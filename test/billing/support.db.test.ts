@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { applyErasure, subjectsBehind } from '../../src/admin/erase/erase.ts'
+import { explainText } from '../../src/cli/format/explain-text.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { explain } from '../../src/report/explain.ts'
 import { mockPolar } from '../providers/seller/mocks.ts'
@@ -7,6 +8,7 @@ import { sellerShop } from '../providers/seller/seller-shop.ts'
 import { useStore } from './store.ts'
 
 const open = useStore()
+const plain = { good: String, bad: String, warning: String, strong: String, faint: String }
 
 it('leads from an address to the credits, and to the subject that must be erased', async () => {
   const polar = await mockPolar()
@@ -21,6 +23,24 @@ it('leads from an address to the credits, and to the subject that must be erased
     applyErasure(shop.db, { subject, also, confirm: subject, reason: 'requested', actor: 'test' })
   expect(await subjectsBehind(shop.db, address)).toEqual(['user:42'])
   expect(await erase('user:42', [address])).toMatchObject({ orders: 1, remaining: [] })
+})
+
+it('explains where the credits went, oldest first', async () => {
+  const store = await open()
+  const sale = store.buy('pack')
+  await store.deliver()
+  const spend = (key) => store.billing.spend({ subject: 'ada', credit: 'tokens', amount: 5, key })
+  const history = async () =>
+    explainText(await explain(store.bench.db, 'ada'), plain).match(/ada \w+ -?\d+ tokens,.*/g)
+  await spend('job-0')
+  expect(await history()).toEqual([
+    `ada grant 500 tokens, ${sale.order}`,
+    'ada spend -5 tokens, key job-0',
+  ])
+  for (let job = 1; job <= 20; job++) await spend(`job-${job}`)
+  expect(await history()).toEqual(
+    Array.from({ length: 20 }, (_, at) => `ada spend -5 tokens, key job-${at + 1}`),
+  )
 })
 
 it('repairs a sale whose access was removed by SQL, without granting its credits again', async () => {

@@ -1,5 +1,5 @@
 /** An explanation as a person reads it: what it is now, then the story, then what is still open. */
-import type { ExplainedRecord, Explanation } from '../../report/explain.ts'
+import { creditEntryLimit, type ExplainedRecord, type Explanation } from '../../report/explain.ts'
 import { openLook } from '../../report/look-story.ts'
 import { openStates } from '../../report/operations.ts'
 import { nextStep, operationName } from '../../report/operation-story.ts'
@@ -31,7 +31,20 @@ export function explainText(found: Explanation, style: Style): string {
       ),
       style,
     ),
+    ...section(
+      `credit history (up to ${creditEntryLimit} latest entries)`,
+      found.credit_history.map(creditLine),
+      style,
+    ),
   ].join('\n')
+}
+
+function creditLine(entry: Explanation['credit_history'][number]): string {
+  const { subject, kind, amount, credit, key, order_id: order, actor, reason } = entry
+  const isSpend = kind === 'spend' || kind === 'unspend'
+  const cause = actor === null ? (isSpend ? `key ${key}` : order) : `by ${actor}: ${reason}`
+  const what = `${moment(entry.recorded_at)} ${subject} ${kind} ${amount} ${credit}`
+  return cause === null ? what : `${what}, ${cause}`
 }
 
 function fixOf({ fix, kind, id, cause }: CustomerProblem): string {
