@@ -200,3 +200,13 @@ describe('docs/getting-started.md', () => {
     await expect.poll(account).toEqual({ pro: false })
   })
 })
+
+it.each([
+  ['docs/guides/simulated-stripe.md', 'stripe-purchase.ts'],
+  ['docs/providers/merchants-of-record.md', 'paddle-purchase.ts'],
+])('%s has a test whose assertions hold', async (path, file) => {
+  await (await open(path)).load(file)
+  const sales = `select from hookledger.orders where state in ('paid', 'refunded')`
+  const pool = database.pool()
+  expect((await pool.query(sales)).rowCount).toBeGreaterThan(0)
+})
