@@ -146,6 +146,8 @@ const sameObject = (a: string, b: string): string =>
 /**
  * The writes of answers, judged under the lock of what they are about. The row of the request goes where
  * nobody asked later than it was sent; else it is due at once, if no other request is under way.
+ *
+ * A newer answer that no event will read is dropped: reconciliation takes the newest answer as applied.
  */
 function answeredParts(s: string, answered: readonly Answered[]): WritePart[] {
   const fetches = answered.map((each) => each.fetch)
@@ -163,6 +165,8 @@ function answeredParts(s: string, answered: readonly Answered[]): WritePart[] {
         select n.order_id, n.source_id, n.kind, n.object_id, n.number, n.workflow, n.event_key, n.order_version, n.is_found,
           coalesce(l.answered >= n.number, true), n.requested_at, decode(n.sha256, 'hex'), n.bytes, decode(n.body, 'base64')
         from answers n left join ${s}looked_at l on ${sameObject('l', 'n')}
+        where (l.answered < n.number and l.applied = l.answered) is not true
+          or exists (select from ${s}fetches f where ${sameObject('f', 'n')} offset 0)
         order by n.order_id, n.source_id, n.kind, n.object_id, n.number
         on conflict on constraint evidence_number_key do nothing
         returning evidence_id, order_id, source_id, kind, object_id, number, fetched_at),

@@ -120,9 +120,27 @@ describe('an answer that comes out of order', () => {
     expect(await settle(await request(slow))).toMatchObject({ readied: 1 })
     await bench.work()
     expect(await bench.order('o_p1')).toMatchObject({ state: 'active', applied: 1, sent: 2 })
+    // No event is left to apply it. As the newest answer, a deletion would never be fetched again.
+    bench.provider.plans.delete('p1')
     await settle(await request(second))
-    expect(await bench.order('o_p1')).toMatchObject({ answered: 2, applied: 1 })
+    expect(await bench.order('o_p1')).toMatchObject({ answered: 1, applied: 1 })
     expect(await fetches()).toEqual([])
+    await bench.ask(bench.look('p1'))
+    await bench.work()
+    expect(await bench.order('o_p1')).toMatchObject({ has: null, answered: 3, applied: 3 })
+  })
+
+  it('replaces an earlier one that its event has not read yet', async () => {
+    bench.provider.plans.set('p1', { status: 'active' })
+    await bench.ask(bench.look('p1'))
+    const slow = await take()
+    await bench.later(30_000)
+    const second = await take()
+    await settle(await request(slow))
+    bench.provider.plans.set('p1', { status: 'late' })
+    await settle(await request(second))
+    await bench.work()
+    expect(await bench.order('o_p1')).toMatchObject({ state: 'late', answered: 2, applied: 2 })
   })
 
   it('does not end the lease of the request that was made after it', async () => {
