@@ -124,7 +124,7 @@ export async function moveCheckpoint(
   runId: string | null,
   { position, through, deepAt }: CheckpointMove,
 ): Promise<Checkpoint | null> {
-  const [row] = await tx.query<{ version: string }>({
+  const [row] = await tx.query<{ version: string; has_run: boolean }>({
     text: `update ${schema}reconciliation_checkpoints set
         version = version + 1, run_id = coalesce($11::uuid, run_id), moved_at = now(),
         window_from = $4::timestamptz, window_to = $5::timestamptz,
@@ -132,7 +132,8 @@ export async function moveCheckpoint(
         through = greatest(through, $9::timestamptz),
         deep_at = greatest(deep_at, $10::timestamptz)
       where source_id = $1 and kind = $2 and version = $3::bigint
-      returning version::text as version`,
+      returning version::text as version,
+        $11::uuid is null or exists (select from ${schema}reconciliation_runs r where r.run_id = $11::uuid) as has_run`,
     values: [
       read.sourceId,
       read.kind,
@@ -148,6 +149,8 @@ export async function moveCheckpoint(
     ],
   })
   if (row === undefined) return null
+  if (!row.has_run)
+    throw new Error('a failover or restore lost the record of this run: the next run continues')
   return {
     ...read,
     version: row.version,

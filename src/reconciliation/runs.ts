@@ -155,7 +155,8 @@ export async function closeRun(
       returning floor(extract(epoch from finished_at) * 1000)::bigint::text as finished_ms`,
     values: [runId, ...countValues(counts), end.state, end.error],
   })
-  return new Date(Number(row?.finished_ms))
+  // The row is missing if a failover lost it.
+  return row === undefined ? new Date() : new Date(Number(row.finished_ms))
 }
 
 const countsSql = `coverage = $2::text::jsonb, calls = $3, injected = (select coalesce(sum((c.value ->> 'injected')::integer), 0)
