@@ -46,7 +46,7 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     ratios[name] = rounded(
       median(rounds.map(({ rate }, at) => rate / (baseline?.[at]?.rate ?? NaN))),
     )
-    if (ours.includes(route)) floors[name] = 1
+    if ([...ours, 'billing'].includes(route)) floors[name] = 1
   }
   return {
     bench: 'end-to-end',
