@@ -31,15 +31,15 @@ it('explains where the credits went, oldest first', async () => {
   await store.deliver()
   const spend = (key) => store.billing.spend({ subject: 'ada', credit: 'tokens', amount: 5, key })
   const history = async () =>
-    explainText(await explain(store.bench.db, 'ada'), plain).match(/ada \w+ -?\d+ tokens,.*/g)
+    explainText(await explain(store.bench.db, 'ada'), plain).match(/ada -?\d+ tokens \(.*/g)
   await spend('job-0')
   expect(await history()).toEqual([
-    `ada grant 500 tokens, ${sale.order}`,
-    'ada spend -5 tokens, key job-0',
+    `ada 500 tokens (grant), ${sale.order}`,
+    'ada -5 tokens (spend), key job-0',
   ])
   for (let job = 1; job <= 20; job++) await spend(`job-${job}`)
   expect(await history()).toEqual(
-    Array.from({ length: 20 }, (_, at) => `ada spend -5 tokens, key job-${at + 1}`),
+    Array.from({ length: 20 }, (_, at) => `ada -5 tokens (spend), key job-${at + 1}`),
   )
 })
 
