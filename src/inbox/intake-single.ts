@@ -2,35 +2,12 @@
  * The intake statement for one delivery with one event, which is what most apps get. It writes the same
  * rows and returns the same columns as the statement for a batch, without its arrays, sorts and joins.
  */
-import type { Value } from '../postgres/executor.ts'
-import type { IncomingDelivery } from './intake-statement.ts'
 
 /** Raises `synchronous_commit` for this transaction if it is too weak to flush. */
 export const flushedCommit: string = `set_config('synchronous_commit', case when current_setting('synchronous_commit') in ('off', 'local')
       then 'on' else current_setting('synchronous_commit') end, true)`
 
-/** The values after the body, or undefined if the batch has more than one event. */
-export function singleValues(
-  [delivery, nextDelivery]: readonly IncomingDelivery[],
-  lockTimeoutMs: number,
-): Value[] | undefined {
-  const [event, nextEvent] = delivery?.events ?? []
-  if (!delivery || !event || nextDelivery || nextEvent) return undefined
-  const { provider, account, environment } = event.namespace
-  return [
-    Buffer.from(delivery.bodySha256),
-    provider,
-    account,
-    environment,
-    String(lockTimeoutMs),
-    event.eventId,
-    event.eventType,
-    event.occurredAt,
-    event.apiVersion,
-    ...(delivery.trace == null ? [] : [delivery.trace]),
-  ]
-}
-
+/** Takes the body, its hash, the namespace, the lock timeout and the event's columns. */
 export function singleSql(schema: string, isTraced: boolean): string {
   const today = `(now() at time zone 'UTC')::date`
   return `with settings as materialized (

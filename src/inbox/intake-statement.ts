@@ -6,8 +6,8 @@
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import type { TraceContext } from '../core/tracing.ts'
-import type { Statement } from '../postgres/executor.ts'
-import { flushedCommit, singleSql, singleValues } from './intake-single.ts'
+import type { Statement, Value } from '../postgres/executor.ts'
+import { flushedCommit, singleSql } from './intake-single.ts'
 import type { SourceNamespace } from './source.ts'
 import { namespaceKey } from './source.ts'
 
@@ -116,6 +116,28 @@ export function intakeStatement(
       ...(isTraced ? [columns.delivery.map((index) => batch[index]?.trace ?? null)] : []),
     ],
   }
+}
+
+/** The values of `singleSql` after the body, or undefined if the batch has more than one event. */
+function singleValues(
+  [delivery, nextDelivery]: readonly IncomingDelivery[],
+  lockTimeoutMs: number,
+): Value[] | undefined {
+  const [event, nextEvent] = delivery?.events ?? []
+  if (!delivery || !event || nextDelivery || nextEvent) return undefined
+  const { provider, account, environment } = event.namespace
+  return [
+    Buffer.from(delivery.bodySha256),
+    provider,
+    account,
+    environment,
+    String(lockTimeoutMs),
+    event.eventId,
+    event.eventType,
+    event.occurredAt,
+    event.apiVersion,
+    ...(delivery.trace == null ? [] : [delivery.trace]),
+  ]
 }
 
 interface Columns {
