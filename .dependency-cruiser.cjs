@@ -5,7 +5,7 @@ const layers = [
   ['inbox', 'ledger', 'outbox'],
   ['billing', 'providers'],
   ['config', 'maintenance', 'engine'],
-  ['report', 'reconciliation', 'admin'],
+  ['report', 'reconciliation', 'repair', 'app', 'import', 'admin'],
   ['parts.ts', 'hookledger.ts'],
   ['http', 'api', 'server', 'testing', 'drill'],
   ['cli'],

@@ -33,7 +33,7 @@ const exhaustive = [
   'test/{proofs,campaign,compatibility}/*.db.test.ts',
   'test/**/*plans.db.test.ts',
   'test/**/*.property.test.ts',
-  'test/admin/subjects/doors-reconciled.db.test.ts',
+  'test/app/subjects/doors-reconciled.db.test.ts',
   'test/cli/demo/simulation/run-simulation.test.ts',
   'test/docs/{examples,guides.db}.test.ts',
   'test/engine/{held-orders,many-workers}.db.test.ts',

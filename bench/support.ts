@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-import { applyErasure } from '../src/admin/erase/erase.ts'
+import { applyErasure } from '../src/app/erase.ts'
 import { indexCustomers } from '../src/maintenance/customer-index.ts'
 import { createDatabase } from '../src/postgres/pool.ts'
 

@@ -15,15 +15,15 @@ export type {
   EntitlementChange,
   EntitlementChangesOption,
 } from './config/entitlement-changes-option.ts'
-export type { RunOnceOptions, RunOnceResult } from './admin/invocations.ts'
+export type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
 export type { ReconcileRequest } from './hookledger.ts'
 export type { PassReport as ReconcileReport } from './reconciliation/pass-report.ts'
 export type { OpeningAnswer as OpenOrderResult } from './workflow/opening.ts'
 export type { GrantEnding } from './ledger/grant.ts'
 export type { GrantedEntitlement, GrantEnd, GrantRequest } from './workflow/grant.ts'
 export type { CustomerLink, SubjectMerge } from './workflow/subject-acts.ts'
-export type { ConfirmRequest } from './reconciliation/confirm/create-confirm.ts'
-export type { Confirmation } from './reconciliation/confirm/confirm.ts'
+export type { ConfirmRequest } from './app/confirm/create-confirm.ts'
+export type { Confirmation } from './app/confirm/confirm.ts'
 export type { CurrentEntitlement } from './ledger/current-entitlements.ts'
 export type { IngestOutcome, IngestRequest } from './inbox/receiver.ts'
 export { stripe, type StripeOptions } from './providers/stripe/stripe.ts'
@@ -64,12 +64,12 @@ export type { Destination, DestinationContract, EncodedSend } from './outbox/des
 export type { CallOutcome, LookupOutcome, OutgoingRequest, Receipt } from './outbox/destination.ts'
 export { defaultContract } from './outbox/destination.ts'
 export type { Notification, NotificationOptions } from './config/notification-options.ts'
-export type { Billing } from './admin/billing/billing-api.ts'
+export type { Billing } from './app/billing/billing-api.ts'
 export type {
   CheckoutConfirmation,
   CheckoutRequest,
   PortalRequest,
-} from './admin/billing/checkout.ts'
+} from './app/billing/checkout.ts'
 export type { BillingOptions, Hook, HookEvent, Hooks, Product } from './billing/options.ts'
 export type { BillingOverview } from './billing/overview.ts'
 export type { BillingAdapter } from './billing/adapter.ts'

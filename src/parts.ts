@@ -12,7 +12,7 @@ import { openTelemetry } from './observe/traces.ts'
 import { operationAdder } from './outbox/add.ts'
 import { createDispatcher, type Dispatcher } from './outbox/dispatcher.ts'
 import type { Database, Executor } from './postgres/executor.ts'
-import type { Repairs } from './reconciliation/repair/repairs.ts'
+import type { Repairs } from './repair/findings/repairs.ts'
 import { installation, type Installation } from './postgres/migrate.ts'
 import { describeDatabaseError } from './postgres/sqlstate.ts'
 import type { AppOperation } from './workflow/outbox-port.ts'
@@ -35,15 +35,15 @@ import {
   type Reconciler,
   type ReconcilerOptions,
 } from './reconciliation/reconciler.ts'
-import { repairsOf } from './reconciliation/repair/create-repairs.ts'
+import { repairsOf } from './repair/findings/create-repairs.ts'
 import { decideGathering, type RunOnceParts } from './engine/run-once.ts'
-import { watchShadow } from './admin/shadow/shadow-watch.ts'
+import { watchShadow } from './repair/shadow/shadow-watch.ts'
 import { inboxSources } from './config/sources.ts'
 import { runUpkeep, upkeepOnArrival } from './maintenance/upkeep.ts'
 import { createWorker, type Worker, type WorkerOptions } from './engine/worker.ts'
 import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
-import { Invocations } from './admin/invocations.ts'
+import { Invocations } from './app/invocations.ts'
 
 /** How long a pass decides at a time what it waits for, in milliseconds. */
 const decideMs = 1000

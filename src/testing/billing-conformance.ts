@@ -1,7 +1,7 @@
 /** The billing defaults that every adapter must meet, against a mock of its provider. */
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { linkCustomer } from '../admin/subjects/subjects.ts'
+import { linkCustomer } from '../app/subjects/subjects.ts'
 import type { SellerActions } from '../billing/simulator.ts'
 import type { HookledgerOptions } from '../config/options.ts'
 import { createHookledger, partsOf, type Hookledger } from '../hookledger.ts'

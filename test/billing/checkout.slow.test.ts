@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { catalogueProblems } from '../../src/admin/billing/check-ids.ts'
+import { catalogueProblems } from '../../src/app/billing/check-ids.ts'
 import { useStore } from './store.ts'
 
 const open = useStore()

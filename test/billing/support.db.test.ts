@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { applyErasure, subjectsBehind } from '../../src/admin/erase/erase.ts'
+import { applyErasure, subjectsBehind } from '../../src/app/erase.ts'
 import { explainText } from '../../src/cli/format/explain-text.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { explain } from '../../src/report/explain.ts'

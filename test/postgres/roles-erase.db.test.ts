@@ -1,7 +1,7 @@
 /** Erasure with separate log-ins: the role for privacy may, though it reads no body by it; no other one may. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
-import { applyErasure, planErasure } from '../../src/admin/erase/erase.ts'
+import { applyErasure, planErasure } from '../../src/app/erase.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
 import { deliverTo, probe, probeOptions, workOff } from '../support/probe.ts'
 import { subjectWorkflow } from '../support/subject-workflow.ts'

@@ -1,7 +1,7 @@
 /** What looks at the provider beside the worker's own loop, with separate log-ins: the rights of a worker suffice. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
-import { createRedecider } from '../../src/admin/redecide/run.ts'
+import { createRedecider } from '../../src/repair/redecide/run.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { RunReport } from '../../src/reconciliation/pass-report.ts'
 import { skip } from '../../src/workflow/decision.ts'

@@ -1,8 +1,8 @@
 /** Deciding anew, dry runs and the success page with separate log-ins, each with its own rights only. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
-import { createRedecider } from '../../src/admin/redecide/run.ts'
-import { runConfiguredDryRun } from '../../src/admin/dry-run/run.ts'
+import { createRedecider } from '../../src/repair/redecide/run.ts'
+import { runConfiguredDryRun } from '../../src/repair/dry-run/run.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
 import { roleName } from '../../src/postgres/roles.ts'

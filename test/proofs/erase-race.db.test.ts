@@ -1,7 +1,7 @@
 /** Erasing beside deliveries and workers: no promise breaks, and once the last event has come nothing is left. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { HookledgerError } from 'hookledger'
-import { applyErasure, planErasure } from '../../src/admin/erase/erase.ts'
+import { applyErasure, planErasure } from '../../src/app/erase.ts'
 import { audit, defaultAuditLimits } from '../../src/report/audit.ts'
 import { createProbe, probe, until, type Probe } from '../support/probe.ts'
 import { subjectWorkflow } from '../support/subject-workflow.ts'

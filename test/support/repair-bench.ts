@@ -7,7 +7,7 @@ import { stripe, type HookledgerOptions } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
 import { findingId } from '../../src/ledger/findings.ts'
 import { custom } from '../../src/outbox/destinations/custom.ts'
-import type { Repairs } from '../../src/reconciliation/repair/repairs.ts'
+import type { Repairs } from '../../src/repair/findings/repairs.ts'
 import { checkoutSessionCompleted, refundCreated } from '../../src/testing/stripe/stripe-events.ts'
 import { paymentIntentId } from '../../src/testing/stripe/stripe-ids.ts'
 import {

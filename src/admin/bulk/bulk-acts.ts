@@ -1,5 +1,5 @@
 /** What can be done with many things at once, and which things those are. */
-import type { ReplayableState } from '../replay/replay.ts'
+import type { ReplayableState } from '../../repair/replay/replay.ts'
 
 /** Events that are replayed. */
 export interface BulkEvents {

@@ -4,12 +4,12 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
-import { replayKeys, type ReplayableState, type ReplayedKeys } from '../replay/replay.ts'
+import { replayKeys, type ReplayableState, type ReplayedKeys } from '../../repair/replay/replay.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/finding-acts.ts'
 import { guarded } from '../guarded-database.ts'
 import type { AdminContext } from '../context.ts'
-import { repairsOf } from '../../reconciliation/repair/create-repairs.ts'
+import { repairsOf } from '../../repair/findings/create-repairs.ts'
 import { actsOver, lockOperation, Unchanged } from '../single-acts.ts'
 import type { BulkTarget, BulkWork } from './bulk-acts.ts'
 

@@ -1,6 +1,6 @@
 /** Finds what a bulk act is about, as it stands now. Reads only, and never more than can be planned. */
-import { nextKeys, requireSource } from '../replay/replay-lookup.ts'
-import { replayableTables } from '../replay/replay.ts'
+import { nextKeys, requireSource } from '../../repair/replay/replay-lookup.ts'
+import { replayableTables } from '../../repair/replay/replay.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
   mostTargets,

@@ -11,7 +11,7 @@ import {
 import type { Reference } from '../../report/reference.ts'
 import { isoTime, requiredTime, type IsoTime } from '../../report/row-values.ts'
 import type { BulkState } from './bulk-acts.ts'
-import { eventResultSql } from '../replay/failures.ts'
+import { eventResultSql } from '../../repair/replay/failures.ts'
 
 /** A bulk act; the keys are what the API sends. */
 export interface BulkView {

@@ -5,7 +5,7 @@
 import { z } from 'zod'
 import { actsOver, assignOnce, dismissOnce, retryOnce } from '../../admin/single-acts.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { replayEvent } from '../../admin/replay/replay.ts'
+import { replayEvent } from '../../repair/replay/replay.ts'
 import type { ActReport } from '../../outbox/acts.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { operationConfirm, requireConfirmed } from '../confirm.ts'

@@ -23,7 +23,7 @@ import type { Database } from '../../postgres/executor.ts'
 import { defineRoute, type ApiRoute } from '../route.ts'
 import { idText, moment, pageOf, pageQuery } from '../schemas.ts'
 import { by } from './acts.ts'
-import { replayResults } from '../../admin/replay/failures.ts'
+import { replayResults } from '../../repair/replay/failures.ts'
 
 const at = z.iso.datetime({ offset: true }).nullable().default(null)
 const named = idText.nullable().default(null)

@@ -3,7 +3,7 @@
  * typed is the subject itself.
  */
 import { z } from 'zod'
-import { applyErasure, planErasure, type ErasureReport } from '../../admin/erase/erase.ts'
+import { applyErasure, planErasure, type ErasureReport } from '../../app/erase.ts'
 import { requireConfirmed } from '../confirm.ts'
 import { defineRoute, type ApiRoute } from '../route.ts'
 import { idText, reasonText } from '../schemas.ts'

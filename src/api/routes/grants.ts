@@ -3,8 +3,8 @@
  * asked twice it is done once.
  */
 import { z } from 'zod'
-import { endGiven, giveAway } from '../../admin/subjects/doors.ts'
-import { linkCustomer, mergeSubjects } from '../../admin/subjects/subjects.ts'
+import { endGiven, giveAway } from '../../app/subjects/doors.ts'
+import { linkCustomer, mergeSubjects } from '../../app/subjects/subjects.ts'
 import { requireConfirmed } from '../confirm.ts'
 import { defineRoute, type ApiRoute } from '../route.ts'
 import { idText, reasonText } from '../schemas.ts'

@@ -4,9 +4,9 @@
  */
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
-import { createRedecider, type Redecider } from '../../admin/redecide/run.ts'
+import { createRedecider, type Redecider } from '../../repair/redecide/run.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import type { RedecisionPlan } from '../../admin/redecide/redecide-plan.ts'
+import type { RedecisionPlan } from '../../repair/redecide/redecide-plan.ts'
 import { stableText } from '../../workflow/difference.ts'
 import { requireConfirmed } from '../confirm.ts'
 import { requireEvent } from '../event-named.ts'

@@ -3,7 +3,7 @@
  * made again, and where anything differs nothing is done.
  */
 import { z } from 'zod'
-import { applyPlanned, planRepair } from '../../reconciliation/repair/repair-plans.ts'
+import { applyPlanned, planRepair } from '../../repair/findings/repair-plans.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { findFindings } from '../../report/findings.ts'

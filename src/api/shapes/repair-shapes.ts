@@ -1,6 +1,6 @@
 /** Plans of repairs and what applying them came to, as the API sends them. Amounts are texts. */
 import { z } from 'zod'
-import type { RepairPlan, RepairReport } from '../../reconciliation/repair/repair-plans.ts'
+import type { RepairPlan, RepairReport } from '../../repair/findings/repair-plans.ts'
 import { exactNumber, moment } from '../schemas.ts'
 
 const text = z.string()

@@ -4,8 +4,8 @@
  */
 import type { CommandDef } from 'citty'
 import { resolve } from 'node:path'
-import { Adoption, type AdoptCheck } from '../../admin/adopt/adopt.ts'
-import type { AdoptReport } from '../../admin/adopt/adopt-run.ts'
+import { Adoption, type AdoptCheck } from '../../import/adopt/adopt.ts'
+import type { AdoptReport } from '../../import/adopt/adopt-run.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'

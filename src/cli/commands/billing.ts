@@ -1,8 +1,8 @@
 /** `hookledger billing import|sync`. Both only preview unless `--apply` is given. */
 import type { CommandDef } from 'citty'
-import type { CommandOptions, Unfinished } from '../../admin/billing/commands.ts'
-import { importBilling, type ImportReport } from '../../admin/billing/import.ts'
-import { syncBilling, type SyncReport } from '../../admin/billing/sync.ts'
+import type { CommandOptions, Unfinished } from '../../import/billing/commands.ts'
+import { importBilling, type ImportReport } from '../../import/billing/import.ts'
+import { syncBilling, type SyncReport } from '../../import/billing/sync.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { RecordsError } from '../../workflow/records.ts'
 import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'

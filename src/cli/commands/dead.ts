@@ -12,7 +12,7 @@ import { withDatabase } from '../project.ts'
 import { sequencedOf } from '../sequenced.ts'
 import { reasonArgs, runReplay } from './replay.ts'
 import { columns, plural, relative } from '../format/table.ts'
-import { listFailures } from '../../admin/replay/failures.ts'
+import { listFailures } from '../../repair/replay/failures.ts'
 import { optionalTime } from '../time-option.ts'
 
 const since = {

@@ -1,6 +1,6 @@
 /** `hookledger doctor`: what the promises rest on, asked of the live server. Exit 3 when something is found. */
 import type { CommandDef } from 'citty'
-import { catalogueProblems } from '../../admin/billing/check-ids.ts'
+import { catalogueProblems } from '../../app/billing/check-ids.ts'
 import { fenceFileProblem } from '../../maintenance/fence-file.ts'
 import type { Diagnosis } from '../../postgres/diagnosis.ts'
 import { diagnose } from '../../postgres/doctor.ts'

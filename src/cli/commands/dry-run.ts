@@ -2,9 +2,9 @@
  * `hookledger replay --dry-run --since TIME`: decides history anew under the present code, writes nothing,
  * and tells what would differ. Exit 3 when anything does.
  */
-import { runConfiguredDryRun } from '../../admin/dry-run/run.ts'
-import type { DryRunDifference } from '../../admin/dry-run/dry-run-compare.ts'
-import type { DryRunReport } from '../../admin/dry-run/dry-run.ts'
+import { runConfiguredDryRun } from '../../repair/dry-run/run.ts'
+import type { DryRunDifference } from '../../repair/dry-run/dry-run-compare.ts'
+import type { DryRunReport } from '../../repair/dry-run/dry-run.ts'
 import { printableData } from '../../observe/printable.ts'
 import { usageError, type CommandWorld } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'

@@ -9,7 +9,7 @@ import {
   planErasure,
   subjectsBehind,
   type ErasureReport,
-} from '../../admin/erase/erase.ts'
+} from '../../app/erase.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { command, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'

@@ -3,7 +3,7 @@
  * of what it changes.
  */
 import type { CommandDef } from 'citty'
-import { endGiven, giveAway } from '../../admin/subjects/doors.ts'
+import { endGiven, giveAway } from '../../app/subjects/doors.ts'
 import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'

@@ -2,10 +2,10 @@
  * `hookledger replay EVENT --redecide`: decides anew what was skipped or contradicted. The plan is shown
  * first; it is applied as it was shown, or not at all.
  */
-import { createRedecider } from '../../admin/redecide/run.ts'
+import { createRedecider } from '../../repair/redecide/run.ts'
 import { formatMoney } from '../../core/money.ts'
-import type { RedecisionPlan } from '../../admin/redecide/redecide-plan.ts'
-import type { RecordedDecision } from '../../admin/replay/replay-lookup.ts'
+import type { RedecisionPlan } from '../../repair/redecide/redecide-plan.ts'
+import type { RecordedDecision } from '../../repair/replay/replay-lookup.ts'
 import { usageError, type CommandWorld } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'

@@ -10,7 +10,7 @@ import {
   repairsOf,
   type GivenPlan,
   type Repairs,
-} from '../../reconciliation/repair/create-repairs.ts'
+} from '../../repair/findings/create-repairs.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import type { FindingView } from '../../report/findings.ts'
@@ -21,7 +21,7 @@ import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { actorOf } from './replay.ts'
 import { choiceLines, planJson, planText, reportJson, reportText } from '../format/repair-text.ts'
-import { decoderFor } from '../../admin/text-file.ts'
+import { decoderFor } from '../../import/text-file.ts'
 
 const findingArg = {
   type: 'positional',

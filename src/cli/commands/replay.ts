@@ -10,14 +10,14 @@ import {
   replayMany,
   type ReplayPlan,
   type ReplayReport,
-} from '../../admin/replay/replay-many.ts'
-import { requireSource, type ReplayFilter } from '../../admin/replay/replay-lookup.ts'
+} from '../../repair/replay/replay-many.ts'
+import { requireSource, type ReplayFilter } from '../../repair/replay/replay-lookup.ts'
 import {
   replayEvent,
   type ReplayableState,
   type ReplayAnswer,
   type ReplayReason,
-} from '../../admin/replay/replay.ts'
+} from '../../repair/replay/replay.ts'
 import { command, usageError, type CommandWorld } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { warnUnknownTypes } from '../filter-warnings.ts'

@@ -1,7 +1,7 @@
 /** A test event from a file, signed by any configured source. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { decoderFor } from '../../admin/text-file.ts'
+import { decoderFor } from '../../import/text-file.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { fingerprint } from '../../core/fingerprint.ts'
 import type { SignedRequest } from '../../providers/provider.ts'

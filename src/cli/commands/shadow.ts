@@ -3,7 +3,7 @@
  * of a shadow, when what they state begins to count.
  */
 import type { CommandDef } from 'citty'
-import { compareShadow, endShadow } from '../../admin/shadow/shadow.ts'
+import { compareShadow, endShadow } from '../../repair/shadow/shadow.ts'
 import { listShadowDifferences, type ShadowDifferenceView } from '../../report/shadow.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { rowLimit } from '../limit.ts'

@@ -3,7 +3,7 @@
  * and why are recorded in the commit of what it changes.
  */
 import type { CommandDef } from 'citty'
-import { linkCustomer, mergeSubjects, subjectNow } from '../../admin/subjects/subjects.ts'
+import { linkCustomer, mergeSubjects, subjectNow } from '../../app/subjects/subjects.ts'
 import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'
 import { withDatabase } from '../project.ts'
 import { actorOf } from './replay.ts'

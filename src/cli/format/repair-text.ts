@@ -1,9 +1,5 @@
 /** Plans and repairs as a person reads them, and as `--json` prints them. */
-import type {
-  ChoiceOffer,
-  RepairPlan,
-  RepairReport,
-} from '../../reconciliation/repair/create-repairs.ts'
+import type { ChoiceOffer, RepairPlan, RepairReport } from '../../repair/findings/create-repairs.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { printableData } from '../../observe/printable.ts'
 import type { FindingView } from '../../report/findings.ts'

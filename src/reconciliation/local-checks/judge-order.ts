@@ -5,7 +5,7 @@
 import { formatMoney, parseFormattedMoney } from '../../core/money.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { grants, type Workflow } from '../../workflow/workflow.ts'
-import { decidedState } from '../repair/decided.ts'
+import { decidedState } from './decided.ts'
 import type { OrderDecision, StatedFigures } from './order-decisions.ts'
 
 /** What is wrong with an order: each text is one thing that differs. */

@@ -1,6 +1,6 @@
 /** What the decisions of orders say, read for those that are looked at closely. */
 import type { Executor } from '../../postgres/executor.ts'
-import type { DecidedMove } from '../repair/decided.ts'
+import type { DecidedMove } from './decided.ts'
 
 /** How much of an entitlement a decision stated, and until when. */
 export interface StatedFigures {

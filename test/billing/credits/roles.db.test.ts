@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { applyErasure } from '../../../src/admin/erase/erase.ts'
+import { applyErasure } from '../../../src/app/erase.ts'
 import { hasEntitlement } from '../../../src/billing/credits/has.ts'
 import { creditBalances, creditHistory, creditLots } from '../../../src/billing/credits/reads.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'

@@ -1,0 +1,213 @@
+/** The calls around a provider's hosted pages: checkout, its success page and the customer portal. */
+import type { CheckoutResult } from '../../billing/adapter.ts'
+import { readCutover } from '../../billing/context.ts'
+import { checkedName } from '../../billing/credits/input.ts'
+import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
+import { billingOrderId, type OrderKind } from '../../billing/routing.ts'
+import { readTag } from '../../billing/subject.ts'
+import { standings } from '../../billing/subscription/decide.ts'
+import { requireKnown } from '../../config/config-problem.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import { presentSubjects } from '../../ledger/merge-subjects.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { permanentId } from '../../postgres/permanent-id.ts'
+import { readOrderFor } from '../confirm/confirm-reads.ts'
+import type { Confirmation } from '../confirm/confirm.ts'
+import type { Confirm } from '../confirm/create-confirm.ts'
+import { linkCustomer } from '../subjects/subjects.ts'
+import { billingOf, checkedSubject, sellersOf, type BillingParts, type Seller } from './sellers.ts'
+
+/** The argument of `billing.checkout`. */
+export interface CheckoutRequest<Product extends string = string> {
+  readonly subject: string
+  readonly product: Product
+  readonly successUrl: string
+  readonly cancelUrl?: string | undefined
+  /** Default: 1. */
+  readonly quantity?: number | undefined
+  /** Default: the product's first source. */
+  readonly source?: string | undefined
+  /** Passed to the provider. They cannot replace the tag, the item or the customer. */
+  readonly params?: Readonly<Record<string, unknown>> | undefined
+}
+
+/** The argument of `billing.confirm`. */
+export interface CheckoutConfirmation {
+  /** The checkout's id. */
+  readonly id: string
+  /** The signed-in subject. Another subject's checkout is `unknown`. */
+  readonly subject: string
+  /** Default: the source that knows the checkout. */
+  readonly source?: string | undefined
+}
+
+/** The argument of `billing.portal`. */
+export interface PortalRequest {
+  readonly subject: string
+  readonly returnUrl: string
+  /** Default: the first source with a linked customer. */
+  readonly source?: string | undefined
+}
+
+const confirmMs = 5000
+
+/** The metadata entry that names the app and the subject. */
+export function tagOf({ config }: BillingParts, subject: string): { hookledger: string } {
+  return { hookledger: `${billingOf(config).catalogue.app}:${checkedSubject(subject)}` }
+}
+
+/** Creates a tagged checkout for the product's first id. */
+export async function checkout(
+  parts: BillingParts,
+  request: CheckoutRequest,
+): Promise<{ readonly url: string; readonly id: string }> {
+  const { config } = parts
+  const tag = tagOf(parts, request?.subject)
+  const { subject, product, successUrl, cancelUrl, quantity = 1, params = {} } = request
+  const { products } = billingOf(config).catalogue
+  requireKnown('product', String(product), products.keys())
+  const ids = products.get(product)?.ids
+  const [seller] = sellersOf(config, request.source ?? ids?.keys().next().value)
+  const id = ids?.get(seller?.name ?? '')?.[0]
+  if (seller === undefined || id === undefined)
+    throw invalid(
+      `product "${product}" has no id for source "${request.source}": add one to its ids`,
+    )
+  if (!Number.isSafeInteger(quantity) || quantity < 1)
+    throw invalid('quantity must be a positive integer')
+  if (typeof params !== 'object' || params === null) throw invalid('params must be an object')
+  requireUrl('successUrl', successUrl)
+  if (cancelUrl !== undefined) requireUrl('cancelUrl', cancelUrl)
+
+  // The cutover must precede the first sale, also on a host that has not run a worker yet.
+  await parts.registration.ensure()
+  const db = parts.database()
+  for (const { state, items } of await subscriptionsOf(db.schema, db, subject)) {
+    if (standings[state] !== undefined && items.some((item) => item.product === product))
+      throw new HookledgerError(
+        'HKL_BILLING_SUBSCRIBED',
+        `the subject already subscribes to "${product}" (${state}): send them to billing.portal instead`,
+      )
+  }
+  const customer = await linkedCustomer(db, seller, subject)
+  const customerKey = permanentId((await parts.installation()).id, [
+    'customer',
+    subject,
+    customer ?? '',
+  ])
+  const link = async (created: string): Promise<void> => {
+    const by = { reason: 'created for a checkout', actor: 'billing' }
+    await db.transaction((tx) =>
+      linkCustomer({ db, config }, tx, { source: seller.name, customer: created, subject, ...by }),
+    )
+  }
+  const input = { id, quantity, tag, successUrl, cancelUrl, params, customer, customerKey, link }
+  return seller.call((api) => seller.adapter.checkout(api, input))
+}
+
+/** Opens the portal of a linked customer. A tag is not enough, because buyers can edit tags. */
+export async function portal(
+  parts: BillingParts,
+  request: PortalRequest,
+): Promise<{ readonly url: string }> {
+  const subject = checkedSubject(request?.subject)
+  const { returnUrl } = request
+  requireUrl('returnUrl', returnUrl)
+  for (const seller of sellersOf(parts.config, request.source)) {
+    const customer = await linkedCustomer(parts.database(), seller, subject)
+    if (customer !== undefined)
+      return seller.call((api) => seller.adapter.portal(api, { customer, returnUrl }))
+  }
+  throw new HookledgerError(
+    'HKL_BILLING_NO_CUSTOMER',
+    'no customer is linked with the subject: call linkCustomer, or run "hookledger billing import --link"',
+  )
+}
+
+/** Finds the checkout, then confirms its subscription and its sale. */
+export async function confirmCheckout(
+  parts: BillingParts,
+  confirm: Confirm,
+  request: CheckoutConfirmation,
+): Promise<Confirmation> {
+  const subject = checkedSubject(request?.subject)
+  const id = checkedName(request.id, 'checkout id', 'HKL_CONFIRM_INVALID')
+  let outcome: 'unknown' | 'pending' = 'unknown'
+  for (const seller of sellersOf(parts.config, request.source)) {
+    const found = await seller
+      .call((api) => seller.adapter.findCheckout(api, id), confirmMs)
+      .catch(({ message }: Error) => {
+        parts.signals.emit('worker.loop.failed', { loop: 'confirm', message })
+        outcome = 'pending'
+        return null
+      })
+    if (found !== null) return confirmOrders(parts, confirm, { seller, subject, ...found })
+  }
+  return { outcome }
+}
+
+async function confirmOrders(
+  parts: BillingParts,
+  confirm: Confirm,
+  found: CheckoutResult & { readonly seller: Seller; readonly subject: string },
+): Promise<Confirmation> {
+  const { seller, subject, subscription, sale } = found
+  const db = parts.database()
+  const tag = readTag(billingOf(parts.config).catalogue.app, found.tag)
+  const present = await presentSubjects(db, db, [subject, tag.subject ?? subject])
+  if (tag.isForeign || present.get(subject) !== present.get(tag.subject ?? subject))
+    return { outcome: 'unknown' }
+  const results: Confirmation[] = []
+  const orderOf = (kind: OrderKind, id: string): string => billingOrderId(seller.provider, kind, id)
+  const add = async (order: string, kind: string, id: string): Promise<void> => {
+    results.push(await confirm({ source: seller.name, reference: { kind, id }, order, subject }))
+  }
+  if (subscription !== undefined)
+    await add(
+      orderOf('subscription', subscription),
+      seller.adapter.records.subscription,
+      subscription,
+    )
+  if (sale !== undefined) {
+    const order = orderOf('sale', sale.id)
+    // Revisiting a success page from before the cutover must not fulfill its sale a second time.
+    const isEarlier =
+      tag.subject === undefined &&
+      Date.parse(found.createdAt) < (await readCutover(db, seller.provider))
+    if (!isEarlier || (await readOrderFor(db, { order, subject })) !== null)
+      await add(order, sale.record, sale.id)
+  }
+  const [first = { outcome: 'pending' } as const] = results
+  if (first.outcome !== 'decided') return first
+  if (results.some(({ outcome }) => outcome === 'pending')) return { outcome: 'pending' }
+  return {
+    ...first,
+    entitlements: results.flatMap((each) => (each.outcome === 'decided' ? each.entitlements : [])),
+  }
+}
+
+/** The most recently linked customer. Links of guests' orders are not customers. */
+async function linkedCustomer(
+  db: Database,
+  { provider, account, environment }: Seller,
+  subject: string,
+): Promise<string | undefined> {
+  const s = db.schema
+  const [row] = await db.query<{ customer_id: string }>({
+    text: `select l.customer_id from ${s}customer_links l join ${s}sources n using (source_id)
+      where l.subject = any (${mergedSubjectsSql(s, '$4::text')}) and not starts_with(l.customer_id, n.provider || ':')
+        and n.provider = $1 and n.provider_account = $2 and n.environment = $3
+      order by l.linked_at desc limit 1`,
+    values: [provider, account, environment, subject],
+  })
+  return row?.customer_id
+}
+
+function requireUrl(field: string, value: unknown): void {
+  if (typeof value !== 'string' || !URL.canParse(value))
+    throw invalid(`${field} must be an absolute URL, such as https://example.com/account`)
+}
+
+function invalid(message: string): HookledgerError {
+  return new HookledgerError('HKL_BILLING_INVALID', message)
+}

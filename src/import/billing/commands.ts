@@ -1,0 +1,107 @@
+/** `billing import` and `sync` change nothing directly: they store events, and the workflows decide them. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Opening } from '../../billing/openings.ts'
+import type { Command } from '../../billing/routing.ts'
+import { storeMadeEvents } from '../../inbox/made-events.ts'
+import { recordAction } from '../../ledger/operator-actions.ts'
+import { createAsker } from '../../reconciliation/asker.ts'
+import type { Asker } from '../../reconciliation/pass-context.ts'
+import type { MadeEvent } from '../../workflow/records.ts'
+import type { BillingParts, Seller } from '../../app/billing/sellers.ts'
+
+/** The options that both commands take. */
+export interface CommandOptions {
+  /** Without it the command is a preview, which writes nothing. */
+  readonly apply?: { readonly reason: string; readonly actor: string } | undefined
+  readonly source?: string | undefined
+  readonly onProgress?: ((checked: number) => void) | undefined
+}
+
+/** Something that a command could not finish. */
+export interface Unfinished {
+  readonly id: string
+  readonly reason: string
+}
+
+const patienceMs = 30_000
+
+/** Registers the catalogue and records the command in the audit log, unless it is a preview. */
+export async function beginCommand(
+  parts: BillingParts,
+  action: Command['action'],
+  { apply: by }: CommandOptions,
+): Promise<void> {
+  if (by === undefined) return
+  await parts.registration.ensure()
+  const db = parts.database()
+  await recordAction(db.schema, db, {
+    action: `billing ${action}`,
+    target: 'billing:catalogue',
+    by,
+  })
+}
+
+/** Reads a seller's records at reconciliation's rate, with retries. */
+export function askerOf({ config }: BillingParts, seller: Seller): Asker {
+  const { callsPerSecond } = config.reconcileByHand
+  const source = { ...seller, source: { ...seller.source, records: seller.records } }
+  return createAsker(source, {
+    callsPerSecond,
+    budget: Infinity,
+    signal: new AbortController().signal,
+  })
+}
+
+/** The opening event with the command attached. The same run stores it once. */
+export function commandEvent({ id, made }: Opening<unknown>, command: Command): MadeEvent {
+  const eventId = `object:${command.action}:${made.eventType}:${id}:${command.run}`
+  return { ...made, eventId, body: { ...made.body, hookledger_command: command } }
+}
+
+/** Stores and decides events. Returns their keys. */
+export async function submit(
+  parts: BillingParts,
+  seller: Seller,
+  events: readonly MadeEvent[],
+): Promise<readonly bigint[]> {
+  const keys = await storeMadeEvents(parts.database(), 'reconciliation', seller, events)
+  await decide(parts, keys)
+  return keys
+}
+
+/** Decides what is still open of these events, and returns those that remain without a result. */
+export async function finish(parts: BillingParts, keys: readonly bigint[]): Promise<Unfinished[]> {
+  for (let at = 0; at < keys.length; at += 500) await decide(parts, keys.slice(at, at + 500))
+  const db = parts.database()
+  return db.query<Unfinished>({
+    text: `select coalesce(d.order_id, e.event_id) as id,
+        coalesce(d.reason, 'it is stored but not decided yet; a running worker retries it') as reason
+      from ${db.schema}inbox_events e left join lateral (
+        select * from ${db.schema}ledger_decisions where event_key = e.event_key and final
+        union all select * from ${db.schema}ledger_decisions where event_key = e.event_key and not final
+        order by final desc, decision_id desc limit 1) d on true
+      where e.event_key = any ($1::bigint[]) and (d.final and d.kind <> 'contradicted') is not true
+      order by e.event_key`,
+    values: [keys.map(String)],
+  })
+}
+
+/** Works until no event is ready or fetching, or until there has been no progress for a while. */
+async function decide(parts: BillingParts, keys: readonly bigint[]): Promise<void> {
+  const db = parts.database()
+  let [fewest, deadline] = [Infinity, Infinity]
+  while (performance.now() < deadline) {
+    const rows = await db.query<{ key: string }>({
+      text: `select event_key::text as key from ${db.schema}inbox_ready where event_key = any ($1::bigint[])
+        union select event_key::text from ${db.schema}inbox_gathers where event_key = any ($1::bigint[]) and waiting`,
+      values: [keys.map(String)],
+    })
+    if (rows.length === 0) return
+    if (rows.length < fewest) [fewest, deadline] = [rows.length, performance.now() + patienceMs]
+    else await sleep(50)
+    const open = rows.map(({ key }) => BigInt(key))
+    await parts.workOff(open)
+    await parts.gatherNow(open, 5000)
+    await parts.workOff(open)
+  }
+}
