@@ -7,7 +7,7 @@ const layers = [
   ['config', 'maintenance', 'engine'],
   ['report', 'reconciliation', 'repair', 'app', 'import', 'admin'],
   ['parts.ts', 'hookledger.ts'],
-  ['http', 'api', 'server', 'testing', 'drill'],
+  ['http', 'api', 'server', 'dev'],
   ['cli'],
 ].flat()
 const target = (name) =>
@@ -27,8 +27,8 @@ module.exports = {
       name: 'oracle-apart',
       comment: 'what judges the engine in a drill shares no code with it',
       severity: 'error',
-      from: { path: '^src/drill/oracle/' },
-      to: { path: '^src/', pathNot: ['^src/drill/oracle/'] },
+      from: { path: '^src/dev/drill/oracle/' },
+      to: { path: '^src/', pathNot: ['^src/dev/drill/oracle/'] },
     },
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {
@@ -40,7 +40,7 @@ module.exports = {
         pathNot: [
           '\\.d\\.ts$',
           '^src/index\\.ts$',
-          '^src/testing/index\\.ts$',
+          '^src/dev/testing/index\\.ts$',
           '^src/cli/main\\.ts$',
         ],
       },
@@ -56,7 +56,7 @@ module.exports = {
     {
       name: 'pg-in-postgres-only',
       severity: 'error',
-      from: { path: '^src/', pathNot: ['^src/(postgres|testing|drill)/', clientType] },
+      from: { path: '^src/', pathNot: ['^src/(postgres|dev)/', clientType] },
       to: { path: 'node_modules/pg/' },
     },
     {

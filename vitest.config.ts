@@ -34,7 +34,7 @@ const exhaustive = [
   'test/**/*plans.db.test.ts',
   'test/**/*.property.test.ts',
   'test/app/subjects/doors-reconciled.db.test.ts',
-  'test/cli/demo/simulation/run-simulation.test.ts',
+  'test/dev/demo/simulation/run-simulation.test.ts',
   'test/docs/{examples,guides.db}.test.ts',
   'test/engine/{held-orders,many-workers}.db.test.ts',
   'test/examples/testing-projects.db.test.ts',

@@ -1,5 +1,5 @@
 /** Stripe-shaped events of one size, each of an order of its own. */
-import { checkoutSessionCompleted } from '../src/testing/stripe/stripe-events.ts'
+import { checkoutSessionCompleted } from '../src/dev/testing/stripe/stripe-events.ts'
 
 /** An event and the bytes that a provider would send. */
 export interface CheckoutEvent {

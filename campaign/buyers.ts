@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type pg from 'pg'
 import { hookledger as demo } from '../examples/demo/hookledger.config.ts'
-import { spendConcurrently } from '../src/cli/demo/simulate-buyers.ts'
-import { lifeOf, nextBuyers } from '../src/cli/demo/simulation/buyer-lives.ts'
+import { spendConcurrently } from '../src/dev/demo/simulate-buyers.ts'
+import { lifeOf, nextBuyers } from '../src/dev/demo/simulation/buyer-lives.ts'
 import { createHookledger, partsOf } from '../src/hookledger.ts'
-import { stockCatalogue } from '../src/testing/stripe/catalogue-prices.ts'
-import type { StripeDouble } from '../src/testing/stripe/double/stripe-double.ts'
+import { stockCatalogue } from '../src/dev/testing/stripe/catalogue-prices.ts'
+import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
 
 /** The buyers, and the keys of the jobs that the app has confirmed to them. */
 export interface Buyers {

@@ -4,8 +4,8 @@
  */
 import { mkdirSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createCommitProxy } from '../src/drill/proxy/commit-proxy.ts'
-import type { SimulationResult } from '../src/cli/demo/simulation/simulation-report.ts'
+import { createCommitProxy } from '../src/dev/drill/proxy/commit-proxy.ts'
+import type { SimulationResult } from '../src/dev/demo/simulation/simulation-report.ts'
 import type { Violation } from '../test/support/oracle.ts'
 import { Coverage } from './coverage.ts'
 import { notDoneSince, type Healed } from './after-healing.ts'

@@ -3,8 +3,8 @@
  * has, say what that object is, and have the digest that it was stored under.
  */
 import type { Pool } from 'pg'
-import type { ObjectKind } from '../src/testing/stripe/double/object-kinds.ts'
-import type { StripeVerbs } from '../src/testing/stripe/double/verbs.ts'
+import type { ObjectKind } from '../src/dev/testing/stripe/double/object-kinds.ts'
+import type { StripeVerbs } from '../src/dev/testing/stripe/double/verbs.ts'
 
 const kinds: readonly ObjectKind[] = [
   'checkout.session',

@@ -2,20 +2,20 @@
  * Everything outside the product: the simulated provider with its records and its API, the sender of its webhooks, and
  * the mail service. Each keeps its own log as a file of lines, which no fault and no process of the product touches.
  */
-import { createRandom } from '../src/testing/stripe/double/random.ts'
-import { MailDouble } from '../src/cli/demo/mail-double/mail-double.ts'
-import { seededMailFaults } from '../src/cli/demo/mail-double/mail-faults.ts'
-import { serveMailDouble } from '../src/cli/demo/mail-double/serve.ts'
-import { serveStripeDouble } from '../src/testing/stripe/double/serve.ts'
+import { createRandom } from '../src/dev/testing/stripe/double/random.ts'
+import { MailDouble } from '../src/dev/demo/mail-double/mail-double.ts'
+import { seededMailFaults } from '../src/dev/demo/mail-double/mail-faults.ts'
+import { serveMailDouble } from '../src/dev/demo/mail-double/serve.ts'
+import { serveStripeDouble } from '../src/dev/testing/stripe/double/serve.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../src/testing/stripe/double/stripe-double.ts'
-import type { FaultRule } from '../src/testing/stripe/double/faults.ts'
+} from '../src/dev/testing/stripe/double/stripe-double.ts'
+import type { FaultRule } from '../src/dev/testing/stripe/double/faults.ts'
 import {
   createWebhookSender,
   type WebhookSender,
-} from '../src/testing/stripe/double/webhook-sender.ts'
+} from '../src/dev/testing/stripe/double/webhook-sender.ts'
 import { listLagMs } from './shop-options.ts'
 import type { ProviderTrouble } from './schedule.ts'
 

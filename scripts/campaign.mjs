@@ -14,7 +14,7 @@ const { name, version, type } = JSON.parse(readFileSync(`${root}/package.json`, 
 const exports = {
   '.': './src/index.js',
   './console': './src/server/console/index.js',
-  './testing': './src/testing/index.js',
+  './testing': './src/dev/testing/index.js',
 }
 writeFileSync(`${root}/.campaign/package.json`, JSON.stringify({ name, version, type, exports }))
 // about thirty processes are started in each campaign: one file of what they run starts in half the time

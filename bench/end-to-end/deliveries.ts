@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { paddle } from '../../src/providers/paddle/paddle.ts'
 import type { Source } from '../../src/providers/provider.ts'
-import { invoicePaid } from '../../src/testing/stripe/stripe-events.ts'
+import { invoicePaid } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { bodyBytes } from '../checkout-events.ts'
 import { benchSecret } from '../license.ts'
 import { requestBytes, signedBytes } from '../raw-client.ts'

@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 import { HookledgerError, type ErrorCode } from '../core/errors.ts'
 import { partsOf, type Hookledger, type TransactionLike } from '../hookledger.ts'
 import type { ExtraRoutes } from '../server/router.ts'
-import type { SimulatedPrices } from '../testing/stripe/catalogue-prices.ts'
+import type { SimulatedPrices } from '../dev/testing/stripe/catalogue-prices.ts'
 
 const names = ['hookledger.config.ts', 'hookledger.config.js', 'hookledger.config.mjs']
 

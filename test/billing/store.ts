@@ -8,12 +8,12 @@ import { decideGathering } from '../../src/engine/run-once.ts'
 import { sweepOnce } from '../../src/engine/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { audit } from '../../src/report/audit.ts'
-import { signStripe } from '../../src/testing/sign.ts'
-import { serveStripeDouble } from '../../src/testing/stripe/double/serve.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
+import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../src/testing/stripe/double/stripe-double.ts'
+} from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 import { emptyTables } from '../support/probe.ts'
 

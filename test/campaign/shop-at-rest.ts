@@ -8,7 +8,7 @@ import type { Judged } from '../../campaign/judge.ts'
 import { openWorld, signingSecret } from '../../campaign/world.ts'
 import { createHookledger, partsOf } from '../../src/hookledger.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
-import { runSimulation } from '../../src/cli/demo/simulation/run-simulation.ts'
+import { runSimulation } from '../../src/dev/demo/simulation/run-simulation.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
 /** A shop at rest. */

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { isQuiet } from '../../src/drill/oracle/judge.ts'
+import { isQuiet } from '../../src/dev/drill/oracle/judge.ts'
 import { installPacked, pinned, userEnvironment } from '../support/packed.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { listen, startCaseStripe } from './case-stripe.ts'

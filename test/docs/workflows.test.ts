@@ -3,8 +3,8 @@ import { afterEach, expect, it } from 'vitest'
 import {
   checkoutSessionAsyncPaymentSucceeded,
   checkoutSessionCompleted,
-} from '../../src/testing/stripe/stripe-events.ts'
-import { checkInMemory } from '../../src/drill/pure/check-in-memory.ts'
+} from '../../src/dev/testing/stripe/stripe-events.ts'
+import { checkInMemory } from '../../src/dev/drill/pure/check-in-memory.ts'
 import { writeExamples, type ExampleProject } from './example-project.ts'
 import { page } from './pages.ts'
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { runBatch, type RunReport } from '../../src/engine/run-batch.ts'
 import type { WorkContext } from '../../src/engine/work-batch.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { stripeApiVersion } from '../../src/testing/stripe/stripe-events.ts'
+import { stripeApiVersion } from '../../src/dev/testing/stripe/stripe-events.ts'
 import {
   clearHooks,
   createProbe,

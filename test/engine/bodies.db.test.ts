@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { signStripe } from '../../src/testing/sign.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../src/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
+import { checkoutSessionCompleted, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { createShop, shopSecret, type Shop } from '../support/shop.ts'
 
 let shop: Shop

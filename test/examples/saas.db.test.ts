@@ -6,19 +6,19 @@ import {
   reportTeams,
   subscriptionsOf,
   type TeamsReport,
-} from '../../src/cli/demo/simulate-teams.ts'
+} from '../../src/dev/demo/simulate-teams.ts'
 import { audit, defaultAuditLimits } from '../../src/report/audit.ts'
-import { isWorkedOff } from '../../src/cli/demo/summary.ts'
-import { signStripe } from '../../src/testing/sign.ts'
-import { prepareTeamCatalog, TeamLife } from '../../src/cli/demo/simulation/team-life.ts'
-import { planTeam, teamScenarios } from '../../src/cli/demo/simulation/team-scenarios.ts'
-import { createRandom } from '../../src/testing/stripe/double/random.ts'
-import { serveStripeDouble, type ServedDouble } from '../../src/testing/stripe/double/serve.ts'
+import { isWorkedOff } from '../../src/dev/demo/summary.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
+import { prepareTeamCatalog, TeamLife } from '../../src/dev/demo/simulation/team-life.ts'
+import { planTeam, teamScenarios } from '../../src/dev/demo/simulation/team-scenarios.ts'
+import { createRandom } from '../../src/dev/testing/stripe/double/random.ts'
+import { serveStripeDouble, type ServedDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../src/testing/stripe/double/stripe-double.ts'
-import { stripeBody } from '../../src/testing/stripe/stripe-events.ts'
+} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 
 const secret = 'whsec_of_organizations_0123456789'

@@ -10,15 +10,15 @@ import {
   subscriptionDeleted,
   subscriptionUpdated,
   type Play,
-} from '../../src/testing/index.ts'
-import { expectedTeams, type ExpectedTeam } from '../../src/cli/demo/simulation/expected-teams.ts'
-import { prepareTeamCatalog, TeamLife } from '../../src/cli/demo/simulation/team-life.ts'
-import { planTeam, teamScenarios } from '../../src/cli/demo/simulation/team-scenarios.ts'
-import { createRandom } from '../../src/testing/stripe/double/random.ts'
+} from '../../src/dev/testing/index.ts'
+import { expectedTeams, type ExpectedTeam } from '../../src/dev/demo/simulation/expected-teams.ts'
+import { prepareTeamCatalog, TeamLife } from '../../src/dev/demo/simulation/team-life.ts'
+import { planTeam, teamScenarios } from '../../src/dev/demo/simulation/team-scenarios.ts'
+import { createRandom } from '../../src/dev/testing/stripe/double/random.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../src/testing/stripe/double/stripe-double.ts'
+} from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { checkConfluence } from '../../src/workflow/confluence.ts'
 
 /** The app in memory, with this provider. */

@@ -18,7 +18,7 @@ describe('the testing guides', () => {
   })
 
   it('name every function of the testing kit', () => {
-    const called = [...page('src/testing/index.ts').text.matchAll(/^export \{ ([^}]+) \}/gm)]
+    const called = [...page('src/dev/testing/index.ts').text.matchAll(/^export \{ ([^}]+) \}/gm)]
       .flatMap(([, names = '']) => names.split(', '))
       .filter((name) => !name.startsWith('type ') && /^[a-z]/.test(name))
     const guides = pages().filter(({ path }) => /testing|simulated-stripe|adding-a/.test(path))

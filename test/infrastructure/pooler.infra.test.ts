@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
-import { createCommitProxy } from '../../src/drill/proxy/commit-proxy.ts'
+import { createCommitProxy } from '../../src/dev/drill/proxy/commit-proxy.ts'
 import type { Receiver } from '../../src/inbox/receiver.ts'
 import { eventBody, receiverOver, signed, storedEvents } from '../inbox/receiver-bench.ts'
 import { createCluster } from './support/cluster.ts'

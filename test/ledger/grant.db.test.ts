@@ -6,7 +6,7 @@ import { partsOf } from '../../src/hookledger.ts'
 import { audit } from '../../src/report/audit.ts'
 import { explain } from '../../src/report/explain.ts'
 import { status } from '../../src/report/status.ts'
-import { checkoutSessionCompleted } from '../../src/testing/stripe/stripe-events.ts'
+import { checkoutSessionCompleted } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { appTransaction } from '../support/app-transaction.ts'
 import { createShop, type Shop } from '../support/shop.ts'
 

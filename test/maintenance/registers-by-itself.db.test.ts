@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { money } from 'hookledger'
-import { signStripe } from '../../src/testing/sign.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../src/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
+import { checkoutSessionCompleted, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 import { shopOptions, shopSecret } from '../support/shop.ts'
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { FaultAction } from '../../src/testing/fault-plan.ts'
+import type { FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { startAdversary, type AdversarialDestination } from '../support/adversarial-destination.ts'
 import type { Driver } from '../support/failpoint-process.ts'
 import { createOutboxProof, type Opponent, type OutboxProof } from '../support/outbox-proof.ts'

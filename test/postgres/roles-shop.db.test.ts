@@ -13,7 +13,7 @@ import { listDead } from '../../src/report/dead.ts'
 import { explain } from '../../src/report/explain.ts'
 import { listFindings } from '../../src/report/lists/findings.ts'
 import { status } from '../../src/report/status.ts'
-import { signStripe } from '../../src/testing/sign.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
 import {
   chargeDisputeClosed,
   chargeDisputeCreated,
@@ -23,7 +23,7 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   stripeBody,
-} from '../../src/testing/stripe/stripe-events.ts'
+} from '../../src/dev/testing/stripe/stripe-events.ts'
 import { shopOptions, shopSecret } from '../support/shop.ts'
 import { createRoleBench, refusal, type RoleBench } from './role-logins.ts'
 

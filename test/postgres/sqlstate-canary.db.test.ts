@@ -10,12 +10,12 @@ import { logSignals } from '../../src/observe/log.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { migrate } from '../../src/postgres/migrate.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
-import { signStripe } from '../../src/testing/sign.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
 import {
   checkoutSessionCompleted,
   customerUpdated,
   stripeBody,
-} from '../../src/testing/stripe/stripe-events.ts'
+} from '../../src/dev/testing/stripe/stripe-events.ts'
 import { startPostgresForCrashTest, type CrashPostgres } from '../support/crash-postgres.ts'
 import { shopOptions, shopSecret } from '../support/shop.ts'
 import pgDriver from 'pg'

@@ -6,7 +6,10 @@ import { defaultLimits } from '../../src/core/limits.ts'
 import { createSignals } from '../../src/core/signals.ts'
 import { replayEvent } from '../../src/repair/replay/replay.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { checkoutSessionCompleted, stripeEvent } from '../../src/testing/stripe/stripe-events.ts'
+import {
+  checkoutSessionCompleted,
+  stripeEvent,
+} from '../../src/dev/testing/stripe/stripe-events.ts'
 import { createShop, type Shop } from '../support/shop.ts'
 
 let shop: Shop

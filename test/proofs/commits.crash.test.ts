@@ -7,13 +7,13 @@ import { installFailpoints, type Step } from '../../src/core/failpoints.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
 import { migrate } from '../../src/postgres/migrate.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { signStripe } from '../../src/testing/sign.ts'
-import { stripeBody } from '../../src/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
+import { stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
 import {
   createCommitProxy,
   type CommitFaultMode,
   type CommitProxy,
-} from '../../src/drill/proxy/commit-proxy.ts'
+} from '../../src/dev/drill/proxy/commit-proxy.ts'
 import { startPostgresForCrashTest, type CrashPostgres } from '../support/crash-postgres.ts'
 import { expectAllIsWell, workload, type Workload } from '../support/fault-cases.ts'
 import { until } from '../support/probe.ts'

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest'
-import type { FaultAction } from '../../src/testing/fault-plan.ts'
+import type { FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { playReceiverFaults, playWorkerFaults } from '../support/fault-cases.ts'
 
 /** All steps in one process: the nth batch or request meets the nth of them. */

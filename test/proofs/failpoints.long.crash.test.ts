@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest'
-import { faultActions, type FaultAction } from '../../src/testing/fault-plan.ts'
+import { faultActions, type FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { playReceiverFaults, playWorkerFaults } from '../support/fault-cases.ts'
 
 const cases = (letter: 'R' | 'W', last: number): [string, FaultAction][] =>

@@ -8,7 +8,7 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   refundFailed,
-} from '../../src/testing/stripe/stripe-events.ts'
+} from '../../src/dev/testing/stripe/stripe-events.ts'
 import {
   findViolations,
   invariants,

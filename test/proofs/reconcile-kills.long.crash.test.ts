@@ -1,6 +1,6 @@
 /** Every step of a reconciler with every action, and kills in the middle of windows. */
 import { afterEach, describe, it } from 'vitest'
-import { faultActions } from '../../src/testing/fault-plan.ts'
+import { faultActions } from '../../src/dev/testing/fault-plan.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import {
   createKillBench,

@@ -8,8 +8,8 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   refundFailed,
-} from '../../src/testing/stripe/stripe-events.ts'
-import { paymentIntentId } from '../../src/testing/stripe/stripe-ids.ts'
+} from '../../src/dev/testing/stripe/stripe-events.ts'
+import { paymentIntentId } from '../../src/dev/testing/stripe/stripe-ids.ts'
 import { expireDeferrals } from '../../src/engine/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { emptyTables } from '../support/probe.ts'

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ReadBody } from '../../src/providers/body.ts'
 import { readBody } from '../../src/providers/body.ts'
-import { invoicePaid, stripeBody } from '../../src/testing/stripe/stripe-events.ts'
+import { invoicePaid, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
 
 const read = (text: string, limits = {}): ReadBody => readBody(Buffer.from(text), limits)
 

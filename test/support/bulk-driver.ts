@@ -4,7 +4,7 @@ import pg from 'pg'
 import { createHookledger } from 'hookledger'
 import { runBulk } from '../../src/admin/bulk/bulk-run.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { installFaultPlanOf } from '../../src/testing/fault-plan.ts'
+import { installFaultPlanOf } from '../../src/dev/testing/fault-plan.ts'
 import { probeOptions, probeWorkflow } from './probe.ts'
 
 function say(line: string): void {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { isRunning } from '../../src/postgres/embedded/process-table.ts'
+import { isRunning } from '../../src/dev/postgres/process-table.ts'
 import { startPostgresForCrashTest } from './crash-postgres.ts'
 import type { CrashPostgres } from './crash-postgres.ts'
 import { queryOnce } from './once-query.ts'

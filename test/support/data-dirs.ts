@@ -14,8 +14,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isRunning } from '../../src/postgres/embedded/process-table.ts'
-import { stopOrphanedPostgres } from '../../src/postgres/embedded/start.ts'
+import { isRunning } from '../../src/dev/postgres/process-table.ts'
+import { stopOrphanedPostgres } from '../../src/dev/postgres/start.ts'
 
 const prefix = 'hookledger-test-'
 

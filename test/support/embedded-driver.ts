@@ -3,7 +3,7 @@
  * stops it when its input ends. It ignores SIGINT, and exits without stopping anything when told `exit`.
  */
 import { HookledgerError } from '../../src/core/errors.ts'
-import { startEmbeddedPostgres } from '../../src/postgres/embedded/start.ts'
+import { startEmbeddedPostgres } from '../../src/dev/postgres/start.ts'
 
 const dataDir = process.argv[2] ?? ''
 

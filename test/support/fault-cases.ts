@@ -5,7 +5,7 @@
 import { request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
-import { signStripe } from '../../src/testing/sign.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
 import {
   checkoutSessionCompleted,
   customerUpdated,
@@ -13,8 +13,8 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   stripeBody,
-} from '../../src/testing/stripe/stripe-events.ts'
-import type { FaultAction } from '../../src/testing/fault-plan.ts'
+} from '../../src/dev/testing/stripe/stripe-events.ts'
+import type { FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { startDriver, type Driver, type DriverSettings } from './failpoint-process.ts'
 import { findViolations, type AskedEffect, type SentDelivery } from './oracle.ts'
 import { actualLicenses, askedEffects, expectedLicenses } from './oracle-license.ts'

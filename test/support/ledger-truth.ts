@@ -6,8 +6,8 @@ import type pg from 'pg'
 import {
   expectedOutcomes,
   type ExpectedOutcome,
-} from '../../src/cli/demo/simulation/expected-outcome.ts'
-import type { StripeVerbs } from '../../src/testing/stripe/double/verbs.ts'
+} from '../../src/dev/demo/simulation/expected-outcome.ts'
+import type { StripeVerbs } from '../../src/dev/testing/stripe/double/verbs.ts'
 
 /** What the ledger must say of an order when all is known and mended. */
 export interface LedgerOrder {

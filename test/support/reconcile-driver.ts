@@ -8,7 +8,7 @@ import pg from 'pg'
 import { createHookledger } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
 import { outlast } from '../../src/reconciliation/outlast.ts'
-import { installFaultPlanOf } from '../../src/testing/fault-plan.ts'
+import { installFaultPlanOf } from '../../src/dev/testing/fault-plan.ts'
 import { reconcileSource, type ReconcileDriverSettings } from './reconcile-kills.ts'
 import { shopOptions } from './shop.ts'
 

@@ -7,12 +7,12 @@ import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
 import { stripe } from 'hookledger'
 import type { HookledgerOptions } from 'hookledger'
-import type { FaultAction } from '../../src/testing/fault-plan.ts'
-import { serveStripeDouble } from '../../src/testing/stripe/double/serve.ts'
+import type { FaultAction } from '../../src/dev/testing/fault-plan.ts'
+import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../src/testing/stripe/double/stripe-double.ts'
+} from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { startScript, type Driver } from './failpoint-process.ts'
 import {
   changesBetween,

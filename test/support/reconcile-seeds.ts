@@ -4,12 +4,12 @@
  */
 import type pg from 'pg'
 import type Stripe from 'stripe'
-import type { Step } from '../../src/cli/demo/simulation/order-life.ts'
-import type { SimulatedOrder } from '../../src/cli/demo/simulation/simulated-order.ts'
-import { listPrice } from '../../src/cli/demo/simulation/simulated-order.ts'
-import type { Random } from '../../src/testing/stripe/double/random.ts'
-import type { StripeDouble } from '../../src/testing/stripe/double/stripe-double.ts'
-import { paymentIntentSucceeded } from '../../src/testing/stripe/stripe-events.ts'
+import type { Step } from '../../src/dev/demo/simulation/order-life.ts'
+import type { SimulatedOrder } from '../../src/dev/demo/simulation/simulated-order.ts'
+import { listPrice } from '../../src/dev/demo/simulation/simulated-order.ts'
+import type { Random } from '../../src/dev/testing/stripe/double/random.ts'
+import type { StripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { paymentIntentSucceeded } from '../../src/dev/testing/stripe/stripe-events.ts'
 
 /** What a seed works with, once the world has been delivered and decided. */
 export interface SeedContext {

@@ -5,19 +5,19 @@
  * that seeded it.
  */
 import type Stripe from 'stripe'
-import { dealOrders } from '../../src/cli/demo/simulation/deal-orders.ts'
-import { OrderLife, type Step } from '../../src/cli/demo/simulation/order-life.ts'
-import { planScenario } from '../../src/cli/demo/simulation/scenarios.ts'
-import type { SimulatedOrder } from '../../src/cli/demo/simulation/simulated-order.ts'
+import { dealOrders } from '../../src/dev/demo/simulation/deal-orders.ts'
+import { OrderLife, type Step } from '../../src/dev/demo/simulation/order-life.ts'
+import { planScenario } from '../../src/dev/demo/simulation/scenarios.ts'
+import type { SimulatedOrder } from '../../src/dev/demo/simulation/simulated-order.ts'
 import {
   planSubscription,
   prepareCatalog,
-} from '../../src/cli/demo/simulation/subscription-lives.ts'
-import { createRandom, type Random } from '../../src/testing/stripe/double/random.ts'
+} from '../../src/dev/demo/simulation/subscription-lives.ts'
+import { createRandom, type Random } from '../../src/dev/testing/stripe/double/random.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../src/testing/stripe/double/stripe-double.ts'
+} from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { planSeed, type Seed } from './reconcile-seeds.ts'
 import { shopSecret } from './shop.ts'
 

@@ -8,8 +8,11 @@ import { partsOf } from '../../src/hookledger.ts'
 import { findingId } from '../../src/ledger/findings.ts'
 import { custom } from '../../src/outbox/destinations/custom.ts'
 import type { Repairs } from '../../src/repair/findings/repairs.ts'
-import { checkoutSessionCompleted, refundCreated } from '../../src/testing/stripe/stripe-events.ts'
-import { paymentIntentId } from '../../src/testing/stripe/stripe-ids.ts'
+import {
+  checkoutSessionCompleted,
+  refundCreated,
+} from '../../src/dev/testing/stripe/stripe-events.ts'
+import { paymentIntentId } from '../../src/dev/testing/stripe/stripe-ids.ts'
 import {
   RecordsError,
   type Fact,

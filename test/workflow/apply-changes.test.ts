@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { fulfill, move, type EntitlementClaim } from '../../src/workflow/decision.ts'
-import { play, type Play } from '../../src/testing/play.ts'
+import { play, type Play } from '../../src/dev/testing/play.ts'
 import { pay } from '../support/pay-events.ts'
 import { scripted, type Script } from '../support/scripted-workflow.ts'
 

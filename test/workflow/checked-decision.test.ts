@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { contradict, defer, effect, fulfill, move, skip } from '../../src/workflow/decision.ts'
-import { play } from '../../src/testing/play.ts'
+import { play } from '../../src/dev/testing/play.ts'
 import { pay, usd } from '../support/pay-events.ts'
 import { scripted } from '../support/scripted-workflow.ts'
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { checkConfluence } from '../../src/workflow/confluence.ts'
-import { play, type Play } from '../../src/testing/play.ts'
+import { play, type Play } from '../../src/dev/testing/play.ts'
 import { carelessWorkflow, factWorkflow, type Carelessness } from '../support/fact-workflow.ts'
 import {
   bodiesOf,

@@ -8,7 +8,7 @@ import type { OrderLedger } from '../../src/workflow/order.ts'
 import { createRegistry } from '../../src/workflow/registry.ts'
 import { resolveEvent, type Claim } from '../../src/workflow/resolve-event.ts'
 import type { Workflow } from '../../src/workflow/workflow.ts'
-import { play } from '../../src/testing/play.ts'
+import { play } from '../../src/dev/testing/play.ts'
 import { pay, usd, type PayBody } from '../support/pay-events.ts'
 import { scripted, type Script } from '../support/scripted-workflow.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { money } from '../../src/core/money.ts'
 import { contradict, fulfill, move, type EffectClaim } from '../../src/workflow/decision.ts'
-import { play, type Play } from '../../src/testing/play.ts'
+import { play, type Play } from '../../src/dev/testing/play.ts'
 import { pay, usd } from '../support/pay-events.ts'
 import { scripted, type Script, type ScriptedOptions } from '../support/scripted-workflow.ts'
 

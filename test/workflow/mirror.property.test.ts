@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { defer, effect, fulfill, mirrored } from '../../src/workflow/decision.ts'
-import { play, type Play } from '../../src/testing/play.ts'
+import { play, type Play } from '../../src/dev/testing/play.ts'
 import { planEvent, planWorkflow, type Plan, type PlanEvent } from '../support/plan-workflow.ts'
 import type { Workflow } from '../../src/workflow/workflow.ts'
 

@@ -6,7 +6,7 @@ import { byName, name, notOurs, orderId, waitFor } from '../../src/workflow/reso
 import { resolveEvent, settleWaiting } from '../../src/workflow/resolve-event.ts'
 import type { EventHandler, Workflow } from '../../src/workflow/workflow.ts'
 import { factsOfBody } from '../../src/workflow/body-event.ts'
-import { play } from '../../src/testing/play.ts'
+import { play } from '../../src/dev/testing/play.ts'
 import {
   anyTransition,
   definePay,

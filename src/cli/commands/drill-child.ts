@@ -1,8 +1,8 @@
 /** A child process of `drill`: one role of the product, to be killed at any step. */
 import type { CommandDef } from 'citty'
-import { runDrillChild } from '../../drill/child.ts'
-import type { ChildOrder, ChildReport, DrillWorld } from '../../drill/messages.ts'
-import { refuseOtherConnections } from '../../drill/own-connections.ts'
+import { runDrillChild } from '../../dev/drill/child.ts'
+import type { ChildOrder, ChildReport, DrillWorld } from '../../dev/drill/messages.ts'
+import { refuseOtherConnections } from '../../dev/drill/own-connections.ts'
 import { command, usageError } from '../command.ts'
 import { openProject } from '../project.ts'
 

@@ -5,7 +5,7 @@ import { decoderFor } from '../../import/text-file.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { fingerprint } from '../../core/fingerprint.ts'
 import type { SignedRequest } from '../../providers/provider.ts'
-import { eventsOf } from '../../testing/source-conformance.ts'
+import { eventsOf } from '../../dev/testing/source-conformance.ts'
 import { usageError, type CommandWorld } from '../command.ts'
 import { openProject } from '../project.ts'
 

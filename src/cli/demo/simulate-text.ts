@@ -1,13 +1,17 @@
 /** The summary of a simulation, and what to try next. */
 import type { StatusReport } from '../../report/status.ts'
-import type { EffectCount } from './summary.ts'
-import { isAfterTheWork, mailFaults, type MailFault } from './mail-double/mail-faults.ts'
-import type { SimulationCounts } from './simulation/simulation-report.ts'
+import type { EffectCount } from '../../dev/demo/summary.ts'
+import {
+  isAfterTheWork,
+  mailFaults,
+  type MailFault,
+} from '../../dev/demo/mail-double/mail-faults.ts'
+import type { SimulationCounts } from '../../dev/demo/simulation/simulation-report.ts'
 import type { Style } from '../format/output.ts'
-import type { BuyersReport } from './simulate-buyers.ts'
-import type { MailReport, MailService } from './simulate-mail.ts'
-import type { ReconciliationReport } from './simulate-reconciliation.ts'
-import type { TeamsReport } from './simulate-teams.ts'
+import type { BuyersReport } from '../../dev/demo/simulate-buyers.ts'
+import type { MailReport, MailService } from '../../dev/demo/simulate-mail.ts'
+import type { ReconciliationReport } from '../../dev/demo/simulate-reconciliation.ts'
+import type { TeamsReport } from '../../dev/demo/simulate-teams.ts'
 import { columns, duration, plural } from '../format/table.ts'
 
 /** What a simulation came to; the keys are what `--json` prints. */

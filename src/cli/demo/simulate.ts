@@ -6,32 +6,35 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Database } from '../../postgres/executor.ts'
 import { audit, defaultAuditLimits } from '../../report/audit.ts'
 import { status } from '../../report/status.ts'
-import { countEffects, isWorkedOff, orderResults } from './summary.ts'
-import { seededMailFaults } from './mail-double/mail-faults.ts'
-import { reportBuyers, spendConcurrently } from './simulate-buyers.ts'
-import { nextBuyers } from './simulation/buyer-lives.ts'
-import { demoChances } from './simulation/delivery-plan.ts'
-import { runSimulation } from './simulation/run-simulation.ts'
-import type { SimulationProgress, SimulationResult } from './simulation/simulation-report.ts'
-import type { SimulatedOrder } from './simulation/simulated-order.ts'
-import { tamperWith } from './simulation/tampering.ts'
-import { createRandom } from '../../testing/stripe/double/random.ts'
-import type { WebhookSender } from '../../testing/stripe/double/webhook-sender.ts'
+import { countEffects, isWorkedOff, orderResults } from '../../dev/demo/summary.ts'
+import { seededMailFaults } from '../../dev/demo/mail-double/mail-faults.ts'
+import { reportBuyers, spendConcurrently } from '../../dev/demo/simulate-buyers.ts'
+import { nextBuyers } from '../../dev/demo/simulation/buyer-lives.ts'
+import { demoChances } from '../../dev/demo/simulation/delivery-plan.ts'
+import { runSimulation } from '../../dev/demo/simulation/run-simulation.ts'
+import type {
+  SimulationProgress,
+  SimulationResult,
+} from '../../dev/demo/simulation/simulation-report.ts'
+import type { SimulatedOrder } from '../../dev/demo/simulation/simulated-order.ts'
+import { tamperWith } from '../../dev/demo/simulation/tampering.ts'
+import { createRandom } from '../../dev/testing/stripe/double/random.ts'
+import type { WebhookSender } from '../../dev/testing/stripe/double/webhook-sender.ts'
 import { usageError, type CommandWorld } from '../command.ts'
 import type { Output } from '../format/output.ts'
 import type { Project } from '../project.ts'
 import type { Mail } from './mail.ts'
 import type { Provider } from '../dev/provider.ts'
-import { isMailSettled, reportMail } from './simulate-mail.ts'
-import { reportTeams, subscriptionsOf } from './simulate-teams.ts'
+import { isMailSettled, reportMail } from '../../dev/demo/simulate-mail.ts'
+import { reportTeams, subscriptionsOf } from '../../dev/demo/simulate-teams.ts'
 import {
   isReconciledPast,
   reportReconciliation,
   timeIn,
   type Seeded,
-} from './simulate-reconciliation.ts'
+} from '../../dev/demo/simulate-reconciliation.ts'
 import { simulationText, type SimulationReport } from './simulate-text.ts'
-import { simulatedSources } from '../../testing/stripe/simulated-sources.ts'
+import { simulatedSources } from '../../dev/testing/stripe/simulated-sources.ts'
 
 /** What a simulation needs. */
 export interface SimulateOptions {

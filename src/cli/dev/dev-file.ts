@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { writeFileDurably } from '../../postgres/embedded/durable-file.ts'
-import { isRunning, readProcess } from '../../postgres/embedded/process-table.ts'
+import { writeFileDurably } from '../../dev/postgres/durable-file.ts'
+import { isRunning, readProcess } from '../../dev/postgres/process-table.ts'
 
 /** What the file says. `databaseUrl` is the owner's and holds a password. */
 export interface DevFile {

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { HookledgerError } from '../../core/errors.ts'
 import { createLog } from '../../observe/create-log.ts'
 import type { LogLevel } from '../../observe/log.ts'
-import { acquireDirectoryLock } from '../../postgres/embedded/directory-lock.ts'
+import { acquireDirectoryLock } from '../../dev/postgres/directory-lock.ts'
 import { migrate } from '../../postgres/migrate.ts'
 import { Closing } from '../closing.ts'
 import type { CommandWorld } from '../command.ts'
@@ -30,7 +30,7 @@ import { deliverTo, openProvider, type Provider } from './provider.ts'
 import { serve, type Serving } from '../serve.ts'
 import { listenForShutdown, type Shutdown } from '../shutdown.ts'
 import { requireDemoShop, simulate, type SimulateOptions } from '../demo/simulate.ts'
-import { simulatedSources } from '../../testing/stripe/simulated-sources.ts'
+import { simulatedSources } from '../../dev/testing/stripe/simulated-sources.ts'
 
 /** The port where none is asked for; another one when it is taken. */
 export const defaultPort = 4000

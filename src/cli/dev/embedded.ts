@@ -3,7 +3,7 @@
  * the same port, so that connections come back by themselves.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startEmbeddedPostgres, type EmbeddedPostgres } from '../../postgres/embedded/start.ts'
+import { startEmbeddedPostgres, type EmbeddedPostgres } from '../../dev/postgres/start.ts'
 import { tellFailure } from '../failure.ts'
 
 /** A database server that is kept running. */

@@ -5,16 +5,19 @@
  */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { stockCatalogue } from '../../testing/stripe/catalogue-prices.ts'
-import { servePage } from '../../testing/stripe/double/page-frame.ts'
-import { serveStripeDouble } from '../../testing/stripe/double/serve.ts'
-import { createStripeDouble, type StripeDouble } from '../../testing/stripe/double/stripe-double.ts'
+import { stockCatalogue } from '../../dev/testing/stripe/catalogue-prices.ts'
+import { servePage } from '../../dev/testing/stripe/double/page-frame.ts'
+import { serveStripeDouble } from '../../dev/testing/stripe/double/serve.ts'
+import {
+  createStripeDouble,
+  type StripeDouble,
+} from '../../dev/testing/stripe/double/stripe-double.ts'
 import {
   createWebhookSender,
   deliverEvents,
   type WebhookSender,
-} from '../../testing/stripe/double/webhook-sender.ts'
-import { sourceAt } from '../../testing/stripe/simulate-stripe.ts'
+} from '../../dev/testing/stripe/double/webhook-sender.ts'
+import { sourceAt } from '../../dev/testing/stripe/simulate-stripe.ts'
 import type { Project } from '../project.ts'
 import { storefront, type Store } from './storefront.ts'
 import type { Closing } from '../closing.ts'

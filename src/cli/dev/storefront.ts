@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { html } from 'hono/html'
 import type Stripe from 'stripe'
 import { partsOf, type Hookledger } from '../../hookledger.ts'
-import { checkoutList, priceText } from '../../testing/stripe/double/hosted-pages.ts'
-import type { PageResult } from '../../testing/stripe/double/page-frame.ts'
-import type { StripeDouble } from '../../testing/stripe/double/stripe-double.ts'
-import { isWorkedOff } from '../demo/summary.ts'
+import { checkoutList, priceText } from '../../dev/testing/stripe/double/hosted-pages.ts'
+import type { PageResult } from '../../dev/testing/stripe/double/page-frame.ts'
+import type { StripeDouble } from '../../dev/testing/stripe/double/stripe-double.ts'
+import { isWorkedOff } from '../../dev/demo/summary.ts'
 
 /** What the page sells. */
 export interface Store {

@@ -5,7 +5,7 @@ import {
   serveWithClient,
   paidSession,
   type ServedClient,
-} from '../../testing/stripe/double/stripe-client.ts'
+} from '../../dev/testing/stripe/double/stripe-client.ts'
 import { emptyTables } from '../../support/probe.ts'
 import { createShop, shopSecret, type Shop } from '../../support/shop.ts'
 

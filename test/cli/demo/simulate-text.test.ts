@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import type { MailReport } from '../../../src/cli/demo/simulate-mail.ts'
-import type { ReconciliationReport } from '../../../src/cli/demo/simulate-reconciliation.ts'
-import type { TeamsReport } from '../../../src/cli/demo/simulate-teams.ts'
+import type { MailReport } from '../../../src/dev/demo/simulate-mail.ts'
+import type { ReconciliationReport } from '../../../src/dev/demo/simulate-reconciliation.ts'
+import type { TeamsReport } from '../../../src/dev/demo/simulate-teams.ts'
 import { simulationText, type SimulationReport } from '../../../src/cli/demo/simulate-text.ts'
 
 const plain = (text: string): string => text

@@ -9,7 +9,7 @@ import { setup } from '../../../examples/shop/setup.ts'
 import type { Database } from '../../../src/postgres/executor.ts'
 import { migrate } from '../../../src/postgres/migrate.ts'
 import { createDatabase, createPool } from '../../../src/postgres/pool.ts'
-import type { SimulationResult } from '../../../src/cli/demo/simulation/simulation-report.ts'
+import type { SimulationResult } from '../../../src/dev/demo/simulation/simulation-report.ts'
 import type { Cluster } from './cluster.ts'
 
 /** Makes the schema and the shop's tables. */

@@ -3,7 +3,10 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { NamedEvent } from '../../../src/providers/provider.ts'
 import { stripe } from '../../../src/providers/stripe/stripe.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../../src/testing/stripe/stripe-events.ts'
+import {
+  checkoutSessionCompleted,
+  stripeBody,
+} from '../../../src/dev/testing/stripe/stripe-events.ts'
 import { delivery, stripeSecret } from '../deliveries.ts'
 
 const source = stripe({ signingSecrets: [stripeSecret] })

@@ -3,8 +3,11 @@ import fc from 'fast-check'
 import Stripe from 'stripe'
 import { describe, expect, it } from 'vitest'
 import { stripe } from '../../../src/providers/stripe/stripe.ts'
-import { signStripe } from '../../../src/testing/sign.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../../src/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../../src/dev/testing/sign.ts'
+import {
+  checkoutSessionCompleted,
+  stripeBody,
+} from '../../../src/dev/testing/stripe/stripe-events.ts'
 import { delivery, now, nowMs, otherStripeSecret, stripeSecret } from '../deliveries.ts'
 
 const source = stripe({ signingSecrets: [stripeSecret] })

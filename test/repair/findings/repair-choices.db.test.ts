@@ -5,7 +5,7 @@ import { audit } from '../../../src/report/audit.ts'
 import {
   checkoutSessionCompleted,
   checkoutSessionExpired,
-} from '../../../src/testing/stripe/stripe-events.ts'
+} from '../../../src/dev/testing/stripe/stripe-events.ts'
 import { license } from '../../../examples/shop/license.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'
 import { shopOptions } from '../../support/shop.ts'

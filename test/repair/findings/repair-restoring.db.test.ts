@@ -7,7 +7,7 @@ import { audit } from '../../../src/report/audit.ts'
 import {
   checkoutSessionCompleted,
   refundCreated,
-} from '../../../src/testing/stripe/stripe-events.ts'
+} from '../../../src/dev/testing/stripe/stripe-events.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'
 import { shopOptions } from '../../support/shop.ts'
 

@@ -2,8 +2,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { partsOf } from '../../../src/hookledger.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../../src/testing/stripe/stripe-events.ts'
-import { signStripe } from '../../../src/testing/sign.ts'
+import {
+  checkoutSessionCompleted,
+  stripeBody,
+} from '../../../src/dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../../src/dev/testing/sign.ts'
 import { createRoleBench, type RoleBench } from '../../postgres/role-logins.ts'
 import { PaymentProvider, repairOptions } from '../../support/repair-bench.ts'
 import { shopSecret } from '../../support/shop.ts'

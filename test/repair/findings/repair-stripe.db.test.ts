@@ -6,11 +6,14 @@ import { license } from '../../../examples/shop/license.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { audit } from '../../../src/report/audit.ts'
 import { explain } from '../../../src/report/explain.ts'
-import { serveStripeDouble, type ServedDouble } from '../../../src/testing/stripe/double/serve.ts'
+import {
+  serveStripeDouble,
+  type ServedDouble,
+} from '../../../src/dev/testing/stripe/double/serve.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../../src/testing/stripe/double/stripe-double.ts'
+} from '../../../src/dev/testing/stripe/double/stripe-double.ts'
 import type { RecordReference } from '../../../src/workflow/records.ts'
 import type { Workflow } from '../../../src/workflow/workflow.ts'
 import { createShop, shopOptions, shopSecret, type Shop } from '../../support/shop.ts'

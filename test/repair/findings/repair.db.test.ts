@@ -3,7 +3,7 @@ import { audit } from '../../../src/report/audit.ts'
 import {
   checkoutSessionCompleted,
   refundCreated,
-} from '../../../src/testing/stripe/stripe-events.ts'
+} from '../../../src/dev/testing/stripe/stripe-events.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'
 
 const by = { reason: 'the customer wrote in', actor: 'ada' }

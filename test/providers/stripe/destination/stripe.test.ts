@@ -7,13 +7,13 @@ import {
   stripeCalls,
   type StripeCallsOptions,
 } from '../../../../src/providers/stripe/destination/stripe.ts'
-import type { StripeDoubleOptions } from '../../../../src/testing/stripe/double/stripe-double.ts'
+import type { StripeDoubleOptions } from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
 import {
   manualClock,
   paidSession,
   serveWithClient,
   type ServedClient,
-} from '../../../testing/stripe/double/stripe-client.ts'
+} from '../../../dev/testing/stripe/double/stripe-client.ts'
 import {
   callWith,
   lookUpWith,

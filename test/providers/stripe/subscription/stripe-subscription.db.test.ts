@@ -7,11 +7,11 @@ import { partsOf } from '../../../../src/hookledger.ts'
 import {
   serveStripeDouble,
   type ServedDouble,
-} from '../../../../src/testing/stripe/double/serve.ts'
+} from '../../../../src/dev/testing/stripe/double/serve.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../../../src/testing/stripe/double/stripe-double.ts'
+} from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
 import { emptyTables } from '../../../support/probe.ts'
 import { createShop, shopSecret, type Shop } from '../../../support/shop.ts'
 

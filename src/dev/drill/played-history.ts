@@ -1,0 +1,132 @@
+/** A history of a workflow, ready to be delivered: its events signed as their provider signs them. */
+import type { ResolvedConfig } from '../../config/options.ts'
+import type { SignedRequest } from '../../providers/provider.ts'
+import { factsOfBody } from '../../workflow/body-event.ts'
+import type { History, Workflow } from '../../workflow/workflow.ts'
+import { slugsOf } from './drill-case.ts'
+import { drilledSource } from './drilled-options.ts'
+import type { AppActs, DrillWorld, Outlook, RecordedHistories } from './messages.ts'
+import { isLive, isMirror, isPaidBack, refundsOf } from './pure/derived-histories.ts'
+import type { SellerHistory } from './seller-histories.ts'
+import type { Signed } from './world/sender.ts'
+import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
+
+/** A history with the workflow that it is of. */
+export interface PlayedHistory {
+  readonly workflow: Workflow
+  readonly history: SellerHistory
+  readonly slug: string
+  /** Whether anything of it is sent to a destination. */
+  readonly sends: boolean
+  /** Whether the provider is asked while it is decided. */
+  readonly looks: boolean
+  /** Whether the provider's records have its events. */
+  readonly recorded: boolean
+  /** What happens when everything is paid back at its end; none where nothing is paid, or a mirror decides. */
+  readonly refunds: readonly object[]
+}
+
+/** Every history of a configuration's workflows, with what playing it in memory has shown. */
+export function historiesOf(
+  config: ResolvedConfig,
+  outlooks: Readonly<Record<string, Outlook>>,
+): readonly PlayedHistory[] {
+  const stripeSources = simulatedSources(config)
+  return config.workflows.flatMap((workflow) => {
+    const slugs = slugsOf((workflow.histories ?? []).map(({ name }) => name))
+    return (workflow.histories ?? []).map((history: SellerHistory, at) => {
+      const outlook = outlooks[`${workflow.name}/${history.name}`]
+      const recorded = workflow.sources.some((source) => stripeSources.has(source))
+      const canBePaidBack =
+        recorded &&
+        (workflow.generated !== undefined || !isMirror(workflow)) &&
+        !isPaidBack(history)
+      return {
+        workflow,
+        history,
+        slug: slugs[at] ?? '',
+        sends: outlook?.sends === true,
+        looks:
+          history.seller?.callsApi ??
+          (workflow.generated !== undefined ||
+            history.events.some(
+              (event) => workflow.handlers.get(factsOfBody(event).eventType)?.mirror !== undefined,
+            )),
+        recorded: history.seller?.isRecoverable ?? recorded,
+        refunds: canBePaidBack ? refundsOf(outlook?.standing ?? [], isLive(history)) : [],
+      }
+    })
+  })
+}
+
+/** The workflows, with the recorded histories added to the generated ones. */
+export function withHistories(
+  workflows: readonly Workflow[],
+  recorded: RecordedHistories,
+): Workflow[] {
+  return workflows.map((each) =>
+    each.generated ? { ...each, histories: recorded[each.name] } : each,
+  )
+}
+
+/** Whether the first batch requests fetches, so that the user's SQL for them runs in the second. */
+export function fetchesFirst({ workflow, history, looks }: PlayedHistory): boolean {
+  const fetches = (event: object): boolean => {
+    const handler = workflow.handlers.get(factsOfBody(event).eventType)
+    return handler?.skipsGather ? looks : (handler?.gather ?? handler?.mirror) !== undefined
+  }
+  if (workflow.generated === undefined) return history.events.every(fetches)
+  return looks || history.events.some(fetches)
+}
+
+/** The history under which a case is played: its own, or with more events. */
+export function withEvents(history: History, events: readonly object[]): History {
+  return { ...history, events: [...history.events, ...events] }
+}
+
+/** Events as they are delivered to the source of the workflow that takes them. */
+export function signedEvents(
+  played: Pick<PlayedHistory, 'workflow' | 'history'>,
+  config: ResolvedConfig,
+  world: DrillWorld,
+): readonly Signed[] {
+  return played.history.events.map((event) => {
+    const { eventId, eventType } = factsOfBody(event)
+    const handling = [played.workflow, ...config.workflows].find((each) =>
+      each.handlers.has(eventType),
+    )
+    const source = played.history.seller?.source ?? (handling ?? played.workflow).sources[0] ?? ''
+    const configured = config.sources.get(source)?.source
+    const sign = configured && drilledSource(source, configured, world).sign
+    // a drill plays in the test environment, whatever the factories say
+    const body = JSON.stringify('livemode' in event ? { ...event, livemode: false } : event)
+    const signed = (): SignedRequest =>
+      sign?.({ id: eventId, type: eventType, body }, Date.now()) ?? { body, headers: {} }
+    return { eventId, source, body: Buffer.from(signed().body), headers: () => signed().headers }
+  })
+}
+
+/** What the app does at the beginning of a history; null where it does nothing. */
+export function actsOf({ workflow, history }: PlayedHistory): AppActs | null {
+  const { open, customers } = history
+  if (open === undefined && customers === undefined) return null
+  return {
+    source: workflow.sources[0] ?? '',
+    customers: customers ?? {},
+    open:
+      open === undefined
+        ? null
+        : {
+            workflow: workflow.name,
+            id: open.id,
+            subject: open.subject,
+            expected:
+              open.expected === undefined
+                ? null
+                : {
+                    amount: String(open.expected.amount),
+                    currency: open.expected.currency,
+                  },
+          },
+  }
+}

@@ -1,0 +1,234 @@
+/**
+ * Plays every history of every workflow in memory, in ways in which it must end the same: again, by another clock, in every
+ * order, at other times, with every fact told twice; and with everything paid back, after which nothing may be left to use.
+ */
+import { checkConfluence } from '../../../workflow/confluence.ts'
+import { differences } from '../../../workflow/difference.ts'
+import { endOf, endText, HistoryRun, type RunEnd } from '../../../workflow/history-run.ts'
+import { seededRandom } from '../../../workflow/orderings.ts'
+import type { PlayRun } from '../../../workflow/play.ts'
+import type { History, Workflow } from '../../../workflow/workflow.ts'
+import type { Outlook, PureFault, PureReport } from '../messages.ts'
+import { atOtherTimes, toldTwice } from './derived-histories.ts'
+import { watchIo } from './io-watch.ts'
+import { checkPayments, checkRefund, standingOf, type Tell } from './money-checks.ts'
+import { atTime, otherTimes } from './other-clock.ts'
+
+/** How many of each check were played. */
+interface Found {
+  readonly faults: PureFault[]
+  readonly cases: Record<string, number>
+  readonly ends: Record<string, string>
+  readonly outlooks: Record<string, Outlook>
+}
+
+/** How it is played. */
+export interface PureOptions {
+  readonly seed: number
+  /** How many orders of a history of more than six events. */
+  readonly samples: number
+  /** The names of the sources that are Stripe's: of their money it is known what may happen to it. */
+  readonly stripeSources: ReadonlySet<string>
+}
+
+/** Checks workflows in memory. Never rejects for what a workflow does. */
+export async function checkInMemory(
+  workflows: readonly Workflow[],
+  options: PureOptions,
+): Promise<PureReport> {
+  const found: Found = { faults: [], cases: {}, ends: {}, outlooks: {} }
+  for (const workflow of workflows) {
+    const idle: string[] = []
+    for (const history of workflow.histories ?? []) {
+      const io = await watchIo(() => {
+        const why = checkOne(workflow, history, options, found)
+        if (why !== null) idle.push(why)
+      })
+      count(found, 'io')
+      if (io.size > 0)
+        found.faults.push({
+          fault: 'sends_outside_outbox',
+          workflow: workflow.name,
+          history: history.name,
+          detail: `${[...io].join(', ')} was started during a decision: use the outbox for external calls`,
+          schedule: [],
+        })
+    }
+    // one in which nothing happens may be right: a session that is never paid
+    const [why] = idle
+    if (why !== undefined && idle.length === workflow.histories?.length)
+      found.faults.push({
+        fault: 'nothing_happens',
+        workflow: workflow.name,
+        history: workflow.histories.map(({ name }) => name).join(', '),
+        detail: `no history has any effect, payment or entitlement, so the result is inconclusive: ${why}`,
+        schedule: [],
+      })
+  }
+  return found
+}
+
+function count(found: Found, name: string, times = 1): void {
+  found.cases[name] = (found.cases[name] ?? 0) + times
+}
+
+/** Checks a history; answers why nothing happened in it, null where something did. */
+function checkOne(
+  workflow: Workflow,
+  history: History,
+  { seed, samples, stripeSources }: PureOptions,
+  found: Found,
+): string | null {
+  const tell = (fault: string, detail: string, schedule: readonly string[] = []): void =>
+    void found.faults.push({
+      fault,
+      workflow: workflow.name,
+      history: history.name,
+      detail,
+      schedule,
+    })
+  try {
+    const first = played(workflow, history)
+    const name = `${workflow.name}/${history.name}`
+    found.ends[name] = endText(first)
+    const isStripe = workflow.sources.some((source) => stripeSources.has(source))
+    found.outlooks[name] = {
+      standing: isStripe ? standingOf(history, first) : [],
+      sends: [...first.drafts].length > 0,
+    }
+    for (const [event, why] of Object.entries(endOf(first).dead))
+      tell('dead_event', `${event} can never be decided: ${why}`)
+    count(found, 'again')
+    const again = played(workflow, history)
+    if (endText(again) !== endText(first)) {
+      tell(
+        'state_in_memory',
+        `a second run gives a different result: ${differ(endOf(again), endOf(first))}`,
+      )
+      // what follows compares ends, and would only say the same in other words
+      return null
+    }
+    if (!checkClock(workflow, history, first, found, tell)) return null
+    checkTimes(workflow, history, seed, found, tell)
+    checkTwice(workflow, history, first, found, tell)
+    if (isStripe) {
+      const money = {
+        workflow,
+        history,
+        run: first,
+        play: (other: History, order: readonly number[]) => played(workflow, other, order),
+      }
+      checkPayments(money, tell)
+      count(found, 'refund', checkRefund(money, tell))
+    }
+    const order = checkConfluence(workflow, [history], { seed, samples })
+    count(found, 'orders', order.checked)
+    for (const failure of order.failures)
+      tell('order_matters', failure.differs.join('; '), failure.order)
+    return whyIdle(workflow, first)
+  } catch (error) {
+    tell('history_fails', error instanceof Error ? error.message : String(error))
+    return null
+  }
+}
+
+/** Why a run came to nothing, event by event; null where it came to anything, be it a finding. */
+function whyIdle(workflow: Workflow, run: PlayRun): string | null {
+  const happened = [...run.orders.values()].some(
+    ({ state, payments, effects, entitlements }) =>
+      state !== workflow.initial || payments.length + effects.length + entitlements.length > 0,
+  )
+  if (happened || run.findings.length > 0 || run.events.some(({ state }) => state === 'dead'))
+    return null
+  return run.events
+    .slice(0, 3)
+    .map(({ event, outcome }) => `${event.eventType}: ${outcome?.reason ?? 'not decided'}`)
+    .join('; ')
+}
+
+function played(workflow: Workflow, history: History, order?: readonly number[]): PlayRun {
+  const run = new HistoryRun([workflow], history)
+  const natural = Array.from({ length: run.events }, (_, at) => at)
+  const steps = [...(run.opening === null ? [] : [run.opening]), ...(order ?? natural)]
+  return run.play(steps.map((step) => [step]))
+}
+
+function differ(actual: unknown, expected: unknown): string {
+  return differences(actual, expected).slice(0, 5).join('; ')
+}
+
+/** What an end comes to, without what may be said otherwise of the same fact. */
+function outcomeOf(end: RunEnd): unknown {
+  return Object.fromEntries(
+    Object.entries(end.orders).map(([id, { state, effects, entitlements }]) => [
+      id,
+      {
+        state,
+        effects: Object.keys(effects).sort(),
+        entitlements: Object.keys(entitlements).sort(),
+      },
+    ]),
+  )
+}
+
+/** Whether it ends the same whatever the clock of the machine says. */
+function checkClock(
+  workflow: Workflow,
+  history: History,
+  first: PlayRun,
+  found: Found,
+  tell: Tell,
+): boolean {
+  const expected = outcomeOf(endOf(first))
+  for (const time of otherTimes(history)) {
+    count(found, 'clock')
+    const wrong = differ(outcomeOf(endOf(atTime(time, () => played(workflow, history)))), expected)
+    if (wrong === '') continue
+    const clock = new Date(time).toISOString()
+    tell('decide_not_pure', `it reads the clock: at ${clock} the result differs: ${wrong}`)
+    return false
+  }
+  return true
+}
+
+function checkTimes(
+  workflow: Workflow,
+  history: History,
+  seed: number,
+  found: Found,
+  tell: Tell,
+): void {
+  const random = seededRandom(seed)
+  const inOrder = atOtherTimes(history, () => 0.999_999)
+  if (inOrder === null) return
+  const expected = outcomeOf(endOf(played(workflow, inOrder)))
+  for (const other of [atOtherTimes(history, 'reversed'), atOtherTimes(history, random)]) {
+    if (other === null) continue
+    count(found, 'times')
+    const actual = outcomeOf(endOf(played(workflow, other)))
+    const wrong = differ(actual, expected)
+    if (wrong === '') continue
+    const labels = (other.events as readonly { type?: string; created?: number }[]).map(
+      ({ type, created }) => `${type} made at ${created}`,
+    )
+    return tell('compares_timestamps', `other event timestamps change the result: ${wrong}`, labels)
+  }
+}
+
+function checkTwice(
+  workflow: Workflow,
+  history: History,
+  first: PlayRun,
+  found: Found,
+  tell: Tell,
+): void {
+  const twice = toldTwice(history)
+  if (twice === null) return
+  count(found, 'twice')
+  const wrong = differ(outcomeOf(endOf(played(workflow, twice))), outcomeOf(endOf(first)))
+  if (wrong !== '')
+    tell(
+      'effect_keyed_by_event',
+      `the same facts under other event ids change the result: ${wrong}`,
+    )
+}

@@ -1,0 +1,231 @@
+/** The billing defaults that every adapter must meet, against a mock of its provider. */
+import { deepEqual, equal, ok } from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { linkCustomer } from '../../app/subjects/subjects.ts'
+import type { SellerActions } from '../../billing/simulator.ts'
+import type { HookledgerOptions } from '../../config/options.ts'
+import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
+import type { SignedRequest, Source } from '../../providers/provider.ts'
+
+/** A mock of a provider's account. Both of its prices cost 1000 minor units per unit, tax included. */
+export interface MockSeller extends SellerActions {
+  readonly source: Source
+  readonly ids: { readonly once: string; readonly monthly: string }
+  /** The webhooks sent since the last call. */
+  takeDeliveries(): SignedRequest[]
+}
+
+const successUrl = 'https://app.example/paid'
+
+/** Runs the checks on an empty, migrated database. Every webhook arrives twice and in reverse order. */
+export async function checkBilling(
+  seller: MockSeller,
+  database: HookledgerOptions['database'],
+): Promise<void> {
+  const hookledger = createHookledger({
+    database,
+    sources: { seller: seller.source },
+    reconcile: { lagMs: 0, callsPerSecond: 1000, settleMs: 5000 },
+    gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
+    billing: {
+      products: {
+        once: {
+          ids: { seller: seller.ids.once },
+          entitlements: { seats: 1 },
+          credits: { tokens: 100 },
+        },
+        monthly: {
+          ids: { seller: seller.ids.monthly },
+          entitlements: { seats: 1 },
+          credits: { tokens: 100 },
+        },
+      },
+    },
+  })
+  try {
+    const shop = new Shop(seller, hookledger)
+    await checkPurchases(seller, shop)
+    await checkSubscription(seller, shop)
+    await checkTrial(seller, shop)
+    await checkLookups(seller, shop)
+    await shop.reconcile()
+    deepEqual(await shop.problems(), [], 'no finding is open and no event is unfinished')
+  } finally {
+    await hookledger.stop()
+  }
+}
+
+async function checkPurchases(seller: MockSeller, shop: Shop): Promise<void> {
+  let { sale } = await shop.buy('once', 2)
+  await shop.expect('quantity multiplies', 2, 200)
+  seller.refund(sale, 500)
+  await shop.expect('a partial refund takes its share of the credits', 2, 150)
+  const rest = seller.refund(sale, 1500)
+  await shop.expect('a full refund in parts takes everything', 0, 0)
+  if (seller.failRefund) {
+    seller.failRefund(rest)
+    await shop.expect('a failed refund restores', 2, 150)
+  }
+  if (seller.requestRefund) {
+    seller.requestRefund((await shop.buy('once')).sale, 1000)
+    await shop.expect('a pending refund takes nothing', 1, 100)
+  }
+  await shop.buy('once', 1, true)
+  await shop.expect('a 100% discount grants in full', 1, 100)
+  seller.refund((await shop.buy('once')).sale, 1000)
+  await shop.expect('a refund may arrive before its sale', 0, 0)
+
+  ;({ sale } = await shop.buy('once'))
+  seller.refund(sale, 100)
+  seller.takeDeliveries()
+  await shop.reconcile()
+  await shop.linkIfWaiting()
+  await shop.expect('reconciliation recovers lost webhooks', 1, 90)
+  if (!seller.dispute) return
+  ;({ sale } = await shop.buy('once'))
+  await shop.expect('a purchase grants', 1, 100)
+  for (const [outcome, seats] of [
+    ['lost', 0],
+    ['won', 1],
+  ] as const) {
+    seller.dispute(sale, outcome)
+    await shop.reconcile()
+    await shop.expect(`a dispute is ${outcome}`, seats, seats * 100)
+  }
+}
+
+async function checkSubscription(seller: MockSeller, shop: Shop): Promise<void> {
+  const { subscription } = await shop.buy('monthly', 3)
+  await shop.expect('the first period grants once', 3, 300)
+  seller.renew(subscription, true)
+  await shop.expect('a renewal adds credits', 3, 600)
+  seller.renew(subscription, false)
+  ok(
+    await shop.expect('a failed renewal keeps access and adds nothing', 3, 600),
+    'the grace period ends',
+  )
+  seller.end(subscription)
+  await shop.expect('an ended subscription keeps only its credits', 0, 600)
+}
+
+async function checkTrial(seller: MockSeller, shop: Shop): Promise<void> {
+  if (!seller.startTrial) return
+  const { subscription } = seller.startTrial(await shop.checkout('monthly'))
+  await shop.expect('a trial gives access and no credits', 1, 0)
+  seller.renew(subscription, true)
+  ok(!(await shop.expect('the first paid period adds credits', 1, 100)), 'access has no end')
+  if (seller.cancel) {
+    seller.cancel(subscription)
+    const end = await shop.expect('a scheduled cancellation keeps access', 1, 100)
+    ok(end && +end > Date.now() + 20 * 86_400_000, 'access ends with the period')
+  }
+  seller.end(subscription)
+  seller.takeDeliveries()
+  await shop.reconcile()
+  await shop.expect('reconciliation recovers a lost cancellation', 0, 100)
+}
+
+async function checkLookups(seller: MockSeller, shop: Shop): Promise<void> {
+  const { billing: adapter, calls } = seller.source
+  ok(adapter && calls, 'the source has a billing adapter and an API')
+  const api = calls.client('seller', AbortSignal.timeout(60_000))
+  ok(await adapter.knows(api, seller.ids.once), 'a listed id is known')
+  ok(!(await adapter.knows(api, '404')), 'another id is unknown')
+  equal(await adapter.findCheckout(api, '404'), null, 'an unknown checkout is not found')
+  const unpaid = await adapter.findCheckout(api, await shop.checkout('once'))
+  deepEqual([unpaid?.tag, unpaid?.sale], [`app:${shop.subject}`, undefined])
+  const { id } = await adapter.checkout(api, {
+    id: seller.ids.once,
+    quantity: 1,
+    tag: { hookledger: `other:${shop.subject}` },
+    successUrl,
+    cancelUrl: undefined,
+    params: {},
+    customer: undefined,
+    customerKey: randomUUID(),
+    link: async () => {},
+  })
+  seller.pay(id, false)
+  await shop.expect("another app's sale grants nothing", 0, 0)
+}
+
+/** The app's side. Each purchase has a new subject. */
+class Shop {
+  readonly #seller: MockSeller
+  readonly #hookledger: Hookledger
+  readonly #from = new Date(Date.now() - 60_000)
+  subject: string = ''
+
+  constructor(seller: MockSeller, hookledger: Hookledger) {
+    this.#seller = seller
+    this.#hookledger = hookledger
+  }
+
+  async checkout(product: string, quantity = 1): Promise<string> {
+    const subject = (this.subject = `user:${randomUUID()}`)
+    return (await this.#hookledger.billing.checkout({ subject, product, quantity, successUrl })).id
+  }
+
+  async buy(product: string, quantity = 1, free = false): Promise<ReturnType<MockSeller['pay']>> {
+    return this.#seller.pay(await this.checkout(product, quantity), free)
+  }
+
+  /** Returns when the access ends. */
+  async expect(rule: string, seats: number, tokens: number): Promise<Date | null | undefined> {
+    for (const { headers, body } of this.#seller.takeDeliveries().reverse()) {
+      const request = { source: 'seller', headers, rawBody: Buffer.from(body) }
+      for (const each of [request, request])
+        equal((await this.#hookledger.ingest(each)).status, 200)
+      await this.#hookledger.runOnce({ budgetMs: 30_000 })
+    }
+    await this.#hookledger.runOnce({ budgetMs: 30_000 })
+    const [access] = await this.#hookledger.entitlements(this.subject)
+    const actual = {
+      seats: Number(access?.quantity ?? 0),
+      tokens: await this.#hookledger.billing.balance(this.subject, 'tokens'),
+    }
+    deepEqual(
+      actual,
+      { seats, tokens },
+      `${rule}: got ${JSON.stringify([actual, ...(await this.problems())])}`,
+    )
+    return access?.validUntil
+  }
+
+  async reconcile(): Promise<void> {
+    const reconciler = await partsOf(this.#hookledger).reconciler({ decides: true })
+    const report = await reconciler.pass({
+      how: 'range',
+      actor: 'test',
+      from: this.#from,
+      to: new Date(),
+    })
+    ok(report.complete, 'reconciliation completes')
+  }
+
+  /** Where only the webhook carries the tag, a recovered sale waits for its customer to be linked. */
+  async linkIfWaiting(): Promise<void> {
+    const parts = partsOf(this.#hookledger)
+    const db = parts.database()
+    const [row] = await db.query<{ customer: string }>({
+      text: `select customer_id as customer from ${db.schema}customer_links where subject is null`,
+    })
+    if (!row || !this.#seller.losesTag) return
+    const link = {
+      ...row,
+      source: 'seller',
+      subject: this.subject,
+      reason: 'lost tag',
+      actor: 'test',
+    }
+    await db.transaction((tx) => linkCustomer({ db, config: parts.config }, tx, link))
+  }
+
+  problems(): Promise<object[]> {
+    const db = partsOf(this.#hookledger).database()
+    return db.query({
+      text: `select kind as what, evidence::text as why from ${db.schema}findings where state = 'open'
+        union all select event_type, coalesce(last_error, waits_for) from ${db.schema}webhook_inbox where state in ('dead', 'pending')`,
+    })
+  }
+}

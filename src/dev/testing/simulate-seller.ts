@@ -1,0 +1,91 @@
+/** Serves a billing adapter's simulator over HTTP, and signs its webhooks. */
+import { once } from 'node:events'
+import { createServer, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { json } from 'node:stream/consumers'
+import type { SellerSimulator } from '../../billing/simulator.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { SignedRequest, Source } from '../../providers/provider.ts'
+import type { MockSeller } from './billing-conformance.ts'
+
+/** A running simulator. Its `source` is the given one, pointed at it. */
+export interface SimulatedSeller extends MockSeller, SellerSimulator {
+  readonly apiBase: string
+  /** How many API requests it has received. */
+  readonly requests: number
+  close(): Promise<void>
+}
+
+/** A secret that is valid as text, hex and base64. */
+export const simulatedSecret: string = 'd0'.repeat(32)
+
+/**
+ * Starts an empty account with a one-time and a monthly price. The source's own secrets are not used.
+ *
+ * @example const seller = await simulateSeller(paddle({ signingSecrets: [] }))
+ */
+export async function simulateSeller({
+  provider,
+  billing,
+  standIn,
+}: Source): Promise<SimulatedSeller> {
+  if (!billing?.simulate || !standIn)
+    throw new HookledgerError(
+      'HKL_CONFIG_INVALID',
+      `${provider} has no simulator: give its billing adapter a simulate function`,
+    )
+  const simulator = await billing.simulate()
+  const ids = { once: '1001', monthly: '1002' }
+  simulator.addPrice(ids.once, 'once')
+  simulator.addPrice(ids.monthly, 'month')
+  const respond = async (request: IncomingMessage): Promise<object | undefined> =>
+    simulator.respond({
+      url: new URL(request.url ?? '/', 'http://localhost'),
+      body: request.method === 'POST' ? await json(request) : undefined,
+    })
+  const server = createServer((request, response) => {
+    seller.requests++
+    response.setHeader('content-type', 'application/json')
+    respond(request).then(
+      (body) => response.writeHead(body ? 200 : 404).end(JSON.stringify(body ?? {})),
+      (error: Error) => response.writeHead(400).end(JSON.stringify({ message: error.message })),
+    )
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const apiBase = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const source = standIn({ secret: simulatedSecret, apiKey: 'simulated', apiBase })
+  let count = 0
+  const sign = (event: object): SignedRequest => {
+    if (!source.sign) throw source.problem ?? new Error(`${provider} cannot sign its webhooks`)
+    const { type = '' } = event as { type?: string }
+    return source.sign({ id: `msg_${++count}`, type, body: JSON.stringify(event) }, Date.now())
+  }
+  const refund = simulator.refund.bind(simulator)
+  const requestRefund = simulator.requestRefund?.bind(simulator)
+  const seller = Object.assign(simulator, {
+    refund: withAmount(refund),
+    ...(requestRefund && { requestRefund: withAmount(requestRefund) }),
+    requests: 0,
+    source,
+    ids,
+    apiBase,
+    takeDeliveries: () => simulator.takeEvents().map(sign),
+    async close() {
+      server.closeAllConnections()
+      await once(server.close(), 'close')
+    },
+  })
+  return seller
+}
+
+/** Without this check, a missing amount would only show later, as a dead event. */
+function withAmount<Rest extends unknown[], Result>(
+  refund: (sale: string, amount: number, ...rest: Rest) => Result,
+): typeof refund {
+  return (sale, amount, ...rest) => {
+    if (Number.isSafeInteger(amount) && amount > 0) return refund(sale, amount, ...rest)
+    throw new TypeError(
+      `the refund's amount is ${amount}: pass a positive integer in minor units, such as 1000 for one unit of a simulated price`,
+    )
+  }
+}

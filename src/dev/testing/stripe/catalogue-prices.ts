@@ -1,0 +1,135 @@
+/** Creates the prices of a billing catalogue in the simulated Stripe. */
+import type Stripe from 'stripe'
+import type { Product, Products } from '../../../billing/options.ts'
+import { HookledgerError } from '../../../core/errors.ts'
+import type { StripeDouble } from './double/stripe-double.ts'
+import { stripeId } from './stripe-ids.ts'
+
+/** What a catalogue leaves to Stripe: the amount, and whether it recurs. */
+export interface SimulatedPrice {
+  /** In minor units. Default: 4900 once, or 2000 per interval. */
+  readonly amount?: number
+  /** Default: `usd`. */
+  readonly currency?: string
+  /** Default: inferred from the id, the product's name and its credit rules. */
+  readonly interval?: 'once' | 'day' | 'week' | 'month' | 'year'
+}
+
+/** Simulated prices by product name or catalogue id. */
+export type SimulatedPrices = Readonly<Record<string, SimulatedPrice>>
+
+/**
+ * Creates or updates a price for every id of a source. Returns each product's first price.
+ *
+ * @throws HookledgerError HKL_CONFIG_INVALID naming the entry of `prices` that is wrong
+ */
+export function stockCatalogue(
+  double: StripeDouble,
+  products: Products,
+  source: string,
+  prices: SimulatedPrices = {},
+): Map<string, Stripe.Price> {
+  checkPrices(prices, products)
+  const stocked = new Map<string, Stripe.Price>()
+  const { events } = double.hold(() => {
+    for (const [name, product] of Object.entries(products)) {
+      for (const id of [product.ids[source] ?? []].flat()) {
+        const { interval = inferInterval(id, name, product), ...rest } = {
+          ...prices[name],
+          ...prices[id],
+        }
+        const price = stock(double, name, id, { interval, ...rest })
+        if (!stocked.has(name)) stocked.set(name, price)
+      }
+    }
+  })
+  // Real prices exist before the app starts, so there is nothing to deliver.
+  for (const { id } of events) double.forget(id)
+  return stocked
+}
+
+function stock(
+  double: StripeDouble,
+  name: string,
+  key: string,
+  { interval = 'once', amount, currency = 'usd' }: SimulatedPrice,
+): Stripe.Price {
+  const known = double.all('price').find((price) => price.lookup_key === key)
+  const id = known?.id ?? (key.startsWith('price_') ? key : stripeId('price', key))
+  const product = key.startsWith('prod_') ? key : stripeId('prod', key)
+  double.forget(id)
+  double.forget(product)
+  double.createProduct({ id: product, name, defaultPrice: id })
+  return double.createPrice({
+    id,
+    product,
+    nickname: name,
+    currency: currency.toLowerCase(),
+    unitAmount: amount ?? (interval === 'once' ? 4900 : 2000),
+    ...(interval !== 'once' && { interval }),
+    ...(key !== id && key !== product && { lookupKey: key }),
+  })
+}
+
+/** Guesses from the id, the product's name and its credit rules whether a price recurs. */
+export function inferInterval(
+  id: string,
+  name: string,
+  { credits = {}, entitlements }: Product,
+): NonNullable<SimulatedPrice['interval']> {
+  for (const text of [id, name]) {
+    if (/lifetime|once|one.?time|pack/i.test(text)) return 'once'
+    if (/year|annual/i.test(text)) return 'year'
+    if (/month/i.test(text)) return 'month'
+    if (/week/i.test(text)) return 'week'
+  }
+  const rules = Object.values(credits).filter((rule) => typeof rule === 'object')
+  if (rules.some((rule) => rule.every)) return 'year'
+  const recurs =
+    rules.some((rule) => rule.expires === 'period' || rule.trial) ||
+    (entitlements && /subscription|plan|team|seat/i.test(name))
+  return recurs ? 'month' : 'once'
+}
+
+const fieldRules = new Map([
+  [
+    'amount',
+    {
+      accepts: (value: unknown) => Number.isSafeInteger(value) && Number(value) >= 0,
+      fix: 'use a whole number of minor units',
+    },
+  ],
+  [
+    'currency',
+    {
+      accepts: (value: unknown) => /^[a-z]{3}$/i.test(String(value)),
+      fix: 'use a code such as usd',
+    },
+  ],
+  [
+    'interval',
+    {
+      accepts: (value: unknown) => /^(?:once|day|week|month|year)$/.test(String(value)),
+      fix: 'use once, day, week, month or year',
+    },
+  ],
+])
+
+function checkPrices(prices: SimulatedPrices, products: Products): void {
+  const known = Object.entries(products).flatMap(([name, { ids }]) => [
+    name,
+    ...Object.values(ids).flat(),
+  ])
+  const invalid = (path: string, fix: string): Error =>
+    new HookledgerError('HKL_CONFIG_INVALID', `simulatedPrices.${path} is not valid: ${fix}`)
+  for (const [name, price] of Object.entries(prices)) {
+    if (!known.includes(name)) throw invalid(name, `use one of ${known.join(', ')}`)
+    if (typeof price !== 'object' || !price)
+      throw invalid(name, 'use { amount, currency, interval }')
+    for (const [field, value] of Object.entries(price)) {
+      const rule = fieldRules.get(field)
+      if (!rule?.accepts(value))
+        throw invalid(`${name}.${field}`, rule?.fix ?? 'use amount, currency or interval')
+    }
+  }
+}

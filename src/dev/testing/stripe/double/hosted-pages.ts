@@ -1,0 +1,157 @@
+/** Local replacements for Stripe's checkout page and customer portal. */
+import { html } from 'hono/html'
+import type Stripe from 'stripe'
+import { formatMoney, money } from '../../../../core/money.ts'
+import { missing } from './api-error.ts'
+import {
+  actionLabels,
+  checkoutState,
+  possibleActions,
+  runAction,
+  type CheckoutAction,
+  type CheckoutState,
+} from './checkout-actions.ts'
+import type { Markup, PageResult } from './page-frame.ts'
+import { sessionLines } from './session-lines.ts'
+import type { StripeVerbs } from './verbs.ts'
+
+/** Matches the request targets that are pages rather than API calls. */
+export const pagePath: RegExp = /^\/(?:c\/pay\/|p\/session\/|\?|$)/
+
+/** Renders the list of checkouts, a checkout or a portal session, or runs a checkout's action. */
+export function hostedPage(
+  stripe: StripeVerbs,
+  url: URL,
+  form: URLSearchParams | null,
+): PageResult {
+  const [, kind, , id = ''] = url.pathname.split('/')
+  if (kind === '') return { title: 'Checkouts', body: checkoutList(stripe, () => true) }
+  if (kind === 'p') {
+    const portal = stripe.find('billing_portal.session', id)
+    if (!portal) throw missing('portal session', id, 'id')
+    const list = checkoutList(stripe, ({ customer }) => customer === portal.customer)
+    return {
+      title: 'Customer portal',
+      body: html`${list}${backLink(webUrl(portal.return_url, id))}`,
+    }
+  }
+  const state = checkoutState(stripe, id)
+  if (form === null)
+    return {
+      title: 'Checkout',
+      body: checkoutPage(stripe, state, url.searchParams.has('declined')),
+    }
+  const action = form.get('action') ?? ''
+  const amount = form.get('amount')
+  runAction(stripe, id, action, {
+    email: form.get('email') || undefined,
+    amount: amount ? Number(amount) : undefined,
+  })
+  url.search = action === 'decline' ? 'declined' : ''
+  return (action === 'pay' && webUrl(state.session.success_url, id)) || url
+}
+
+/** The latest 20 matching checkouts, each with a link to its page. */
+export function checkoutList(
+  stripe: StripeVerbs,
+  matches: (session: Stripe.Checkout.Session) => boolean,
+): Markup {
+  const sessions = stripe.all('checkout.session').filter(matches).slice(-20).reverse()
+  if (sessions.length === 0) return html`<p>No checkouts yet.</p>`
+  const rows = sessions.map(
+    ({ id, metadata }) =>
+      html`<tr>
+        <td><a href="/c/pay/${id}">${sessionLines(stripe, id)?.map(lineText).join(', ')}</a></td>
+        <td>${metadata?.['hookledger']}</td>
+        <td>${statusText(checkoutState(stripe, id))}</td>
+      </tr>`,
+  )
+  return html`<p>Open a checkout to refund, dispute, renew or cancel it.</p>
+    <table>
+      ${rows}
+    </table>`
+}
+
+/** A price such as `20.00 USD a month`. */
+export function priceText({ unit_amount, currency, recurring }: Stripe.Price): string {
+  return `${amountText(unit_amount, currency)} ${recurring ? `a ${recurring.interval}` : 'once'}`
+}
+
+function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boolean): Markup {
+  const { id, amount_total, currency, cancel_url, success_url, customer_email } = state.session
+  const actions = possibleActions(stripe, state)
+  const lines = sessionLines(stripe, id)?.map(
+    (line) =>
+      html`<tr>
+        <td>${lineText(line)}</td>
+        <td>${line.price && priceText(line.price)}</td>
+      </tr>`,
+  )
+  const buttons = (Object.keys(actions) as CheckoutAction[]).map(
+    (name) => html`<button name="action" value="${name}">${actionLabels[name]}</button>`,
+  )
+  return html`<table>
+      ${lines}
+      <tr>
+        <th>Total</th>
+        <td>${amountText(amount_total, currency!)}</td>
+      </tr>
+    </table>
+    <p role="status">${statusText(state)}</p>
+    ${declined && actions.pay && html`<p role="alert">Your card was declined. You can try again.</p>`}
+    <form method="post" action="/c/pay/${id}">
+      ${
+        actions.pay &&
+        html`<p>
+          <label
+            >Email
+            <input
+              name="email"
+              type="email"
+              value="${customer_email}"
+              placeholder="buyer@example.com"
+          /></label>
+        </p>`
+      }
+      ${
+        actions.refund &&
+        html`<p>
+          <label
+            >Amount in minor units
+            <input name="amount" type="number" min="1" placeholder="All that is left"
+          /></label>
+        </p>`
+      }
+      ${buttons}
+    </form>
+    ${backLink(webUrl(actions.pay ? cancel_url : success_url, id))}`
+}
+
+function statusText({ session, subscription, charge, dispute }: CheckoutState): string {
+  return [
+    session.payment_status === 'unpaid' ? 'Not paid' : 'Paid',
+    subscription && `subscription ${subscription.status}`,
+    charge?.amount_refunded && `${amountText(charge.amount_refunded, charge.currency)} refunded`,
+    dispute && `dispute ${dispute.status}`,
+  ]
+    .filter(Boolean)
+    .join(', ')
+    .replaceAll('_', ' ')
+}
+
+function lineText({ quantity, description }: Stripe.LineItem): string {
+  return `${quantity} × ${description ?? 'item'}`
+}
+
+function amountText(amount: number | null, currency: string): string {
+  return formatMoney(money(amount ?? 0, currency))
+}
+
+function webUrl(template: string | null, id: string): URL | undefined {
+  const text = template?.replaceAll('{CHECKOUT_SESSION_ID}', id) ?? ''
+  return /^https?:/i.test(text) && URL.canParse(text) ? new URL(text) : undefined
+}
+
+function backLink(url: URL | undefined): Markup | undefined {
+  return url && html`<p><a href="${url.href}">Back to the app</a></p>`
+}

@@ -1,0 +1,152 @@
+/** A simulated Stripe for an app's tests. Each action resolves once Hookledger has processed its events. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type Stripe from 'stripe'
+import { HookledgerError } from '../../../core/errors.ts'
+import { partsOf, type Hookledger } from '../../../hookledger.ts'
+import type { StripeSource } from '../../../providers/stripe/stripe.ts'
+import { signStripe } from '../sign.ts'
+import { stockCatalogue, type SimulatedPrices } from './catalogue-prices.ts'
+import {
+  actionLabels,
+  runAction,
+  type ActionInput,
+  type CheckoutAction,
+} from './double/checkout-actions.ts'
+import { pagePath } from './double/hosted-pages.ts'
+import { serveStripeDouble } from './double/serve.ts'
+import { createStripeDouble, type StripeDouble } from './double/stripe-double.ts'
+
+type Actions = Record<CheckoutAction, (checkoutId: string, input?: ActionInput) => Promise<void>>
+
+/** A running simulation. Its actions take the id that `billing.checkout` returned. */
+export interface SimulatedStripe extends Actions {
+  /** The options for `stripe()`. */
+  readonly options: { signingSecrets: string[]; apiKey: string; apiBase: string }
+  /** The same values, for a configuration that reads environment variables. */
+  readonly env: Record<'STRIPE_WEBHOOK_SECRET' | 'STRIPE_API_KEY' | 'STRIPE_API_BASE', string>
+  /** For anything that the actions do not cover. Call `settle` afterwards. */
+  readonly double: StripeDouble
+  /** Creates the prices of the catalogue, and delivers events to this Hookledger from now on. */
+  connect(hookledger: Hookledger, prices?: SimulatedPrices): void
+  /** Delivers and processes all new events. Rejects with the error of an event that failed. */
+  settle(): Promise<void>
+  close(): Promise<void>
+}
+
+const signingSecret = 'whsec_simulated_0123456789abcdef'
+const apiKey = 'sk_test_simulated_0123456789'
+const settleMs = 60_000
+
+/**
+ * Starts a simulated Stripe on a free local port.
+ *
+ * @example
+ * const simulated = await simulateStripe()
+ * const hookledger = createHookledger({ sources: { stripe: stripe(simulated.options) }, billing })
+ * simulated.connect(hookledger)
+ * await simulated.pay((await hookledger.billing.checkout({ subject, product, successUrl })).id)
+ */
+export async function simulateStripe(): Promise<SimulatedStripe> {
+  const double = createStripeDouble({ signingSecret })
+  const events: Stripe.Event[] = []
+  double.onEvent((event) => events.push(event))
+  let target: { hookledger: Hookledger; source: string } | undefined
+  let queue = Promise.resolve()
+  const enqueue = (): Promise<void> =>
+    (queue = queue.then(() => {
+      if (!target)
+        throw new HookledgerError(
+          'HKL_CONFIG_INVALID',
+          'the simulated Stripe has no receiver: call connect(hookledger) first',
+        )
+      return deliver(target.hookledger, target.source, events.splice(0))
+    }))
+  const settle = (): Promise<void> =>
+    enqueue().catch((error: unknown) => {
+      queue = Promise.resolve()
+      throw error
+    })
+  const served = await serveStripeDouble({
+    ...double,
+    async handleRequest(request, response) {
+      await double.handleRequest(request, response)
+      // A failure after a click on a page stays in the queue, so the next settle() reports it.
+      if (request.method === 'POST' && pagePath.test(request.url ?? ''))
+        await enqueue().catch(() => {})
+    },
+  })
+  const actions = Object.keys(actionLabels).map((name) => [
+    name,
+    async (id: string, input?: ActionInput) => {
+      runAction(double, id, name, input)
+      await settle()
+    },
+  ])
+  return {
+    ...(Object.fromEntries(actions) as Actions),
+    options: { signingSecrets: [signingSecret], apiKey, apiBase: served.url },
+    env: {
+      STRIPE_WEBHOOK_SECRET: signingSecret,
+      STRIPE_API_KEY: apiKey,
+      STRIPE_API_BASE: served.url,
+    },
+    double,
+    settle,
+    connect(hookledger, prices) {
+      const source = sourceAt(hookledger, served.url)
+      if (source === undefined)
+        throw new HookledgerError(
+          'HKL_CONFIG_INVALID',
+          'no source uses this simulated Stripe: pass its options to stripe()',
+        )
+      stockCatalogue(double, partsOf(hookledger).options.billing?.products ?? {}, source, prices)
+      target = { hookledger, source }
+    },
+    async close() {
+      await queue.catch(() => {})
+      await served.close()
+      double.close()
+    },
+  }
+}
+
+/** The name of the Stripe source that calls the API at this address. */
+export function sourceAt(hookledger: Hookledger, apiBase: string): string | undefined {
+  const { sources } = partsOf(hookledger).config
+  return [...sources.values()].find(
+    ({ source }) => (source as Partial<StripeSource>).api?.base === apiBase,
+  )?.name
+}
+
+async function deliver(
+  hookledger: Hookledger,
+  source: string,
+  events: readonly Stripe.Event[],
+): Promise<void> {
+  for (const event of events) {
+    const body = JSON.stringify(event)
+    const { status } = await hookledger.ingest({
+      source,
+      headers: signStripe(body, signingSecret),
+      rawBody: Buffer.from(body),
+    })
+    if (status !== 200)
+      throw new Error(
+        `${event.type} was rejected with status ${status}: check the signing secret, and run "hookledger migrate" on the test database`,
+      )
+  }
+  const db = partsOf(hookledger).database()
+  for (const until = performance.now() + settleMs; performance.now() < until; await sleep(20)) {
+    const { idle } = await hookledger.runOnce({ budgetMs: settleMs, checks: false })
+    const [left] = await db.query<{ event_type: string; last_error: string | null }>({
+      text: `select event_type, last_error from ${db.schema}webhook_inbox
+        where event_id = any ($1::text[]) and state in ('pending', 'dead') order by last_error limit 1`,
+      values: [events.map(({ id }) => id)],
+    })
+    if (idle && !left) return
+    if (left?.last_error) throw new Error(`${left.event_type} failed: ${left.last_error}`)
+  }
+  throw new Error(
+    `the events were not processed within ${settleMs / 1000} s: check for a transaction that is still open`,
+  )
+}

@@ -1,0 +1,43 @@
+import { expect, onTestFinished, test } from 'vitest'
+import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
+import { createTestDatabase } from '../../support/test-database.ts'
+import { runDrillCommand } from './spawned-drill.ts'
+
+async function drill(flags: string[], env = {}) {
+  const database = await createTestDatabase()
+  onTestFinished(database.drop)
+  const { stdout, stderr } = await runDrillCommand(
+    [
+      '--config',
+      'test/dev/drill/catalogue.config.ts',
+      '--json',
+      '--database-url',
+      database.url,
+      ...flags,
+    ],
+    env,
+  )
+  expect(stdout, stderr).not.toBe('')
+  return JSON.parse(stdout) as DrillReport
+}
+
+test('a catalogue without histories passes in memory', async () => {
+  const report = await drill(['--only', 'pure'])
+  expect([report.faults, report.go]).toEqual([[], true])
+  expect(report.in_memory['io']).toBe(15)
+})
+
+test('a catalogue survives a kill, a refusing destination and a lost webhook', async () => {
+  const cases = ['kill/W6.kill', 'destination/refuse', 'reconcile/lost'].map(
+    (family) => `${family}/billing-stripe-sale/pack-bought/0`,
+  )
+  const report = await drill(['--case', cases.join(',')])
+  expect([report.faults, report.no_go]).toEqual([[], null])
+})
+
+test('a hook that writes outside its transaction is caught', async () => {
+  const { faults } = await drill(['--case', 'kill/W6.throw/billing-stripe-sale/pack-bought/0'], {
+    HOOK_FAULT: '1',
+  })
+  expect(faults.map(({ fault }) => fault)).toEqual(['apply_outside_transaction'])
+})

@@ -1,0 +1,35 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { createTestDatabase } from '../../support/test-database.ts'
+import { runDrillCommand } from './spawned-drill.ts'
+
+async function drill(flags: string[]) {
+  const database = await createTestDatabase()
+  onTestFinished(database.drop)
+  const config = ['--config', 'test/dev/drill/sellers.config.ts', '--database-url', database.url]
+  const { stdout, stderr } = await runDrillCommand([...config, '--json', ...flags])
+  expect(stdout, stderr).not.toBe('')
+  return JSON.parse(stdout)
+}
+
+test('a catalogue on Paddle, Polar and Lemon Squeezy passes in memory', async () => {
+  const report = await drill(['--only', 'pure'])
+  expect([report.faults, report.go, report.in_memory['io']]).toEqual([[], true, 25])
+})
+
+test.each(['paddle', 'polar', 'lemonsqueezy'])(
+  'a refunded sale through %s survives a kill and lost webhooks',
+  async (provider) => {
+    const cases = ['kill/W6.kill', 'reconcile/lost'].map(
+      (family) => `${family}/billing-${provider}-sale/pack-refunded/0.1`,
+    )
+    const report = await drill(['--case', cases.join(',')])
+    expect([report.faults, report.no_go]).toEqual([[], null])
+  },
+)
+
+test('a purchase that needs no fetch is killed in its only batch', async () => {
+  const cases = ['paddle', 'polar'].map((each) => `kill/W6.kill/billing-${each}-sale/pack-bought/0`)
+  const report = await drill(['--case', cases.join(',')])
+  expect(report.faults).toEqual([])
+  expect(report.cases.filter(({ exercised, holds }) => !exercised || !holds)).toEqual([])
+})
