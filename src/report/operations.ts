@@ -19,7 +19,7 @@ const shownAttempts = 200
 export async function operationsWith(
   db: Database,
   ids: readonly string[],
-  sequenced: Sequenced = noneInSequence,
+  sequenced: Sequenced,
 ): Promise<OperationView[]> {
   if (ids.length === 0) return []
   const rows = await db.query<OperationRow>({

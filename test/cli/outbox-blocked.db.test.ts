@@ -1,8 +1,10 @@
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { createHookledger, custom } from '../../src/index.ts'
 import { appOperationId } from '../../src/postgres/permanent-id.ts'
 import { LedgerDatabase, type LedgerFixture } from '../report/ledger-fixture.ts'
 import { act, recordOperation } from '../report/outbox-fixture.ts'
+import { startApi } from '../support/console-api.ts'
 import { run, type Ran } from './memory-world.ts'
 
 const config = join(import.meta.dirname, 'sequenced.config.ts')
@@ -69,6 +71,21 @@ describe('an operation behind a dead one of its order, where they go in sequence
     )
     expect((await hookledger('outbox', 'show', dead)).stdout).not.toContain('blocked')
     expect((await hookledger('outbox', 'show', free)).stdout).not.toContain('blocked')
+  })
+})
+
+describe('GET /operations', () => {
+  it('names what an operation waits for, in the list and in its CSV', async () => {
+    const email = custom({ contract: { idempotency: 'key', sequence: 'order' }, call: async () => ({}) })
+    const app = createHookledger({ database: database.url, sources: {}, destinations: { email } })
+    onTestFinished(() => app.stop())
+    const api = await startApi(app)
+    const { items } = await api.get('/operations')
+    const blocker = (id: string) => items.find((each) => each.operation_id === id).blocked_by
+    expect(blocker(behind)).toMatchObject({ operation_id: dead, state: 'dead', asks: true })
+    expect(blocker(free)).toBeNull()
+    const { text } = await api.ask('GET', '/export/operations.csv')
+    expect(text.split('\n').find((line) => line.startsWith(behind))).toContain(dead)
   })
 })
 

@@ -36,13 +36,13 @@ const names = (rows: readonly { readonly operation_id: string }[]): string[] => 
 
 describe('listOperations', () => {
   it('lists what is not finished, the newest first, and nothing that is', async () => {
-    const rows = await listOperations(fixture.db, { states: openStates, limit: 10 })
+    const rows = await listOperations(fixture.db, { states: openStates, limit: 10 }, new Set())
     expect(names(rows)).toEqual(['app', 'dead', 'asking', 'uncertain'])
   })
 
   it('lists by state, destination and order', async () => {
     const list = async (filter: object): Promise<string[]> =>
-      names(await listOperations(fixture.db, { states: [], limit: 10, ...filter }))
+      names(await listOperations(fixture.db, { states: [], limit: 10, ...filter }, new Set()))
     expect(await list({ states: ['sent'] })).toEqual(['renewed', 'sent'])
     expect(await list({ states: ['uncertain'] })).toEqual(['asking', 'uncertain'])
     expect(await list({ orderId: '1001' })).toHaveLength(6)
@@ -55,18 +55,18 @@ describe('listOperations', () => {
   it('goes on where a page ended, without a gap or a repetition', async () => {
     const seen: string[] = []
     for (let after: string | undefined; ;) {
-      const page = await listOperations(fixture.db, { states: [], after, limit: 3 })
+      const page = await listOperations(fixture.db, { states: [], after, limit: 3 }, new Set())
       if (page.length === 0) break
       seen.push(...names(page))
       after = page.at(-1)?.sequence
     }
-    const all = await listOperations(fixture.db, { states: [], limit: 100 })
+    const all = await listOperations(fixture.db, { states: [], limit: 100 }, new Set())
     expect(seen).toEqual(names(all))
     expect(seen).toHaveLength(8)
   })
 
   it('tells the key that goes out, the hash of the request, and never the request', async () => {
-    const rows = await listOperations(fixture.db, { states: ['sent'], limit: 10 })
+    const rows = await listOperations(fixture.db, { states: ['sent'], limit: 10 }, new Set())
     const [renewed, sent] = rows
     expect(renewed?.key).toBe(`${outbox.renewed}:2`)
     expect(sent?.key).toBe(outbox.sent)

@@ -23,6 +23,8 @@ import { exportCsv, exportNames } from '../../report/export.ts'
 import { csvDownload } from '../csv-download.ts'
 import { defineRoute, type ApiRoute } from '../route.ts'
 import { pageOf, pageQuery } from '../schemas.ts'
+import { sequencedOf } from '../sequenced.ts'
+import type { Sequenced } from '../../report/operation-blocked.ts'
 import * as shapes from './list-shapes.ts'
 
 const { flagFilter: flag, momentFilter: when, textFilter: text } = shapes
@@ -33,7 +35,7 @@ interface ListDefinition<Query extends z.ZodObject, Item extends z.ZodType> {
   readonly query: Query
   readonly item: Item
   /** A page has the keys of `item`, in any mood about being read-only. */
-  page(db: Database, query: z.output<Query>): Promise<Page<unknown>>
+  page(db: Database, query: z.output<Query>, sequenced: Sequenced): Promise<Page<unknown>>
 }
 
 function list<Query extends z.ZodObject, Item extends z.ZodType>(
@@ -164,10 +166,11 @@ async function* allPages(
   db: Database,
   definition: ListDefinition<z.ZodObject, z.ZodType>,
   query: Readonly<Row>,
+  sequenced: Sequenced,
 ): AsyncGenerator<readonly Row[]> {
   let cursor: string | undefined
   do {
-    const page = await definition.page(db, { ...query, limit: 500, cursor })
+    const page = await definition.page(db, { ...query, limit: 500, cursor }, sequenced)
     yield page.items as readonly Row[]
     cursor = page.next ?? undefined
   } while (cursor !== undefined)
@@ -187,7 +190,7 @@ export const listRoutes: readonly ApiRoute[] = [
       permission: 'read',
       summary,
       shape: { query, answer: pageOf(item) },
-      handle: async ({ db }, { query: given }) => (await page(db, given)) as never,
+      handle: async ({ db, parts }, { query: given }) => (await page(db, given, sequencedOf(parts))) as never,
     }),
   ),
   ...exportNames.map((name) =>
@@ -224,9 +227,9 @@ export const listRoutes: readonly ApiRoute[] = [
         summary: `Stream the whole list as CSV. ${definition.summary}`,
         answers: 'text/csv',
         shape: { query: definition.query.omit({ cursor: true, limit: true }), answer: z.string() },
-        handle: async ({ db }, { query }) =>
+        handle: async ({ db, parts }, { query }) =>
           csvDownload(name, (write) =>
-            writeCsv(columnsOf(definition), allPages(db, definition, query), write),
+            writeCsv(columnsOf(definition), allPages(db, definition, query, sequencedOf(parts)), write),
           ),
       }),
     ),

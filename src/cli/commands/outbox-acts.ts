@@ -7,6 +7,7 @@ import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/migrate.ts'
+import { noneInSequence } from '../../report/operation-blocked.ts'
 import { listOperations } from '../../report/lists/operations.ts'
 import { nextStep } from '../../report/operation-story.ts'
 import { command, usageError, type CommandWorld } from '../command.ts'
@@ -168,7 +169,7 @@ async function retryAll(
   const counts = { retried: 0, changed: 0, undecided: 0 }
   for (let after: string | undefined; ;) {
     const states = ['dead', 'uncertain']
-    const asking = await listOperations(db, { states, destination, after, limit: atOnce })
+    const asking = await listOperations(db, { states, destination, after, limit: atOnce }, noneInSequence)
     for (const operation of asking.filter((each) => nextStep(each).asks)) {
       counts[await retryOne(acts, operation.operation_id, by)]++
       out.progress(`${counts.retried} retried`)

@@ -37,6 +37,7 @@ interface Key {
 export async function listOperationPage(
   db: Database,
   filter: OperationListFilter,
+  sequenced: Sequenced,
 ): Promise<Page<OperationView>> {
   const { state, destination, order_id: orderId } = filter
   const states = state === undefined ? [] : state === 'unfinished' ? openStates : [state]
@@ -46,7 +47,7 @@ export async function listOperationPage(
     setup: keyedPlans,
   })
   const ids = keys.slice(0, filter.limit).map(({ operation_id: id }) => id)
-  const views = new Map((await operationsWith(db, ids)).map((view) => [view.operation_id, view]))
+  const views = new Map((await operationsWith(db, ids, sequenced)).map((view) => [view.operation_id, view]))
   return pageOf(
     keys,
     filter.limit,
@@ -61,7 +62,7 @@ export async function listOperationPage(
 export async function listOperations(
   db: Database,
   filter: OperationFilter,
-  sequenced?: Sequenced,
+  sequenced: Sequenced,
 ): Promise<OperationView[]> {
   const { keys } = await db.transaction((tx) => findKeys(tx, db.schema, filter, 'full'))
   const ids = keys.map((key) => key.operation_id)
