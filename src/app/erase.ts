@@ -9,7 +9,6 @@ import type { Database } from '../postgres/executor.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { keyText, printable } from '../workflow/checked-text.ts'
 import { similarSubject } from '../report/suggestions.ts'
-import { findCustomer, unindexedLimits } from '../report/customer/find-customer.ts'
 
 /** Whom it is about. */
 export interface ErasureTarget {
@@ -138,21 +137,6 @@ async function call(
   throw new HookledgerError(
     'HKL_NOT_FOUND',
     `unknown subject: no order, entitlement, customer or stored event names it${near === null ? '' : `; did you mean "${near}"?`}`,
-  )
-}
-
-/** The subjects that an address leads to but is not part of. Erasing the address keeps their records. */
-export async function subjectsBehind(db: Database, address: string): Promise<string[]> {
-  if (!address.includes('@') || address.includes(':')) return []
-  const { subjects } = await findCustomer(db, address, null, unindexedLimits.cli).catch(
-    (error: unknown) => {
-      // The privacy role may not read subjects.
-      if (sqlstateOf(error) === '42501') return { subjects: [] as string[] }
-      throw error
-    },
-  )
-  return subjects.filter(
-    (each) => !each.startsWith('erased:') && !each.toLowerCase().endsWith(address.toLowerCase()),
   )
 }
 

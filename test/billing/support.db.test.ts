@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { applyErasure, subjectsBehind } from '../../src/app/erase.ts'
+import { applyErasure } from '../../src/app/erase.ts'
+import { subjectsBehind } from '../../src/report/customer/find-customer.ts'
 import { explainText } from '../../src/cli/format/explain-text.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { explain } from '../../src/report/explain.ts'

@@ -7,9 +7,9 @@ import {
   applyErasure,
   nextOf,
   planErasure,
-  subjectsBehind,
   type ErasureReport,
 } from '../../app/erase.ts'
+import { subjectsBehind } from '../../report/customer/find-customer.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { command, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'

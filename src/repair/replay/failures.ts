@@ -1,5 +1,6 @@
 /** Failed and retrying events grouped by error, and what became of replayed events. */
 import type { Database } from '../../postgres/executor.ts'
+import { errorGroupSql } from './replay-lookup.ts'
 import { requiredTime } from '../../report/row-values.ts'
 
 /** Events that failed with the same error. */
@@ -11,11 +12,6 @@ export interface FailureGroup {
   readonly retrying: number
   readonly types: readonly string[]
   readonly first_received_at: string
-}
-
-/** SQL for the group of an error message. */
-export function errorGroupSql(column: string): string {
-  return `regexp_replace(left(${column}, 500), '[[:alnum:]_.+-]*[0-9@][[:alnum:]_.@-]*|[a-z]+_[a-z]*[A-Z][[:alnum:]_]*', '*', 'g')`
 }
 
 /** The 100 largest groups, and the number of events in all groups. Retrying events are failing now, so `since` keeps them. */

@@ -2,7 +2,6 @@
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database, Value } from '../../postgres/executor.ts'
 import { requireKnown } from '../../config/config-problem.ts'
-import { errorGroupSql } from './failures.ts'
 
 /** Every way in which the source `n` is printed or typed. */
 const sourceNames = `array[n.provider, n.provider_account, n.provider || ':' || n.provider_account,
@@ -173,4 +172,9 @@ export async function nextKeys(
     values: [after, limit, ...values],
   })
   return rows.map((row) => row.event_key)
+}
+
+/** SQL for the group of an error message. */
+export function errorGroupSql(column: string): string {
+  return `regexp_replace(left(${column}, 500), '[[:alnum:]_.+-]*[0-9@][[:alnum:]_.@-]*|[a-z]+_[a-z]*[A-Z][[:alnum:]_]*', '*', 'g')`
 }

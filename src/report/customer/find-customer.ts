@@ -2,6 +2,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { ownerSql } from '../export.ts'
 import { ordersOf, type Subject } from '../find-subject.ts'
 import { similarSubject } from '../suggestions.ts'
@@ -115,6 +116,21 @@ export async function requireSubject(db: Database, text: string): Promise<string
   throw new HookledgerError(
     'HKL_NOT_FOUND',
     `"${text}" does not identify one customer${near ? `: did you mean "${near}"?` : ''}`,
+  )
+}
+
+/** The subjects that an address leads to but is not part of. Erasing the address keeps their records. */
+export async function subjectsBehind(db: Database, address: string): Promise<string[]> {
+  if (!address.includes('@') || address.includes(':')) return []
+  const { subjects } = await findCustomer(db, address, null, unindexedLimits.cli).catch(
+    (error: unknown) => {
+      // The privacy role may not read subjects.
+      if (sqlstateOf(error) === '42501') return { subjects: [] as string[] }
+      throw error
+    },
+  )
+  return subjects.filter(
+    (each) => !each.startsWith('erased:') && !each.toLowerCase().endsWith(address.toLowerCase()),
   )
 }
 
