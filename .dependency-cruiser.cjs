@@ -5,9 +5,9 @@ const layers = [
   ['inbox', 'ledger', 'outbox'],
   ['billing', 'providers'],
   ['config', 'maintenance', 'engine'],
-  ['report', 'reconciliation', 'repair', 'app', 'import', 'admin'],
+  ['reconciliation', 'repair', 'app', 'import'],
   ['parts.ts', 'hookledger.ts'],
-  ['http', 'api', 'server', 'dev'],
+  ['operator', 'http', 'api', 'server', 'dev'],
   ['cli'],
 ].flat()
 const target = (name) =>

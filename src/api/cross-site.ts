@@ -4,7 +4,7 @@
  */
 import { timingSafeEqual } from 'node:crypto'
 import { HookledgerError } from '../core/errors.ts'
-import type { Door, Visitor } from './door.ts'
+import type { Door, Visitor } from '../operator/shared/door.ts'
 
 /** The header that carries the token. */
 export const csrfHeader = 'x-hookledger-csrf'

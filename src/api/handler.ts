@@ -9,11 +9,11 @@ import type { HookledgerParts } from '../parts.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { toJson } from '../core/json.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
-import { may, type Identity } from './access.ts'
+import { may, type Identity } from '../operator/shared/access.ts'
 import { requireOwnPage, WrongContentType } from './cross-site.ts'
-import type { Door, Visitor } from './door.ts'
+import type { Door, Visitor } from '../operator/shared/door.ts'
 import { problemOf, problemResponse } from './problem.ts'
-import type { ApiContext, ApiRoute } from './route.ts'
+import type { ApiContext, ApiRoute } from '../operator/shared/route.ts'
 
 /** What the API is made of. */
 export interface ApiOptions {

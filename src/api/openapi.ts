@@ -1,7 +1,7 @@
 /** The OpenAPI document, made from the very table of routes that the server runs. */
 import { z } from 'zod'
 import { csrfHeader } from './cross-site.ts'
-import type { ApiRoute } from './route.ts'
+import type { ApiRoute } from '../operator/shared/route.ts'
 
 /** A document of OpenAPI 3.1. */
 export type OpenApiDocument = Readonly<Record<string, unknown>>

@@ -8,7 +8,7 @@ import { nameFlaw, reasonFlaw } from '../core/recorded-text.ts'
 import type { Database } from '../postgres/executor.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { keyText, printable } from '../workflow/checked-text.ts'
-import { similarSubject } from '../report/suggestions.ts'
+import { similarSubject } from './subjects/suggestions.ts'
 
 /** Whom it is about. */
 export interface ErasureTarget {

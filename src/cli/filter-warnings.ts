@@ -1,5 +1,5 @@
 /** Warns about filter values that can match nothing. Scripts rely on exit code 0, so they are not errors. */
-import { knownDestinations } from '../admin/outbox-controls.ts'
+import { knownDestinations } from '../operator/outbox/controls.ts'
 import type { ResolvedConfig } from '../config/options.ts'
 import { nearest } from '../core/nearest.ts'
 import { printable } from '../observe/printable.ts'

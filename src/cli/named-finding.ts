@@ -1,7 +1,7 @@
 /** The finding that a person names by its id or the beginning of it. */
 import { HookledgerError } from '../core/errors.ts'
 import type { Database } from '../postgres/executor.ts'
-import { findFindings, type FindingView } from '../report/findings.ts'
+import { findFindings, type FindingView } from '../operator/findings/findings.ts'
 
 /** Fewer characters are too likely to be those of another finding. */
 const fewest = 6

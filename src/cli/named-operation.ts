@@ -1,8 +1,8 @@
 /** The operation that a person names: by its id or the beginning of it, by its key, or by the key of `outbox.add`. */
 import { HookledgerError } from '../core/errors.ts'
 import type { Database } from '../postgres/executor.ts'
-import { findOperations } from '../report/operations.ts'
-import type { OperationView } from '../report/record-views.ts'
+import { findOperations } from '../operator/outbox/operations.ts'
+import type { OperationView } from '../operator/ledger/views.ts'
 
 /**
  * The operation that is meant.

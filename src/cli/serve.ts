@@ -3,11 +3,11 @@
  * what the worker process reports, and the worker process itself.
  */
 import type { AddressInfo } from 'node:net'
-import { bulkLoop } from '../admin/bulk/bulk-run.ts'
+import { bulkLoop } from '../operator/bulk/run.ts'
 import type { TransactionLike } from '../hookledger.ts'
 import { logSignals, type Log, type LogLevel } from '../observe/log.ts'
 import { newestMigration, schemaVersion } from '../postgres/migrate.ts'
-import { gauges } from '../report/gauges.ts'
+import { gauges } from '../operator/status/gauges.ts'
 import { createMetrics, type Metrics } from '../server/metrics.ts'
 import { mountConsole, type LocalAccess } from '../server/console/console.ts'
 import { isLoopback } from '../server/console/local-door.ts'

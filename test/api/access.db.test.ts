@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { may, permissionsOf, roles, type Permission } from '../../src/api/access.ts'
+import { may, permissionsOf, roles, type Permission } from '../../src/operator/shared/access.ts'
 import { apiRoutes } from '../../src/api/routes.ts'
 import type { Role } from '../../src/config/console-options.ts'
 import { identityOf, startApi, type TestApi } from '../support/console-api.ts'

@@ -1,9 +1,9 @@
 /** What the API answers to what it does not expect, with routes of the test's own beside those of the table. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import type { Door } from '../../src/api/door.ts'
+import type { Door } from '../../src/operator/shared/door.ts'
 import { createApi, type Api } from '../../src/api/handler.ts'
-import { defineRoute } from '../../src/api/route.ts'
+import { defineRoute } from '../../src/operator/shared/route.ts'
 import { apiRoutes } from '../../src/api/routes.ts'
 import { HookledgerError } from '../../src/core/errors.ts'
 import { partsOf } from '../../src/hookledger.ts'

@@ -7,7 +7,7 @@ import { createGatherer } from '../../src/engine/gather/gatherer.ts'
 import { decideGathering } from '../../src/engine/run-once.ts'
 import { sweepOnce } from '../../src/engine/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { audit } from '../../src/report/audit.ts'
+import { audit } from '../../src/operator/audit/audit.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import {

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createTestDatabase } from '../support/test-database.ts'
-import { LedgerDatabase, type LedgerFixture } from '../report/ledger-fixture.ts'
+import { LedgerDatabase, type LedgerFixture } from '../operator/ledger-fixture.ts'
 import { run, type Ran } from './memory-world.ts'
 
 const config = join(import.meta.dirname, '../../examples/shop/hookledger.config.ts')

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { LedgerDatabase, type LedgerFixture } from '../report/ledger-fixture.ts'
+import { LedgerDatabase, type LedgerFixture } from '../operator/ledger-fixture.ts'
 import { run, type Ran } from './memory-world.ts'
 
 const config = join(import.meta.dirname, '../../examples/shop/hookledger.config.ts')

@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createHookledger, custom } from '../../src/index.ts'
 import { appOperationId } from '../../src/postgres/permanent-id.ts'
-import { LedgerDatabase, type LedgerFixture } from '../report/ledger-fixture.ts'
-import { act, recordOperation } from '../report/outbox-fixture.ts'
+import { LedgerDatabase, type LedgerFixture } from '../operator/ledger-fixture.ts'
+import { act, recordOperation } from '../operator/outbox-fixture.ts'
 import { startApi } from '../support/console-api.ts'
 import { run, type Ran } from './memory-world.ts'
 
@@ -76,7 +76,10 @@ describe('an operation behind a dead one of its order, where they go in sequence
 
 describe('GET /operations', () => {
   it('names what an operation waits for, in the list and in its CSV', async () => {
-    const email = custom({ contract: { idempotency: 'key', sequence: 'order' }, call: async () => ({}) })
+    const email = custom({
+      contract: { idempotency: 'key', sequence: 'order' },
+      call: async () => ({}),
+    })
     const app = createHookledger({ database: database.url, sources: {}, destinations: { email } })
     onTestFinished(() => app.stop())
     const api = await startApi(app)

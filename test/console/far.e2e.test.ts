@@ -1,6 +1,6 @@
 /** A filter that fits only what lies far back: the page says that it has not looked at everything, and goes on. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { mostLooked } from '../../src/report/lists/keyset.ts'
+import { mostLooked } from '../../src/operator/shared/pager.ts'
 import { openBrowser, type ConsoleBrowser } from '../support/browser.ts'
 import { createConsoleHistory, type ConsoleHistory } from '../support/console-history.ts'
 

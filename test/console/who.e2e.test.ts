@@ -3,7 +3,7 @@
  * a grant. What somebody may not do has no button, and the address of its page leads to no act either.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { permissionsOf, roles, type Permission } from '../../src/api/access.ts'
+import { permissionsOf, roles, type Permission } from '../../src/operator/shared/access.ts'
 import type { Identity, Role } from '../../src/config/console-options.ts'
 import { openBrowser, type ConsoleBrowser, type Seen } from '../support/browser.ts'
 import { startApi } from '../support/console-api.ts'

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createDatabase } from '../../src/postgres/pool.ts'
-import { gauges } from '../../src/report/gauges.ts'
+import { gauges } from '../../src/operator/status/gauges.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { oncePool } from '../support/once-pool.ts'
 import type { TestDatabase } from '../support/test-database.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { graph } from '../../src/report/graph.ts'
+import { graph } from '../../src/operator/ledger/graph.ts'
 import { grantWorkflow } from '../../src/workflow/grant-workflow.ts'
 import { isFinal, type OutcomeKind } from '../../src/workflow/outcome.ts'
 import { page, section, tableRows } from './pages.ts'

@@ -7,7 +7,7 @@ import {
   subscriptionsOf,
   type TeamsReport,
 } from '../../src/dev/demo/simulate-teams.ts'
-import { audit, defaultAuditLimits } from '../../src/report/audit.ts'
+import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
 import { isWorkedOff } from '../../src/dev/demo/summary.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { prepareTeamCatalog, TeamLife } from '../../src/dev/demo/simulation/team-life.ts'

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { HookledgerError } from 'hookledger'
 import { applyErasure, planErasure } from '../../src/app/erase.ts'
-import { audit, defaultAuditLimits } from '../../src/report/audit.ts'
+import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
 import { createProbe, probe, until, type Probe } from '../support/probe.ts'
 import { subjectWorkflow } from '../support/subject-workflow.ts'
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { audit } from '../../src/report/audit.ts'
+import { audit } from '../../src/operator/audit/audit.ts'
 import type { Driver } from '../support/failpoint-process.ts'
 import { createProbe, probe, until, type Probe } from '../support/probe.ts'
 import { scripted } from '../support/scripted-destination.ts'

@@ -4,12 +4,12 @@
  * (`regexp/no-super-linear-backtracking`, `regexp/no-super-linear-move`).
  */
 import { describe, expect, it } from 'vitest'
-import { cell } from '../../src/report/csv.ts'
+import { cell } from '../../src/operator/shared/csv.ts'
 import { printable } from '../../src/observe/printable.ts'
 import { httpDate, retryAfterMs } from '../../src/outbox/destinations/retry-after.ts'
 import { standardWebhooks } from '../../src/providers/standard-webhooks.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
-import { exactJson } from '../../src/report/row-values.ts'
+import { exactJson } from '../../src/operator/shared/row-values.ts'
 import { signStandardWebhook, signStripe } from '../../src/dev/testing/sign.ts'
 import { delivery, now, nowMs, sharedSecret } from './deliveries.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { Adoption } from '../../src/import/adopt/adopt.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { audit } from '../../src/report/audit.ts'
+import { audit } from '../../src/operator/audit/audit.ts'
 import { followedPlans, type FollowedPlans, type Plan } from '../support/followed-plans.ts'
 
 const by = { reason: 'somebody changed it', actor: 'ada' }

@@ -2,7 +2,7 @@
 import { writeSync } from 'node:fs'
 import pg from 'pg'
 import { createHookledger } from 'hookledger'
-import { runBulk } from '../../src/admin/bulk/bulk-run.ts'
+import { runBulk } from '../../src/operator/bulk/run.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { installFaultPlanOf } from '../../src/dev/testing/fault-plan.ts'
 import { probeOptions, probeWorkflow } from './probe.ts'

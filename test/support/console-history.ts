@@ -9,9 +9,9 @@ import { credits } from '../../examples/shop/credits.ts'
 import { license } from '../../examples/shop/license.ts'
 import { custom } from '../../src/outbox/destinations/custom.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { LedgerDatabase, type LedgerFixture } from '../report/ledger-fixture.ts'
-import { outboxHistory, type OutboxHistory } from '../report/outbox-fixture.ts'
-import { reconciledHistory, type ReconciledHistory } from '../report/reconciliation-fixture.ts'
+import { LedgerDatabase, type LedgerFixture } from '../operator/ledger-fixture.ts'
+import { outboxHistory, type OutboxHistory } from '../operator/outbox-fixture.ts'
+import { reconciledHistory, type ReconciledHistory } from '../operator/reconciliation-fixture.ts'
 import { startApi } from './console-api.ts'
 
 /** A history with a Hookledger over it. */

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
-import { audit } from '../../src/report/audit.ts'
+import { audit } from '../../src/operator/audit/audit.ts'
 import { startScript, type Driver } from './failpoint-process.ts'
 import type { RepairBench } from './repair-bench.ts'
 import type { RepairDriverSettings } from './repair-driver.ts'

@@ -1,17 +1,17 @@
 /** `hookledger audit`: every promise as a query. Exit 3 when one of them is broken. */
 import type { CommandDef } from 'citty'
-import { promiseNames } from '../../report/audit-check.ts'
+import { promiseNames } from '../../operator/audit/check.ts'
 import {
   audit,
   defaultAuditLimits,
   type AuditReport,
   type AuditResult,
-} from '../../report/audit.ts'
+} from '../../operator/audit/audit.ts'
 import { command, usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { duration, plural } from '../format/table.ts'
-import { neverRun } from '../../report/never-run.ts'
+import { neverRun } from '../../operator/status/never-run.ts'
 import { withNeverRun } from '../format/never-run-text.ts'
 
 /** The command. */

@@ -1,8 +1,8 @@
 /** `hookledger dead list|show|replay`: what can go no further by itself, and how to try again. */
 import type { CommandDef } from 'citty'
 import { HookledgerError } from '../../core/errors.ts'
-import { listDead, type DeadEvent } from '../../report/dead.ts'
-import { explain } from '../../report/explain.ts'
+import { listDead, type DeadEvent } from '../../operator/events/dead.ts'
+import { explain } from '../../operator/explain/explain.ts'
 import { command, commandGroup } from '../command.ts'
 import { explainText } from '../format/explain-text.ts'
 import { warnUnknownTypes } from '../filter-warnings.ts'
@@ -12,7 +12,7 @@ import { withDatabase } from '../project.ts'
 import { sequencedOf } from '../sequenced.ts'
 import { reasonArgs, runReplay } from './replay.ts'
 import { columns, plural, relative } from '../format/table.ts'
-import { listFailures } from '../../repair/replay/failures.ts'
+import { listFailures } from '../../operator/events/failures.ts'
 import { optionalTime } from '../time-option.ts'
 
 const since = {

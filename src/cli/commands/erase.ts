@@ -3,13 +3,8 @@
  * subject is typed a second time.
  */
 import type { CommandDef } from 'citty'
-import {
-  applyErasure,
-  nextOf,
-  planErasure,
-  type ErasureReport,
-} from '../../app/erase.ts'
-import { subjectsBehind } from '../../report/customer/find-customer.ts'
+import { applyErasure, nextOf, planErasure, type ErasureReport } from '../../app/erase.ts'
+import { subjectsBehind } from '../../operator/customers/find-customer.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { command, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'

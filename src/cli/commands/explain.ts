@@ -1,12 +1,12 @@
 /** `hookledger explain ID`: the readable story of an order, event, name, payment, subject, customer, operation or finding. */
 import type { CommandDef } from 'citty'
 import { HookledgerError } from '../../core/errors.ts'
-import { explain } from '../../report/explain.ts'
+import { explain } from '../../operator/explain/explain.ts'
 import { command } from '../command.ts'
 import { explainText } from '../format/explain-text.ts'
 import { withDatabase } from '../project.ts'
 import { sequencedOf } from '../sequenced.ts'
-import { similarSubject } from '../../report/suggestions.ts'
+import { similarSubject } from '../../app/subjects/suggestions.ts'
 
 /** The command. */
 export const explainCommand: CommandDef = command(

@@ -4,9 +4,13 @@
 import type { CommandDef } from 'citty'
 import { nearest } from '../../core/nearest.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { knownFindingKinds, operationOf, type FindingView } from '../../report/findings.ts'
-import { listFindings } from '../../report/lists/findings.ts'
-import { figures } from '../../report/timeline.ts'
+import {
+  knownFindingKinds,
+  operationOf,
+  type FindingView,
+} from '../../operator/findings/findings.ts'
+import { listFindings } from '../../operator/findings/list.ts'
+import { figures } from '../../operator/explain/timeline.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { warnUnknownOwner } from '../filter-warnings.ts'
 import { rowLimit } from '../limit.ts'

@@ -11,7 +11,7 @@ import { withDatabase } from '../project.ts'
 import { actorOf } from './replay.ts'
 import { moment } from '../format/table.ts'
 import { optionalTime } from '../time-option.ts'
-import { grantWarnings } from '../../report/suggestions.ts'
+import { grantWarnings } from '../../app/subjects/suggestions.ts'
 
 type GrantedEntitlement = Parameters<typeof giveAway>[2]['entitlements'][number]
 

@@ -2,7 +2,7 @@
 import type { CommandDef } from 'citty'
 import { HookledgerError } from '../../core/errors.ts'
 import { nearest } from '../../core/nearest.ts'
-import { graph } from '../../report/graph.ts'
+import { graph } from '../../operator/ledger/graph.ts'
 import { command } from '../command.ts'
 import { openProject } from '../project.ts'
 

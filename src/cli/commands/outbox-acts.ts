@@ -7,9 +7,9 @@ import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/migrate.ts'
-import { noneInSequence } from '../../report/operation-blocked.ts'
-import { listOperations } from '../../report/lists/operations.ts'
-import { nextStep } from '../../report/operation-story.ts'
+import { noneInSequence } from '../../operator/outbox/blocked.ts'
+import { listOperations } from '../../operator/outbox/list.ts'
+import { nextStep } from '../../operator/outbox/story.ts'
 import { command, usageError, type CommandWorld } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { requireOperation } from '../named-operation.ts'
@@ -17,7 +17,7 @@ import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { actorOf } from './replay.ts'
 import { plural } from '../format/table.ts'
-import { requireDestination } from '../../admin/outbox-controls.ts'
+import { requireDestination } from '../../operator/outbox/controls.ts'
 
 const idArg = {
   type: 'positional',
@@ -169,7 +169,11 @@ async function retryAll(
   const counts = { retried: 0, changed: 0, undecided: 0 }
   for (let after: string | undefined; ;) {
     const states = ['dead', 'uncertain']
-    const asking = await listOperations(db, { states, destination, after, limit: atOnce }, noneInSequence)
+    const asking = await listOperations(
+      db,
+      { states, destination, after, limit: atOnce },
+      noneInSequence,
+    )
     for (const operation of asking.filter((each) => nextStep(each).asks)) {
       counts[await retryOne(acts, operation.operation_id, by)]++
       out.progress(`${counts.retried} retried`)

@@ -1,6 +1,6 @@
 /** `hookledger outbox pause|resume|resend`. */
 import type { CommandDef } from 'citty'
-import { resendOperation, setPaused } from '../../admin/outbox-controls.ts'
+import { resendOperation, setPaused } from '../../operator/outbox/controls.ts'
 import { command } from '../command.ts'
 import { requireOperation } from '../named-operation.ts'
 import { withDatabase } from '../project.ts'

@@ -1,9 +1,9 @@
 /** `hookledger outbox list|show|retry|resolve|discard`: calls to the outside, and what to do about them. */
 import type { CommandDef } from 'citty'
-import { listOperations } from '../../report/lists/operations.ts'
-import { causedBy } from '../../report/operation-consequences.ts'
-import { openStates, operationsAbout } from '../../report/operations.ts'
-import { actsAbout } from '../../report/order-record.ts'
+import { listOperations } from '../../operator/outbox/list.ts'
+import { causedBy } from '../../operator/outbox/consequences.ts'
+import { openStates, operationsAbout } from '../../operator/outbox/operations.ts'
+import { actsAbout } from '../../operator/explain/order-record.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { rowLimit } from '../limit.ts'
 import { requireOperation, unknownOperation } from '../named-operation.ts'

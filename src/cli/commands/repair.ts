@@ -13,7 +13,7 @@ import {
 } from '../../repair/findings/create-repairs.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
-import type { FindingView } from '../../report/findings.ts'
+import type { FindingView } from '../../operator/findings/findings.ts'
 import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { requireFinding } from '../named-finding.ts'

@@ -1,6 +1,6 @@
 /** Waits for replayed events to be processed, and reports what became of them. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { replayResults, type ReplayResults } from '../../repair/replay/failures.ts'
+import { replayResults, type ReplayResults } from '../../operator/events/failures.ts'
 import type { Database } from '../../postgres/executor.ts'
 
 /** How long to wait without progress. */

@@ -4,7 +4,7 @@
  */
 import type { CommandDef } from 'citty'
 import { compareShadow, endShadow } from '../../repair/shadow/shadow.ts'
-import { listShadowDifferences, type ShadowDifferenceView } from '../../report/shadow.ts'
+import { listShadowDifferences, type ShadowDifferenceView } from '../../operator/status/shadow.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { rowLimit } from '../limit.ts'
 import { withDatabase } from '../project.ts'

@@ -1,14 +1,14 @@
 /** `hookledger status`: counts and ages, and what deserves a look first. */
 import type { CommandDef } from 'citty'
-import { statusAdvice } from '../../report/status-advice.ts'
-import { status, type StatusReport } from '../../report/status.ts'
+import { statusAdvice } from '../../operator/status/status-advice.ts'
+import { status, type StatusReport } from '../../operator/status/status.ts'
 import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { shadowText } from '../format/status-shadow.ts'
 import { reconciliationText } from '../format/status-reconciliation.ts'
 import { columns, duration, moment, plural, relative } from '../format/table.ts'
-import { neverRun } from '../../report/never-run.ts'
+import { neverRun } from '../../operator/status/never-run.ts'
 import { withNeverRun } from '../format/never-run-text.ts'
 
 /** The command. */

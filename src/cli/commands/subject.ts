@@ -7,7 +7,7 @@ import { linkCustomer, mergeSubjects, subjectNow } from '../../app/subjects/subj
 import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'
 import { withDatabase } from '../project.ts'
 import { actorOf } from './replay.ts'
-import { similarSubject } from '../../report/suggestions.ts'
+import { similarSubject } from '../../app/subjects/suggestions.ts'
 import { printable } from '../../observe/printable.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { Output } from '../format/output.ts'

@@ -1,5 +1,5 @@
 /** The summary of a simulation, and what to try next. */
-import type { StatusReport } from '../../report/status.ts'
+import type { StatusReport } from '../../operator/status/status.ts'
 import type { EffectCount } from '../../dev/demo/summary.ts'
 import {
   isAfterTheWork,

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Database } from '../../postgres/executor.ts'
-import { audit, defaultAuditLimits } from '../../report/audit.ts'
-import { status } from '../../report/status.ts'
+import { audit, defaultAuditLimits } from '../../operator/audit/audit.ts'
+import { status } from '../../operator/status/status.ts'
 import { countEffects, isWorkedOff, orderResults } from '../../dev/demo/summary.ts'
 import { seededMailFaults } from '../../dev/demo/mail-double/mail-faults.ts'
 import { reportBuyers, spendConcurrently } from '../../dev/demo/simulate-buyers.ts'

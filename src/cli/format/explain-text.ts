@@ -1,13 +1,17 @@
 /** An explanation as a person reads it: what it is now, then the story, then what is still open. */
-import { creditEntryLimit, type ExplainedRecord, type Explanation } from '../../report/explain.ts'
-import { openLook } from '../../report/look-story.ts'
-import { openStates } from '../../report/operations.ts'
-import { nextStep, operationName } from '../../report/operation-story.ts'
-import type { SubjectActView } from '../../report/acts-about-subjects.ts'
-import type { EventView, OperationRecord } from '../../report/record-views.ts'
-import { effectName, figures, money } from '../../report/timeline.ts'
-import type { TimelineEntry } from '../../report/timeline-entry.ts'
-import type { CustomerProblem } from '../../report/customer/problems.ts'
+import {
+  creditEntryLimit,
+  type ExplainedRecord,
+  type Explanation,
+} from '../../operator/explain/explain.ts'
+import { openLook } from '../../operator/explain/look-story.ts'
+import { openStates } from '../../operator/outbox/operations.ts'
+import { nextStep, operationName } from '../../operator/outbox/story.ts'
+import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
+import type { EventView, OperationRecord } from '../../operator/ledger/views.ts'
+import { effectName, figures, money } from '../../operator/explain/timeline.ts'
+import type { TimelineEntry } from '../../operator/explain/timeline-entry.ts'
+import type { CustomerProblem } from '../../operator/customers/problems.ts'
 import type { Style } from './output.ts'
 import { columns, moment, relative } from './table.ts'
 

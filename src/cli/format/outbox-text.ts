@@ -1,8 +1,8 @@
 /** Operations as a person reads them. Never what was sent or answered. */
-import type { CausedEvent } from '../../report/operation-consequences.ts'
-import { nextStep, operationName, outcomeOf, promiseOf } from '../../report/operation-story.ts'
-import type { ActView, OperationRecord, OperationView } from '../../report/record-views.ts'
-import { effectName, figures } from '../../report/timeline.ts'
+import type { CausedEvent } from '../../operator/outbox/consequences.ts'
+import { nextStep, operationName, outcomeOf, promiseOf } from '../../operator/outbox/story.ts'
+import type { ActView, OperationRecord, OperationView } from '../../operator/ledger/views.ts'
+import { effectName, figures } from '../../operator/explain/timeline.ts'
 import type { Style } from './output.ts'
 import { columns, moment, plural, relative } from './table.ts'
 

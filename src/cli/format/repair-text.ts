@@ -2,7 +2,7 @@
 import type { ChoiceOffer, RepairPlan, RepairReport } from '../../repair/findings/create-repairs.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { printableData } from '../../observe/printable.ts'
-import type { FindingView } from '../../report/findings.ts'
+import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
 import { moment } from './table.ts'
 

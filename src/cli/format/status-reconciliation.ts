@@ -1,5 +1,5 @@
 /** Reconciliation in `hookledger status`: how far it has looked, what the last passes came to, what is late. */
-import type { ReconciliationStatus, RunView } from '../../report/reconciliation.ts'
+import type { ReconciliationStatus, RunView } from '../../operator/findings/reconciliation.ts'
 import { columns, duration, plural, relative } from './table.ts'
 
 /** The lines about it; none where nothing was ever reconciled. */

@@ -1,5 +1,5 @@
 /** What `hookledger status` says of workflows in shadow. */
-import type { ShadowStatus } from '../../report/shadow.ts'
+import type { ShadowStatus } from '../../operator/status/shadow.ts'
 import { plural, relative } from './table.ts'
 
 /** What is in shadow, and how the last comparison came out; empty where nothing is. */

@@ -1,5 +1,5 @@
 /** Columns of text, and times and ages as people say them. */
-export { duration, relative } from '../../report/durations.ts'
+export { duration, relative } from '../../operator/shared/durations.ts'
 
 /** Aligns rows in columns; the last column is not padded. Columns named in `right` end at the right. */
 export function columns(

@@ -1,6 +1,6 @@
 /** What a whole history came to: the figures that a person compares with what was sent. */
 import type { Database } from '../../postgres/executor.ts'
-import { counted, type Count } from '../../report/row-values.ts'
+import { counted, type Count } from '../../operator/shared/row-values.ts'
 
 /** How often each effect happened, reversals apart. */
 export interface EffectCount {

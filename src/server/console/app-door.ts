@@ -3,8 +3,8 @@
  * token of an act is made from the installation's secret, so that any process of the app knows it.
  */
 import { createHmac } from 'node:crypto'
-import { roles } from '../../api/access.ts'
-import type { Door, Visitor } from '../../api/door.ts'
+import { roles } from '../../operator/shared/access.ts'
+import type { Door, Visitor } from '../../operator/shared/door.ts'
 import type { Authorize, Identity } from '../../config/console-options.ts'
 import type { Signals } from '../../core/signals.ts'
 import { unknownVisitor } from './sessions.ts'

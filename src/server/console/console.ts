@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { getRequestListener } from '@hono/node-server'
-import type { Door } from '../../api/door.ts'
+import type { Door } from '../../operator/shared/door.ts'
 import { createApi } from '../../api/handler.ts'
 import { routesBelow } from '../../api/routes.ts'
 import type { Authorize, SignIn } from '../../config/console-options.ts'

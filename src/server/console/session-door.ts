@@ -1,5 +1,5 @@
 /** The door of a console that people sign in to: a cookie of this host, a session in the database. */
-import type { Door } from '../../api/door.ts'
+import type { Door } from '../../operator/shared/door.ts'
 import { readCookie, setCookie, type CookieKind } from './cookies.ts'
 import type { Sessions } from './sessions.ts'
 

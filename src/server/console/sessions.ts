@@ -3,7 +3,7 @@
  * the browser holds is 32 random bytes, of which only the hash is stored.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import type { DoorSessions, SessionView, Visitor } from '../../api/door.ts'
+import type { DoorSessions, SessionView, Visitor } from '../../operator/shared/door.ts'
 import type { Identity, Role } from '../../config/console-options.ts'
 import type { Database } from '../../postgres/executor.ts'
 

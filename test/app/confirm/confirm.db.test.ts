@@ -11,7 +11,7 @@ import {
   type ProviderRecord,
   type Records,
 } from '../../../src/workflow/records.ts'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   clearHooks,
   createProbe,

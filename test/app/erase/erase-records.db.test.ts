@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { applyErasure } from '../../../src/app/erase.ts'
 import type { Database } from '../../../src/postgres/executor.ts'
-import { audit, defaultAuditLimits } from '../../../src/report/audit.ts'
+import { audit, defaultAuditLimits } from '../../../src/operator/audit/audit.ts'
 import { createGatherBench } from '../../support/gather-bench.ts'
 import { createRepairBench } from '../../support/repair-bench.ts'
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { applyErasure } from '../../../src/app/erase.ts'
 import { indexCustomers } from '../../../src/maintenance/customer-index.ts'
-import { audit } from '../../../src/report/audit.ts'
-import { search } from '../../../src/report/lists/search.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
+import { search } from '../../../src/operator/explain/search.ts'
 import { fulfill } from '../../../src/workflow/decision.ts'
 import { createProbe, probe, probeWorkflow, type Probe } from '../../support/probe.ts'
 

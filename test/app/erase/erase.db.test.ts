@@ -1,7 +1,7 @@
 /** Erasure on a real database: a canary stands wherever a subject can, and nowhere afterwards. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { applyErasure, planErasure, type ErasureReport } from '../../../src/app/erase.ts'
-import { audit, defaultAuditLimits } from '../../../src/report/audit.ts'
+import { audit, defaultAuditLimits } from '../../../src/operator/audit/audit.ts'
 import { diagnoseSchema } from '../../../src/postgres/schema-checks.ts'
 import type { Decision } from '../../../src/workflow/decision.ts'
 import type { DecideInput } from '../../../src/workflow/workflow.ts'

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Adoption } from '../../../src/import/adopt/adopt.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   createStripeDouble,
   type StripeDouble,

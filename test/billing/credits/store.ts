@@ -5,8 +5,8 @@ import { creditBalance } from '../../../src/billing/credits/reads.ts'
 import { stateSaleCredits, type SaleCredits } from '../../../src/billing/credits/sale-credits.ts'
 import { grantCredits, spend, unspend } from '../../../src/billing/credits/spending.ts'
 import type { Database } from '../../../src/postgres/executor.ts'
-import { creditChecks } from '../../../src/report/audit-credits.ts'
-import { defaultAuditLimits, runCheck } from '../../../src/report/audit.ts'
+import { creditChecks } from '../../../src/operator/audit/credits.ts'
+import { defaultAuditLimits, runCheck } from '../../../src/operator/audit/audit.ts'
 
 export const by = { reason: 'welcome', actor: 'app' }
 const credit = 'tokens'

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { reconciliationText } from '../../../src/cli/format/status-reconciliation.ts'
-import { reconcileAdvice } from '../../../src/report/advice.ts'
+import { reconcileAdvice } from '../../../src/operator/status/advice.ts'
 import type {
   CheckpointView,
   ReconciliationStatus,
   RunView,
-} from '../../../src/report/reconciliation.ts'
+} from '../../../src/operator/findings/reconciliation.ts'
 
 const now = Date.parse('2026-11-30T12:00:00Z')
 const ago = (ms: number): string => new Date(now - ms).toISOString()

@@ -4,8 +4,8 @@ import {
   reportReconciliation,
   timeIn,
 } from '../../../src/dev/demo/simulate-reconciliation.ts'
-import { LedgerDatabase, type LedgerFixture } from '../../report/ledger-fixture.ts'
-import { recordRun } from '../../report/reconciliation-fixture.ts'
+import { LedgerDatabase, type LedgerFixture } from '../../operator/ledger-fixture.ts'
+import { recordRun } from '../../operator/reconciliation-fixture.ts'
 
 let database: LedgerDatabase
 let fixture: LedgerFixture

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { status } from '../../../src/report/status.ts'
+import { status } from '../../../src/operator/status/status.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
 import { probeWorkflow, until } from '../../support/probe.ts'
 

@@ -7,7 +7,7 @@ import { Adoption, type AdoptCheck } from '../../../src/import/adopt/adopt.ts'
 import type { AdoptReport } from '../../../src/import/adopt/adopt-run.ts'
 import { planReplay } from '../../../src/repair/replay/replay-many.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   checkoutSessionCompleted,
   customerUpdated,

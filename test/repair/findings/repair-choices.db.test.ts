@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, defineWorkflow, fulfill, money, orderId } from 'hookledger'
 import { partsOf } from '../../../src/hookledger.ts'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   checkoutSessionCompleted,
   checkoutSessionExpired,

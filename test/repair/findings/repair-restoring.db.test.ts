@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger } from 'hookledger'
 import { partsOf } from '../../../src/hookledger.ts'
 import type { Repairs } from '../../../src/repair/findings/repairs.ts'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   checkoutSessionCompleted,
   refundCreated,

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { skip, stripe, stripeCalls } from 'hookledger'
 import { license } from '../../../examples/shop/license.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { audit } from '../../../src/report/audit.ts'
-import { explain } from '../../../src/report/explain.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
+import { explain } from '../../../src/operator/explain/explain.ts'
 import {
   serveStripeDouble,
   type ServedDouble,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   checkoutSessionCompleted,
   refundCreated,

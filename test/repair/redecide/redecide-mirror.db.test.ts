@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { createRedecider, type Redecider } from '../../../src/repair/redecide/run.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import { contradict, skip } from '../../../src/workflow/decision.ts'
 import { followedPlans, type FollowedPlans } from '../../support/followed-plans.ts'
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { createRedecider, type Redecider } from '../../../src/repair/redecide/run.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { replayEvent } from '../../../src/repair/replay/replay.ts'
-import { audit } from '../../../src/report/audit.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
 import { contradict, fulfill, skip } from '../../../src/workflow/decision.ts'
 import type { Decision } from '../../../src/workflow/decision.ts'
 import {

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { planReplay, replayMany } from '../../../src/repair/replay/replay-many.ts'
 import { replayEvent, replayKeys, type ReplayableState } from '../../../src/repair/replay/replay.ts'
-import { LedgerDatabase, type LedgerFixture } from '../../report/ledger-fixture.ts'
+import { LedgerDatabase, type LedgerFixture } from '../../operator/ledger-fixture.ts'
 
 const by = { reason: 'the parser is fixed', actor: 'ada' }
 let database: LedgerDatabase

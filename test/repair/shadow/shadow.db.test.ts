@@ -5,10 +5,10 @@ import type { AppEntitlements } from '../../../src/config/options.ts'
 import { compareShadow, endShadow } from '../../../src/repair/shadow/shadow.ts'
 import { watchShadow } from '../../../src/repair/shadow/shadow-watch.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { audit } from '../../../src/report/audit.ts'
-import { explain } from '../../../src/report/explain.ts'
-import { listShadowDifferences } from '../../../src/report/shadow.ts'
-import { status } from '../../../src/report/status.ts'
+import { audit } from '../../../src/operator/audit/audit.ts'
+import { explain } from '../../../src/operator/explain/explain.ts'
+import { listShadowDifferences } from '../../../src/operator/status/shadow.ts'
+import { status } from '../../../src/operator/status/status.ts'
 import {
   checkoutSessionCompleted,
   invoicePaid,

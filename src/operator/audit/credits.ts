@@ -1,0 +1,27 @@
+/** P3 for credits: the lots that balances are read from agree with the append-only entries. */
+import type { AuditCheck } from './check.ts'
+
+/** The checks of the credit store. */
+export const creditChecks: readonly AuditCheck[] = [
+  {
+    promise: 'P3',
+    name: 'credit_balance_differs',
+    holds: 'every credit balance equals its entries, lot by lot',
+    sql: (s) => `select 'lot:' || lot_id as key,
+        format('%s of %s: the lot has %s (granted, revoked, spent, repaid, frozen), its entries have %s%s',
+          credit, coalesce(a.subject, 'no account'), stored, booked, case when misplaced then ' in another account' end) as detail
+      from (select * from ${s}credit_lots where granted > 0) l
+      full join (
+        select lot_id, credit, array_agg(distinct account_id) as accounts, array[
+            coalesce(sum(amount) filter (where kind = 'grant'), 0),
+            coalesce(-sum(amount) filter (where kind in ('revoke', 'restore')), 0),
+            coalesce(-sum(amount) filter (where kind in ('spend', 'unspend')), 0),
+            coalesce(-sum(amount) filter (where kind = 'debt'), 0),
+            count(*) filter (where kind = 'freeze') - count(*) filter (where kind = 'unfreeze')] as booked
+        from ${s}credit_entries group by lot_id, credit) e using (lot_id, credit)
+      left join ${s}credit_accounts a on a.account_id = l.account_id
+      cross join lateral (select array[l.granted, l.revoked, l.spent, l.repaid, l.frozen::integer]::numeric[] as stored,
+        not e.accounts <@ (a.merged_ids || a.account_id) as misplaced) c
+      where stored is distinct from booked or misplaced`,
+  },
+]

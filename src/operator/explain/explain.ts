@@ -1,0 +1,110 @@
+/**
+ * What happened to an order, an event, a name, an operation or a finding: the record and its story. Read-only, and
+ * by index for everything that it reads.
+ */
+import type { Database } from '../../postgres/executor.ts'
+import { actsAboutSubjects, type SubjectActView } from '../customers/acts-about-subjects.ts'
+import { findSubject, type Subject } from './find-subject.ts'
+import { findFindings, operationOf } from '../findings/findings.ts'
+import { noneInSequence, type Sequenced } from '../outbox/blocked.ts'
+import { readRecord, type OrderRecord } from './order-record.ts'
+import type { TimelineEntry } from './timeline-entry.ts'
+import { timelineOf } from './timeline.ts'
+import {
+  findCustomer,
+  mayBeCustomer,
+  unindexedLimits,
+  type CustomerMatch,
+} from '../customers/find-customer.ts'
+import { customerProblems, type CustomerProblem } from '../customers/problems.ts'
+import { creditBalances, creditHistory } from '../../billing/credits/reads.ts'
+import type { CreditBalance, CreditEntry } from '../../billing/credits/reads.ts'
+
+/** The answer of `hookledger explain`; the keys are what `--json` prints. */
+export interface Explanation {
+  /** What was asked, and as what it was found. */
+  readonly asked: Subject
+  /** Of a subject or a customer: its links and merges, by whom and why. */
+  readonly subject_acts: readonly SubjectActView[]
+  /** One for each order that the id leads to; without any, one for its events. */
+  readonly records: readonly ExplainedRecord[]
+  /** Of a customer: what is wrong, and what fixes it. */
+  readonly problems: readonly CustomerProblem[]
+  /** The current balances of the customer, or of the subjects of those orders. */
+  readonly credits: readonly (CreditBalance & { readonly subject: string })[]
+  /** The latest entries of each of those subjects, oldest first. */
+  readonly credit_history: readonly (CreditEntry & { readonly subject: string })[]
+}
+
+/** How many credit entries are shown per subject. */
+export const creditEntryLimit = 20
+
+/** A record with its story. */
+export interface ExplainedRecord extends OrderRecord {
+  readonly timeline: readonly TimelineEntry[]
+}
+
+/** Explains an id; null when nothing knows it. */
+export async function explain(
+  db: Database,
+  id: string,
+  sequenced: Sequenced = noneInSequence,
+): Promise<Explanation | null> {
+  const { asked, customer } = await findAnything(db, id)
+  if (asked === null) return null
+  // an event is explained by its order's whole story: what came before is why
+  const orders = asked.order_ids.length === 0 ? [null] : asked.order_ids
+  const operations = await operationsOf(db, asked)
+  const records: ExplainedRecord[] = []
+  for (const [index, orderId] of orders.entries()) {
+    const eventKeys = index === 0 ? asked.event_keys : []
+    const record = await readRecord(db, orderId, eventKeys, operations, sequenced)
+    records.push({ ...record, timeline: timelineOf(record) })
+  }
+  const credits = []
+  const history = []
+  const owners = records.flatMap(({ order }) => order?.subject ?? [])
+  for (const subject of new Set([...(customer?.subjects ?? []), ...owners])) {
+    for (const balance of await creditBalances(db.schema, db, subject))
+      credits.push({ subject, ...balance })
+    const entries = await creditHistory(db.schema, db, subject, { limit: creditEntryLimit })
+    history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
+  }
+  const problems = customer === undefined ? [] : await customerProblems(db, customer)
+  const acts = await actsAboutSubjects(db, asked)
+  return { asked, subject_acts: acts, records, problems, credits, credit_history: history }
+}
+
+/** An operation that belongs to no order is explained by itself, and so is a finding about one. */
+async function operationsOf(db: Database, asked: Subject): Promise<string[]> {
+  if (asked.kind === 'operation') return [...asked.operation_ids]
+  if (asked.kind !== 'finding') return []
+  const findings = await findFindings(db, asked.id)
+  return findings.map(operationOf).filter((id) => id !== null)
+}
+
+/** An exact id, widened to the customer's orders and events where it names a customer. */
+async function findAnything(
+  db: Database,
+  id: string,
+): Promise<{ asked: Subject | null; customer?: CustomerMatch }> {
+  const found = await findSubject(db, id)
+  if (found !== null && !mayBeCustomer(found)) return { asked: found }
+  const customer = await findCustomer(db, found?.id ?? id.trim(), found, unindexedLimits.cli)
+  const { subjects, orderIds, eventKeys } = customer
+  if (subjects.length + orderIds.length + eventKeys.length === 0) return { asked: found }
+  // Events with an order appear in that order's record.
+  const loose = await db.query<{ key: string }>({
+    text: `select event_key::text as key from ${db.schema}webhook_inbox
+      where event_key = any ($1::bigint[]) and order_id is null and (state <> 'ignored' or $2::boolean)`,
+    values: [eventKeys, orderIds.length === 0],
+  })
+  const asked: Subject = {
+    kind: found?.kind ?? 'customer',
+    id,
+    order_ids: [...new Set([...(found?.order_ids ?? []), ...orderIds])],
+    event_keys: [...new Set([...(found?.event_keys ?? []), ...loose.map(({ key }) => key)])],
+    operation_ids: [],
+  }
+  return { asked, customer }
+}

@@ -1,0 +1,111 @@
+/** What an id or a name leads to, of any kind: what `explain` finds, as links. */
+import type { Database } from '../../postgres/executor.ts'
+import { findSubject, type Subject } from './find-subject.ts'
+import { findCustomer, mayBeCustomer, ownersOf, subjectsNamed } from '../customers/find-customer.ts'
+
+/** A hit; the id of an event is `source/event_id`. */
+export interface SearchHit {
+  readonly kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer'
+  readonly id: string
+  readonly title: string
+  /** What it is, and where it stands. */
+  readonly where: string
+}
+
+/** Hits of one kind. */
+const mostHits = 25
+
+/** Everything that this leads to, the thing itself first. */
+export async function search(
+  db: Database,
+  text: string,
+): Promise<{ items: SearchHit[]; indexing?: true }> {
+  const found = await findSubject(db, text)
+  if (found !== null && !mayBeCustomer(found)) return { items: await exactHits(db, text, found) }
+  const { subjects, orderIds, eventKeys, complete } = await findCustomer(db, text, found)
+  const orders = await orderHits(db, orderIds.slice(0, mostHits))
+  const items = [
+    ...subjects.map(subjectHit),
+    ...(orders.length > 0 ? orders : await eventHits(db, eventKeys.slice(0, mostHits))),
+  ]
+  // The page of the text itself also shows orders and events that have no subject.
+  if (items.length > 0 && !subjects.includes(text))
+    items.push({ kind: 'customer', id: text, title: text, where: 'all activity' })
+  return { items, ...(!complete && { indexing: true }) }
+}
+
+async function exactHits(db: Database, text: string, found: Subject): Promise<SearchHit[]> {
+  const isProviderId = ['name', 'payment', 'effect'].includes(found.kind)
+  const owners = isProviderId ? await ownersOf(db, [], found.order_ids) : []
+  const subjects = new Set([
+    ...owners.flatMap((row) => row.owner ?? []),
+    ...(await subjectsNamed(db, text)),
+  ])
+  const [orders, events] = await Promise.all([
+    orderHits(db, found.order_ids.slice(0, mostHits)),
+    eventHits(db, found.event_keys.slice(0, mostHits)),
+  ])
+  const own = ownHits(found)
+  const first = found.kind === 'event' ? [...events, ...orders] : [...orders, ...events]
+  const as = `${found.kind} ${found.id}`
+  return [
+    ...own,
+
+    ...first.map((hit) => ({ ...hit, where: named(hit, found, as) })),
+    ...[...subjects].map(subjectHit),
+  ]
+}
+
+function named(hit: SearchHit, found: Subject, as: string): string {
+  return found.kind === hit.kind && found.id === hit.id ? hit.where : `${hit.where} · by ${as}`
+}
+
+function ownHits({ kind, id, operation_ids: operations }: Subject): SearchHit[] {
+  if (kind === 'operation')
+    return operations.map((each) => ({ kind, id: each, title: id, where: 'operation' }))
+  return kind === 'finding' ? [{ kind, id, title: id, where: 'finding' }] : []
+}
+
+async function orderHits(db: Database, ids: readonly string[]): Promise<SearchHit[]> {
+  if (ids.length === 0) return []
+  const rows = await db.query<{
+    order_id: string
+    workflow: string
+    state: string
+    subject: string | null
+  }>({
+    text: `select order_id, workflow, state, subject from ${db.schema}orders where order_id = any ($1::text[]) order by opened_at desc`,
+    values: [ids],
+  })
+  return rows.map((row) => ({
+    kind: 'order',
+    id: row.order_id,
+    title: row.order_id,
+    where: `order, ${row.workflow} ${row.state}${row.subject === null ? '' : `, of ${row.subject}`}`,
+  }))
+}
+
+/** These events as links, newest first. */
+export async function eventHits(db: Database, keys: readonly string[]): Promise<SearchHit[]> {
+  if (keys.length === 0) return []
+  const rows = await db.query<{
+    source: string
+    event_id: string
+    event_type: string
+    state: string
+  }>({
+    text: `select concat_ws(':', provider, provider_account, environment) as source, event_id, event_type, state
+      from ${db.schema}webhook_inbox where event_key = any ($1::bigint[]) order by event_key desc`,
+    values: [keys],
+  })
+  return rows.map((row) => ({
+    kind: 'event',
+    id: `${row.source}/${row.event_id}`,
+    title: row.event_id,
+    where: `event, ${row.event_type}, ${row.state}`,
+  }))
+}
+
+function subjectHit(id: string): SearchHit {
+  return { kind: 'subject', id, title: id, where: 'customer' }
+}

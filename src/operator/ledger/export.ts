@@ -1,0 +1,117 @@
+/** Finance exports. Each reads one snapshot through a cursor, so memory does not grow with the number of rows. */
+import { formatMoney } from '../../core/money.ts'
+import type { Database, Executor, Row, Value } from '../../postgres/executor.ts'
+import { presentSubject } from '../../postgres/present-subject.ts'
+import { writeCsv, type CsvSink } from '../shared/csv.ts'
+
+/** What can be exported. */
+export const exportNames = ['payments', 'refunds', 'entitlements', 'credits'] as const
+
+/** One of them. */
+export type ExportName = (typeof exportNames)[number]
+
+/** SQL for the subject that an order belongs to, after merges. */
+export function ownerSql(s: string, orderId: string): string {
+  return `(select ${presentSubject(s, 'own.subject')} from (select coalesce(
+    (select subject from ${s}orders where order_id = ${orderId}),
+    (select subject from ${s}entitlements where order_id = ${orderId} order by stated desc, subject limit 1)) as subject offset 0) own)`
+}
+
+/** SQL for refunds: as in the engine, effects with an amount that counts against a payment. */
+export function refundsSql(s: string): string {
+  return `select f.effect_reference as refund_id, f.*,
+      exists (select from ${s}fulfillment_effects r where r.order_id = f.order_id
+        and r.effect_type = f.effect_type || ':reversed' and r.effect_reference = f.effect_reference offset 0) as reversed
+    from ${s}fulfillment_effects f
+    where f.amount is not null and (f.payment_id is not null or f.effect_type = 'refund') and f.effect_type not like '%:reversed'`
+}
+
+function definitions(
+  s: string,
+): Record<ExportName, { columns: string; rows: string; order: string }> {
+  return {
+    payments: {
+      columns:
+        'source,payment_id,order_id,amount,currency,applied,decision_id,recorded_at,customer,amount_decimal',
+      rows: `select p.*, ${ownerSql(s, 'p.order_id')} as customer from ${s}payments p`,
+      order: 'decision_id desc, payment_id',
+    },
+    refunds: {
+      columns:
+        'effect_type,refund_id,payment_id,order_id,amount,currency,reversed,recorded_at,customer,amount_decimal',
+      rows: `select p.*, ${ownerSql(s, 'p.order_id')} as customer from (${refundsSql(s)}) p`,
+      order: 'decision_id desc, refund_id',
+    },
+    credits: {
+      columns: 'entry_id,credit,kind,amount,key,lot_id,order_id,reason,actor,recorded_at,customer',
+      rows: `select h.*, h.subject as customer from ${s}credit_history h`,
+      order: 'entry_id desc',
+    },
+    entitlements: {
+      columns:
+        'subject,entitlement,order_id,quantity,valid_until,in_force,granted_by,changed_by,recorded_at,customer',
+      rows: `select e.*, e.active and (e.valid_until is null or e.valid_until > now()) as in_force,
+          d.decided_at as recorded_at, ${presentSubject(s, 'e.subject')} as customer
+        from ${s}entitlements e left join ${s}ledger_decisions d on d.decision_id = coalesce(e.granted_by, e.changed_by)`,
+      order: 'subject, entitlement, order_id',
+    },
+  }
+}
+
+const conditions: Readonly<Record<string, string>> = {
+  from: 'recorded_at >= ?::timestamptz',
+  to: 'recorded_at < ?::timestamptz',
+  customer: 'customer = ?',
+  order_id: 'order_id = ?',
+  applied: 'applied = ?::boolean',
+  subject: 'starts_with(subject, ?)',
+  entitlement: 'entitlement = ?',
+  in_force: '(in_force or not ?::boolean)',
+}
+
+const pageRows = 500
+const statementMs = 600_000
+
+/** Writes every row that matches the filter, and returns their number. */
+export function exportCsv(
+  db: Database,
+  name: ExportName,
+  filter: Readonly<Row>,
+  write: CsvSink,
+): Promise<number> {
+  const { columns, rows, order } = definitions(db.schema)[name]
+  const values: Value[] = []
+  const where = Object.entries(conditions)
+    .filter(([key]) => filter[key] !== undefined)
+    .map(([key, sql]) => sql.replace('?', () => `$${values.push(filter[key] as Value)}`))
+  return db.transaction(
+    async (tx) => {
+      await tx.query({
+        text: `declare export no scroll cursor for select ${columns.replace(',amount_decimal', '')}
+          from (${rows}) t where ${where.join(' and ') || 'true'} order by ${order}`,
+        values,
+      })
+      return writeCsv(columns.split(','), fetchPages(tx), write)
+    },
+    {
+      setup: `set local statement_timeout = ${statementMs}; set local idle_in_transaction_session_timeout = ${statementMs}; set local jit = off`,
+    },
+  )
+}
+
+async function* fetchPages(tx: Executor): AsyncGenerator<Row[]> {
+  for (;;) {
+    const rows = await tx.query<{ amount: string; currency?: string } & Row>({
+      text: `fetch ${pageRows} from export`,
+      withinMs: statementMs,
+    })
+    for (const row of rows)
+      if (row.currency !== undefined)
+        row['amount_decimal'] = formatMoney({
+          amount: BigInt(row.amount),
+          currency: row.currency,
+        }).split(' ')[0]
+    yield rows
+    if (rows.length < pageRows) return
+  }
+}

@@ -1,0 +1,93 @@
+/** Pause, resume and resend. Each commits together with its audit record. */
+import { randomUUID } from 'node:crypto'
+import { requireKnown } from '../../config/config-problem.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../outbox/acts.ts'
+import { registerDestinations } from '../../outbox/destination-row.ts'
+import type { Destination } from '../../outbox/destination.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { recordAction } from '../../ledger/operator-actions.ts'
+
+type Destinations = ReadonlyMap<string, Destination>
+
+/** @throws HookledgerError HKL_CONFIG_UNKNOWN_NAME unless the destination is configured or was ever used */
+export async function requireDestination(
+  db: Database,
+  configured: Destinations,
+  name: string,
+): Promise<void> {
+  if (configured.has(name)) return
+  requireKnown('destination', name, await knownDestinations(db, configured, name))
+}
+
+/** The configured and stored destinations, including `name` if an operation has it. */
+export async function knownDestinations(
+  db: Database,
+  configured: Destinations,
+  name: string,
+): Promise<string[]> {
+  const rows = await db.query<{ destination: string }>({
+    text: `select destination from ${db.schema}outbox_destinations
+      union (select destination from ${db.schema}outbox_operations where destination = $1 limit 1)`,
+    values: [name],
+  })
+  return [...configured.keys(), ...rows.map((row) => row.destination)]
+}
+
+/** Stops or restarts sending. Dispatchers lease under the same row lock, so none leases after a pause commits. */
+export async function setPaused(
+  db: Database,
+  configured: Destinations,
+  {
+    destination,
+    paused,
+    reason,
+    actor,
+  }: ActReason & { readonly destination: string; readonly paused: boolean },
+): Promise<{ destination: string; paused: boolean; outcome: 'done' | 'unchanged' }> {
+  await requireDestination(db, configured, destination)
+  await registerDestinations(db, new Map([...configured].filter(([name]) => name === destination)))
+  const changed = await db.transaction(async (tx) => {
+    const rows = await tx.query({
+      text: `update ${db.schema}outbox_destinations
+        set paused_at = case when $2::boolean then now() end, closed_until = null, failures = 0
+        where destination = $1 and (paused_at is not null) <> $2::boolean returning 1`,
+      values: [destination, paused],
+    })
+    if (rows.length === 0) return false
+    await recordAction(db.schema, tx, {
+      action: paused ? 'outbox pause' : 'outbox resume',
+      target: `destination:${destination}`,
+      by: { reason, actor },
+      details: {},
+    })
+    return true
+  })
+  return { destination, paused, outcome: changed ? 'done' : 'unchanged' }
+}
+
+/** Queues a sent operation again as a new one. Repeating a call with the same `id` queues it once. */
+export async function resendOperation(
+  db: Database,
+  configured: Destinations,
+  original: { readonly operation_id: string; readonly destination: string },
+  { id = randomUUID(), reason, actor }: ActReason & { readonly id?: string | undefined },
+): Promise<{ operation_id: string; destination: string; outcome: 'done' | 'unchanged' }> {
+  const { destination } = original
+  const refused = (why: string): Error => new HookledgerError('HKL_OUTBOX_NOT_RESENDABLE', why)
+  requireKnown('destination', destination, configured.keys())
+  if (configured.get(destination)?.kind === 'stripe')
+    throw refused('resending a Stripe API call could move money twice: use the Stripe Dashboard')
+  const [row] = await db.query<{ outcome: string }>({
+    text: `select ${db.schema}resend_operation($1::uuid, $2::uuid, $3, $4) as outcome`,
+    values: [original.operation_id, id, reason, actor],
+  })
+  const outcome = row?.outcome
+  if (outcome === 'done' || outcome === 'unchanged')
+    return { operation_id: id, destination, outcome }
+  throw refused(
+    outcome === 'expired'
+      ? 'the request has expired or was erased: raise limits.requestRetentionMinutes to keep future ones longer'
+      : 'the operation has not been sent: retry it if it failed',
+  )
+}

@@ -1,0 +1,151 @@
+/**
+ * Operations in words: how one is called, what each attempt came to, what happens next and when. Pure.
+ */
+import type {
+  AttemptView,
+  BlockingOperation,
+  OperationRecord,
+  OperationView,
+} from '../ledger/views.ts'
+import type { TimelineEntry } from '../explain/timeline-entry.ts'
+
+/** `receipt to email`, or `refund re_1 to email`: how a person calls an operation. */
+export function operationName(
+  operation: Pick<OperationView, 'name' | 'destination' | 'effect_reference'>,
+): string {
+  const { name, destination, effect_reference: reference } = operation
+  return `${name}${reference === null || reference === '' ? '' : ` ${reference}`} to ${destination}`
+}
+
+/** The entries of an operation: that it was recorded, where no decision says so, and every attempt. */
+export function operationEntries(operation: OperationRecord): TimelineEntry[] {
+  const base = {
+    event_id: null,
+    decision_id: operation.decision_id,
+    links: [{ kind: 'operation', id: operation.operation_id }] as const,
+    figures: [],
+  }
+  const recorded: TimelineEntry[] =
+    operation.decision_id === null
+      ? [
+          {
+            ...base,
+            at: operation.created_at,
+            what: 'recorded',
+            text: `operation ${operationName(operation)} was recorded`,
+            details: [operation.operation_id],
+          },
+        ]
+      : []
+  const called = operation.tries.map((attempt): TimelineEntry => {
+    return {
+      ...base,
+      at: attempt.started_at,
+      what: 'called',
+      text: `${operationName(operation)}: ${attempt.kind} ${attempt.number}, ${outcomeOf(operation, attempt)}`,
+      details: attemptDetails(operation, attempt),
+    }
+  })
+  return [...recorded, ...called]
+}
+
+/** What an attempt came to, in a few words. */
+export function outcomeOf(operation: OperationView, attempt: AttemptView): string {
+  if (attempt.outcome !== null)
+    return `${attempt.outcome.replace('_', ' ')}${attempt.late ? ', too late' : ''}`
+  const isLast = attempt.number === operation.attempts
+  return operation.state === 'sending' && isLast ? 'in progress' : 'outcome unknown'
+}
+
+function attemptDetails(operation: OperationView, attempt: AttemptView): string[] {
+  const took =
+    attempt.answered_at === null
+      ? []
+      : [`after ${Date.parse(attempt.answered_at) - Date.parse(attempt.started_at)} ms`]
+  const facts = [
+    ...(attempt.status === null ? [] : [`status ${attempt.status}`]),
+    ...took,
+    ...(attempt.key_generation > 1
+      ? [`with key ${operation.operation_id}:${attempt.key_generation}`]
+      : []),
+    `by ${attempt.dispatcher}`,
+  ]
+  return [
+    ...(attempt.error === null ? [] : [`because ${attempt.error}`]),
+    ...(attempt.late
+      ? ['the response arrived after the lease expired and is kept as evidence']
+      : []),
+    ...(outcomeOf(operation, attempt) === 'outcome unknown'
+      ? ['the dispatcher stopped or lost the database before it recorded a response']
+      : []),
+    facts.join(', '),
+  ]
+}
+
+/** What an operation's promise means, as a sentence. */
+export function promiseOf({ promise, destination }: OperationView): string {
+  return promise === 'once'
+    ? `once: ${destination} honors the idempotency key, so retries are safe until the key expires`
+    : `at least once: ${destination} may not honor idempotency keys, so a retry can arrive twice`
+}
+
+/** What happens next: when, and what. `at` is null where nothing happens by itself, or it is finished. */
+export interface NextStep {
+  readonly at: string | null
+  readonly text: string
+  /** Whether nothing goes on until a person decides. */
+  readonly asks: boolean
+}
+
+/** What happens next to an operation. */
+export function nextStep(operation: OperationView): NextStep {
+  const { operation_id: id, next_attempt_at: at, destination, blocked_by: blocking } = operation
+  if (blocking !== null) return { at: null, asks: false, text: blockedText(blocking) }
+  switch (operation.state) {
+    case 'pending':
+      return {
+        at,
+        asks: false,
+        text: operation.attempts === 0 ? 'it will be sent' : 'it will be retried with the same key',
+      }
+    case 'sending':
+      return {
+        at: operation.leased_until,
+        asks: false,
+        text: `${operation.leased_by ?? 'a dispatcher'} is sending it; without a response it becomes uncertain`,
+      }
+    case 'uncertain':
+      if (at !== null) return { at, asks: false, text: uncertainStep(operation, at) }
+      return {
+        at: null,
+        asks: true,
+        text: `check at ${destination} whether it was done, then: hookledger outbox resolve ${id} --as sent (or --as not-done) --reason …`,
+      }
+    case 'dead':
+      return {
+        at: null,
+        asks: true,
+        text: `fix the cause, then: hookledger outbox retry ${id} --reason … (or resolve, or discard)`,
+      }
+    default:
+      return { at: null, asks: false, text: 'nothing: it is finished' }
+  }
+}
+
+function blockedText(blocking: BlockingOperation): string {
+  const { operation_id: id, state, destination, asks } = blocking
+  return (
+    `blocked: ${destination} sends an order's operations in sequence, and this one waits for ` +
+    `${operationName(blocking)}, which is ${state}${asks ? ' and needs an operator' : ''}: hookledger outbox show ${id}`
+  )
+}
+
+function uncertainStep(operation: OperationView, at: string): string {
+  if (operation.promise === 'at_least_once') {
+    return 'it will be looked up if possible, else retried: it may arrive twice'
+  }
+  const until = operation.key_until
+  return until === null || Date.parse(at) < Date.parse(until)
+    ? 'the same request will be retried with the same key'
+    : 'its key may have expired: it will be looked up first'
+}

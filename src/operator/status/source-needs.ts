@@ -1,0 +1,26 @@
+/** What has to be enabled at each provider for a configuration to work. Nothing is fetched. */
+import type { ResolvedConfig } from '../../config/options.ts'
+
+/** The event types that a source's endpoint must send, and the permissions that its API key must have. */
+export interface SourceNeeds {
+  readonly source: string
+  readonly event_types: readonly string[]
+  readonly read_permissions: readonly string[]
+  /** For `billing.checkout` and `billing.portal`. */
+  readonly write_permissions?: readonly string[]
+}
+
+/** Lists them for every source. */
+export function sourceNeeds({ sources, registry, billing }: ResolvedConfig): SourceNeeds[] {
+  return [...sources].map(([name, { source }]) => {
+    const types = [...(registry.types.get(name) ?? [])].sort()
+    const permissions = source.records?.needs?.(types).permissions ?? []
+    const selling = billing?.catalogue.byId.has(name) ? source.billing?.permissions : undefined
+    return {
+      source: name,
+      event_types: types,
+      read_permissions: [...permissions, ...(selling?.read ?? [])],
+      ...(selling && { write_permissions: selling.write }),
+    }
+  })
+}
