@@ -4,7 +4,7 @@
 import type Stripe from 'stripe'
 import { HookledgerParts } from './parts.ts'
 import type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
-import type { PassOptions, PassReport } from './reconciliation/pass-report.ts'
+import type { PassOptions, PassReport } from './reconciliation/report.ts'
 import { createBilling, type Billing } from './app/billing/billing-api.ts'
 import type { CatalogueNames, Products } from './billing/options.ts'
 import { endGiven, giveAway } from './app/subjects/doors.ts'

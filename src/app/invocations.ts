@@ -10,8 +10,8 @@ import {
 } from '../engine/run-once.ts'
 import type { Fence } from '../maintenance/fence.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
-import { outOfTime } from '../reconciliation/continuation.ts'
-import type { PassReport } from '../reconciliation/pass-report.ts'
+import { outOfTime } from '../reconciliation/schedule/continuation.ts'
+import type { PassReport } from '../reconciliation/report.ts'
 import type { Reconciler, ReconcilerOptions } from '../reconciliation/reconciler.ts'
 
 /** Options of `runOnce`. */

@@ -9,7 +9,7 @@ import type {
   RecordReference,
   Records,
 } from '../workflow/records.ts'
-import type { PassHow, PassProgress } from './pass-report.ts'
+import type { PassHow, PassProgress } from './report.ts'
 import type { EventContent } from '../workflow/event.ts'
 import type { Comparison, ConfiguredSourceLike, FindingsWriter, Preview } from './ports.ts'
 import type { ReconcileSettings } from '../config/reconcile-settings.ts'

@@ -4,16 +4,16 @@
  */
 import type { Signals } from '../core/signals.ts'
 import type { AskedSource, PassContext } from './pass-context.ts'
-import type { PassOptions, PassReport } from './pass-report.ts'
-import { runPass } from './pass.ts'
-import { runDuePasses } from './schedule.ts'
+import type { PassOptions, PassReport } from './report.ts'
+import { runPass } from './run.ts'
+import { runDuePasses } from './schedule/schedule.ts'
 import { createLoop } from '../runtime/loop.ts'
-import { comparisonOf, type ComparisonParts } from './compare/comparison.ts'
+import { comparisonOf, type ComparisonParts } from './ledger-access.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import { contentOf } from '../engine/content.ts'
 import type { ConfiguredSource } from '../config/options.ts'
 import type { Poller } from '../postgres/poller.ts'
-import { runDueCondition } from './runs.ts'
+import { runDueCondition } from './schedule/run-records.ts'
 import { within } from '../runtime/timeout.ts'
 
 /** The reconcile role of a process, and passes by hand. */

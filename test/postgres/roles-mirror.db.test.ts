@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { createRedecider } from '../../src/repair/redecide/run.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import type { RunReport } from '../../src/reconciliation/pass-report.ts'
+import type { RunReport } from '../../src/reconciliation/report.ts'
 import { skip } from '../../src/workflow/decision.ts'
 import {
   followingWorkflow,

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { stripe } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
-import type { RunReport } from '../../src/reconciliation/pass-report.ts'
+import type { RunReport } from '../../src/reconciliation/report.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import type { MadeEvent, ProviderRecord } from '../../src/workflow/records.ts'

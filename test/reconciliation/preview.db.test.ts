@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { comparisonOf, type WiredComparison } from '../../src/reconciliation/compare/comparison.ts'
+import { comparisonOf, type WiredComparison } from '../../src/reconciliation/ledger-access.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { ConfiguredSourceLike, PreviewOutcome } from '../../src/reconciliation/ports.ts'
 import { fulfill } from '../../src/workflow/decision.ts'

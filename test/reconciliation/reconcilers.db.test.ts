@@ -1,7 +1,7 @@
 /** More than one at work: reconcilers beside one another, and webhooks that come while a pass runs. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { installFailpoints } from '../../src/core/failpoints.ts'
-import type { PassOptions } from '../../src/reconciliation/pass-report.ts'
+import type { PassOptions } from '../../src/reconciliation/report.ts'
 import { probe, until } from '../support/probe.ts'
 import {
   checkpointOf,

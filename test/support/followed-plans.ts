@@ -5,7 +5,7 @@
 import { stripe } from 'hookledger'
 import type { Reconciler } from '../../src/reconciliation/reconciler.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import type { PassOptions, RunReport } from '../../src/reconciliation/pass-report.ts'
+import type { PassOptions, RunReport } from '../../src/reconciliation/report.ts'
 import type { ReconcileSettings } from '../../src/config/reconcile-settings.ts'
 import {
   contradict,

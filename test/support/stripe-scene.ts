@@ -7,7 +7,7 @@ import { saas } from '../../examples/saas/saas.ts'
 import { license } from '../../examples/shop/license.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { StripeOptions } from '../../src/providers/stripe/stripe.ts'
-import type { PassOptions } from '../../src/reconciliation/pass-report.ts'
+import type { PassOptions } from '../../src/reconciliation/report.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import {

@@ -7,7 +7,7 @@ import {
   assignFinding,
   dismissFinding,
   type FindingActBy,
-} from '../../reconciliation/finding-acts.ts'
+} from '../../reconciliation/findings/actions.ts'
 import { command, usageError, type CommandWorld } from '../command.ts'
 import { requireFinding } from '../named-finding.ts'
 import { withDatabase } from '../project.ts'

@@ -2,7 +2,7 @@
 import type { Opening } from '../../billing/openings.ts'
 import { billingOrderId, type OrderKind } from '../../billing/routing.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
-import { comparisonOf } from '../../reconciliation/compare/comparison.ts'
+import { comparisonOf } from '../../reconciliation/ledger-access.ts'
 import { createRegistry } from '../../workflow/registry.ts'
 import { names } from '../../workflow/resolution.ts'
 import type { BillingParts, Seller } from '../../app/billing/sellers.ts'

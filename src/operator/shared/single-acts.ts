@@ -9,7 +9,7 @@ import {
   dismissFinding,
   type FindingActBy,
   type FindingActReport,
-} from '../../reconciliation/finding-acts.ts'
+} from '../../reconciliation/findings/actions.ts'
 import { guarded } from '../bulk/guarded-database.ts'
 import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
 import type { AdminContext } from './context.ts'

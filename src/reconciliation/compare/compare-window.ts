@@ -3,9 +3,9 @@
  * discrepancy on the word of a page: whatever still disagrees is asked for once more, by reference.
  */
 import type { ProviderRecord } from '../../workflow/records.ts'
-import { accountSource, type CompareContext } from './compare-context.ts'
-import { endpointDiscrepancies } from '../endpoints.ts'
-import { writeFindings } from '../findings.ts'
+import { accountSource, type CompareContext } from '../id-set.ts'
+import { endpointDiscrepancies } from './endpoints.ts'
+import { writeFindings } from '../findings/write.ts'
 import { Judge } from './judge.ts'
 import { wouldTell } from './judge-facts.ts'
 import { judgeRecords } from './judge-records.ts'
@@ -18,8 +18,8 @@ import type {
   LookedAt,
   PreviewOutcome,
 } from '../ports.ts'
-import { recheckSource, type Rechecks } from '../recheck-source.ts'
-import type { SeenWindow } from '../window-seen.ts'
+import { recheckSource, type Rechecks } from './recheck.ts'
+import type { SeenWindow } from './seen-records.ts'
 
 /** Looks at a page of objects before anything is put into the inbox. */
 export async function lookAt(

@@ -3,16 +3,16 @@
  * comes after it finds again under the same id, and what is over it closes.
  */
 import { finding } from '../../workflow/finding-kinds.ts'
-import { accountSource, type AccountSource, type CompareContext } from './compare-context.ts'
+import { accountSource, type AccountSource, type CompareContext } from '../id-set.ts'
 import { compareWindow, lookAt } from './compare-window.ts'
-import { escalateOverdue } from '../escalate.ts'
-import { judgeFinding } from './judge-finding.ts'
+import { escalateOverdue } from '../findings/escalate.ts'
+import { judgeFinding } from '../verify-finding.ts'
 import { judgeFetched } from './judge.ts'
-import { LocalChecks } from '../local-checks/check-locally.ts'
-import { checkOrders } from '../local-checks/orders.ts'
+import { LocalChecks } from '../checks/checks.ts'
+import { checkOrders } from '../checks/orders.ts'
 import type { Comparison, ConfiguredSourceLike, WindowSeen } from '../ports.ts'
-import { readOnlySetup } from '../preview.ts'
-import { SeenWindow } from '../window-seen.ts'
+import { readOnlySetup } from '../preview/preview.ts'
+import { SeenWindow } from './seen-records.ts'
 
 /** Creates the comparison of a configuration. */
 export function createComparison(ctx: CompareContext): Comparison {

@@ -14,7 +14,7 @@ import type {
   ProviderRecord,
   RefundFact,
 } from '../../workflow/records.ts'
-import type { AccountSource } from './compare-context.ts'
+import type { AccountSource } from '../id-set.ts'
 import type { Discrepancy, PreviewOutcome } from '../ports.ts'
 
 /** A payment as the ledger has it. */

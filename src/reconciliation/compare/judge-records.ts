@@ -7,7 +7,7 @@ import { mendedEvents } from '../../inbox/mended-event.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Fact, MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { grants, type Workflow } from '../../workflow/workflow.ts'
-import type { AccountSource, CompareContext } from './compare-context.ts'
+import type { AccountSource, CompareContext } from '../id-set.ts'
 import {
   idsOf,
   judgeFacts,
@@ -17,7 +17,7 @@ import {
 } from './judge-facts.ts'
 import { mirrorDiffers } from './mirror-differs.ts'
 import type { PreviewOutcome } from '../ports.ts'
-import { readOnlySetup } from '../preview.ts'
+import { readOnlySetup } from '../preview/preview.ts'
 
 /** A record with what was judged of it. */
 export interface JudgedOne extends JudgedRecord {

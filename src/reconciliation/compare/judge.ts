@@ -8,7 +8,7 @@ import {
   type ProviderRecord,
   type RecordReference,
 } from '../../workflow/records.ts'
-import { accountSource, type AccountSource, type CompareContext } from './compare-context.ts'
+import { accountSource, type AccountSource, type CompareContext } from '../id-set.ts'
 import { inSlices } from '../in-slices.ts'
 import { judgeRecords, readPayments, type JudgedOne } from './judge-records.ts'
 import type {
@@ -25,8 +25,8 @@ import {
   withoutPayment,
   withoutRecord,
   type UnpaidOrder,
-} from '../unconfirmed.ts'
-import { referenceKey, type SeenWindow } from '../window-seen.ts'
+} from './unconfirmed.ts'
+import { referenceKey, type SeenWindow } from './seen-records.ts'
 
 /** So many records are judged at once. */
 const atOnce = 100

@@ -1,7 +1,7 @@
 /** The finding of a mirrored object that is otherwise at the provider than its order has it. Pure. */
 import { finding } from '../../workflow/finding-kinds.ts'
 import type { ProviderRecord } from '../../workflow/records.ts'
-import type { AccountSource } from './compare-context.ts'
+import type { AccountSource } from '../id-set.ts'
 import { wouldTell } from './judge-facts.ts'
 import type { Discrepancy, PreviewOutcome } from '../ports.ts'
 

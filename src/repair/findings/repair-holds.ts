@@ -5,7 +5,7 @@
 import { fetchRecord } from './ask.ts'
 import type { RepairContext } from './ports.ts'
 import type { Comparison, FetchRecord } from '../../reconciliation/ports.ts'
-import { comparisonOf, type ComparisonParts } from '../../reconciliation/compare/comparison.ts'
+import { comparisonOf, type ComparisonParts } from '../../reconciliation/ledger-access.ts'
 
 /** Wires it; what it compares by is made when it is first asked. */
 export function repairHolds(

@@ -10,7 +10,7 @@ import {
   strayedFrom,
   type DecidedGrant,
   type DecidedMove,
-} from '../../reconciliation/local-checks/decided.ts'
+} from '../../reconciliation/checks/decided.ts'
 
 /** Where an order stands. */
 export interface Standing {

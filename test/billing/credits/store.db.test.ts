@@ -5,7 +5,7 @@ import { creditBalances, creditHistory, creditLots } from '../../../src/billing/
 import { partsOf } from '../../../src/hookledger.ts'
 import { writeMerge } from '../../../src/ledger/merge-subjects.ts'
 import type { Database, Executor } from '../../../src/postgres/executor.ts'
-import { comparisonOf } from '../../../src/reconciliation/compare/comparison.ts'
+import { comparisonOf } from '../../../src/reconciliation/ledger-access.ts'
 import {
   createProbe,
   probe,

@@ -1,7 +1,7 @@
 /** Comparison of a window that holds all of a grown database: by time and by key, and through no big table. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, stripe, type Hookledger } from 'hookledger'
-import { comparisonOf } from '../../../src/reconciliation/compare/comparison.ts'
+import { comparisonOf } from '../../../src/reconciliation/ledger-access.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'
 import { createExplainingPool, type CapturedPlan } from '../../support/captured-plans.ts'

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { comparisonOf } from '../../../src/reconciliation/compare/comparison.ts'
+import { comparisonOf } from '../../../src/reconciliation/ledger-access.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import type {
   Comparison,

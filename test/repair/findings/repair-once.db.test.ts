@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { installFailpoints } from '../../../src/core/failpoints.ts'
 import type { Database } from '../../../src/postgres/executor.ts'
-import { dismissFinding } from '../../../src/reconciliation/finding-acts.ts'
+import { dismissFinding } from '../../../src/reconciliation/findings/actions.ts'
 import { audit } from '../../../src/operator/audit/audit.ts'
 import { untilLocked } from '../../support/probe.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'

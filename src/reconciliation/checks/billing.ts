@@ -1,0 +1,96 @@
+/** Billing rules that span orders: a purchase or subscription that adds nothing, and an unpaid period that still runs. */
+import { mergedSubjectsSql } from '../../billing/overview.ts'
+import { memoSql } from '../../billing/subscription/memo.ts'
+import type { Executor } from '../../postgres/executor.ts'
+import { finding } from '../../workflow/finding-kinds.ts'
+import type { CompareContext } from '../id-set.ts'
+import type { Discrepancy } from '../ports.ts'
+import { local } from './local-discrepancy.ts'
+
+/** The kinds of finding that these checks open. */
+export const billingKinds: readonly string[] = ['paid_twice', 'refunded_but_running']
+
+/** Whether a finding is one of these checks', and so closes when they no longer find it. */
+export function isBillingFinding(kind: string, evidence: object): boolean {
+  return kind === 'refunded_but_running' || (kind === 'paid_twice' && 'earlier_order' in evidence)
+}
+
+/** Checks those of the orders that are billing's. */
+export async function checkBillingOrders(
+  { db, registry }: CompareContext,
+  tx: Executor,
+  ids: readonly string[],
+): Promise<Discrepancy[]> {
+  const workflows = [...registry.workflows.values()].flatMap(({ name, generated }) =>
+    generated ? name : [],
+  )
+  if (workflows.length === 0) return []
+  const values = [ids, workflows]
+  const twice = await tx.query<{ order: string; earlier_order: string }>({
+    text: `${twiceSql(db.schema)} union all ${subscribedTwiceSql(db.schema)}`,
+    values,
+  })
+  const running = await tx.query<{ order: string; subscription: string }>({
+    text: runningSql(db.schema),
+    values,
+  })
+  const fix =
+    'cancel the subscription at the provider, or dismiss this finding if the period is a gift'
+  return [
+    ...twice.map((row) => local(finding('paid_twice', `order:${row.order}`, row), row.order)),
+    ...running.map((row) =>
+      local(finding('refunded_but_running', `order:${row.order}`, { ...row, fix }), row.order),
+    ),
+  ]
+}
+
+/** Paid sales without credits, each of whose entitlements an earlier sale already gives. */
+function twiceSql(s: string): string {
+  return `select o.order_id as "order", min(earlier.order_id) as earlier_order
+    from ${s}orders o
+    join ${s}fulfillment_effects sale on sale.order_id = o.order_id and sale.effect_type = 'sale'
+    join ${s}entitlements e on e.order_id = o.order_id and e.active
+    left join lateral (
+      select other.order_id from ${s}entitlements other
+      join ${s}fulfillment_effects f on f.order_id = other.order_id and f.effect_type = 'sale'
+      where other.subject = any (${mergedSubjectsSql(s, 'e.subject')}) and other.entitlement = e.entitlement
+        and other.active and other.quantity >= e.quantity
+        and (f.data ->> 'paidAt', f.decision_id) < (sale.data ->> 'paidAt', sale.decision_id)
+        and not exists (select from ${s}entitlement_rules r where r.entitlement = e.entitlement and r.combine = 'sum')
+      order by 1 limit 1) earlier on true
+    where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and sale.amount > 0
+      and sale.data @> '{"reason": "purchase", "imported": false}'
+      and jsonb_array_length(sale.data -> 'lines') = (
+        select count(*) from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item'
+          and i.data -> 'lots' = '[]' and i.data -> 'entitlements' <> '{}')
+    group by o.order_id having bool_and(earlier.order_id is not null)`
+}
+
+/** Renewing subscriptions without credits, each of whose entitlements an earlier one already gives. */
+function subscribedTwiceSql(s: string): string {
+  return `select o.order_id, min(earlier.order_id)
+    from ${s}orders o
+    join ${s}entitlements e on e.order_id = o.order_id and e.active and e.valid_until is null
+    left join lateral (
+      select other.order_id from ${s}entitlements other join ${s}orders p on p.order_id = other.order_id
+      where other.subject = any (${mergedSubjectsSql(s, 'e.subject')}) and other.entitlement = e.entitlement
+        and other.active and other.valid_until is null and other.quantity >= e.quantity
+        and p.workflow = any ($2::text[]) and p.state = 'active' and (p.opened_at, p.order_id) < (o.opened_at, o.order_id)
+        and not exists (select from ${s}entitlement_rules r where r.entitlement = e.entitlement and r.combine = 'sum')
+      order by 1 limit 1) earlier on true
+    where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and o.state = 'active'
+      and ${memoSql(s, 'o.order_id')} -> 'givesOnlyAccess' = 'true'
+    group by o.order_id having bool_and(earlier.order_id is not null)`
+}
+
+/** Refunded or lost invoices whose subscription still runs. Imported past periods do not count. */
+function runningSql(s: string): string {
+  return `select o.order_id as "order", parent.order_id as subscription
+    from ${s}orders o
+    join ${s}fulfillment_effects sale on sale.order_id = o.order_id and sale.effect_type = 'sale'
+    join ${s}orders parent on parent.order_id = split_part(o.order_id, ':', 1) || ':subscription:' || (sale.data ->> 'subscription')
+    where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and o.state in ('refunded', 'lost')
+      and parent.state in ('trialing', 'active', 'past_due') and parent.subject is not null
+      and (sale.data -> 'imported' = 'false' or exists (
+        select from jsonb_array_elements(sale.data -> 'lines') line where (line #>> '{period,end}')::timestamptz > now()))`
+}
