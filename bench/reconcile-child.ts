@@ -36,7 +36,7 @@ async function measure(): Promise<MeasuredPass> {
   let most = before
   const watch = setInterval(() => (most = Math.max(most, alive())), 250)
   const startedAt = performance.now()
-  const report = await reconciler.pass({ how: 'manual', actor: 'bench' })
+  const report = await reconciler.run({ how: 'manual', actor: 'bench' })
   const seconds = (performance.now() - startedAt) / 1000
   clearInterval(watch)
   await pool.end()

@@ -4,7 +4,7 @@
 import type Stripe from 'stripe'
 import { HookledgerParts } from './parts.ts'
 import type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
-import type { PassOptions, PassReport } from './reconciliation/report.ts'
+import type { RunOptions, ReconcileReport } from './reconciliation/report.ts'
 import { createBilling, type Billing } from './app/billing/billing-api.ts'
 import type { CatalogueNames, Products } from './billing/options.ts'
 import { endGiven, giveAway } from './app/subjects/doors.ts'
@@ -55,7 +55,7 @@ export interface OpenOrderRequest extends OpenOrder {
 }
 
 /** Options of `reconcile`. */
-export interface ReconcileRequest extends Pick<PassOptions, 'sources' | 'signal'> {
+export interface ReconcileRequest extends Pick<RunOptions, 'sources' | 'signal'> {
   /** Whether to go as far back as the daily run does. Default: false. */
   readonly deep?: boolean | undefined
 }
@@ -139,7 +139,7 @@ export interface Hookledger<B = Billing> {
    *
    * @throws HookledgerError HKL_RECONCILE_NO_RECORDS if no source has an API key or `records`
    */
-  reconcile(options?: ReconcileRequest): Promise<PassReport>
+  reconcile(options?: ReconcileRequest): Promise<ReconcileReport>
   /** Checks, registers and starts a worker, a dispatcher, a gatherer and a reconciler in this process. */
   start(options?: { readonly loops?: number }): Promise<void>
   /** Stops them, finishing what is in hand within `timeoutMs` (default 10 s), and closes what was opened. */
@@ -250,9 +250,9 @@ export function createHookledger(options: HookledgerOptions): Hookledger {
 async function reconcile(
   parts: HookledgerParts,
   { deep, sources, signal }: ReconcileRequest,
-): Promise<PassReport> {
+): Promise<ReconcileReport> {
   const reconciler = await parts.reconciler({ decides: true })
-  return reconciler.pass({ how: deep === true ? 'deep' : 'manual', actor: 'app', sources, signal })
+  return reconciler.run({ how: deep === true ? 'deep' : 'manual', actor: 'app', sources, signal })
 }
 
 function listening(parts: HookledgerParts, listener: EntitlementListener): () => void {

@@ -17,7 +17,7 @@ export type {
 } from './config/entitlement-changes-option.ts'
 export type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
 export type { ReconcileRequest } from './hookledger.ts'
-export type { PassReport as ReconcileReport } from './reconciliation/report.ts'
+export type { ReconcileReport } from './reconciliation/report.ts'
 export type { OpeningAnswer as OpenOrderResult } from './workflow/opening.ts'
 export type { GrantEnding } from './ledger/grant.ts'
 export type { GrantedEntitlement, GrantEnd, GrantRequest } from './workflow/grant.ts'

@@ -11,7 +11,7 @@ import {
 import type { Fence } from '../maintenance/fence.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { outOfTime } from '../reconciliation/schedule/continuation.ts'
-import type { PassReport } from '../reconciliation/report.ts'
+import type { ReconcileReport } from '../reconciliation/report.ts'
 import type { Reconciler, ReconcilerOptions } from '../reconciliation/reconciler.ts'
 
 /** Options of `runOnce`. */
@@ -25,7 +25,7 @@ export interface RunOnceOptions {
 /** What `runOnce` did. */
 export interface RunOnceResult extends WorkDone {
   /** Present if reconciliation was due. */
-  readonly reconciliation?: PassReport
+  readonly reconciliation?: ReconcileReport
   /** Present if a check failed, with one line for each. Events are processed regardless. */
   readonly failures?: readonly string[]
 }

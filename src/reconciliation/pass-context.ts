@@ -9,13 +9,13 @@ import type {
   RecordReference,
   Records,
 } from '../workflow/records.ts'
-import type { PassHow, PassProgress } from './report.ts'
+import type { RunTrigger, PassProgress } from './report.ts'
 import type { EventContent } from '../workflow/event.ts'
 import type { Comparison, ConfiguredSourceLike, FindingsWriter, Preview } from './ports.ts'
 import type { ReconcileSettings } from '../config/reconcile-settings.ts'
 
 /** A configured source that can be asked. */
-export interface AskedSource extends ConfiguredSourceLike {
+export interface ApiSource extends ConfiguredSourceLike {
   readonly source: ConfiguredSourceLike['source'] & { readonly records: Records }
 }
 
@@ -23,7 +23,7 @@ export interface AskedSource extends ConfiguredSourceLike {
  * Asks one source within its rate and the budget of the pass, and again where that helps. Rejects with
  * RecordsError, {@link BudgetSpent}, or the reason of the pass's signal.
  */
-export interface Asker {
+export interface ProviderClient {
   list(query: Omit<RecordQuery, 'signal'>): Promise<RecordPage>
   fetch(reference: RecordReference): Promise<ProviderRecord | null>
   /** Rejects with KeyRefused for a key of another environment or account. */
@@ -45,7 +45,7 @@ export class CheckpointLost extends Error {}
 export interface PassContext {
   readonly db: Database
   readonly settings: ReconcileSettings
-  readonly sources: readonly AskedSource[]
+  readonly sources: readonly ApiSource[]
   readonly comparison: Comparison
   readonly findings: FindingsWriter
   /** Whether a workflow or handler takes events of this type from this source. */
@@ -69,9 +69,9 @@ export interface PassContext {
 /** One pass over one source, while it runs. */
 export interface SourceRun {
   readonly runId: string
-  readonly how: PassHow
-  readonly source: AskedSource
-  readonly asker: Asker
+  readonly how: RunTrigger
+  readonly source: ApiSource
+  readonly asker: ProviderClient
   readonly signal: AbortSignal
   /** The database's time at which the pass began: windows end a lag before it. */
   readonly now: Date

@@ -3,8 +3,8 @@
  * can be asked. Any number of processes may do it beside one another.
  */
 import type { Signals } from '../core/signals.ts'
-import type { AskedSource, PassContext } from './pass-context.ts'
-import type { PassOptions, PassReport } from './report.ts'
+import type { ApiSource, PassContext } from './pass-context.ts'
+import type { RunOptions, ReconcileReport } from './report.ts'
 import { runPass } from './run.ts'
 import { runDuePasses } from './schedule/schedule.ts'
 import { createLoop } from '../runtime/loop.ts'
@@ -28,9 +28,9 @@ export interface Reconciler {
    *
    * @throws HookledgerError HKL_RECONCILE_NO_RECORDS when no source (of those named) can be asked
    */
-  pass(options: PassOptions): Promise<PassReport>
+  run(options: RunOptions): Promise<ReconcileReport>
   /** Runs what is due, ending by `until` (of `performance.now()`). Null if nothing is due. */
-  runDue(until: number): Promise<PassReport | null>
+  runDue(until: number): Promise<ReconcileReport | null>
 }
 
 /** How a reconciler is made. */
@@ -101,7 +101,7 @@ export function createReconciler(parts: ReconcilerParts): Reconciler {
       if (report !== null) tell(signals, report)
       return report
     },
-    async pass(options) {
+    async run(options) {
       const report = await runPass(context, options)
       tell(signals, report)
       return report
@@ -144,11 +144,11 @@ function endingsOf(workflows: readonly Workflow[]): PassContext['endings'] {
   )
 }
 
-function isAsked(source: ConfiguredSource): source is ConfiguredSource & AskedSource {
+function isAsked(source: ConfiguredSource): source is ConfiguredSource & ApiSource {
   return source.source.records !== undefined && source.source.problem === undefined
 }
 
-function tell(signals: Signals, { runs }: PassReport): void {
+function tell(signals: Signals, { runs }: ReconcileReport): void {
   for (const { coverage, startedAt, finishedAt, ...run } of runs) {
     const records = Object.values(coverage).reduce((sum, each) => sum + each.records, 0)
     const durationMs = finishedAt.getTime() - startedAt.getTime()

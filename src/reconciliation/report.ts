@@ -1,11 +1,11 @@
 /** What a pass is asked, and what it says of itself while it runs and when it has ended. */
 
 /** Why a pass runs: `range` is a window given by hand, which never moves a checkpoint. */
-export type PassHow = 'scheduled' | 'deep' | 'manual' | 'range'
+export type RunTrigger = 'scheduled' | 'deep' | 'manual' | 'range'
 
 /** What a pass is asked to do. */
-export interface PassOptions {
-  readonly how: PassHow
+export interface RunOptions {
+  readonly how: RunTrigger
   /** Who runs it: `reconciler`, `cli:ana`. */
   readonly actor: string
   /** Configured sources by name; all that can be asked without it. */
@@ -54,7 +54,7 @@ export interface KindCoverage {
 export interface RunReport {
   readonly runId: string
   readonly source: string
-  readonly how: PassHow
+  readonly how: RunTrigger
   readonly state: 'complete' | 'incomplete' | 'failed'
   /** Why it is not complete, and what to do. */
   readonly error: string | null
@@ -71,7 +71,7 @@ export interface RunReport {
 }
 
 /** What a pass came to, a run for each source. */
-export interface PassReport {
+export interface ReconcileReport {
   /** Whether every run is. */
   readonly complete: boolean
   readonly runs: readonly RunReport[]

@@ -10,7 +10,7 @@ export const patienceMs = 30_000
 const longestPauseMs = 500
 
 /** Runs `step` again while it fails for what passes. It must be safe to run it twice. */
-export async function outlast<T>(step: () => Promise<T>): Promise<T> {
+export async function retryTransient<T>(step: () => Promise<T>): Promise<T> {
   return retry(step, { when: isPassing, forMs: patienceMs, maxPauseMs: longestPauseMs })
 }
 

@@ -6,19 +6,26 @@ import { reach } from '../core/failpoints.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { nearest } from '../core/nearest.ts'
 import { describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
-import { createAsker } from './provider/client.ts'
+import { createProviderClient } from './provider/client.ts'
 import { Coverage } from './scan/coverage.ts'
-import { outlast } from './retry-transient.ts'
-import type { AskedSource, Asker, PassContext, SourceRun } from './pass-context.ts'
-import type { PassHow, PassOptions, PassReport, RunReport } from './report.ts'
-import { closeRun, heartbeatMs, openRun, touchRun, type OpenedRun, type RunCounts } from './schedule/run-records.ts'
+import { retryTransient } from './retry-transient.ts'
+import type { ApiSource, ProviderClient, PassContext, SourceRun } from './pass-context.ts'
+import type { RunTrigger, RunOptions, ReconcileReport, RunReport } from './report.ts'
+import {
+  closeRun,
+  heartbeatMs,
+  openRun,
+  touchRun,
+  type OpenedRun,
+  type RunCounts,
+} from './schedule/run-records.ts'
 import { SourcePass } from './schedule/source-run.ts'
 import { databaseNow } from './provider/sources.ts'
 
 /** A run of a pass that was begun already: a schedule's. */
 export interface BegunRun extends OpenedRun {
   readonly source: string
-  readonly how: PassHow
+  readonly how: RunTrigger
 }
 
 /**
@@ -29,9 +36,9 @@ export interface BegunRun extends OpenedRun {
  */
 export async function runPass(
   context: PassContext,
-  options: PassOptions,
+  options: RunOptions,
   begun: readonly BegunRun[] = [],
-): Promise<PassReport> {
+): Promise<ReconcileReport> {
   const sources = chosenSources(context, options)
   const aborting = new AbortController()
   const signal =
@@ -58,8 +65,8 @@ export async function runPass(
 
 function chosenSources(
   { sources }: PassContext,
-  { sources: names, kinds }: PassOptions,
-): readonly AskedSource[] {
+  { sources: names, kinds }: RunOptions,
+): readonly ApiSource[] {
   requireKnown(
     'source',
     names ?? [],
@@ -112,10 +119,10 @@ class PassRun {
   repaired = 0
   readonly #context: PassContext
   readonly #opened: OpenedRun
-  readonly #how: PassHow
-  readonly #source: AskedSource
+  readonly #how: RunTrigger
+  readonly #source: ApiSource
   readonly #coverage = new Coverage()
-  readonly #asker: Asker
+  readonly #asker: ProviderClient
   readonly #pass: SourcePass
   readonly #signal: AbortSignal
   readonly #heart: NodeJS.Timeout
@@ -123,8 +130,8 @@ class PassRun {
 
   private constructor(
     context: PassContext,
-    source: AskedSource,
-    options: PassOptions & { readonly signal: AbortSignal },
+    source: ApiSource,
+    options: RunOptions & { readonly signal: AbortSignal },
     begun: { readonly opened: OpenedRun; readonly now: Date },
   ) {
     const { signal, listUntil } = options
@@ -135,7 +142,7 @@ class PassRun {
     this.#opened = begun.opened
     this.#how = options.how
     const { callsPerSecond, callsPerPass: budget } = context.settings
-    this.#asker = createAsker(source, { callsPerSecond, budget, signal, listUntil })
+    this.#asker = createProviderClient(source, { callsPerSecond, budget, signal, listUntil })
     const run: SourceRun = {
       runId: begun.opened.runId,
       how: options.how,
@@ -158,14 +165,15 @@ class PassRun {
 
   static async begin(
     context: PassContext,
-    source: AskedSource,
-    options: PassOptions & { readonly signal: AbortSignal },
+    source: ApiSource,
+    options: RunOptions & { readonly signal: AbortSignal },
     begun: OpenedRun | undefined,
   ): Promise<PassRun> {
     const { how, actor } = options
     const opened =
-      begun ?? (await outlast(() => openRun(context.db, { source: source.name, how, actor })))
-    const now = await outlast(() => databaseNow(context.db))
+      begun ??
+      (await retryTransient(() => openRun(context.db, { source: source.name, how, actor })))
+    const now = await retryTransient(() => databaseNow(context.db))
     return new PassRun(context, source, options, { opened, now })
   }
 
@@ -202,7 +210,9 @@ class PassRun {
       this.#failure !== null ? 'failed' : problems.length === 0 ? 'complete' : 'incomplete'
     const { runId, startedAt } = this.#opened
     const { db } = this.#context
-    const finishedAt = await outlast(() => closeRun(db, runId, { state, error }, this.#counts()))
+    const finishedAt = await retryTransient(() =>
+      closeRun(db, runId, { state, error }, this.#counts()),
+    )
     return {
       runId,
       source: this.#source.name,

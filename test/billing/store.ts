@@ -209,7 +209,7 @@ export class Store {
 
   async reconcile(from?: Date) {
     const reconciler = await this.parts.reconciler({ decides: true })
-    const { runs } = await reconciler.pass({
+    const { runs } = await reconciler.run({
       actor: 'test',
       ...(from ? { how: 'range', from } : { how: 'deep' }),
     })

@@ -107,7 +107,7 @@ test.each(runs)('%s on %s, %s', async (name, target, variation, settings) => {
       stripe: api,
       settle: () => hookledger.runOnce({ budgetMs: 60_000, checks: false }),
       reconcile: async () =>
-        (await partsOf(hookledger).reconciler({ decides: true })).pass({
+        (await partsOf(hookledger).reconciler({ decides: true })).run({
           how: 'manual',
           actor: 'test',
         }),

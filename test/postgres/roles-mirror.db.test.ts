@@ -47,7 +47,7 @@ afterAll(async () => {
 
 async function pass(): Promise<RunReport | undefined> {
   const reconciler = await partsOf(worker).reconciler({ decides: true })
-  return (await reconciler.pass({ how: 'manual', actor: 'test' })).runs[0]
+  return (await reconciler.run({ how: 'manual', actor: 'test' })).runs[0]
 }
 
 describe('the worker', () => {

@@ -33,11 +33,11 @@ describe('a pass as the worker', () => {
   it('puts in, records, compares and goes on with what it may', async () => {
     records.held.push(listed(probe('note', { id: 'evt_1', order: '1' }), 60_000))
     const reconciler = await partsOf(worker).reconciler({ decides: true })
-    const { runs } = await reconciler.pass({ how: 'manual', actor: 'test' })
+    const { runs } = await reconciler.run({ how: 'manual', actor: 'test' })
     expect(runs).toMatchObject([
       { state: 'complete', error: null, injected: 1, opened: 1, closed: 1 },
     ])
-    const again = await reconciler.pass({ how: 'deep', actor: 'test' })
+    const again = await reconciler.run({ how: 'deep', actor: 'test' })
     expect(again.complete).toBe(true)
   })
 

@@ -42,7 +42,7 @@ describe('a pass over a Stripe whose amounts are no integers', () => {
     })
     const pass = async (): Promise<RunReport> => {
       const reconciler = await partsOf(shop.hookledger).reconciler({ decides: true })
-      const { runs } = await reconciler.pass({ how: 'manual', actor: 'test' })
+      const { runs } = await reconciler.run({ how: 'manual', actor: 'test' })
       return runs[0] as RunReport
     }
     const fault = double.fault({ garble: 'amounts' })

@@ -95,7 +95,7 @@ describe('a pass over objects that mirrors follow', () => {
     }
     const reconciler = await partsOf(hookledger).reconciler({ decides: true })
     plans.length = 0
-    const { runs } = await reconciler.pass({ how: 'manual', actor: 'test' })
+    const { runs } = await reconciler.run({ how: 'manual', actor: 'test' })
     // fifteen of the list differ, and a hundred are looked at again because they are old
     expect(runs).toMatchObject([{ state: 'complete', error: null, injected: 15, closed: 15 }])
     expect(provider.asked).toBeGreaterThanOrEqual(100)

@@ -5,7 +5,7 @@ import { setup } from '../../examples/saas/credits.ts'
 import { saas } from '../../examples/saas/saas.ts'
 import { reportTeams, type TeamsReport } from '../../src/dev/demo/simulate-teams.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import type { PassOptions, RunReport } from '../../src/reconciliation/report.ts'
+import type { RunOptions, RunReport } from '../../src/reconciliation/report.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { prepareTeamCatalog, TeamLife } from '../../src/dev/demo/simulation/team-life.ts'
@@ -86,9 +86,9 @@ async function live(): Promise<void> {
   }
 }
 
-async function pass(options: Partial<PassOptions> = {}): Promise<RunReport> {
+async function pass(options: Partial<RunOptions> = {}): Promise<RunReport> {
   const reconciler = await partsOf(bench.hookledger).reconciler({ decides: true })
-  const { runs } = await reconciler.pass({ how: 'manual', actor: 'test', ...options })
+  const { runs } = await reconciler.run({ how: 'manual', actor: 'test', ...options })
   const [run] = runs
   if (run === undefined) throw new Error('there was no run')
   return run

@@ -1,7 +1,7 @@
 /** More than one at work: reconcilers beside one another, and webhooks that come while a pass runs. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { installFailpoints } from '../../src/core/failpoints.ts'
-import type { PassOptions } from '../../src/reconciliation/report.ts'
+import type { RunOptions } from '../../src/reconciliation/report.ts'
 import { probe, until } from '../support/probe.ts'
 import {
   checkpointOf,
@@ -27,7 +27,7 @@ async function create(options?: ReconcileProbeOptions): Promise<ReconcileProbe> 
 
 const minute = 60_000
 const month = 30 * 86_400_000
-const byHand: PassOptions = { how: 'manual', actor: 'test' }
+const byHand: RunOptions = { how: 'manual', actor: 'test' }
 
 function fill(made: ReconcileProbe, count: number): void {
   for (let at = 0; at < count; at++) {
@@ -55,7 +55,7 @@ describe('two reconcilers', () => {
     // slow answers: the two are at the same pages again and again
     made.records.beforeAnswer = () =>
       new Promise((resolve) => setTimeout(resolve, Math.random() * 8))
-    const [first, second] = await Promise.all([made.pass(), other.pass(byHand)])
+    const [first, second] = await Promise.all([made.pass(), other.run(byHand)])
     expect([first.state, second.runs[0]?.state]).toEqual(['complete', 'complete'])
     expect(first.injected + (second.runs[0]?.injected ?? 0)).toBe(40)
     expect(Object.keys(await doors(made))).toHaveLength(40)
@@ -81,7 +81,7 @@ describe('two reconcilers', () => {
     }
     const first = made.pass()
     await expect.poll(() => asked.length).toBe(1)
-    const runs = await Promise.all([first, other.pass(byHand)])
+    const runs = await Promise.all([first, other.run(byHand)])
     expect(asked.slice(0, 5).map(({ cursor }) => cursor)).toEqual([
       null,
       null,

@@ -270,7 +270,7 @@ describe('a window of objects', () => {
       new Promise((resolve) => setTimeout(resolve, Math.random() * 8))
     const [first, second] = await Promise.all([
       made.pass(),
-      other.pass({ how: 'manual', actor: 'test' }),
+      other.run({ how: 'manual', actor: 'test' }),
     ])
     const run = second.runs[0]
     expect([first.state, run?.state]).toEqual(['complete', 'complete'])

@@ -92,9 +92,9 @@ describe('a pass over a database that has grown', () => {
   it('goes through no big table, while it puts in and when it finds nothing', async () => {
     plans.length = 0
     const reconciler = await partsOf(hookledger).reconciler({ decides: true })
-    const first = await reconciler.pass({ how: 'manual', actor: 'test' })
+    const first = await reconciler.run({ how: 'manual', actor: 'test' })
     expect(first.runs[0]).toMatchObject({ state: 'complete', injected: 150 })
-    const second = await reconciler.pass({ how: 'manual', actor: 'test' })
+    const second = await reconciler.run({ how: 'manual', actor: 'test' })
     expect(second.runs[0]).toMatchObject({ state: 'complete', injected: 0 })
     const scans = plans.flatMap(({ text, nodes }) =>
       nodes

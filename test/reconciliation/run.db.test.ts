@@ -129,7 +129,7 @@ describe('a pass over an event list', () => {
     made.records.held.push(listed(probe('note', { id: 'evt_young', order: '1' }), minute))
     expect((await made.pass()).injected).toBe(0)
     const later = await made.other({ lagMs: 0 })
-    const { runs } = await later.pass({ how: 'manual', actor: 'test' })
+    const { runs } = await later.run({ how: 'manual', actor: 'test' })
     expect(runs[0]?.injected).toBe(1)
   })
 
@@ -394,7 +394,7 @@ describe('a pass that cannot go through everything', () => {
       sources: { probe: stripe({ environment: 'test', signingSecrets: [probeSecret] }) },
     })
     const reconciler = await partsOf(deaf).reconciler()
-    await expect(reconciler.pass({ how: 'manual', actor: 'test' })).rejects.toMatchObject({
+    await expect(reconciler.run({ how: 'manual', actor: 'test' })).rejects.toMatchObject({
       code: 'HKL_RECONCILE_NO_RECORDS',
     })
   })

@@ -5,7 +5,7 @@
 import { stripe } from 'hookledger'
 import type { Reconciler } from '../../src/reconciliation/reconciler.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import type { PassOptions, RunReport } from '../../src/reconciliation/report.ts'
+import type { RunOptions, RunReport } from '../../src/reconciliation/report.ts'
 import type { ReconcileSettings } from '../../src/config/reconcile-settings.ts'
 import {
   contradict,
@@ -91,7 +91,7 @@ export interface FollowedPlans extends Probe {
   set(plan: Plan, agoMs?: number): void
   /** The webhook of a plan's change: it carries no more than which plan. */
   tell(id: string, order: string, eventId?: string): Promise<void>
-  pass(options?: Partial<PassOptions>): Promise<RunReport>
+  pass(options?: Partial<RunOptions>): Promise<RunReport>
 }
 
 const states = {
@@ -255,7 +255,7 @@ export async function followedPlans(
         }),
       ),
     async pass(more = {}) {
-      const { runs } = await reconciler.pass({ how: 'manual', actor: 'test', ...more })
+      const { runs } = await reconciler.run({ how: 'manual', actor: 'test', ...more })
       const [run] = runs
       if (run === undefined) throw new Error('there was no run')
       return run

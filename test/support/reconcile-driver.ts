@@ -7,7 +7,7 @@ import { writeSync } from 'node:fs'
 import pg from 'pg'
 import { createHookledger } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
-import { outlast } from '../../src/reconciliation/retry-transient.ts'
+import { retryTransient } from '../../src/reconciliation/retry-transient.ts'
 import { installFaultPlanOf } from '../../src/dev/testing/fault-plan.ts'
 import { reconcileSource, type ReconcileDriverSettings } from './reconcile-kills.ts'
 import { shopOptions } from './shop.ts'
@@ -40,13 +40,13 @@ async function main(): Promise<void> {
   })
   const parts = partsOf(hookledger)
   // a process that stands still may have the lock of registering: the server takes it away after 20 s
-  await outlast(() => parts.register())
+  await retryTransient(() => parts.register())
   const worker = await parts.worker({ loops: 1 })
   await worker.start()
   const reconciler = await parts.reconciler()
   say('ready 0')
   try {
-    const { runs } = await reconciler.pass({ how: 'manual', actor: 'driver' })
+    const { runs } = await reconciler.run({ how: 'manual', actor: 'driver' })
     say(`ended ${runs.map(({ state, error }) => `${state} ${error ?? ''}`).join(', ')}`)
   } catch (error) {
     say(`failed ${error instanceof Error ? error.message : 'no error'}`)

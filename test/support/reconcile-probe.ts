@@ -2,7 +2,7 @@
 import { stripe } from 'hookledger'
 import type { Reconciler } from '../../src/reconciliation/reconciler.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import type { PassOptions, RunReport } from '../../src/reconciliation/report.ts'
+import type { RunOptions, RunReport } from '../../src/reconciliation/report.ts'
 import type { ReconcileSettings } from '../../src/config/reconcile-settings.ts'
 import {
   createProbe,
@@ -19,7 +19,7 @@ export interface ReconcileProbe extends Probe {
   readonly records: ScriptedRecords
   readonly reconciler: Reconciler
   /** One pass over the only source, and its run. */
-  pass(options?: Partial<PassOptions>): Promise<RunReport>
+  pass(options?: Partial<RunOptions>): Promise<RunReport>
   /** Another reconciler over the same database and provider. */
   other(settings?: Partial<ReconcileSettings>): Promise<Reconciler>
 }
@@ -70,7 +70,7 @@ export async function createReconcileProbe(
     records,
     reconciler,
     async pass(more = {}) {
-      const { runs } = await reconciler.pass({ how: 'manual', actor: 'test', ...more })
+      const { runs } = await reconciler.run({ how: 'manual', actor: 'test', ...more })
       const [run] = runs
       if (run === undefined) throw new Error('there was no run')
       return run

@@ -28,8 +28,8 @@ import { reconcileViolations, type ProviderTruth } from './reconcile-tables.ts'
 import { shopOptions, shopSecret } from './shop.ts'
 import type { TestDatabase } from './test-database.ts'
 
-type PassReport = Awaited<ReturnType<Reconciler['pass']>>
-type PassOptions = Parameters<Reconciler['pass']>[0]
+type PassReport = Awaited<ReturnType<Reconciler['run']>>
+type PassOptions = Parameters<Reconciler['run']>[0]
 type Reconciler = Awaited<ReturnType<ReturnType<typeof partsOf>['reconciler']>>
 
 /** How a proof differs from the usual. */
@@ -139,7 +139,7 @@ export async function createReconcileProof({
       await worker.start()
       try {
         reconciler ??= await parts.reconciler()
-        return await reconciler.pass({ how: 'manual', actor: 'proof', ...passOptions })
+        return await reconciler.run({ how: 'manual', actor: 'proof', ...passOptions })
       } finally {
         await worker.stop(5000)
       }

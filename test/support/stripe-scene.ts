@@ -7,7 +7,7 @@ import { saas } from '../../examples/saas/saas.ts'
 import { license } from '../../examples/shop/license.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { StripeOptions } from '../../src/providers/stripe/stripe.ts'
-import type { PassOptions } from '../../src/reconciliation/report.ts'
+import type { RunOptions } from '../../src/reconciliation/report.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import {
@@ -104,8 +104,8 @@ async function deploy(source: Partial<StripeOptions>, options: Partial<Hookledge
       }
       await work()
     },
-    async reconcile(more: Partial<PassOptions> = {}) {
-      const { runs } = await reconciler.pass({ how: 'manual', actor: 'test', ...more })
+    async reconcile(more: Partial<RunOptions> = {}) {
+      const { runs } = await reconciler.run({ how: 'manual', actor: 'test', ...more })
       await work()
       return runs[0]!
     },

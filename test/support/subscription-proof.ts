@@ -173,7 +173,7 @@ export async function createSubscriptionProof({
       const how = { workers: 2, gatherers: 1, latency, tickMs: 0 }
       return working(how, async () => {
         const reconciler = await parts.reconciler()
-        const { runs } = await reconciler.pass({ how: 'manual', actor: 'proof' })
+        const { runs } = await reconciler.run({ how: 'manual', actor: 'proof' })
         return runs
           .filter(({ state }) => state !== 'complete')
           .map(({ state, error }) => `pass: ${state} ${error ?? ''}`)

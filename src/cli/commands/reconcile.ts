@@ -54,7 +54,7 @@ export const reconcileCommand: CommandDef = command(
     process.once('SIGINT', interrupt)
     try {
       const reconciler = await parts.reconciler()
-      const report = await reconciler.pass({
+      const report = await reconciler.run({
         how: from !== undefined ? 'range' : args.deep === true ? 'deep' : 'manual',
         actor: `cli:${args.actor ?? actorOf(world)}`,
         ...(list('source').length > 0 && { sources: list('source') }),

@@ -4,9 +4,9 @@ import type { Style } from './output.ts'
 import { columns, duration, moment, plural } from './table.ts'
 
 type Reconciler = Awaited<ReturnType<Parts['reconciler']>>
-type PassReport = Awaited<ReturnType<Reconciler['pass']>>
+type PassReport = Awaited<ReturnType<Reconciler['run']>>
 type RunReport = PassReport['runs'][number]
-type PassProgress = Parameters<NonNullable<Parameters<Reconciler['pass']>[0]['onProgress']>>[0]
+type PassProgress = Parameters<NonNullable<Parameters<Reconciler['run']>[0]['onProgress']>>[0]
 
 /** One source of a pass; the keys are what `--json` prints. */
 export interface RunView {

@@ -194,7 +194,7 @@ class Shop {
 
   async reconcile(): Promise<void> {
     const reconciler = await partsOf(this.#hookledger).reconciler({ decides: true })
-    const report = await reconciler.pass({
+    const report = await reconciler.run({
       how: 'range',
       actor: 'test',
       from: this.#from,

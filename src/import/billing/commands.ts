@@ -4,8 +4,8 @@ import type { Opening } from '../../billing/openings.ts'
 import type { Command } from '../../billing/routing.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
-import { createAsker } from '../../reconciliation/provider/client.ts'
-import type { Asker } from '../../reconciliation/pass-context.ts'
+import { createProviderClient } from '../../reconciliation/provider/client.ts'
+import type { ProviderClient } from '../../reconciliation/provider/client.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import type { BillingParts, Seller } from '../../app/billing/sellers.ts'
 
@@ -42,10 +42,10 @@ export async function beginCommand(
 }
 
 /** Reads a seller's records at reconciliation's rate, with retries. */
-export function askerOf({ config }: BillingParts, seller: Seller): Asker {
+export function askerOf({ config }: BillingParts, seller: Seller): ProviderClient {
   const { callsPerSecond } = config.reconcileByHand
   const source = { ...seller, source: { ...seller.source, records: seller.records } }
-  return createAsker(source, {
+  return createProviderClient(source, {
     callsPerSecond,
     budget: Infinity,
     signal: new AbortController().signal,

@@ -1,13 +1,13 @@
 /** A checkout's record shows when it was created. Only its event shows that it was paid after the cutover. */
 import { findOpening } from '../../billing/openings.ts'
 import { isPermanent } from '../../core/errors.ts'
-import type { Asker } from '../../reconciliation/pass-context.ts'
+import type { ProviderClient } from '../../reconciliation/provider/client.ts'
 import type { Seller } from '../../app/billing/sellers.ts'
 
 /** The ids of the sales that the provider's listed events report as paid since `fromMs`. */
 export async function salesPaidSince(
   seller: Seller,
-  asker: Asker,
+  asker: ProviderClient,
   fromMs: number,
 ): Promise<Set<string>> {
   const { account, adapter, records } = seller

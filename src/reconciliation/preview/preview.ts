@@ -3,7 +3,12 @@
  * same fold as the worker's, on copies of the orders, in a transaction that cannot write.
  */
 import { isBeyond } from '../../engine/batch-judgements.ts'
-import { foldClaims, routeEvents, type DecideContext, type LoadedBatch } from '../../engine/decide.ts'
+import {
+  foldClaims,
+  routeEvents,
+  type DecideContext,
+  type LoadedBatch,
+} from '../../engine/decide.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { freezeJson } from '../../workflow/any-event.ts'

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { backoffMs } from '../../core/backoff.ts'
 import { RecordsError } from '../../workflow/records.ts'
-import { BudgetSpent, type AskedSource, type Asker } from '../pass-context.ts'
+import { BudgetSpent, type ApiSource, type ProviderClient } from '../pass-context.ts'
 import { OutOfTime } from '../schedule/continuation.ts'
 
 /** How a source is asked. */
@@ -31,7 +31,7 @@ const longestPauseMs = 30_000
 const patienceMs = 60_000
 
 /** An asker of one source for one pass. */
-export function createAsker(source: AskedSource, options: AskerOptions): Asker {
+export function createProviderClient(source: ApiSource, options: AskerOptions): ProviderClient {
   const { records } = source.source
   const { signal } = options
   const pace = createPace(options.callsPerSecond)
@@ -116,3 +116,6 @@ function createPace(perSecond: number): { turn(signal: AbortSignal): Promise<voi
     },
   }
 }
+
+export type { ProviderClient }
+export { BudgetSpent }

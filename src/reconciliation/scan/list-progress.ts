@@ -9,7 +9,7 @@ import {
   type Checkpoint,
   type CheckpointMove,
 } from './checkpoint.ts'
-import { outlast } from '../retry-transient.ts'
+import { retryTransient } from '../retry-transient.ts'
 import {
   CheckpointLost,
   type PassContext,
@@ -84,7 +84,7 @@ export async function eventTrack(
 ): Promise<Track> {
   const { schema } = context.db
   const read = (): Promise<Checkpoint> =>
-    outlast(() => readCheckpoint(context.db, schema, target.sourceId, target.kind))
+    retryTransient(() => readCheckpoint(context.db, schema, target.sourceId, target.kind))
   let checkpoint = await read()
   const unseenFrom = checkpoint.through
   const begun = await begin(context, run, target, checkpoint, checkpoint.position)
@@ -140,7 +140,7 @@ export async function objectTrack(
 ): Promise<Track> {
   const { schema } = context.db
   const read = (): Promise<Checkpoint> =>
-    outlast(() => readCheckpoint(context.db, schema, target.sourceId, target.kind))
+    retryTransient(() => readCheckpoint(context.db, schema, target.sourceId, target.kind))
   let checkpoint = await read()
   const unseenFrom = checkpoint.through
   const resumed = checkpoint.isUncompared ? null : checkpoint.position
@@ -217,7 +217,9 @@ function moveAlone(
   ...move: [Checkpoint, string | null, CheckpointMove]
 ): Promise<Checkpoint | null> {
   const setup = `set local lock_timeout = ${lockTimeoutMs}`
-  return outlast(() => db.transaction((tx) => moveCheckpoint(tx, db.schema, ...move), { setup }))
+  return retryTransient(() =>
+    db.transaction((tx) => moveCheckpoint(tx, db.schema, ...move), { setup }),
+  )
 }
 
 /** A window in work goes on, up to what is old enough by now; else a new one begins. */

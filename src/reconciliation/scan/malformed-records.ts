@@ -3,10 +3,14 @@
  * runs fetch it again through that finding, so it blocks no other record and is not lost.
  */
 import { finding } from '../../workflow/finding-kinds.ts'
-import { MalformedRecord, type ProviderRecord, type RecordReference } from '../../workflow/records.ts'
+import {
+  MalformedRecord,
+  type ProviderRecord,
+  type RecordReference,
+} from '../../workflow/records.ts'
 import { writeFindings } from '../findings/write.ts'
 import { openFindings } from '../findings/read.ts'
-import { outlast } from '../retry-transient.ts'
+import { retryTransient } from '../retry-transient.ts'
 import type { PassContext, SourceRun, WalkTarget } from '../pass-context.ts'
 import type { Discrepancy } from '../ports.ts'
 import type { PreparePage } from './read-list.ts'
@@ -78,7 +82,7 @@ export class MalformedRecords {
     if (record === null) return
     const { db, findings, lockTimeoutMs } = this.#context
     const work = await prepare([record])
-    const closed = await outlast(() =>
+    const closed = await retryTransient(() =>
       db.transaction(
         async (tx) => {
           await work.write(tx)

@@ -6,7 +6,7 @@ import { reach } from '../../core/failpoints.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { RecordsError, type ProviderRecord, type RecordPage } from '../../workflow/records.ts'
 import type { Coverage, PageCount } from './coverage.ts'
-import { isPassing, outlast, patienceMs, pause } from '../retry-transient.ts'
+import { isPassing, retryTransient, patienceMs, pause } from '../retry-transient.ts'
 import {
   CheckpointLost,
   type PassContext,
@@ -60,7 +60,7 @@ export async function walk(
     pages++
     const next = nextPosition(at, page.next, pages, context.settings.sliceMs)
     if (next === null) await reach('C5')
-    const work = await outlast(() => prepare(page.records, page.malformed))
+    const work = await retryTransient(() => prepare(page.records, page.malformed))
     if (!(await store(context, track, next, work))) continue
     if (next === null) await reach('C6')
     coverage.page(kind, work.stored(), page.next === null)
@@ -122,7 +122,7 @@ async function store(
       const isLost = error instanceof CheckpointLost
       if (!isLost && (!isPassing(error) || performance.now() >= until)) throw error
       if (!isLost) await pause(tries)
-      const recovery = await outlast(() => track.recover())
+      const recovery = await retryTransient(() => track.recover())
       if (recovery !== 'again') return recovery === 'stored'
     }
   }

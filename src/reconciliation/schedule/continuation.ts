@@ -5,11 +5,11 @@
  */
 import type { Database } from '../../postgres/executor.ts'
 import { BudgetSpent } from '../pass-context.ts'
-import type { PassHow } from '../report.ts'
+import type { RunTrigger } from '../report.ts'
 
 /** The progress of an unfinished run. */
 export interface Continuation {
-  readonly how: PassHow
+  readonly how: RunTrigger
   /** The lists that were read to their end, as `kind account`. */
   readonly finished: readonly string[]
   /** Hashes of the payments that the provider confirmed. */

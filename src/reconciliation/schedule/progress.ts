@@ -1,22 +1,22 @@
 /** Saves and resumes the progress of a pass over one source. */
 import type { Database } from '../../postgres/executor.ts'
 import { readContinuation, saveContinuation, type Continuation } from './continuation.ts'
-import { outlast } from '../retry-transient.ts'
+import { retryTransient } from '../retry-transient.ts'
 import type { SourceRun } from '../pass-context.ts'
-import type { PassOptions } from '../report.ts'
+import type { RunOptions } from '../report.ts'
 import type { WindowSeen } from '../ports.ts'
 
 /** The progress of one pass, including what earlier invocations of its run achieved. */
 export class PassProgress {
   readonly #db: Database
   readonly #run: SourceRun
-  readonly #options: PassOptions
+  readonly #options: RunOptions
   readonly #seen: WindowSeen
   #resumed: Continuation | undefined
   #finished: string[] = []
   #isSaved = false
 
-  constructor(db: Database, run: SourceRun, options: PassOptions, seen: WindowSeen) {
+  constructor(db: Database, run: SourceRun, options: RunOptions, seen: WindowSeen) {
     this.#db = db
     this.#run = run
     this.#options = options
@@ -37,7 +37,7 @@ export class PassProgress {
   async resume(): Promise<void> {
     const { how, source } = this.#run
     if (how === 'range' || this.#options.kinds !== undefined) return
-    const saved = await outlast(() => readContinuation(this.#db, source.name))
+    const saved = await retryTransient(() => readContinuation(this.#db, source.name))
     if (saved === undefined) return
     this.#resumed = saved
     for (const hash of saved.confirmed) this.#seen.confirmed.addHash(hash)
@@ -94,6 +94,6 @@ export class PassProgress {
   }
 
   #write(progress: Continuation | null): Promise<void> {
-    return outlast(() => saveContinuation(this.#db, this.#run.source.name, progress))
+    return retryTransient(() => saveContinuation(this.#db, this.#run.source.name, progress))
   }
 }

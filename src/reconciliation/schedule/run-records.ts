@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Database } from '../../postgres/executor.ts'
 import type { Coverage } from '../scan/coverage.ts'
-import type { PassHow, RunReport } from '../report.ts'
+import type { RunTrigger, RunReport } from '../report.ts'
 import { literal } from '../../postgres/literal.ts'
 
 /** A run says so often that it is alive, in milliseconds. */
@@ -16,7 +16,7 @@ const silentMs = 4 * heartbeatMs
 /** A run to be written down. */
 export interface NewRun {
   readonly source: string
-  readonly how: PassHow
+  readonly how: RunTrigger
   readonly actor: string
 }
 
@@ -42,7 +42,7 @@ export async function openDueRun(
   db: Database,
   run: Omit<NewRun, 'how'>,
   { everyMs, deepEveryMs }: { readonly everyMs: number; readonly deepEveryMs: number },
-): Promise<(OpenedRun & { readonly how: PassHow }) | null> {
+): Promise<(OpenedRun & { readonly how: RunTrigger }) | null> {
   await endSilentRuns(db, run.source)
   const how = (await isDeepDue(db, run.source, deepEveryMs)) ? 'deep' : 'scheduled'
   const opened = await insertRun(db, { ...run, how }, everyMs)

@@ -3,7 +3,7 @@
  * began a moment ago anywhere, is not begun again.
  */
 import type { PassContext } from '../pass-context.ts'
-import type { PassOptions, PassReport } from '../report.ts'
+import type { RunOptions, ReconcileReport } from '../report.ts'
 import { runPass, type BegunRun } from '../run.ts'
 import { openDueRun } from './run-records.ts'
 import { readContinuation } from './continuation.ts'
@@ -11,8 +11,8 @@ import { readContinuation } from './continuation.ts'
 /** Runs what is due. Null: nothing is. */
 export async function runDuePasses(
   context: PassContext,
-  options: Pick<PassOptions, 'actor' | 'signal' | 'listUntil'>,
-): Promise<PassReport | null> {
+  options: Pick<RunOptions, 'actor' | 'signal' | 'listUntil'>,
+): Promise<ReconcileReport | null> {
   const begun: BegunRun[] = []
   for (const { name } of context.sources) {
     const continues =

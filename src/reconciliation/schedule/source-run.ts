@@ -16,9 +16,9 @@ import { everyRequest, KeyFindings } from '../provider/key-findings.ts'
 import { MalformedRecords } from '../scan/malformed-records.ts'
 import { findingOf, openFindings } from '../findings/read.ts'
 import { BudgetSpent, type PassContext, type SourceRun, type WalkTarget } from '../pass-context.ts'
-import type { PassOptions } from '../report.ts'
+import type { RunOptions } from '../report.ts'
 import type { WindowSeen } from '../ports.ts'
-import { outlast } from '../retry-transient.ts'
+import { retryTransient } from '../retry-transient.ts'
 import { lookAgain, retryFailedFetches } from '../recover/refresh-stale.ts'
 import { markCompared } from './run-records.ts'
 import { settle, spanOf, type InjectedKeys } from '../recover/settle.ts'
@@ -51,7 +51,7 @@ export class SourcePass {
   readonly problems: Problems = []
   readonly #context: PassContext
   readonly #run: SourceRun
-  readonly #options: PassOptions
+  readonly #options: RunOptions
   readonly #coverage: Coverage
   readonly #seen: WindowSeen
   readonly #settledBefore: Date
@@ -76,7 +76,7 @@ export class SourcePass {
   #isLate = false
   readonly #progress: PassProgress
 
-  constructor(context: PassContext, run: SourceRun, options: PassOptions, coverage: Coverage) {
+  constructor(context: PassContext, run: SourceRun, options: RunOptions, coverage: Coverage) {
     this.#context = context
     this.#run = run
     this.#options = options
@@ -118,15 +118,15 @@ export class SourcePass {
   /** Rejects only where nothing of the run can go on: the database, or a function that threw. */
   async run(): Promise<void> {
     const { source } = this.#run
-    this.#isEventsOnly = await outlast(() => isEventsOnly(this.#context, this.#run))
+    this.#isEventsOnly = await retryTransient(() => isEventsOnly(this.#context, this.#run))
     await this.#progress.resume()
     if (this.#progress.isFromOtherRun) this.#isEventsOnly = false
     await this.#attempt(`accounts of ${source.name}`, async () => {
       await this.#checkKey()
       const accounts = await this.#run.asker.accounts()
-      const ids = await outlast(() => sourceIds(this.#context.db, source, accounts))
+      const ids = await retryTransient(() => sourceIds(this.#context.db, source, accounts))
       if (this.#run.how !== 'scheduled')
-        await outlast(() => retryFailedFetches(this.#context, [...ids.values()]))
+        await retryTransient(() => retryFailedFetches(this.#context, [...ids.values()]))
       for (const account of await this.#inOrder(accounts, ids)) {
         if (this.#isStopped || this.#isSpent) break
         await this.#goThrough(account, ids.get(account) ?? 0)
@@ -142,7 +142,7 @@ export class SourcePass {
     }
     if (this.#run.signal.aborted && this.#options.listUntil !== undefined) await this.#keepDue()
     this.problems.push(...this.#malformed.problems.values())
-    const { opened, closed } = await outlast(() => this.#key.write())
+    const { opened, closed } = await retryTransient(() => this.#key.write())
     this.counts.opened += opened
     this.counts.closed += closed
   }
@@ -166,7 +166,7 @@ export class SourcePass {
   async #checkKey(): Promise<void> {
     const { source, asker } = this.#run
     if (source.source.records.checkKey === undefined) return
-    const open = await outlast(() => this.#key.open())
+    const open = await retryTransient(() => this.#key.open())
     const isInDoubt = open.some(({ evidence }) => evidence['step'] === everyRequest)
     await asker.checkKey(!this.#isEventsOnly || isInDoubt)
   }
@@ -225,7 +225,7 @@ export class SourcePass {
     // a window that was not gone through to its end must not be closed with the others
     this.#walked.push({ track, holds })
     this.#progress.finish(target.kind, target.account)
-    if (!this.#isEventsOnly) await outlast(() => this.#malformed.retry(target, prepare))
+    if (!this.#isEventsOnly) await retryTransient(() => this.#malformed.retry(target, prepare))
   }
 
   /** Part of whole passes only: a range, or some kinds, say nothing of what is old. */
@@ -261,9 +261,11 @@ export class SourcePass {
     if (beyond === null) return
     const { db, findings } = this.#context
     const text = `${source.source.provider}:${account}:${source.environment}`
-    const before = await outlast(() => findingOf(db, findings.id('beyond_reach', text, kind)))
+    const before = await retryTransient(() =>
+      findingOf(db, findings.id('beyond_reach', text, kind)),
+    )
     const found = beyondReach({ source: text, account, kind }, beyond, before?.evidence)
-    const counts = await outlast(() => db.transaction((tx) => findings.found(tx, [found])))
+    const counts = await retryTransient(() => db.transaction((tx) => findings.found(tx, [found])))
     this.counts.opened += counts.opened
   }
 
@@ -276,7 +278,7 @@ export class SourcePass {
     const leftMs = (this.#options.listUntil ?? Infinity) - performance.now()
     const withinMs = Math.min(settleMs, leftMs, this.#isLate ? onceMoreMs : Infinity)
     await this.#attempt('waiting', async () => {
-      const isSettled = await outlast(() => settle(this.#context, this.#run, keys, withinMs))
+      const isSettled = await retryTransient(() => settle(this.#context, this.#run, keys, withinMs))
       if (isSettled) this.#undecided = null
       else this.#isLate = true
     })
@@ -302,11 +304,11 @@ export class SourcePass {
         fetch: (_: unknown, reference: RecordReference) => this.#malformed.fetch(reference),
         signal,
       }
-      const report = await outlast(() => this.#context.comparison.compareWindow(input))
+      const report = await retryTransient(() => this.#context.comparison.compareWindow(input))
       this.counts.opened += report.opened
       this.counts.closed += report.closed
       await this.#saveProgress()
-      await outlast(() => markCompared(this.#context.db, this.#run.runId))
+      await retryTransient(() => markCompared(this.#context.db, this.#run.runId))
       for (const { track } of this.#walked) await track.close()
     })
   }

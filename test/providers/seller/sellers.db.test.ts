@@ -177,6 +177,6 @@ it("reads a long window in one scan, because Lemon Squeezy's lists start at the 
   const respond = vi.spyOn(lemon, 'respond')
   const reconciler = await partsOf(shop.hookledger).reconciler({ decides: true })
   const range = { from: new Date(now(-2)), to: new Date() }
-  const report = await reconciler.pass({ how: 'range', actor: 'test', kinds: ['order'], ...range })
+  const report = await reconciler.run({ how: 'range', actor: 'test', kinds: ['order'], ...range })
   expect([report.complete, respond.mock.calls.length]).toEqual([true, 10])
 })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { createAsker } from '../../../src/reconciliation/provider/client.ts'
-import { BudgetSpent } from '../../../src/reconciliation/pass-context.ts'
-import type { Asker } from '../../../src/reconciliation/pass-context.ts'
+import { createProviderClient } from '../../../src/reconciliation/provider/client.ts'
+import { BudgetSpent } from '../../../src/reconciliation/provider/client.ts'
+import type { ProviderClient } from '../../../src/reconciliation/provider/client.ts'
 import { RecordsError } from '../../../src/workflow/records.ts'
 import {
   garbage,
@@ -22,8 +22,8 @@ const query = {
 function ask(
   records: ScriptedRecords,
   options: { budget?: number; callsPerSecond?: number; signal?: AbortSignal } = {},
-): Asker {
-  return createAsker(
+): ProviderClient {
+  return createProviderClient(
     {
       name: 'pay',
       account: 'acct_1',
@@ -34,7 +34,7 @@ function ask(
   )
 }
 
-describe('createAsker', () => {
+describe('createProviderClient', () => {
   it('asks again where the provider was not available, and counts every call', async () => {
     const records = scriptedRecords()
     records.held.push(listed({ id: 'evt_1', type: 'pay' }, 1000))

@@ -91,7 +91,7 @@ async function deliver(events: readonly Stripe.Event[]): Promise<void> {
 
 async function pass(): Promise<void> {
   const reconciler = await partsOf(shop.hookledger).reconciler({ decides: true })
-  const report = await reconciler.pass({ how: 'manual', actor: 'test' })
+  const report = await reconciler.run({ how: 'manual', actor: 'test' })
   expect(report.runs.map(({ error }) => error)).toEqual([null])
 }
 

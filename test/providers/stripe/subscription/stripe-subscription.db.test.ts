@@ -282,7 +282,7 @@ describe('a refund whose payment nobody told of', () => {
     expect(await credited()).toBe(60)
     expect(await unfinished()).toEqual([{ event_type: 'refund.created' }])
     const reconciler = await partsOf(shop.hookledger).reconciler({ decides: true })
-    const { runs } = await reconciler.pass({ how: 'deep', actor: 'test' })
+    const { runs } = await reconciler.run({ how: 'deep', actor: 'test' })
     expect(runs.map(({ error }) => error)).toEqual([null])
     await shop.work()
     expect(await credited()).toBe(0)
