@@ -60,13 +60,19 @@ export interface SaleEvents<Api = unknown> {
   facts(event: AnyEvent, fetched: unknown): SaleFacts
 }
 
+/** The input of {@link SubscriptionEvents.fetch}. */
+export interface SubscriptionFetchInput<Api> extends FetchInput<Api>, BuyerSearch {
+  /** True if the bills are needed whatever the status is. */
+  readonly withBills?: boolean | undefined
+}
+
 /** Event types after which a subscription is fetched. */
 export interface SubscriptionEvents<Api = unknown> {
   readonly types: readonly string[]
   /** Sets `opens` or `ignore`. */
   route(event: AnyEvent): Route
   /** Returns the provider's own record, with any extra fields that `read` needs. */
-  fetch(input: FetchInput<Api> & BuyerSearch): Promise<unknown>
+  fetch(input: SubscriptionFetchInput<Api>): Promise<unknown>
   /** Translates a result of `fetch`, or a record that reconciliation listed. */
   read(current: unknown, event: AnyEvent): Subscription
   /** The values that `pausedBy` accepts. */

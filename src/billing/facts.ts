@@ -1,6 +1,7 @@
 /**
  * What billing knows about sales and subscriptions, independent of the provider. Adapters translate
  * into these types. Times are ISO 8601 strings in UTC, as `Date.toISOString` writes them.
+ * Amounts that are plain numbers are minor units of the sale's currency.
  */
 import type { Money } from '../core/money.ts'
 import type { Name } from '../workflow/order.ts'
@@ -21,6 +22,16 @@ export interface Item {
   readonly price?: string | undefined
   /** A whole number from 0. */
   readonly quantity: number
+  /** True for metered usage, whose quantity is 0. A product with only such items counts once. */
+  readonly isUsage?: boolean | undefined
+  /** How often a subscription's item is billed. */
+  readonly interval?: Interval | undefined
+}
+
+/** The length of a billing period. */
+export interface Interval {
+  readonly unit: 'day' | 'week' | 'month' | 'year'
+  readonly count: number
 }
 
 /** One line of a sale. */
@@ -29,8 +40,16 @@ export interface Line extends Item {
   readonly id: string
   readonly recurring: boolean
   readonly period?: { readonly start: string; readonly end: string } | undefined
-  /** 1, a signed fraction of a period for a proration, or null if the fraction is unknown. */
+  /** The periods that it bills: 1, a signed number for a proration (may exceed 1), or null if unknown. */
   readonly share: number | null
+  /** Whether it bills a trial. Default: whether it is recurring and the sale's reason is `trial`. */
+  readonly trial?: boolean | undefined
+  /** Signed and before discounts. Copy it from the provider: the checks compare it with `share`. */
+  readonly amount?: number | undefined
+  /** One unit for one period, on the basis of `amount`. Omit it for tiers, usage and discounted prorations. */
+  readonly unitAmount?: number | undefined
+  /** Its part of the sale's `total`. A refund that names the line is measured against it. */
+  readonly total?: number | undefined
 }
 
 /** A purchase or an invoice that is paid, or needs no payment. */
@@ -47,17 +66,42 @@ export interface Sale {
   readonly reason: 'purchase' | 'trial' | 'period' | 'change'
   /** True for an invoice that may bill anything. Without a listed id, it is not the catalogue's. */
   readonly isAdHoc?: boolean | undefined
+  /** What it added to the customer's balance. Negative if it used some. */
+  readonly balance?: number | undefined
 }
 
-/** A refund. `failed` is final. */
+/** A refund, or other money that the seller gave back. `failed` is final. */
 export interface Refund {
   readonly id: string
   readonly payment: string
   readonly money: Money
   readonly status: 'pending' | 'succeeded' | 'failed'
+  /** The lines that bear it. What they and `tax` leave of `money` is spread over the sale. */
+  readonly lines?: readonly RefundLine[] | undefined
+  /** The part of `money` that only corrects tax. It takes nothing back. */
+  readonly tax?: number | undefined
+  /** Set if no payment was refunded, as with a credit note. `payment` is then any stable text. */
+  readonly via?: 'balance' | 'out_of_band' | undefined
 }
 
-/** A dispute with its current status, which can change in any direction. */
+/** The part of a refund that one line bears. */
+export interface RefundLine {
+  /** The line's `id`. */
+  readonly line: string
+  /** On the basis of the line's `total`. */
+  readonly amount: number
+  /** True if the provider says that nothing of the line is left. */
+  readonly isFull?: boolean | undefined
+}
+
+/** A value that the adapter does not list. It opens the finding `unknown_status`. */
+export interface UnknownValue {
+  /** The provider's name for the field, such as `billing_reason`. */
+  readonly field: string
+  readonly value: string
+}
+
+/** A dispute with its current status, which can change in any direction. Fraud is a `lost` one. */
 export interface Dispute {
   readonly id: string
   readonly payment: string
@@ -77,6 +121,27 @@ export interface SaleFacts {
   readonly disputes?: readonly Dispute[] | undefined
   /** Names of the sale that only the fetched data contains. */
   readonly names?: readonly Name[] | undefined
+  /** Leave out the facts that depend on these values, or give their lines a null `share`. */
+  readonly unknown?: readonly UnknownValue[] | undefined
+}
+
+/** An invoice of a subscription, as the provider has it now. */
+export interface Bill<L extends Line = Line> {
+  /** The id of the sale that records it once it is paid. */
+  readonly id: string
+  /** `failed` needs a failed attempt. `waived` was written off without one. */
+  readonly status: 'paid' | 'pending' | 'failed' | 'waived'
+  readonly createdAt: string
+  /** `start` created the subscription. */
+  readonly reason: 'start' | 'period' | 'change'
+  /** From the function that translates the sale's lines. */
+  readonly lines: readonly L[]
+  /** True if all of its money went back. Billing also knows that from the recorded sale. */
+  readonly isReturned?: boolean | undefined
+  /** True if the invoice has no lines, and `lines` are the current items. The recorded sale wins. */
+  readonly isEstimate?: boolean | undefined
+  /** True if `lines` replace those of earlier bills. A line without a period keeps their end. */
+  readonly replacesEarlier?: boolean | undefined
 }
 
 /** The status of a subscription. `expired` ended without ever starting. */
@@ -92,9 +157,13 @@ export interface SubscriptionTerms<I extends Item = Item> {
   readonly endsAt?: string | undefined
   /** When the oldest unpaid invoice fell due. Default: `periodStart`. */
   readonly unpaidSince?: string | undefined
-  /** What is paid for, and until when. Needed while past due, unpaid or paused. */
+  /** The recent invoices, in any order. Needed while past due, unpaid or paused, and for `withBills`. */
+  readonly bills?: readonly Bill<I & Line>[] | undefined
+  /** True if the provider gave back the unused time when it paused, so that no paid time is left. */
+  readonly returnsUnusedTime?: boolean | undefined
+  /** Instead of `bills`: what is paid for, and until when. */
   readonly paid?: readonly (I & { readonly until: string })[] | undefined
-  /** True for a list entry, which lacks what `fetch` adds: `unpaidSince`, `paid`, the checkout. */
+  /** True for a list entry, which lacks what `fetch` adds: `unpaidSince`, `bills`, the checkout. */
   readonly isSummary?: boolean | undefined
   /** True for a list entry whose `items` are cut off. */
   readonly hasMoreItems?: boolean | undefined
@@ -108,4 +177,13 @@ export interface Subscription extends SubscriptionTerms {
   readonly status: SubscriptionStatus | { readonly unknown: string }
   /** The mode of a billing pause that leaves the status unchanged. Compared with `pausedBy`. */
   readonly pause?: string | undefined
+  /** When it actually ended. */
+  readonly endedAt?: string | undefined
+  readonly trialEnd?: string | undefined
+  /** True if the event is the provider's notice that the trial ends soon. */
+  readonly isTrialEnding?: boolean | undefined
+  /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */
+  readonly unbilled?: readonly Line[] | undefined
+  /** Values in its bills or items that the adapter does not list. Access is not reduced meanwhile. */
+  readonly unknown?: readonly UnknownValue[] | undefined
 }

@@ -1,6 +1,6 @@
 /** What a subscription's latest decision remembers for later ones, and for `overview`. */
 import type { Lookup } from '../../workflow/built-in.ts'
-import type { Item } from '../facts.ts'
+import type { Bill, Interval, Item, Line } from '../facts.ts'
 
 /** Stored in the decision's evidence. */
 export interface Memo {
@@ -8,11 +8,30 @@ export interface Memo {
   readonly keys: Readonly<Record<string, string>>
   /** Whether access includes paid time that only the invoices show. */
   readonly hasPaidTime?: boolean
-  readonly items?: readonly { readonly product: string; readonly quantity: number }[]
+  readonly items?: readonly MemoItem[]
   /** Whether every item is a listed product that has entitlements and no credits. */
   readonly givesOnlyAccess?: boolean
   readonly periodEnd?: string | undefined
   readonly endsAt?: string | undefined
+  readonly periodStart?: string | undefined
+  readonly endedAt?: string | undefined
+  readonly trialEnd?: string | undefined
+  /** The provider's mode of paused collection. */
+  readonly pause?: string | undefined
+  readonly returnsUnusedTime?: boolean | undefined
+  /** The bills last fetched, oldest first, without paid ones whose time has passed. */
+  readonly bills?: readonly Bill<Line & { readonly product?: string | undefined }>[] | undefined
+  /** Whether the first bill is pending or failed and none is paid. `active` then proves nothing. */
+  readonly needsBills?: boolean | undefined
+}
+
+/** A listed item of the subscription. */
+export interface MemoItem {
+  readonly product: string
+  readonly quantity: number
+  /** The id as the catalogue lists it. */
+  readonly price?: string | undefined
+  readonly interval?: Interval | undefined
 }
 
 /** SQL for the latest memo of an order. */
