@@ -113,6 +113,8 @@ export interface BillingAdapter<Api = unknown> {
   readonly records: { readonly sales: readonly string[]; readonly subscription: string }
   /** What a restricted key needs beyond reconciliation. `write` is for `checkout` and `portal`. */
   readonly permissions?: { readonly read: readonly string[]; readonly write: readonly string[] }
+  /** True if only a price can have a trial. The option `trialDays` is then refused. */
+  readonly trialBelongsToPrice?: boolean | undefined
   checkout(api: Api, input: CheckoutInput): Promise<{ readonly url: string; readonly id: string }>
   /** Null if the provider has no such checkout. */
   findCheckout(api: Api, id: string): Promise<CheckoutResult | null>

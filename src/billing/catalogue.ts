@@ -10,8 +10,15 @@ export interface CatalogueProduct extends Hooks {
   /** By source name. */
   readonly ids: ReadonlyMap<string, readonly string[]>
   readonly entitlements: Readonly<Record<string, number>>
+  /** The entitlements that count once, whatever the quantity is. */
+  readonly flat: readonly string[]
   readonly credits: Readonly<Record<string, CreditRule>>
+  readonly group: string | undefined
+  readonly trialDays: number | undefined
 }
+
+/** How `Infinity` is stored. Any quantity from here up is unlimited. */
+export const unlimited = 1e15
 
 /** The `billing` option with every default filled in. */
 export interface Catalogue extends Hooks {
@@ -42,14 +49,25 @@ export function unknownIds(catalogue: Catalogue, source: string, items: readonly
   return [...new Set(unknown.map(({ ids }) => ids[0] ?? '(no price)'))]
 }
 
+/** Units of a product. */
+export interface Units extends Pick<CatalogueProduct, 'entitlements'> {
+  readonly product: string
+  readonly flat?: readonly string[] | undefined
+  readonly quantity: number
+}
+
 /** Total quantities by entitlement. */
-export function sumEntitlements(
-  items: readonly (Pick<CatalogueProduct, 'entitlements'> & Pick<Item, 'quantity'>)[],
-): Map<string, number> {
+export function sumEntitlements(items: readonly Units[]): Map<string, number> {
   const sums = new Map<string, number>()
-  for (const { entitlements, quantity } of items.filter((item) => item.quantity > 0))
-    for (const [name, each] of Object.entries(entitlements))
-      sums.set(name, (sums.get(name) ?? 0) + each * quantity)
+  const seen = new Set<string>()
+  for (const { product, entitlements, flat, quantity } of items) {
+    if (quantity <= 0) continue
+    for (const [name, each] of Object.entries(entitlements)) {
+      const units = flat?.includes(name) === true ? Number(!seen.has(product)) : quantity
+      sums.set(name, Math.min((sums.get(name) ?? 0) + each * units, unlimited))
+    }
+    seen.add(product)
+  }
   return sums
 }
 

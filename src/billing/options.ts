@@ -48,8 +48,16 @@ export interface Hooks<ProductName extends string = string> {
 export interface Product extends Hooks {
   /** By source name: lookup keys, price ids or product ids. `checkout` sells the first. */
   readonly ids: Readonly<Record<string, string | readonly string[]>>
-  /** Names, or quantities per unit bought. Quantities add up across orders. */
-  readonly entitlements?: readonly string[] | Readonly<Record<string, number>> | undefined
+  /**
+   * Names, or quantities per unit bought. `{ flat }` ignores the number of units, and `Infinity` is
+   * unlimited. Quantities add up across orders.
+   */
+  readonly entitlements?:
+    readonly string[] | Readonly<Record<string, number | { readonly flat: number }>> | undefined
+  /** A subject has one subscription and one trial per group. */
+  readonly group?: string | undefined
+  /** `checkout` starts a trial of this length, once per subject and group (or product). */
+  readonly trialDays?: number | undefined
   /** Credits per unit bought, for each purchase or paid period. */
   readonly credits?: Readonly<Record<string, CreditRule>> | undefined
 }

@@ -1,5 +1,5 @@
 /** Validates the `billing` option. Every error names the product and the field. */
-import type { Catalogue, CatalogueProduct } from '../billing/catalogue.ts'
+import { unlimited, type Catalogue, type CatalogueProduct } from '../billing/catalogue.ts'
 import type { BillingOptions, Hook, Hooks, Product } from '../billing/options.ts'
 import type { Source } from '../providers/provider.ts'
 import { invalid, requireKnown } from './config-problem.ts'
@@ -89,7 +89,11 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
 function resolveProduct(name: string, product: Product, around: Surroundings): CatalogueProduct {
   const at = `billing.products.${name}`
   requireName(`the name of ${at}`, name)
-  fields(at, product, ['ids', 'entitlements', 'credits', ...hookKinds])
+  fields(at, product, ['ids', 'entitlements', 'credits', 'group', 'trialDays', ...hookKinds])
+  const { credits = {}, group, trialDays } = product
+  if (group !== undefined) requireName(`${at}.group`, group)
+  check(
+ trialDays === undefined || (Number.isInteger(trialDays) && trialDays >= 1 && trialDays <= 730), `${at}.trialDays must be an integer from 1 to 730`)
   const ids = fields(`${at}.ids`, product.ids).map(([source, given]) => {
     requireKnown(`source in ${at}.ids`, source, around.sources.keys())
     const { billing, problem, provider } = around.sources.get(source)?.source ?? {}
@@ -97,20 +101,16 @@ function resolveProduct(name: string, product: Product, around: Surroundings): C
       billing !== undefined || problem !== undefined,
       `${at}.ids.${source}: the provider ${provider} does not support billing; use a workflow for it`,
     )
+    check(
+      trialDays === undefined || billing?.trialBelongsToPrice !== true,
+      `${at}.trialDays: on ${provider} a trial belongs to the price; set it there and remove trialDays`,
+    )
     const list: unknown[] = Array.isArray(given) ? given : [given]
     check(list.length > 0, `${at}.ids.${source} is empty: add a price`)
     for (const id of list) requireName(`${at}.ids.${source}`, id, 255)
     return [source, list as string[]] as const
   })
   check(ids.length > 0, `${at}.ids is empty: add the product's price for at least one source`)
-  const { entitlements: given = [], credits = {} } = product
-  const entitlements = Array.isArray(given)
-    ? given.map((each: string) => [each, 1] as const)
-    : fields(`${at}.entitlements`, given)
-  for (const [entitlement, quantity] of entitlements) {
-    requireName(`each name in ${at}.entitlements`, entitlement)
-    requireInteger(`${at}.entitlements.${entitlement}`, quantity, 1)
-  }
   for (const [credit, rule] of fields(`${at}.credits`, credits)) {
     requireName(`each name in ${at}.credits`, credit)
     checkCreditRule(`${at}.credits.${credit}`, rule)
@@ -118,10 +118,32 @@ function resolveProduct(name: string, product: Product, around: Surroundings): C
   return {
     name,
     ids: new Map(ids),
-    entitlements: Object.fromEntries(entitlements) as Record<string, number>,
+    ...resolveEntitlements(`${at}.entitlements`, product.entitlements),
     credits,
+    group,
+    trialDays,
     ...resolveHooks(at, product, around),
   }
+}
+
+function resolveEntitlements(
+  at: string,
+  given: Product['entitlements'] = [],
+): Pick<CatalogueProduct, 'entitlements' | 'flat'> {
+  const flat: string[] = []
+  const entries = Array.isArray(given)
+    ? given.map((each: string) => [each, 1] as const)
+    : fields(at, given)
+  const quantities = entries.map(([name, value]) => {
+    requireName(`each name in ${at}`, name)
+    const isFlat = typeof value === 'object' && value !== null
+    const quantity = isFlat ? fields(`${at}.${name}`, value, ['flat'])[0]?.[1] : value
+    if (isFlat) flat.push(name)
+    if (quantity === Infinity) return [name, unlimited] as const
+    requireInteger(`${at}.${name}${isFlat ? '.flat' : ''}`, quantity, 1)
+    return [name, quantity as number] as const
+  })
+  return { entitlements: Object.fromEntries(quantities), flat }
 }
 
 function checkCreditRule(at: string, rule: unknown): void {

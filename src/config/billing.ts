@@ -101,9 +101,11 @@ function versionOf({
   sharedAccount,
   pausedBy,
 }: Catalogue): string {
-  const sold = [...products.values()].map(({ name, ids, entitlements, credits }) =>
-    JSON.stringify([name, [...ids], entitlements, credits]),
-  )
+  const sold = [...products.values()].map(({ name, ids, entitlements, credits, flat, group }) => {
+    // A catalogue without these options keeps the version that earlier releases gave it.
+    const more = flat.length > 0 || group !== undefined ? [flat, group] : []
+    return JSON.stringify([name, [...ids], entitlements, credits, ...more])
+  })
   return fingerprint([
     sold.sort(),
     app,

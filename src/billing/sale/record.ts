@@ -121,7 +121,7 @@ export function entitlementsOfSale(
         const item = items.find((each) => each.line === line.id)
         const product =
           productOf(catalogue, source, line) ?? (item && catalogue.products.get(item.product))
-        return { quantity: line.quantity, entitlements: (product ?? item)?.entitlements ?? {} }
+        return { entitlements: {}, ...item, ...product, product: product?.name ?? item?.product ?? '', quantity: line.quantity }
       }),
   )
 }

@@ -10,6 +10,7 @@ import {
   unknownIds,
   unknownPrice,
   type Catalogue,
+  type Units,
 } from '../catalogue.ts'
 import type { BillingContext } from '../context.ts'
 import type { Item, Subscription, SubscriptionStatus } from '../facts.ts'
@@ -191,10 +192,10 @@ function listed(
   catalogue: Catalogue,
   source: string,
   items: readonly Item[],
-): { product: string; quantity: number; entitlements: Readonly<Record<string, number>> }[] {
+): Units[] {
   return items.flatMap((item) => {
     const found = productOf(catalogue, source, item)
     if (found === undefined) return []
-    return { product: found.name, quantity: item.quantity, entitlements: found.entitlements }
+    return { ...found, product: found.name, quantity: item.quantity }
   })
 }
