@@ -93,7 +93,9 @@ function resolveProduct(name: string, product: Product, around: Surroundings): C
   const { credits = {}, group, trialDays } = product
   if (group !== undefined) requireName(`${at}.group`, group)
   check(
- trialDays === undefined || (Number.isInteger(trialDays) && trialDays >= 1 && trialDays <= 730), `${at}.trialDays must be an integer from 1 to 730`)
+    trialDays === undefined || (Number.isInteger(trialDays) && trialDays >= 1 && trialDays <= 730),
+    `${at}.trialDays must be an integer from 1 to 730`,
+  )
   const ids = fields(`${at}.ids`, product.ids).map(([source, given]) => {
     requireKnown(`source in ${at}.ids`, source, around.sources.keys())
     const { billing, problem, provider } = around.sources.get(source)?.source ?? {}

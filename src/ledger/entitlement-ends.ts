@@ -23,7 +23,7 @@ const remembered = `interval '1 day'`
  * came when its end had passed already ended with that decision, which is told by itself.
  */
 function untold(s: string): string {
-  return `e.active and e.valid_until > w.through - ${overlap} and e.valid_until <= now()
+  return `e.active and e.valid_until > w.through - ${overlap} and e.valid_until <= ${s}billing_time()
     and not exists (select 1 from ${s}entitlement_ends x where x.valid_until = e.valid_until
       and x.order_id = e.order_id and x.subject = e.subject and x.entitlement = e.entitlement)
     and not exists (select 1 from ${s}ledger_decisions d where d.decision_id = e.changed_by and d.decided_at >= e.valid_until)`
@@ -98,7 +98,7 @@ async function advance(s: string, tx: Executor): Promise<void> {
   await tx.query({
     text: `update ${s}entitlement_watch u set through = greatest(u.through, coalesce((
         select min(e.valid_until) - interval '1 microsecond'
-        from ${s}entitlement_watch w join ${s}entitlements e on ${untold(s)}), now()))`,
+        from ${s}entitlement_watch w join ${s}entitlements e on ${untold(s)}), ${s}billing_time()))`,
   })
   await tx.query({
     text: `delete from ${s}entitlement_ends where valid_until in (

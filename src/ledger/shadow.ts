@@ -119,7 +119,7 @@ export async function shadowEntitlements(
       join ${s}workflow_states w on w.workflow = o.workflow and w.state = o.state
       left join ${s}entitlement_rules r on r.entitlement = e.entitlement
       where e.subject = any ($1::text[]) and e.stated and w.entitles
-        and (e.valid_until is null or e.valid_until > now())
+        and (e.valid_until is null or e.valid_until > ${s}billing_time())
       group by e.subject, e.entitlement, r.combine`,
     values: [subjects],
   })

@@ -175,6 +175,7 @@ const creditWrites = execute(
   'grant_credits(text, text, bigint, text, text, text, timestamptz)',
   'state_sale_credits(jsonb)',
   'lock_credit_accounts(jsonb)',
+  'advance_billing_clock(bigint)',
 )
 
 const decisionColumns =

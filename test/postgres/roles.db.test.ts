@@ -228,12 +228,15 @@ describe('every role', () => {
   it('runs no function that was not given to it by name, and none of them trusts a search path', async () => {
     const { rows } = await bench.admin.query(
       `select p.proname, p.prosecdef, coalesce(p.proconfig::text, '') like '%search_path=pg_catalog, pg_temp%' as fixed,
-         has_function_privilege('public', p.oid, 'execute') as public
+         has_function_privilege('public', p.oid, 'execute') as public, p.prosqlbody is not null as parsed
        from pg_proc p where pronamespace = $1::regnamespace and proname <> 'refuse_change'`,
       [bench.schemaName],
     )
     expect(rows.length).toBeGreaterThan(8)
-    expect(rows.filter((row) => !row.fixed || row.public)).toEqual([])
+    // The views call the clock. It reads nothing, and its names were resolved when it was created.
+    expect(rows.filter((row) => !row.fixed || row.public)).toEqual([
+      { proname: 'billing_time', prosecdef: false, fixed: false, public: true, parsed: true },
+    ])
     const { rows: trigger } = await bench.admin.query(
       `select has_function_privilege('public', 'refuse_change()', 'execute') as public`,
     )

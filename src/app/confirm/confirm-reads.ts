@@ -37,7 +37,7 @@ export async function readOrderFor(
     has_others: boolean
   }>({
     text: `select o.state, ${subjectAsAsked(s, 'o.subject', '$2::text')} as subject, t.entitlement, t.quantity, t.valid_until,
-        t.active and (t.valid_until is null or t.valid_until > now()) as is_active,
+        t.active and (t.valid_until is null or t.valid_until > ${s}billing_time()) as is_active,
         exists (select 1 from ${s}entitlements x where x.order_id = o.order_id
           and ${subjectAsAsked(s, 'x.subject', '$2::text')} <> $2) as has_others
       from ${s}orders o

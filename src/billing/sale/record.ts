@@ -121,7 +121,13 @@ export function entitlementsOfSale(
         const item = items.find((each) => each.line === line.id)
         const product =
           productOf(catalogue, source, line) ?? (item && catalogue.products.get(item.product))
-        return { entitlements: {}, ...item, ...product, product: product?.name ?? item?.product ?? '', quantity: line.quantity }
+        return {
+          entitlements: {},
+          ...item,
+          ...product,
+          product: product?.name ?? item?.product ?? '',
+          quantity: line.quantity,
+        }
       }),
   )
 }

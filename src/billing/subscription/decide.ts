@@ -188,11 +188,7 @@ function givesOnlyAccess(catalogue: Catalogue, source: string, item: Item): bool
   return Object.keys(entitlements).length > 0 && Object.keys(credits).length === 0
 }
 
-function listed(
-  catalogue: Catalogue,
-  source: string,
-  items: readonly Item[],
-): Units[] {
+function listed(catalogue: Catalogue, source: string, items: readonly Item[]): Units[] {
   return items.flatMap((item) => {
     const found = productOf(catalogue, source, item)
     if (found === undefined) return []

@@ -12,9 +12,9 @@ export const toldChecks: readonly AuditCheck[] = [
     ) => `select concat_ws('/', e.order_id, e.subject, e.entitlement) as key, 'ended at ' || e.valid_until || ', but was not reported' as detail
       from ${s}entitlements e
       join ${s}ledger_decisions d on d.decision_id = e.changed_by and d.decided_at < e.valid_until
-      where e.active and e.valid_until < now() - $1::bigint * interval '1 millisecond'
+      where e.active and e.valid_until < ${s}billing_time() - $1::bigint * interval '1 millisecond'
         -- what is remembered, and what a watcher has not come to yet
-        and e.valid_until > now() - interval '1 day'
+        and e.valid_until > ${s}billing_time() - interval '1 day'
         and e.valid_until > (select m.applied_at from ${s}migrations m where m.migration_id = 12)
         and not exists (select 1 from ${s}entitlement_ends x where x.valid_until = e.valid_until
           and x.order_id = e.order_id and x.subject = e.subject and x.entitlement = e.entitlement)`,

@@ -73,9 +73,9 @@ export async function listEntitlements(
         Omit<ListedEntitlement, 'valid_until'> & { readonly valid_until: Date | string | null }
       >({
         text: `select e.subject, e.entitlement, e.order_id, e.quantity, e.valid_until,
-            e.active and (e.valid_until is null or e.valid_until > now()) as in_force, e.granted_by, e.changed_by
+            e.active and (e.valid_until is null or e.valid_until > ${s}billing_time()) as in_force, e.granted_by, e.changed_by
           ${along} and ($8::text is null or e.entitlement = $8)
-            and (not $9::boolean or (e.active and (e.valid_until is null or e.valid_until > now())))
+            and (not $9::boolean or (e.active and (e.valid_until is null or e.valid_until > ${s}billing_time())))
             and ($10::text is null or (e.subject, e.entitlement, e.order_id) <= ($10, $11, $12))
             and ($10::text is null or e.subject <= $10)
           ${order} limit $7`,

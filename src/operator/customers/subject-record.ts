@@ -158,7 +158,7 @@ async function readGrounds(db: Database, names: readonly string[]): Promise<Acce
   const s = db.schema
   const rows = await db.query<GroundRow>({
     text: `with g as materialized (
-        select e.*, e.active and (e.valid_until is null or e.valid_until > now()) as in_force
+        select e.*, e.active and (e.valid_until is null or e.valid_until > ${s}billing_time()) as in_force
         from unnest($1::text[]) as name(subject)
         cross join lateral (select * from ${s}entitlements e where e.subject = name.subject offset 0) e
         order by in_force desc, e.changed_by desc, e.entitlement, e.order_id limit ${most})

@@ -50,7 +50,7 @@ function definitions(
     entitlements: {
       columns:
         'subject,entitlement,order_id,quantity,valid_until,in_force,granted_by,changed_by,recorded_at,customer',
-      rows: `select e.*, e.active and (e.valid_until is null or e.valid_until > now()) as in_force,
+      rows: `select e.*, e.active and (e.valid_until is null or e.valid_until > ${s}billing_time()) as in_force,
           d.decided_at as recorded_at, ${presentSubject(s, 'e.subject')} as customer
         from ${s}entitlements e left join ${s}ledger_decisions d on d.decision_id = coalesce(e.granted_by, e.changed_by)`,
       order: 'subject, entitlement, order_id',

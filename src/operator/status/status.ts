@@ -235,7 +235,7 @@ function countsSql(s: string): string {
     (select count(*) from ${s}inbox_ignored) as ignored,
     (select count(*) from ${s}inbox_dead) as dead,
     (select count(*) from ${s}deliveries) as deliveries,
-    (select count(*) from ${s}entitlements where active and (valid_until is null or valid_until > now())) as entitled,
+    (select count(*) from ${s}entitlements where active and (valid_until is null or valid_until > ${s}billing_time())) as entitled,
     (select count(*) from ${s}inbox_batches) as batches,
     (select ceil(extract(epoch from clock_timestamp() - min(started_at)) * 1000)::bigint from ${s}inbox_batches) as oldest_batch_ms,
     (select count(*) from (select decided_at from ${s}ledger_decisions order by decision_id desc limit 100000) l

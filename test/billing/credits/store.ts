@@ -52,3 +52,8 @@ export async function auditViolations(db: Database) {
   )
   return results.flatMap(({ skipped, examples }) => skipped ?? examples.map(({ detail }) => detail))
 }
+
+export function advance(db: Database, days: number) {
+  const ms = Math.round(days * 86_400_000)
+  return db.query({ text: `select ${db.schema}advance_billing_clock($1)`, values: [ms] })
+}
