@@ -42,6 +42,8 @@ export const workCommand: CommandDef = command(
       base: { pid: process.pid },
     })
     const { parts } = await openProject(world, args.config)
+    // If the parent died while this process was loading, `disconnect` has fired unheard.
+    if (!process.connected) return 0
     // checked and registered by the parent, which has told the warnings; this learns what is newest
     await parts.register()
     logSignals(parts.signals, log)
