@@ -21,6 +21,8 @@ export interface Route {
   readonly subscription?: string | undefined
   readonly tag?: string | undefined
   readonly customer?: string | undefined
+  /** When the sale was paid. Set it if the provider's events carry no time of their own. */
+  readonly paidAt?: string | undefined
   /** Why billing has nothing to do for this event. */
   readonly ignore?: string | undefined
 }
@@ -36,7 +38,7 @@ export interface BuyerSearch {
 /** The input of {@link SaleEvents.gather}. */
 export interface SaleGatherInput<Api> extends Omit<FetchInput<Api>, 'object'>, BuyerSearch {
   readonly event: AnyEvent
-  /** True for `billing import` and `sync`: also fetch the sale's refunds and disputes. */
+  /** True for `billing import`, `billing sync` and a sale that opens late: also fetch the sale's refunds and disputes. */
   readonly withHistory: boolean
 }
 

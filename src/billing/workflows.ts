@@ -21,6 +21,9 @@ import { applyTakeOvers } from './take-over.ts'
 /** An account has payments that are not sales. Their events are ignored until a sale has their name. */
 const unclaimed = { unclaimed: 'ignore', unclaimedAfterMs: 60_000 } as const
 
+/** A sale's event that arrives later than this may have been overtaken by refunds that no event will report. */
+const lateAfterMs = 15 * 60_000
+
 /** One order per purchase or paid invoice. */
 export function saleWorkflow(setup: BillingSetup): Workflow {
   return generate(setup, 'sale', {
@@ -69,6 +72,11 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
     const facts = mirror !== undefined && fetched === null ? {} : events.facts(event, fetched)
     return { facts, names: present([...events.route(event).names, ...(facts.names ?? [])]) }
   }
+  const isLate = (event: AnyEvent): boolean => {
+    const { opens, paidAt = event.occurredAt } = events.route(event)
+    if (opens === undefined || paidAt === null) return false
+    return event.receivedAt.getTime() - new Date(paidAt).getTime() > lateAfterMs
+  }
   return {
     ...unclaimed,
     order: orderResolver(setup, 'sale', events),
@@ -78,12 +86,12 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
         gather({
           ...input,
           ...buyerSearch(setup.catalogue, input.source, input.order?.subject),
-          withHistory: commandOf(input.event) !== undefined,
+          withHistory: commandOf(input.event) !== undefined || ((input.order?.state ?? 'pending') === 'pending' && isLate(input.event)),
         })),
     skipsGather:
       isComplete &&
       ((event) =>
-        commandOf(event) === undefined &&
+        commandOf(event) === undefined && !isLate(event) &&
         isComplete(event, buyerSearch(setup.catalogue, event.source.name ?? '', null))),
     mirror: mirror && { object: ({ event }) => mirror.object(event), fetch: mirror.fetch },
     customer({ event }) {

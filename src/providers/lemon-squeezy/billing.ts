@@ -95,10 +95,10 @@ async function newestPrice(api: RestApi, variant: string): Promise<Resource> {
 function opening(
   event: AnyEvent,
   opens: string,
-  { status, customer_id: customer }: Payment,
+  { status, customer_id: customer, created_at: paidAt }: Payment,
 ): Route {
   if (!paidStatuses.includes(status)) return { names: [], ignore: 'it is not paid' }
-  return { opens, names: [name('sale', opens)], customer, tag: customData(event)['hookledger'] }
+  return { opens, names: [name('sale', opens)], customer, paidAt, tag: customData(event)['hookledger'] }
 }
 
 /** An order and its initial invoice report the same total, so both use one key. */
@@ -114,12 +114,15 @@ function refundOf({ refunded_amount, status, total, currency }: Payment): SaleFa
 function saleOf(
   event: AnyEvent,
   paid: Payment,
+  fetched: unknown,
   sale: Omit<Sale, 'buyer' | 'total' | 'paidAt'>,
 ): SaleFacts {
+  // A resent webhook shows the refunded amount of its first delivery.
+  const { latest } = read(z.object({ latest: optional(resource(payment)) }), fetched)
   const total = money(Math.max(0, paid.total), paid.currency)
   const buyer = { metadata: customData(event), email: paid.user_email }
   return {
-    ...refundOf(paid),
+    ...refundOf(latest ?? paid),
     payment: { id: sale.id, money: total },
     sale: { ...sale, buyer, total, paidAt: paid.created_at },
   }
@@ -131,16 +134,17 @@ const orders: SaleEvents<RestApi> = {
     const paid = read(order, event['data'])
     return opening(event, `order-${paid.id}`, paid)
   },
-  async gather({ api, event }) {
+  async gather({ api, event, withHistory }) {
     const { id, first_order_item: line } = read(order, event['data'])
+    const latest = withHistory && !event.synthetic ? await get(api, 'order', id) : undefined
     const plan = line.price_id
       ? await get(api, 'price', line.price_id)
       : await newestPrice(api, line.variant_id)
-    if (plan.attributes['category'] !== 'subscription') return { plan }
+    if (plan.attributes['category'] !== 'subscription') return { plan, latest }
     const listed = pages('subscription', 'order_id', id)
     const [current] = await allPages(api, listed, ['attributes.order_id', id])
     if (!current) throw new Error("the order's subscription is not listed yet")
-    return { plan, current }
+    return { plan, current, latest }
   },
   facts(event, fetched) {
     const paid = read(order, event['data'])
@@ -159,7 +163,7 @@ const orders: SaleEvents<RestApi> = {
     }
     const reason = current ? (isTrial ? 'trial' : 'period') : 'purchase'
     return {
-      ...saleOf(event, paid, {
+      ...saleOf(event, paid, fetched, {
         id: `order-${paid.id}`,
         record: 'order',
         subscription: current?.id,
@@ -179,9 +183,11 @@ const invoices: SaleEvents<RestApi> = {
     return { ...opening(event, `invoice-${paid.id}`, paid), subscription: paid.subscription_id }
   },
   // An invoice has no lines and no period.
-  async gather({ api, event }) {
-    const current = await get(api, 'subscription', read(invoice, event['data']).subscription_id)
-    return { current, plan: await priceOf(api, current) }
+  async gather({ api, event, withHistory }) {
+    const { id, subscription_id } = read(invoice, event['data'])
+    const current = await get(api, 'subscription', subscription_id)
+    const latest = withHistory && !event.synthetic ? await get(api, 'subscription-invoice', id) : undefined
+    return { current, plan: await priceOf(api, current), latest }
   },
   facts(event, fetched) {
     const paid = read(invoice, event['data'])
@@ -197,7 +203,7 @@ const invoices: SaleEvents<RestApi> = {
       period: periodOf(paid.created_at, plan),
       share: renews ? 1 : null,
     }
-    return saleOf(event, paid, {
+    return saleOf(event, paid, fetched, {
       id: `invoice-${paid.id}`,
       record: 'subscription-invoice',
       subscription: current.id,
