@@ -6,7 +6,13 @@ import type { Name } from '../workflow/order.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
 import { unknownIds } from './catalogue.ts'
 import type { Item } from './facts.ts'
-import { billingOrderId, commandOf, workflowName, type BillingSetup } from './routing.ts'
+import {
+  billingOrderId,
+  catalogueMark,
+  commandOf,
+  workflowName,
+  type BillingSetup,
+} from './routing.ts'
 import { memoSql, recalled, type Memo } from './subscription/memo.ts'
 
 /** What an event is about. */
@@ -36,8 +42,10 @@ function cutoverSql(s: string, workflow: string): string {
     from ${s}workflow_versions where workflow = ${workflow})`
 }
 
+/** The setting tells the triggers of `command_events` whose transaction this is. */
 function contextSql(s: string): string {
-  return `select k.index,
+  return `select k.index, set_config('hookledger.catalogue', $4, true) as catalogue,
+      k.key in (select ${s}reserved_events($5::bigint[], $4)) as "isReserved",
       (select subject from ${s}orders where order_id = k.parent) as subject,
       ${memoSql(s, 'k.parent')} as memo,
       (select coalesce(jsonb_agg(n), '[]') from jsonb_array_elements(k.names) n where not exists (
@@ -51,14 +59,18 @@ function contextSql(s: string): string {
         where workflow = $2 and mine.version = $3 and other.retired_at is null
           and other.first_registered_at > mine.first_registered_at) as "mayLeave"
     from jsonb_to_recordset($1::text::jsonb)
-      as k(index integer, own text, parent text, source integer, names jsonb, payment text, received timestamptz)`
+      as k(index integer, key bigint, own text, parent text, source integer, names jsonb, payment text, received timestamptz)`
 }
 
-/** During a deploy, it leaves an unknown id to workers with a newer catalogue for ten minutes. */
+/**
+ * It leaves a command's events to the command's catalogue. During a deploy, it also leaves an
+ * unknown id to workers with a newer catalogue for ten minutes.
+ */
 export function contextLookup(
   { catalogue, provider, version }: BillingSetup,
   queryOf: (event: AnyEvent, fetched: unknown) => ContextQuery,
 ): Lookup<AnyEvent> {
+  const mark = catalogueMark(version, catalogue)
   return async (sql, inputs) => {
     const queries = inputs.map(({ event, fetched }): ContextQuery => {
       try {
@@ -68,11 +80,12 @@ export function contextLookup(
         return { names: [], items: [] }
       }
     })
-    const keys = inputs.map(({ event, orderId, sourceId }, index) => {
+    const keys = inputs.map(({ event, key, orderId, sourceId }, index) => {
       const { names, payment, subscription } = queries[index] ?? {}
       const parent = subscription && billingOrderId(provider, 'subscription', subscription)
       return {
         index,
+        key: String(key),
         own: orderId,
         parent,
         source: sourceId,
@@ -81,13 +94,20 @@ export function contextLookup(
         received: event.receivedAt,
       }
     })
-    const rows = await sql.query<BillingContext & { readonly mayLeave: boolean }>({
+    const rows = await sql.query<BillingContext & Record<'mayLeave' | 'isReserved', boolean>>({
       text: `${contextSql(sql.schema)} order by k.index`,
       repeated: true,
-      values: [storable(JSON.stringify(keys)), workflowName(provider, 'sale'), version],
+      values: [
+        storable(JSON.stringify(keys)),
+        workflowName(provider, 'sale'),
+        version,
+        mark,
+        keys.map(({ key }) => key),
+      ],
     })
     return inputs.map(({ event }, index) => {
       const row = rows[index]
+      if (row?.isReserved === true) return 'leave'
       if (row?.mayLeave !== true || commandOf(event) !== undefined) return row
       const items = recalled(queries[index]?.items ?? [], row.memo)
       return unknownIds(catalogue, event.source.name ?? '', items).length > 0 ? 'leave' : row

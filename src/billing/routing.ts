@@ -1,4 +1,5 @@
 /** The names of billing's workflows and orders, and how they compete with the app's for an event. */
+import { fingerprint } from '../core/fingerprint.ts'
 import { keyText } from '../workflow/checked-text.ts'
 import type { Name } from '../workflow/order.ts'
 import { name, notOurs, type Resolution } from '../workflow/resolution.ts'
@@ -39,6 +40,11 @@ export interface Command {
 /** The command behind an event. A delivery cannot carry one. */
 export function commandOf(event: AnyEvent): Command | undefined {
   return event.synthetic ? (event['hookledger_command'] as Command | undefined) : undefined
+}
+
+/** How the table `command_events` names a catalogue. The version alone does not cover `billing.subject`. */
+export function catalogueMark(version: string, { subject }: Catalogue): string {
+  return `${version} ${fingerprint([String(subject)])}`
 }
 
 /** The name of a generated workflow. */

@@ -86,12 +86,15 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
         gather({
           ...input,
           ...buyerSearch(setup.catalogue, input.source, input.order?.subject),
-          withHistory: commandOf(input.event) !== undefined || ((input.order?.state ?? 'pending') === 'pending' && isLate(input.event)),
+          withHistory:
+            commandOf(input.event) !== undefined ||
+            ((input.order?.state ?? 'pending') === 'pending' && isLate(input.event)),
         })),
     skipsGather:
       isComplete &&
       ((event) =>
-        commandOf(event) === undefined && !isLate(event) &&
+        commandOf(event) === undefined &&
+        !isLate(event) &&
         isComplete(event, buyerSearch(setup.catalogue, event.source.name ?? '', null))),
     mirror: mirror && { object: ({ event }) => mirror.object(event), fetch: mirror.fetch },
     customer({ event }) {

@@ -21,6 +21,7 @@ export async function withLookups(
       sqlOf(schema, tx),
       ready.map(({ body, event, orderId, inputs }) => ({
         event: body,
+        key: event.key,
         sourceId: event.sourceId,
         orderId,
         fetched: inputs?.mirror === undefined ? inputs?.gather?.evidence : inputs.mirror.current,

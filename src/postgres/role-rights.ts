@@ -231,6 +231,8 @@ const worker: readonly Right[] = [
   ],
   ...execute('newest_answers(bigint[], bigint)', 'gathered_payloads(bigint[])'),
   ['delete', 'table', 'rejections'],
+  ['select, insert, update, delete', 'table', 'command_events'],
+  ...execute('reserved_events(bigint[], text)'),
   ['insert', 'table', 'workflow_states'],
   ['insert, update (last_registered_at, retired_at)', 'table', 'workflow_versions'],
   ['insert, update (combine)', 'table', 'entitlement_rules'],

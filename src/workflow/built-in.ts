@@ -16,6 +16,7 @@ export interface BuiltInSql {
 /** An event that is about to be decided. */
 export interface LookupInput<Event> {
   readonly event: Event
+  readonly key: bigint
   readonly sourceId: number
   readonly orderId: string
   /** The result of `gather` or `fetch`. */

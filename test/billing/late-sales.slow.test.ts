@@ -23,7 +23,9 @@ test.each(['a resent event', 'a range'])('on Stripe, %s brings them', async (how
     await reconciler.run({ how: 'range', actor: 'test', from, to })
   } else await store.deliver(paid)
   expect(await store.billing.balance('ada', 'tokens')).toBe(250)
-  expect(await store.column(`select state from orders where workflow like '%sale' order by 1`)).toEqual(['lost', 'paid', 'refunded', 'refunded'])
+  expect(
+    await store.column(`select state from orders where workflow like '%sale' order by 1`),
+  ).toEqual(['lost', 'paid', 'refunded', 'refunded'])
 })
 
 test('on Stripe, a sale that arrives on time requests neither', async () => {
@@ -34,21 +36,28 @@ test('on Stripe, a sale that arrives on time requests neither', async () => {
   expect(await store.settled()).toEqual({ tokens: 500 })
 })
 
-test.each(Object.entries({ mockPaddle, mockPolar, mockLemonSqueezy }))('on %s, a resent event brings them', async (_, mock) => {
-  const seller = await mock()
-  const shop = await sellerShop({ seller })
-  const checkout = async (product) => (await shop.checkout('seller', product)).id
-  const [once, other, monthly] = [await checkout('once'), await checkout('once'), await checkout('monthly')]
-  const earlier = vi.spyOn(Date, 'now').mockReturnValue(Date.now() - dayMs)
-  const [refunded, lost, first] = [once, other, monthly].map((id) => seller.pay(id, false))
-  earlier.mockRestore()
-  const paid = seller.takeDeliveries()
-  seller.refund(refunded.sale, 1000)
-  seller.refund(first.sale, 500)
-  if (seller.dispute) seller.dispute(lost.sale, 'lost')
-  else seller.refund(lost.sale, 1000)
-  seller.takeDeliveries()
-  for (const { headers, body } of paid)
-    await shop.hookledger.ingest({ source: 'seller', headers, rawBody: Buffer.from(body) })
-  expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 50 })
-})
+test.each(Object.entries({ mockPaddle, mockPolar, mockLemonSqueezy }))(
+  'on %s, a resent event brings them',
+  async (_, mock) => {
+    const seller = await mock()
+    const shop = await sellerShop({ seller })
+    const checkout = async (product) => (await shop.checkout('seller', product)).id
+    const [once, other, monthly] = [
+      await checkout('once'),
+      await checkout('once'),
+      await checkout('monthly'),
+    ]
+    const earlier = vi.spyOn(Date, 'now').mockReturnValue(Date.now() - dayMs)
+    const [refunded, lost, first] = [once, other, monthly].map((id) => seller.pay(id, false))
+    earlier.mockRestore()
+    const paid = seller.takeDeliveries()
+    seller.refund(refunded.sale, 1000)
+    seller.refund(first.sale, 500)
+    if (seller.dispute) seller.dispute(lost.sale, 'lost')
+    else seller.refund(lost.sale, 1000)
+    seller.takeDeliveries()
+    for (const { headers, body } of paid)
+      await shop.hookledger.ingest({ source: 'seller', headers, rawBody: Buffer.from(body) })
+    expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 50 })
+  },
+)

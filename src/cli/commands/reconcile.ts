@@ -3,9 +3,12 @@
  * `hookledger findings` tells that.
  */
 import type { CommandDef } from 'citty'
+import { decideGathering, type RunOnceParts } from '../../engine/run-once.ts'
 import { command, usageError } from '../command.ts'
 import { progressText, reportText, reportView } from '../format/reconcile-text.ts'
-import { openProject } from '../project.ts'
+import type { Output } from '../format/output.ts'
+import { openProject, type Parts } from '../project.ts'
+import { isRunning } from './replay-results.ts'
 import { actorOf } from './replay.ts'
 import { optionalTime } from '../time-option.ts'
 
@@ -53,7 +56,7 @@ export const reconcileCommand: CommandDef = command(
     const interrupt = (): void => interruption.abort()
     process.once('SIGINT', interrupt)
     try {
-      const reconciler = await parts.reconciler()
+      const reconciler = await parts.reconciler({ decide: standIn(parts, out) })
       const report = await reconciler.run({
         how: from !== undefined ? 'range' : args.deep === true ? 'deep' : 'manual',
         actor: `cli:${args.actor ?? actorOf(world)}`,
@@ -73,3 +76,21 @@ export const reconcileCommand: CommandDef = command(
     }
   },
 )
+
+/** Decides the recovered events in this process while no worker does. */
+function standIn(parts: Parts, out: Output): () => Promise<void> {
+  let ready: Promise<RunOnceParts | null> | undefined
+  return async () => {
+    const db = parts.database()
+    const isFetched = !parts.asksProviders || (await isRunning(db, 'gather'))
+    if (isFetched && (await isRunning(db, 'work'))) return
+    ready ??= parts.runOnceParts().catch((error: unknown) => {
+      out.warn(
+        `no worker is running, and this command cannot process events: ${(error as Error).message}`,
+      )
+      return null
+    })
+    const work = await ready
+    if (work !== null) await decideGathering(work, performance.now() + 1000)
+  }
+}

@@ -19,12 +19,18 @@ export async function awaitResults(
     if (results.pending < pending) deadline = performance.now() + patienceMs
     pending = results.pending
     if (pending === 0 || signal?.aborted || performance.now() > deadline) return results
-    const workers = await db.query({
-      text: `select from ${db.schema}processes where 'work' = any (roles) and seen_at > now() - interval '1 minute'`,
-    })
-    if (workers.length === 0) return results
+    if (!(await isRunning(db, 'work'))) return results
     await sleep(250 + keys.length / 20)
   }
+}
+
+/** Whether a process with this role has sent a heartbeat in the last 30 seconds. */
+export async function isRunning(db: Database, role: 'work' | 'gather'): Promise<boolean> {
+  const rows = await db.query({
+    text: `select from ${db.schema}processes where $1 = any (roles) and seen_at > now() - interval '30 seconds'`,
+    values: [role],
+  })
+  return rows.length > 0
 }
 
 const labels: Readonly<Record<keyof ReplayResults, string>> = {

@@ -1,13 +1,17 @@
 /** `billing import` and `sync` change nothing directly: they store events, and the workflows decide them. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Opening } from '../../billing/openings.ts'
-import type { Command } from '../../billing/routing.ts'
+import { catalogueMark, type Command } from '../../billing/routing.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
+import { wakeParts } from '../../inbox/wake-parts.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
+import type { Executor } from '../../postgres/executor.ts'
+import { runParts } from '../../postgres/write-parts.ts'
+import { inSlices } from '../../reconciliation/in-slices.ts'
 import { createProviderClient } from '../../reconciliation/provider/client.ts'
 import type { ProviderClient } from '../../reconciliation/provider/client.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
-import type { BillingParts, Seller } from '../../app/billing/sellers.ts'
+import { billingOf, type BillingParts, type Seller } from '../../app/billing/sellers.ts'
 
 /** The options that both commands take. */
 export interface CommandOptions {
@@ -64,18 +68,67 @@ export async function submit(
   seller: Seller,
   events: readonly MadeEvent[],
 ): Promise<readonly bigint[]> {
-  const keys = await storeMadeEvents(parts.database(), 'reconciliation', seller, events)
+  const keys = await storeMadeEvents(
+    parts.database(),
+    'reconciliation',
+    seller,
+    events,
+    (tx, stored) => reserve(parts, tx, stored),
+  )
   await decide(parts, keys)
   return keys
 }
 
+/** Makes the events that wait for this order ready again. `finish` decides them. */
+export async function retryWaiting(
+  parts: BillingParts,
+  order: string,
+  keys: readonly bigint[],
+): Promise<void> {
+  const db = parts.database()
+  await db.transaction(async (tx) => {
+    await reserve(parts, tx, keys)
+    await runParts(tx, wakeParts(db.schema, [{ sourceId: 0, kind: 'order', value: order }]))
+  })
+}
+
+/** Keeps workers with another catalogue from deciding these events. */
+async function reserve(parts: BillingParts, tx: Executor, keys: readonly bigint[]): Promise<void> {
+  const { catalogue, providers } = billingOf(parts.config)
+  await tx.query({
+    text: `insert into ${parts.database().schema}command_events (event_key, catalogue, held_until)
+      select distinct key, $2, now() + interval '10 minutes' from unnest($1::bigint[]) key order by key
+      on conflict (event_key) do update
+        set catalogue = excluded.catalogue, reserved_at = excluded.reserved_at, held_until = excluded.held_until`,
+    values: [keys.map(String), catalogueMark(providers[0]?.sale.version ?? '', catalogue)],
+  })
+}
+
+/** Only a command's own undecided events stay reserved, for any process with the catalogue's version. */
+async function release(parts: BillingParts, keys: readonly bigint[]): Promise<void> {
+  const db = parts.database()
+  const s = db.schema
+  await db.query({
+    text: `delete from ${s}command_events r where not exists (
+      select from ${s}inbox_events e where e.event_key = r.event_key
+        and (e.event_id ~ '^object:(import|sync):' or e.event_key <> all ($1::bigint[]))
+        and not exists (select from ${s}ledger_decisions d where d.event_key = e.event_key and d.final) offset 0)`,
+    values: [keys.map(String)],
+  })
+  await db.query({
+    text: `update ${s}command_events set held_until = null where event_key = any ($1::bigint[])`,
+    values: [keys.map(String)],
+  })
+}
+
 /** Decides what is still open of these events, and returns those that remain without a result. */
 export async function finish(parts: BillingParts, keys: readonly bigint[]): Promise<Unfinished[]> {
-  for (let at = 0; at < keys.length; at += 500) await decide(parts, keys.slice(at, at + 500))
+  for (const some of inSlices(keys, 500)) await decide(parts, some)
+  if (keys.length > 0) await release(parts, keys)
   const db = parts.database()
   return db.query<Unfinished>({
     text: `select coalesce(d.order_id, e.event_id) as id,
-        coalesce(d.reason, 'it is stored but not decided yet; a running worker retries it') as reason
+        coalesce(d.reason, 'it is stored but not decided yet; run the command again, or start a worker with this catalogue') as reason
       from ${db.schema}inbox_events e left join lateral (
         select * from ${db.schema}ledger_decisions where event_key = e.event_key and final
         union all select * from ${db.schema}ledger_decisions where event_key = e.event_key and not final

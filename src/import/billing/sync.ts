@@ -10,13 +10,11 @@ import {
   standingOfSale,
   type SaleRecord,
 } from '../../billing/sale/record.ts'
-import { wakeParts } from '../../inbox/wake-parts.ts'
 import { Ledger } from '../../ledger/ledger.ts'
-import { runParts } from '../../postgres/write-parts.ts'
 import { viewEffects } from '../../workflow/fold-context.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
-import { askerOf, beginCommand, commandEvent, finish, submit } from './commands.ts'
+import { askerOf, beginCommand, commandEvent, finish, retryWaiting, submit } from './commands.ts'
 import type { CommandOptions, Unfinished } from './commands.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../../app/billing/sellers.ts'
 
@@ -37,6 +35,7 @@ interface Planned {
   readonly change: string
   /** The kind of record to fetch. Without it, the order's waiting events are retried. */
   readonly record?: string
+  readonly waiting?: readonly string[]
 }
 
 interface ListedOrder {
@@ -120,7 +119,7 @@ function plan(
   kind: OrderKind,
   { order, isCurrent, waiting }: ListedOrder,
 ): Planned | undefined {
-  if (waiting.length > 0) return { order, change: 'retry finding its subject' }
+  if (waiting.length > 0) return { order, waiting, change: 'retry finding its subject' }
   if (kind === 'subscription') {
     if (isCurrent || order.state === 'ended' || order.state === 'expired') return undefined
     return {
@@ -172,16 +171,13 @@ async function apply(
   unfinished: Unfinished[],
 ): Promise<readonly bigint[]> {
   const { adapter, provider, account, records } = seller
-  const db = parts.database()
   const asker = askerOf(parts, seller)
   const groups: readonly Pick<SaleEvents, 'types' | 'route'>[] =
     kind === 'sale' ? adapter.sales : [adapter.subscriptions]
   const events: MadeEvent[] = []
-  for (const { order, record } of planned) {
+  for (const { order, record, waiting = [] } of planned) {
     if (record === undefined) {
-      await db.transaction((tx) =>
-        runParts(tx, wakeParts(db.schema, [{ sourceId: 0, kind: 'order', value: order.id }])),
-      )
+      await retryWaiting(parts, order.id, waiting.map(BigInt))
       continue
     }
     const id = order.id.slice(billingOrderId(provider, kind, '').length)

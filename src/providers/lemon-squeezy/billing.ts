@@ -98,7 +98,13 @@ function opening(
   { status, customer_id: customer, created_at: paidAt }: Payment,
 ): Route {
   if (!paidStatuses.includes(status)) return { names: [], ignore: 'it is not paid' }
-  return { opens, names: [name('sale', opens)], customer, paidAt, tag: customData(event)['hookledger'] }
+  return {
+    opens,
+    names: [name('sale', opens)],
+    customer,
+    paidAt,
+    tag: customData(event)['hookledger'],
+  }
 }
 
 /** An order and its initial invoice report the same total, so both use one key. */
@@ -186,7 +192,8 @@ const invoices: SaleEvents<RestApi> = {
   async gather({ api, event, withHistory }) {
     const { id, subscription_id } = read(invoice, event['data'])
     const current = await get(api, 'subscription', subscription_id)
-    const latest = withHistory && !event.synthetic ? await get(api, 'subscription-invoice', id) : undefined
+    const latest =
+      withHistory && !event.synthetic ? await get(api, 'subscription-invoice', id) : undefined
     return { current, plan: await priceOf(api, current), latest }
   },
   facts(event, fetched) {
