@@ -6,21 +6,19 @@ import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { transformWithOxc } from 'vite'
 
-const root = join(import.meta.dirname, '..')
-const build = join(root, '.build')
-
-function sourcesIn(folder) {
+function sourcesIn(root, folder) {
   return fs.readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name)
     if (entry.isDirectory())
-      return /^(\.|node_modules$|nextjs$|stacks$)/.test(entry.name) ? [] : sourcesIn(path)
+      return /^(\.|node_modules$|nextjs$|stacks$)/.test(entry.name) ? [] : sourcesIn(root, path)
     return /(?<!\.(test|test-d|d))\.ts$/.test(path) ? [path] : []
   })
 }
 
-/** Brings .build/ up to date. Vitest calls it before any test. */
-export async function setup() {
-  for (const path of ['src', 'test', 'examples', 'campaign', 'bench'].flatMap(sourcesIn)) {
+/** Compiles these folders of the checkout at `root` into its .build/. */
+export async function compile(root, folders) {
+  const build = join(root, '.build')
+  for (const path of folders.flatMap((folder) => sourcesIn(root, folder))) {
     const source = join(root, path)
     const target = join(build, path.replace(/\.ts$/, '.js'))
     if (fs.statSync(target, { throwIfNoEntry: false })?.mtimeMs > fs.statSync(source).ctimeMs)
@@ -36,5 +34,9 @@ export async function setup() {
   fs.writeFileSync(join(build, 'package.json'), manifest.replaceAll('./dist/', './src/'))
   if (!fs.existsSync(join(build, 'console'))) fs.symlinkSync('../console', join(build, 'console'))
 }
+
+/** Brings .build/ up to date. Vitest calls it before any test. */
+export const setup = () =>
+  compile(join(import.meta.dirname, '..'), ['src', 'test', 'examples', 'campaign', 'bench'])
 
 if (process.argv[1] === import.meta.filename) await setup()

@@ -4,7 +4,7 @@ import { stripeDelivery } from 'hookledger/testing'
 import { secret } from './app.ts'
 import { hookledger } from './hookledger.config.ts'
 
-const events = JSON.parse(readFileSync('events.json', 'utf8')) as Parameters<
+const events = JSON.parse(readFileSync(process.argv[2], 'utf8')) as Parameters<
   typeof stripeDelivery
 >[0][]
 for (const event of events) await hookledger.ingest(stripeDelivery(event, { secret }))

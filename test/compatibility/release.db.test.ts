@@ -1,66 +1,28 @@
-/** Programs written against the release keep working, and its data opens whole. */
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+/** A release's data and files open whole, and its apps keep working on the current source. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { checkoutSessionCompleted, createStripeDouble, serveStripeDouble } from 'hookledger/testing'
-import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createTestDatabase } from '../support/test-database.ts'
 import { createApp, secret } from './app.ts'
-import { checkOutRelease, runIn } from './released.ts'
+import { checkOutRelease, releases, rowReader, runCliIn, runIn } from './released.ts'
 
-const current = process.cwd()
-const shop = 'test/compatibility/hookledger.config.ts'
-let released
-/** The release's examples and type tests, over the current source. */
-let upgraded
-beforeAll(() => {
-  released = checkOutRelease()
-  upgraded = checkOutRelease()
-  rmSync(join(upgraded, 'src'), { recursive: true })
-  cpSync('src', join(upgraded, 'src'), { recursive: true })
-})
-afterAll(() => {
-  for (const directory of [released, upgraded]) rmSync(directory, { recursive: true })
-})
-
+const shop = 'test/compatibility/hookledger.config.js'
 const cli = (directory, url, ...args) =>
-  runIn(directory, ['src/cli/main.ts', ...args, '--config', 'examples/shop/hookledger.config.ts'], {
+  runCliIn(directory, [...args, '--config', 'examples/shop/hookledger.config.js'], {
     DATABASE_URL: url,
   })
 
-describe('the released version', { timeout: 180_000 }, () => {
-  it('has no export, method, flag, route or JSON field that is missing now', async () => {
-    const surface = async (directory) =>
-      (await runIn(directory, ['test/compatibility/print-surface.ts'])).trim().split('\n')
-    const before = await surface(released)
-    const now = new Set(await surface(current))
-    expect(new Set(before.map((line) => line.split(' ')[0]))).toEqual(
-      new Set(['export', 'method', 'limit', 'flag', 'route', 'field']),
-    )
-    expect(before.filter((line) => !now.has(line))).toEqual([])
+describe.each(Object.keys(releases))('release %s', { timeout: 180_000 }, (version) => {
+  let files
+  let released
+  let upgraded
+  beforeAll(async () => {
+    files = mkdtempSync(join(tmpdir(), 'hookledger-release-'))
+    ;({ released, upgraded } = await checkOutRelease(version))
   })
-
-  it('has examples, type tests and exported types that compile against the current source', () => {
-    const entries = ['index', 'testing/index', 'server/console/index'].map((entry, index) => {
-      const file = join(upgraded, `exports-${index}.ts`)
-      const lists = readFileSync(join(released, `src/${entry}.ts`), 'utf8').match(
-        /{[^}]+}(?= from)/g,
-      )
-      const names = lists.map((list) => list.replace(/\btype |\w+ as /g, ''))
-      writeFileSync(file, names.map((n) => `export type ${n} from './src/${entry}.ts'\n`).join(''))
-      return file
-    })
-    const files = ['examples/shop', 'examples/saas', 'test/types']
-      .flatMap((folder) =>
-        readdirSync(join(upgraded, folder)).map((f) => join(upgraded, folder, f)),
-      )
-      .concat(entries)
-    const config = JSON.parse(readFileSync(join(upgraded, 'tsconfig.json'), 'utf8'))
-    const { options } = ts.parseJsonConfigFileContent(config, ts.sys, upgraded)
-    const program = ts.createProgram(files, options)
-    const errors = files.flatMap((f) => program.getSemanticDiagnostics(program.getSourceFile(f)))
-    expect(ts.formatDiagnostics(errors, ts.createCompilerHost(options))).toBe('')
-  })
+  afterAll(() => rmSync(files, { recursive: true }))
 
   it('leaves a database that migrates whole, and whose unfinished work is finished once', async () => {
     const database = await createTestDatabase()
@@ -86,7 +48,7 @@ describe('the released version', { timeout: 180_000 }, () => {
     const outage = double.fault({ match: { method: 'GET' }, phase: 'answer', reset: true })
     await cli(released, database.url, 'migrate')
     const args = [database.url, served.url, JSON.stringify(created)]
-    const died = await runIn(released, ['test/compatibility/leave-work.ts', ...args]).catch(
+    const died = await runIn(released, ['test/compatibility/leave-work.js', ...args]).catch(
       (e) => e,
     )
     expect(died.signal, died.message).toBe('SIGKILL')
@@ -95,12 +57,7 @@ describe('the released version', { timeout: 180_000 }, () => {
       expect(await column(`select 1 from hookledger.inbox_${table} limit 1`), table).toEqual([1])
     expect(await states('outbox')).toEqual(['dead', 'pending', 'sending', 'sent', 'uncertain'])
 
-    const reads = await column(
-      `select format('select %L || row(%s)::text from hookledger.%I', table_name,
-                     string_agg(quote_ident(column_name), ','), table_name)
-       from information_schema.columns where table_schema = 'hookledger' group by table_name`,
-    )
-    const everyRow = () => column(reads.join(' union all '))
+    const everyRow = await rowReader(pool)
     const before = await everyRow()
     await cli(upgraded, database.url, 'migrate')
     const after = new Set(await everyRow())
@@ -140,7 +97,7 @@ describe('the released version', { timeout: 180_000 }, () => {
     })
     const env = { DATABASE_URL: database.url, STRIPE_API_BASE: served.url }
     const run = (directory: string, ...args: string[]) =>
-      runIn(directory, ['src/cli/main.ts', ...args, '--config', shop], env)
+      runCliIn(directory, [...args, '--config', shop], env)
     const from = new Date(Date.now() - 3_600_000).toISOString()
     const reconcile = (directory: string) => run(directory, 'reconcile', '--from', from)
     const findings = async (where: string) =>
@@ -153,9 +110,10 @@ describe('the released version', { timeout: 180_000 }, () => {
       double.refund({ paymentIntent: buy('planned').payment_intent as string, amount: 900 })
     })
     const unknown = checkoutSessionCompleted({ order: 'unknown' })
-    writeFileSync(join(released, 'events.json'), JSON.stringify([...events, unknown]))
+    const eventsFile = join(files, 'events.json')
+    writeFileSync(eventsFile, JSON.stringify([...events, unknown]))
     await run(released, 'migrate')
-    await runIn(released, ['test/compatibility/process-events.ts'], env)
+    await runIn(released, ['test/compatibility/process-events.js', eventsFile], env)
     await pool.query(`set search_path = hookledger;
       update orders set state = 'refunded' where order_id = 'state';
       update entitlements set quantity = 9 where order_id = 'seats';
@@ -164,7 +122,7 @@ describe('the released version', { timeout: 180_000 }, () => {
     await reconcile(released)
 
     const [planned] = await findings(`state = 'open' and order_id = 'planned'`)
-    const plan = join(released, 'plan.json')
+    const plan = join(files, 'plan.json')
     writeFileSync(plan, await run(released, 'repair', 'plan', planned.finding_id, '--json'))
     await pool.query(
       `update hookledger.findings set state = 'dismissed', dismissed_evidence = evidence,
@@ -187,5 +145,51 @@ describe('the released version', { timeout: 180_000 }, () => {
       outcome: 'applied',
       repair_id: JSON.parse(readFileSync(plan, 'utf8')).plan_id,
     })
+  })
+
+  it('accepts import files that still open, and that add nothing to its own import', async () => {
+    const records = (order) => ({
+      order,
+      workflow: 'license',
+      state: 'paid',
+      subject: `user:${order}`,
+      expected: { amount: 4900, currency: 'USD' },
+      names: [{ kind: 'payment_intent', value: `pi_${order}` }],
+      payments: [{ id: `pi_${order}`, amount: '4900', currency: 'USD' }],
+      effects: [{ type: 'license' }],
+      entitlements: [{ subject: `user:${order}`, entitlement: 'pro', validUntil: '2099-01-01' }],
+    })
+    const event = { event: 'evt_1', source: 'stripe', type: 'checkout.session.completed' }
+    const contents = {
+      'orders.jsonl': `${JSON.stringify(records('1'))}\n${JSON.stringify(event)}\n`,
+      ...(version !== '0.1.0' && {
+        'orders.json': JSON.stringify([records('2')]),
+        'orders.csv': Buffer.from(
+          '\uFEFForder;workflow;state;subject;payment;amount;currency;effect;entitlement\r\n' +
+            '3;license;paid;"user:3";pi_3;4900;USD;license;pro\r\n',
+          'utf16le',
+        ),
+      }),
+    }
+    for (const [name, content] of Object.entries(contents))
+      writeFileSync(join(files, name), content)
+    const adopt = async (directory, database) => {
+      await cli(directory, database.url, 'migrate')
+      for (const name of Object.keys(contents))
+        await cli(directory, database.url, 'adopt', join(files, name), '--reason', 'import')
+      const { rows } = await database.pool().query(`
+        select order_id, state, e.subject, entitlement, valid_until, p.amount,
+               (select count(*) from hookledger.decisions d where d.order_id = o.order_id) as decisions,
+               (select array_agg(event_id || state) from hookledger.webhook_inbox) as events
+        from hookledger.orders o join hookledger.entitlements e using (order_id)
+        join hookledger.ledger_payments p using (order_id) order by 1`)
+      return rows
+    }
+    const [old, fresh] = [await createTestDatabase(), await createTestDatabase()]
+    onTestFinished(async () => void (await Promise.all([old.drop(), fresh.drop()])))
+    const imported = await adopt(released, old)
+    expect(imported).toHaveLength(Object.keys(contents).length)
+    expect(await adopt(upgraded, fresh)).toEqual(imported)
+    expect(await adopt(upgraded, old)).toEqual(imported)
   })
 })

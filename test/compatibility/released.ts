@@ -1,28 +1,91 @@
-/** The released version, checked out from this repository's history. */
+/** The released versions, checked out from this repository's history and compiled. */
 import { execFile, execFileSync } from 'node:child_process'
-import { cpSync, mkdtempSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import pg from 'pg'
+import { compile } from '../../scripts/compile.mjs'
+import { databaseUrl } from '../support/test-database.ts'
 
-const releasedCommit = '229b97c'
+const root = join(import.meta.dirname, '../..')
 
-/** Extracts the release into a temporary directory, with this folder's programs. The caller removes it. */
-export function checkOutRelease(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'hookledger-released-'))
-  const archive = execFileSync('git', ['archive', releasedCommit], { maxBuffer: 1 << 28 })
-  execFileSync('tar', ['-x', '-C', directory], { input: archive })
-  symlinkSync(join(process.cwd(), 'node_modules'), join(directory, 'node_modules'))
-  cpSync('test/compatibility', join(directory, 'test/compatibility'), { recursive: true })
-  return directory
+export const releases = { '0.1.0': '229b97c', '0.2.0': '80b85a2' }
+
+/** The compiled checkout, in which `hookledger` means the current source. */
+export const current = join(root, '.build')
+
+/**
+ * Returns three folders, which are kept between runs. `source` is the release's checkout. `released`
+ * is its compiled form, with this folder's programs. `upgraded` has the same examples and programs,
+ * but there `hookledger` means the current source.
+ */
+export async function checkOutRelease(version: keyof typeof releases) {
+  const folder = join(current, 'releases', releases[version])
+  const source = join(folder, 'source')
+  const released = join(source, '.build')
+  const upgraded = join(folder, 'upgraded')
+  const lock = new pg.Client(databaseUrl('postgres'))
+  await lock.connect()
+  try {
+    await lock.query('select pg_advisory_lock(hashtext($1))', [folder])
+    if (!fs.existsSync(source)) extract(releases[version], source)
+    await compile(source, ['src', 'examples', 'test/compatibility'])
+    for (const name of ['examples', 'test']) copyNewer(join(released, name), join(upgraded, name))
+  } finally {
+    await lock.end()
+  }
+  return { source, released, upgraded }
 }
 
-/** Runs a TypeScript program against the version in `directory` and returns its output. */
-export async function runIn(directory: string, args: string[], env = {}): Promise<string> {
-  const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', ...args], {
+function extract(commit: string, source: string) {
+  const unfinished = `${source}-unfinished`
+  fs.rmSync(unfinished, { recursive: true, force: true })
+  fs.mkdirSync(join(unfinished, 'test'), { recursive: true })
+  const paths = ['src', 'examples', 'test/types', 'package.json', 'tsconfig.json']
+  const archive = execFileSync('git', ['archive', commit, ...paths], { maxBuffer: 1 << 28 })
+  execFileSync('tar', ['-x', '-C', unfinished], { input: archive })
+  fs.mkdirSync(join(unfinished, 'console'))
+  fs.symlinkSync(import.meta.dirname, join(unfinished, 'test/compatibility'))
+  fs.renameSync(unfinished, source)
+}
+
+/** Unchanged files are left in place, because another test file may be running them. */
+function copyNewer(from: string, to: string) {
+  const filter = (source: string, target: string) =>
+    !fs.existsSync(target) ||
+    fs.statSync(source).isDirectory() ||
+    fs.statSync(source).mtimeMs > fs.statSync(target).mtimeMs
+  fs.cpSync(from, to, { recursive: true, filter })
+}
+
+/** Starts a compiled program in `directory`. The promise has the process as `child`. */
+export function startIn(directory: string, args: string[], env = {}) {
+  return promisify(execFile)(process.execPath, args, {
     cwd: directory,
-    env: { ...process.env, TSX_TSCONFIG_PATH: join(directory, 'tsconfig.json'), ...env },
+    env: { ...process.env, ...env },
     maxBuffer: 1 << 26,
   })
-  return stdout
+}
+
+/** Runs a compiled program in `directory` and returns its output. */
+export async function runIn(directory: string, args: string[], env = {}): Promise<string> {
+  return (await startIn(directory, args, env)).stdout
+}
+
+/** Runs the command line of the version that `directory` uses. */
+export function runCliIn(directory: string, args: string[], env = {}): Promise<string> {
+  const own = join(directory, 'src/cli/main.js')
+  const main = fs.existsSync(own) ? own : join(current, 'src/cli/main.js')
+  return runIn(directory, [main, ...args], env)
+}
+
+/** Returns a function that reads every row of the tables and views that exist now, in today's columns. */
+export async function rowReader(pool: pg.Pool) {
+  const column = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows.flat()
+  const reads = await column(
+    `select format('select %L || row(%s)::text from hookledger.%I', table_name,
+                   string_agg(quote_ident(column_name), ','), table_name)
+     from information_schema.columns where table_schema = 'hookledger' group by table_name`,
+  )
+  return () => column(reads.join(' union all '))
 }
