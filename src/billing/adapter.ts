@@ -107,6 +107,16 @@ export interface CheckoutResult {
   readonly sale?: Pick<Sale, 'id' | 'record'> | undefined
 }
 
+/** Something in the provider's account that would make `checkout` or `portal` fail. */
+export interface SetupRemark {
+  /** The catalogue id that it is about. */
+  readonly id?: string | undefined
+  /** The cause, then the fix. */
+  readonly text: string
+  /** Whether `doctor` fails. Otherwise it prints a note. */
+  readonly isProblem?: boolean | undefined
+}
+
 /** Billing support of a source. */
 export interface BillingAdapter<Api = unknown> {
   readonly sales: readonly SaleEvents<Api>[]
@@ -126,6 +136,8 @@ export interface BillingAdapter<Api = unknown> {
   ): Promise<{ readonly url: string }>
   /** Whether the provider knows a catalogue id. */
   knows(api: Api, id: string): Promise<boolean>
+  /** For `doctor`. `firstIds` are the ids that `checkout` sells, one per product. */
+  checkSetup?(api: Api, firstIds: readonly string[]): Promise<readonly SetupRemark[]>
   /** A new, empty account of the provider in memory, for `drill` and `simulateSeller`. */
   readonly simulate?: (() => Promise<SellerSimulator>) | undefined
 }

@@ -114,6 +114,8 @@ export interface SaleFacts {
   readonly sale?: Sale | undefined
   /** Instead of `sale`: the record `id` only documents the sale `of`, which has its own events. */
   readonly receipt?: { readonly id: string; readonly of: string } | undefined
+  /** Instead of `sale`: it is not paid yet. Its order opens, so that a payment finds it by these names. */
+  readonly awaits?: readonly Name[] | undefined
   readonly payment?: { readonly id: string; readonly money: Money } | undefined
   readonly refunds?: readonly Refund[] | undefined
   /** The total refunded so far, for providers whose refunds have no ids. */

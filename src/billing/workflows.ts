@@ -100,9 +100,7 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
     customer({ event }) {
       const { opens, customer } = events.route(event)
       // A guest has no customer, so the order's id is linked instead.
-      return opens === undefined
-        ? null
-        : (customer ?? billingOrderId(setup.provider, 'sale', opens))
+      return customer ?? (opens && billingOrderId(setup.provider, 'sale', opens))
     },
     lookup: contextLookup(setup, (event, fetched) => {
       const { facts, names } = read(event, fetched)

@@ -3,8 +3,11 @@ import type { ResolvedConfig } from '../../config/options.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { sellersOf } from './sellers.ts'
 
-/** One line per unknown id, and per source that could not be checked. */
-export async function catalogueProblems(config: ResolvedConfig): Promise<string[]> {
+/** One line per unknown or unsellable id, and per source that could not be checked. Remarks that are no problem go to `notes`. */
+export async function catalogueProblems(
+  config: ResolvedConfig,
+  notes: string[] = [],
+): Promise<string[]> {
   const problems: string[] = []
   for (const [source, products] of config.billing?.catalogue.byId ?? []) {
     try {
@@ -14,6 +17,18 @@ export async function catalogueProblems(config: ResolvedConfig): Promise<string[
           problems.push(
             `billing.products.${name}.ids.${source}: ${provider} has no "${id}"; check the id and the API key's mode`,
           )
+        }
+        const firstIds = [...products].flatMap(([id, { ids }]) =>
+          ids.get(source)?.[0] === id ? id : [],
+        )
+        const remarks = await call(async (api) => adapter.checkSetup?.(api, firstIds), 120_000)
+        for (const { id = '', text, isProblem } of remarks ?? []) {
+          const product = products.get(id)
+          const place = product
+            ? `billing.products.${product.name}.ids.${source}`
+            : `source "${source}"`
+          const lines = isProblem === true ? problems : notes
+          lines.push(`${place}: ${text}`)
         }
       }
     } catch (error) {

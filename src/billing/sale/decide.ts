@@ -1,6 +1,6 @@
 /** Decides an event about a sale. Pure. */
 import { PermanentError } from '../../core/errors.ts'
-import { defer, effect, fulfill, type Decision, type Flag } from '../../workflow/decision.ts'
+import { defer, effect, fulfill, skip, type Decision, type Flag } from '../../workflow/decision.ts'
 import { withExtras } from '../../workflow/extras.ts'
 import type { Name } from '../../workflow/order.ts'
 import type { DecideInput } from '../../workflow/workflow.ts'
@@ -51,6 +51,8 @@ export function decideSale(
   const source = event.source.name ?? ''
   const command = commandOf(event)
   const recorded = readRecord(input.effects)
+  if (facts.awaits !== undefined)
+    return withExtras(skip('the checkout is not paid yet'), { learn: facts.awaits })
   // It is recorded, so that reconciliation does not take it for a missed sale.
   if (recorded === undefined && facts.receipt !== undefined)
     return fulfill({

@@ -50,7 +50,8 @@ export const doctorCommand: CommandDef = command(
       const destinations = await diagnoseDestinations(db, project)
       const [wentBack] = await asked(db, async () => [await wentBackProblems(db)])
       const fence = wentBack?.lost ?? []
-      const catalogue = await catalogueProblems(project.parts.config)
+      const sellerNotes: string[] = []
+      const catalogue = await catalogueProblems(project.parts.config, sellerNotes)
       const report: DoctorReport = {
         healthy: open.length + destinations.length + fence.length + catalogue.length === 0,
         accept_durability: accepted ?? null,
@@ -63,6 +64,7 @@ export const doctorCommand: CommandDef = command(
           ...(await adviseRoles(db)),
           ...(wentBack?.perhaps ?? []),
           ...(await asked(db, () => fenceNotes(db, project))),
+          ...sellerNotes,
         ],
       }
       const warnings = await asked(db, () => neverRun(db, project.parts.config))
