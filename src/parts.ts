@@ -107,7 +107,7 @@ export class HookledgerParts {
     )
     this.#receiver ??= new Receiver({
       database: this.database(),
-      sources: inboxSources(this.config.sources),
+      sources: inboxSources(this.config.sources, this.config.registry),
       limits: this.config.limits,
       signals: this.signals,
       tracing: this.tracing,

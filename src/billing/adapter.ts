@@ -116,11 +116,15 @@ export interface SetupRemark {
   /** Whether `doctor` fails. Otherwise it prints a note. */
   readonly isProblem?: boolean | undefined
 }
+/** A new purchase or subscription, the return of a lapsed or canceled one, a routine renewal, or anything else. */
+export type EventKind = 'start' | 'recovery' | 'renewal' | 'change'
 
 /** Billing support of a source. */
 export interface BillingAdapter<Api = unknown> {
   readonly sales: readonly SaleEvents<Api>[]
   readonly subscriptions: SubscriptionEvents<Api>
+  /** Runs on the unvalidated body as a delivery arrives. It affects only the order of work. Default: `change`. */
+  readonly kindOf?: ((type: string, body: unknown) => EventKind) | undefined
   /** The kinds of the source's `records` that `billing import` lists. */
   readonly records: { readonly sales: readonly string[]; readonly subscription: string }
   /** What a restricted key needs beyond reconciliation. `write` is for `checkout` and `portal`. */

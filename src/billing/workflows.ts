@@ -9,6 +9,7 @@ import type { SaleEvents } from './adapter.ts'
 import type { Catalogue } from './catalogue.ts'
 import { contextLookup } from './context.ts'
 import { stateSaleCredits } from './credits/sale-credits.ts'
+import { interruptedStates } from './event-priority.ts'
 import { hookEffectOptions } from './hooks.ts'
 import { billingOrderId, commandOf, orderResolver, workflowName } from './routing.ts'
 import type { BillingSetup, OrderKind } from './routing.ts'
@@ -43,6 +44,7 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
   const handler: AnyHandler = {
     ...unclaimed,
     order: orderResolver(setup, 'subscription', events),
+    urgentStates: interruptedStates,
     mirror: {
       object: ({ event }) => name('subscription', idOf(event)),
       fetch: (input: FetchInput) =>

@@ -239,6 +239,13 @@ export function resolveOptions(
   if (options.acceptDurability !== undefined && options.acceptDurability.trim() === '') {
     throw invalid('acceptDurability must be a string that explains why the setting is safe')
   }
+  const gather = resolveGatherOptions(options.gather)
+  const reconciling = resolveReconcileOptions(
+    { ...options, escalate: options.findings?.escalate },
+    destinations.keys(),
+  )
+  const rates = [gather.callsPerSecondPerAccount, reconciling.reconcileByHand.callsPerSecond]
+  for (const { source } of sources.values()) source.calls?.allow?.(Math.max(...rates))
   return Object.freeze({
     database: options.database === '' ? undefined : options.database,
     schemaName,
@@ -253,11 +260,8 @@ export function resolveOptions(
     limits: resolveLimits(options.limits ?? {}),
     console: resolveConsoleOptions(options.console),
     findings: resolveFindings(options.findings ?? {}),
-    gather: resolveGatherOptions(options.gather),
-    ...resolveReconcileOptions(
-      { ...options, escalate: options.findings?.escalate },
-      destinations.keys(),
-    ),
+    gather,
+    ...reconciling,
     shadow: resolveShadow(options.shadow ?? [], workflows),
     appEntitlements: options.appEntitlements,
     entitlementRules: resolveRules(options.entitlements ?? {}),

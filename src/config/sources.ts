@@ -2,17 +2,20 @@
  * Configured sources as the other parts see them: for receiving, and for knowing which of them a
  * stored event belongs to. Receiver, worker and every later door use this one rule.
  */
+import { eventPriority } from '../billing/event-priority.ts'
 import type { InboxSource } from '../inbox/source.ts'
 import type { Environment } from '../workflow/event.ts'
 import type { ConfiguredSource } from './options.ts'
 import { HookledgerError } from '../core/errors.ts'
-import { lookedForTypes } from '../workflow/registry.ts'
+import { parseJson } from '../providers/define-source.ts'
+import { hasBilling, lookedForTypes } from '../workflow/registry.ts'
 import type { Registry } from '../workflow/registry.ts'
 import type { SourceIdentity } from '../workflow/event.ts'
 
-/** The sources as the receiver takes them. */
+/** The sources as the receiver takes them. With billing in the registry, events get a priority. */
 export function inboxSources(
   sources: ReadonlyMap<string, ConfiguredSource>,
+  registry?: Registry,
 ): ReadonlyMap<string, InboxSource> {
   return new Map(
     [...sources].map(([name, { source, account, environment }]) => [
@@ -26,6 +29,13 @@ export function inboxSources(
         prepare: source.prepare,
         unpack: source.unpack,
         reply: source.reply,
+        priorityOf:
+          registry !== undefined && hasBilling(registry)
+            ? (type, body) =>
+                eventPriority(source.billing, registry.candidates(name, type), type, () =>
+                  parseJson(body),
+                )
+            : undefined,
       },
     ]),
   )

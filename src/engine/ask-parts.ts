@@ -5,8 +5,11 @@
  */
 import { backoffMs } from '../core/backoff.ts'
 import type { Limits } from '../core/limits.ts'
+import { priority } from '../core/priority.ts'
+import { storedPriority } from '../inbox/wake-parts.ts'
 import type { WritePart } from '../postgres/write-parts.ts'
 import { gatheredEvent } from '../workflow/gathering.ts'
+import type { OrderLedger } from '../workflow/order.ts'
 import { isFinal } from '../workflow/outcome.ts'
 import type { Claim } from '../workflow/resolve-event.ts'
 import { lookKey, mostTries, type Look, type LookedAt } from './answers.ts'
@@ -28,6 +31,8 @@ export interface AskWrites {
   readonly retried: readonly Retried[]
   /** By the event's key. */
   readonly looks: ReadonlyMap<bigint, Look>
+  /** The orders as the batch found them. */
+  readonly before?: ReadonlyMap<string, OrderLedger>
 }
 
 /** Asks of a fold, parted: most ask again, and a gathering whose order moves again and again backs off. */
@@ -61,7 +66,7 @@ export function askParts(s: string, writes: AskWrites): WritePart[] {
   const parts: WritePart[] = []
   const fresh = distinct(asking).filter(({ look }) => !look.known)
   if (fresh.length > 0) parts.push(lookedAtPart(s, fresh))
-  if (asking.length > 0) parts.push(waitingPart(s, asking), fetchesPart(s, distinct(asking)))
+  if (asking.length > 0) parts.push(waitingPart(s, asking), fetchesPart(s, writes))
   return [...parts, ...doneParts(s, writes)]
 }
 
@@ -145,18 +150,26 @@ function waitingPart(s: string, asking: readonly Asking[]): WritePart {
   }
 }
 
-/** The request itself: one that is there already is joined, however long it is still to be backed off. */
-function fetchesPart(s: string, rows: readonly Asking[]): WritePart {
+/**
+ * The request itself: one that is there already is joined, however long it is still to be backed off.
+ * It takes the class of the most urgent event that waits for it.
+ */
+function fetchesPart(s: string, { asking: rows, before }: AskWrites): WritePart {
+  const isUrgent = ({ claim: { candidate, orderId } }: Asking): boolean =>
+    candidate.handler.urgentStates?.includes(before?.get(orderId)?.state ?? '') === true
   return {
     name: 'fetches_due',
     sql: `fetches_due as (
-      insert into ${s}fetches as f (${keyColumns}, workflow, event_type, event_key, wanted)
-      select ${keyColumns}, workflow, event_type, event_key, wanted + ${lastNumber(s)}
-      from unnest(${columns}, :5::text[], :6::text[], :7::bigint[], :8::bigint[], :9::boolean[])
-        as n(${keyColumns}, workflow, event_type, event_key, wanted, known)
-      order by ${keyColumns}
+      insert into ${s}fetches as f (${keyColumns}, workflow, event_type, event_key, wanted, priority)
+      select distinct on (${keyColumns}) ${keyColumns}, workflow, event_type, event_key, wanted + ${lastNumber(s)},
+        min(case when n.is_urgent and p.own < ${priority.background} then least(p.own, ${priority.access}) else p.own end)
+          over (partition by ${keyColumns})
+      from unnest(${columns}, :5::text[], :6::text[], :7::bigint[], :8::bigint[], :9::boolean[], :10::boolean[])
+        with ordinality as n(${keyColumns}, workflow, event_type, event_key, wanted, known, is_urgent, position)
+      cross join lateral (select coalesce(${storedPriority(s, 'n.event_key')}, ${priority.change}) as own offset 0) p
+      order by ${keyColumns}, position
       on conflict (${keyColumns}) do update set wanted = greatest(f.wanted, excluded.wanted), workflow = excluded.workflow,
-        event_type = excluded.event_type, event_key = excluded.event_key
+        event_type = excluded.event_type, event_key = excluded.event_key, priority = least(f.priority, excluded.priority)
       returning 1)`,
     values: [
       ...keyValues(rows.map(({ look }) => look)),
@@ -165,8 +178,9 @@ function fetchesPart(s: string, rows: readonly Asking[]): WritePart {
       rows.map(({ row }) => row.key.toString()),
       rows.map(({ look }) => (look.sent + 1n).toString()),
       rows.map(({ look }) => look.known),
+      rows.map(isUrgent),
     ],
-    expected: rows.length,
+    expected: distinct(rows).length,
   }
 }
 

@@ -3,6 +3,7 @@
  * zombie. A worker's scan goes round: each claim starts after the last key, so that events left behind
  * (their order is held by somebody else) do not stand in the way of those after them.
  */
+import type { Priority } from '../core/priority.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
 
 /** A claimed ready row. */
@@ -16,13 +17,20 @@ export interface ClaimedRow {
   readonly overdue: boolean
 }
 
-/** What to claim: the next ones after a key, exactly these, or a suspect (the one longest due, or this). */
+/** What to claim: the next ones after a key, the most urgent in a range of classes, exactly these, or a suspect (the one longest due, or this). */
 export type Selection =
   | {
       readonly kind: 'next'
       readonly after: bigint
       readonly limit: number
       readonly except?: readonly bigint[]
+    }
+  | {
+      readonly kind: 'ranked'
+      readonly from: Priority
+      readonly to: Priority
+      readonly limit: number
+      readonly except: readonly bigint[]
     }
   | { readonly kind: 'these'; readonly keys: readonly bigint[] }
   | { readonly kind: 'suspect'; readonly key?: bigint }
@@ -53,6 +61,13 @@ export function claimStatement(schema: string, selection: Selection): string {
     const only = selection.key === undefined ? '' : `and event_key = ${selection.key}`
     return `select event_key from ${schema}inbox_suspects where due_at <= now() ${only}
       order by due_at, event_key limit 1 for update skip locked`
+  }
+  if (selection.kind === 'ranked') {
+    const { from, to, except, limit } = selection
+    // An equality would let the planner walk the primary key through a backlog of another class.
+    return `select event_key from ${schema}inbox_ready
+      where priority between ${from} and ${to} and event_key <> all ('{${except.join()}}')
+      order by priority, event_key limit ${limit} for update skip locked`
   }
   const which =
     selection.kind === 'these'

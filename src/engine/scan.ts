@@ -3,7 +3,11 @@
  * wraps at the end, at least once a second: events left behind are looked at again soon, and never
  * stand in the way of those after them. The position doubles as a low-water hint, so that a pinned
  * horizon's dead rows are not read again and again.
+ *
+ * With billing, a backlog is claimed by priority instead, and the scan takes what that leaves.
  */
+import { firstPriority, priority, type Priority } from '../core/priority.ts'
+import { hasBilling } from '../workflow/registry.ts'
 import type { WorkContext } from './work-batch.ts'
 import { runBatch, runCooled, type RunReport } from './run-batch.ts'
 import { OrderQueue, type Turn } from './order-queue.ts'
@@ -13,6 +17,8 @@ import { Pacing } from './pacing.ts'
 const firstCoolingMs = 250
 const maxCoolingMs = 4000
 const wrapMs = 1000
+/** Urgent events run in small batches, so that each is committed soon. */
+const urgentBatch = 50
 
 interface Cooling {
   readonly delayMs: number
@@ -23,6 +29,8 @@ interface Cooling {
 export interface Scan {
   /** Claims and runs the next batch. `more` says whether to go on at once. */
   next(): Promise<{ readonly more: boolean; readonly report: RunReport }>
+  /** The same for urgent events only. */
+  nextUrgent(): ReturnType<Scan['next']>
   /** Starts over at the oldest event: something older may have become ready. */
   rewind(): void
 }
@@ -31,13 +39,15 @@ export interface Scan {
  * Creates a scan at the beginning of the list. `onFull` is told while a batch runs that took as many
  * events as it may: there may be work for another loop.
  * `startSmall` keeps batches small until the cost of user functions is known.
+ * `hasUrgentLoop` means that another loop calls `nextUrgent`.
  */
 export function createScan(
   ctx: WorkContext,
   onFull: () => void = () => {},
   startSmall = false,
+  hasUrgentLoop = false,
 ): Scan {
-  return new ReadyScan(ctx, onFull, new Pacing(ctx.limits, startSmall))
+  return new ReadyScan(ctx, onFull, new Pacing(ctx.limits, startSmall), hasUrgentLoop)
 }
 
 class ReadyScan implements Scan {
@@ -46,10 +56,17 @@ class ReadyScan implements Scan {
   readonly #pacing: Pacing
   readonly #queue = new OrderQueue()
   readonly #cooling = new Map<bigint, Cooling>()
+  readonly #highest: Priority
+  /** When the next claim may go by priority, by `performance.now()`. */
+  #rankedFrom: number
+  #owesScan = false
+  #rankedTurns = 0
   #after = -1n
   #wrappedAt = performance.now()
 
-  constructor(ctx: WorkContext, onFull: () => void, pacing: Pacing) {
+  constructor(ctx: WorkContext, onFull: () => void, pacing: Pacing, hasUrgentLoop: boolean) {
+    this.#highest = hasUrgentLoop ? priority.change : priority.interactive
+    this.#rankedFrom = hasBilling(ctx.registry) ? 0 : Infinity
     this.#ctx = { ...ctx, pacing }
     this.#onFull = onFull
     this.#pacing = pacing
@@ -73,6 +90,38 @@ class ReadyScan implements Scan {
     return { more: more || report.settled.length > 0 || this.#queue.hasRunnable(), report }
   }
 
+  async nextUrgent(): ReturnType<Scan['next']> {
+    const turn = await this.#queue.begin()
+    const range = { from: priority.interactive, to: priority.access }
+    const limit = Math.min(urgentBatch, this.#pacing.size)
+    const report = await this.#runRanked(turn, { ...range, limit }).finally(() => turn.end())
+    for (const key of report.cooling) this.#cool(key, firstCoolingMs)
+    return { more: report.settled.length + report.asked.length > 0, report }
+  }
+
+  async #runRanked(
+    turn: Turn,
+    range: { readonly from: Priority; readonly to: Priority; readonly limit: number },
+  ): Promise<RunReport> {
+    const except = [...this.#cooling.keys(), ...this.#queue.keys]
+    return runBatch({ ...this.#ctx, turn }, { kind: 'ranked', ...range, except }, (claimed) => {
+      turn.claimed()
+      if (claimed.length >= range.limit) this.#onFull()
+    })
+  }
+
+  /** The scan gets the next turn once the classes run dry, and a fixed share for events without a class. */
+  async #runByPriority(turn: Turn, limit: number): ReturnType<Scan['next']> {
+    const first = firstPriority(this.#rankedTurns++)
+    const from = first > this.#highest ? first : this.#highest
+    const report = await this.#runRanked(turn, { from, to: priority.background, limit })
+    const isDry = from === this.#highest && report.claimed.length < limit
+    if (isDry || this.#rankedTurns % 20 === 0) this.#owesScan = true
+    // Events that cannot run here would head every claim. The scan passes over them.
+    if (report.left.length > limit / 2) this.#rankedFrom = performance.now() + wrapMs
+    return { more: true, report }
+  }
+
   /** Runs queued events if any can run, otherwise the next ones on the list. */
   async #run(turn: Turn): ReturnType<Scan['next']> {
     const ctx = { ...this.#ctx, turn }
@@ -84,6 +133,8 @@ class ReadyScan implements Scan {
       const report = await runBatch(ctx, { kind: 'these', keys }, () => turn.claimed())
       return { more: true, report }
     }
+    if (!this.#owesScan && performance.now() >= this.#rankedFrom)
+      return this.#runByPriority(turn, limit)
     const after = this.#after
     const except = [...this.#cooling.keys(), ...this.#queue.keys].filter((key) => key > after)
     let full = false
@@ -97,6 +148,8 @@ class ReadyScan implements Scan {
       if (full) this.#onFull()
     })
     if (!full) this.rewind()
+    // An idle worker goes on scanning, which finds every class in one claim.
+    if (full) this.#owesScan = false
     // the part before the start of this claim has not been looked at in this round
     return { more: full || after !== -1n, report }
   }

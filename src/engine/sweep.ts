@@ -2,6 +2,7 @@
  * The upkeep of what is not finished. Every sweep is a few statements that any number of workers may
  * run at once: rows are taken with SKIP LOCKED, and deleting a row is the token.
  */
+import { storedPriority } from '../inbox/wake-parts.ts'
 import type { Limits } from '../core/limits.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import { customerKind } from '../ledger/link-customer.ts'
@@ -41,8 +42,8 @@ export async function promoteDelayed(db: Database): Promise<number> {
         select event_key from ${s}inbox_delayed where due_at <= now() order by due_at limit 500 for update skip locked),
       gone as (delete from ${s}inbox_delayed d using due where d.event_key = due.event_key
         returning d.event_key, d.received_on, d.attempts, d.deadline_at, d.waits_for, d.overdue)
-      insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue)
-      select * from gone order by event_key on conflict (event_key) do nothing returning 1`,
+      insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue, priority)
+      select *, ${storedPriority(s, 'gone.event_key')} from gone order by event_key on conflict (event_key) do nothing returning 1`,
   })
   return rows.length
 }

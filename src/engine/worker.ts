@@ -1,6 +1,9 @@
 /**
  * The work role: claim loops over one scan, the sweeps of what is unfinished, and retention.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { priority } from '../core/priority.ts'
+import { hasBilling } from '../workflow/registry.ts'
 import { within } from '../runtime/timeout.ts'
 import type { WorkContext } from './work-batch.ts'
 import { releaseUnasked, rescueGathers } from './gather-net.ts'
@@ -56,15 +59,16 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
   const wakeClaims = (): void => {
     const idle = claims.find((loop) => loop.isIdle())
     if (idle !== undefined) idle.wake()
-    else for (const loop of claims) loop.wake()
+    else for (const loop of [...claims, ...urgent]) loop.wake()
   }
-  const shared = new SharedWork(parts, options, () => {
-    claims.find((loop) => loop.isIdle())?.wake()
+  const { loops: count, hasUrgentLoop } = loopsOf(parts.work, options)
+  const shared = new SharedWork(parts, { ...options, hasUrgentLoop }, () => {
+    ;[...claims, ...urgent].find((loop) => loop.isIdle())?.wake()
   })
-  const claims: readonly Loop[] = Array.from(
-    { length: options.loops ?? defaultLoops(parts.work) },
-    (_, index) => claimLoop(shared, index + 1, () => claims),
+  const claims: readonly Loop[] = Array.from({ length: count }, (_, index) =>
+    claimLoop(shared, index + 1, () => claims),
   )
+  const urgent: readonly Loop[] = hasUrgentLoop ? [urgentLoop(shared, claims)] : []
   const suspects = suspectLoop(shared)
   const loops: readonly Loop[] = [
     sweepLoop(shared, suspects, wakeClaims),
@@ -72,6 +76,7 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
     slowLoop(shared),
     tellingLoop(shared),
     ...claims,
+    ...urgent,
   ]
   return {
     async start() {
@@ -84,8 +89,15 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
 }
 
 /** User SQL mostly waits for the network. Two connections stay free for the receiver and the app. */
-function defaultLoops({ db, registry }: WorkContext): number {
-  return Math.max(1, Math.min(hasUserSql(registry) ? 8 : 2, (db.poolSize ?? 10) - 2))
+function loopsOf(
+  { db, registry }: WorkContext,
+  options: WorkerOptions,
+): { readonly loops: number; readonly hasUrgentLoop: boolean } {
+  if (options.loops !== undefined) return { loops: options.loops, hasUrgentLoop: false }
+  const connections = Math.max(1, (db.poolSize ?? 10) - 2)
+  const hasUrgentLoop = connections > 1 && hasBilling(registry)
+  const loops = Math.min(hasUserSql(registry) ? 8 : 2, connections - (hasUrgentLoop ? 1 : 0))
+  return { loops, hasUrgentLoop }
 }
 
 /** What the loops of one worker have in common. */
@@ -98,9 +110,14 @@ class SharedWork {
   readonly #watch: WorkerOptions['watch']
 
   /** `onFull` is told when a claim took as much as it may: there is more than one loop can take. */
-  constructor(parts: WorkerParts, options: WorkerOptions, onFull: () => void) {
+  constructor(
+    parts: WorkerParts,
+    options: WorkerOptions & { readonly hasUrgentLoop: boolean },
+    onFull: () => void,
+  ) {
     this.parts = parts
-    this.scan = createScan(parts.work, onFull, hasUserSql(parts.work.registry))
+    const { work } = parts
+    this.scan = createScan(work, onFull, hasUserSql(work.registry), options.hasUrgentLoop)
     this.#watch = options.watch
   }
 
@@ -147,6 +164,35 @@ function claimLoop(shared: SharedWork, number: number, all: () => readonly Loop[
         if (all().findLastIndex((loop) => loop.isIdle()) === number - 1) onDue()
       }),
     turn: () => gate.shared(async () => (await shared.batch(() => scan.next())).more),
+  })
+}
+
+/** How often the urgent loop checks while the others are busy, in milliseconds. */
+const urgentEveryMs = 40
+
+/** Runs a buyer's events at once while every other loop is in the middle of a long batch. */
+function urgentLoop(shared: SharedWork, others: readonly Loop[]): Loop {
+  const { parts, gate, scan } = shared
+  const areBusy = (): boolean => !others.some((loop) => loop.isIdle())
+  const ready = parts.poller.when(
+    `exists (select from ${parts.work.db.schema}inbox_ready where priority <= ${priority.access})`,
+  )
+  return createLoop({
+    name: 'claim urgent',
+    minIdleMs: 1000,
+    maxIdleMs: 1000,
+    signals: parts.work.signals,
+    watch: (onDue) =>
+      ready(() => {
+        if (areBusy()) onDue()
+      }),
+    turn: async () => {
+      if (!areBusy()) return false
+      const { more } = await gate.shared(() => shared.batch(() => scan.nextUrgent()))
+      // Every delivery of a burst wakes this loop, which would otherwise spin on empty claims.
+      if (!more) await sleep(urgentEveryMs)
+      return true
+    },
   })
 }
 

@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { toJson } from '../core/json.ts'
+import { priority } from '../core/priority.ts'
 import type { Executor } from '../postgres/executor.ts'
 import type { MadeEvent } from '../workflow/records.ts'
 
@@ -60,6 +61,7 @@ export async function injectEvents(
       bodies.map(({ byteLength }) => byteLength),
       door,
       door !== 'replay' && door !== 'repair',
+      door === 'confirm' ? priority.interactive : priority.background,
     ],
   })
   return rows.map((row) => ({
@@ -82,9 +84,9 @@ function injectSql(schema: string): string {
   from unnest($3::integer[], $4::text[], $5::text[], $6::timestamptz[], $7::text[], $8::integer[])
     with ordinality i(source_id, event_id, event_type, occurred_at, api_version, body_bytes, position)
 ), stored as (
-  insert into ${schema}inbox_events (source_id, event_id, event_type, via, occurred_at, api_version, body_sha256, body_bytes)
+  insert into ${schema}inbox_events (source_id, event_id, event_type, via, occurred_at, api_version, body_sha256, body_bytes, priority)
   select distinct on (source_id, event_id) source_id, event_id, event_type, $9::text, occurred_at, api_version,
-    substring($2::bytea from (position::integer - 1) * 32 + 1 for 32), body_bytes
+    substring($2::bytea from (position::integer - 1) * 32 + 1 for 32), body_bytes, $11::smallint
   from input
   order by source_id, event_id, position
   on conflict (source_id, event_id) do nothing
@@ -96,8 +98,8 @@ function injectSql(schema: string): string {
   join input i on i.source_id = s.source_id and i.event_id = s.event_id
   order by s.event_key, i.position
 ), ready as (
-  insert into ${schema}inbox_ready (event_key, received_on)
-  select event_key, (now() at time zone 'UTC')::date
+  insert into ${schema}inbox_ready (event_key, received_on, priority)
+  select event_key, (now() at time zone 'UTC')::date, $11::smallint
   from stored where $10::boolean
 )
 select event_key::text as event_key, event_id, event_type from stored order by stored.event_key`

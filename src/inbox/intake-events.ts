@@ -21,7 +21,12 @@ const lastMoment = Date.parse('9999-12-31T23:59:59.999Z')
 export function toIncoming(source: InboxSource, delivery: RawDelivery): IncomingDelivery {
   const { rawBody } = delivery
   const bodySha256 = hash('sha256', rawBody, 'buffer')
-  return { events: nameAll(source, delivery, bodySha256), rawBody, bodySha256 }
+  const named = nameAll(source, delivery, bodySha256)
+  const { priorityOf } = source
+  const events = priorityOf
+    ? named.map((event) => ({ ...event, priority: priorityOf(event.eventType, rawBody) }))
+    : named
+  return { events, rawBody, bodySha256 }
 }
 
 function nameAll(

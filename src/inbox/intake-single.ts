@@ -15,15 +15,15 @@ export function singleSql(schema: string, isTraced: boolean): string {
     (select source_id from ${schema}sources
      where provider = $3::text and provider_account = $4::text and environment = $5::text) as source_id
 ), stored as (
-  insert into ${schema}inbox_events (source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes${isTraced ? ', trace' : ''})
-  select source_id, $7::text, $8::text, $9::timestamptz, $10::text, $2::bytea, length($1::bytea)${isTraced ? ', $11::text' : ''}
+  insert into ${schema}inbox_events (source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes, priority${isTraced ? ', trace' : ''})
+  select source_id, $7::text, $8::text, $9::timestamptz, $10::text, $2::bytea, length($1::bytea), $11::smallint${isTraced ? ', $12::text' : ''}
   from settings where source_id is not null
   on conflict (source_id, event_id) do nothing
   returning event_key
 ), bodies as (
   insert into ${schema}payloads (event_key, received_on, body) select event_key, ${today}, $1::bytea from stored
 ), ready as (
-  insert into ${schema}inbox_ready (event_key, received_on) select event_key, ${today} from stored
+  insert into ${schema}inbox_ready (event_key, received_on, priority) select event_key, ${today}, $11::smallint from stored
 ), delivered as (
   insert into ${schema}deliveries (source_id, event_id, body_sha256)
   select source_id, $7::text, $2::bytea from settings where source_id is not null

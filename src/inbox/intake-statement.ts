@@ -5,6 +5,7 @@
  */
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
+import type { Priority } from '../core/priority.ts'
 import type { TraceContext } from '../core/tracing.ts'
 import type { Statement, Value } from '../postgres/executor.ts'
 import { flushedCommit, singleSql } from './intake-single.ts'
@@ -20,6 +21,7 @@ export interface IncomingEvent {
   /** ISO text. */
   readonly occurredAt: string | null
   readonly apiVersion: string | null
+  readonly priority?: Priority
 }
 
 /** One verified delivery: its events share one body. */
@@ -113,6 +115,7 @@ export function intakeStatement(
       columns.bodyStart,
       columns.bodyBytes,
       String(lockTimeoutMs),
+      batch.flatMap(({ events }) => events.map((event) => event.priority ?? null)),
       ...(isTraced ? [columns.delivery.map((index) => batch[index]?.trace ?? null)] : []),
     ],
   }
@@ -136,6 +139,7 @@ function singleValues(
     event.eventType,
     event.occurredAt,
     event.apiVersion,
+    event.priority ?? null,
     ...(delivery.trace == null ? [] : [delivery.trace]),
   ]
 }
@@ -229,18 +233,18 @@ function buildIntakeSql(schema: string, isTraced: boolean): string {
        on s.provider = n.provider and s.provider_account = n.account and s.environment = n.environment) as source_ids
 ), input as materialized (
   select i.position, settings.source_ids[i.namespace] as source_id, i.event_id collate "C" as event_id, i.event_type,
-    i.occurred_at, i.api_version, i.body_start, i.body_bytes${isTraced ? ', i.trace' : ''}, substring($2::bytea from i.delivery * 32 + 1 for 32) as body_sha256
+    i.occurred_at, i.api_version, i.body_start, i.body_bytes, i.priority${isTraced ? ', i.trace' : ''}, substring($2::bytea from i.delivery * 32 + 1 for 32) as body_sha256
   from settings
-  cross join unnest($6::integer[], $7::text[], $8::text[], $9::timestamptz[], $10::text[], $11::integer[], $12::integer[], $13::integer[]${isTraced ? ', $15::text[]' : ''})
-    with ordinality i(namespace, event_id, event_type, occurred_at, api_version, delivery, body_start, body_bytes${trace}, position)
+  cross join unnest($6::integer[], $7::text[], $8::text[], $9::timestamptz[], $10::text[], $11::integer[], $12::integer[], $13::integer[], $15::smallint[]${isTraced ? ', $16::text[]' : ''})
+    with ordinality i(namespace, event_id, event_type, occurred_at, api_version, delivery, body_start, body_bytes, priority${trace}, position)
 ), stored as (
-  insert into ${schema}inbox_events (source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes${trace})
-  select distinct on (source_id, event_id) source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes${trace}
+  insert into ${schema}inbox_events (source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes, priority${trace})
+  select distinct on (source_id, event_id) source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes, priority${trace}
   from input
   where source_id is not null
   order by source_id, event_id, position
   on conflict (source_id, event_id) do nothing
-  returning event_key, source_id, event_id
+  returning event_key, source_id, event_id, priority
 ), outcome as materialized (
   select i.position, i.source_id, i.event_id, i.body_start, i.body_bytes, s.event_key
   from input i
@@ -252,8 +256,8 @@ function buildIntakeSql(schema: string, isTraced: boolean): string {
   where event_key is not null
   order by event_key, position
 ), ready as (
-  insert into ${schema}inbox_ready (event_key, received_on)
-  select event_key, (now() at time zone 'UTC')::date
+  insert into ${schema}inbox_ready (event_key, received_on, priority)
+  select event_key, (now() at time zone 'UTC')::date, priority
   from stored
 ), delivered as (
   insert into ${schema}deliveries (source_id, event_id, body_sha256)

@@ -2,6 +2,7 @@
  * What receiving needs of a configured source, and the number under which a namespace of event ids
  * (provider, account, environment) is stored. A namespace is registered once and never removed.
  */
+import type { Priority } from '../core/priority.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import type { Environment } from '../workflow/event.ts'
 
@@ -43,6 +44,8 @@ export interface InboxSource {
   readonly reply?: string | undefined
   /** Names the events of a verified delivery. */
   name(delivery: RawDelivery): readonly NamedInboxEvent[]
+  /** The class of a delivered event. Never throws. Without it, events run in arrival order. */
+  readonly priorityOf?: ((eventType: string, rawBody: Uint8Array) => Priority) | undefined
 }
 
 /** The namespace in which an event id is unique. */

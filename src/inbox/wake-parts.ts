@@ -2,6 +2,11 @@
 import type { WritePart } from '../postgres/write-parts.ts'
 import type { SourceName } from '../workflow/order.ts'
 
+/** SQL for the class that an event arrived with. `key` must be qualified by its table. */
+export function storedPriority(s: string, key: string): string {
+  return `(select stored.priority from ${s}inbox_events stored where stored.event_key = ${key})`
+}
+
 /**
  * Wakes what waits for names. Rows are locked sorted by event, so that two batches that wake the same
  * events cannot deadlock; deleting the row is the token: only one of them makes the event ready.
@@ -32,8 +37,8 @@ export function wakeParts(s: string, names: readonly SourceName[]): WritePart[] 
         where w.event_key in (select event_key from woken_deferred union all select event_key from woken_ignored)
         returning 1),
       woken as (
-        insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue)
-        select event_key, received_on, attempts, deadline_at, waits_for, overdue from (
+        insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue, priority)
+        select w.*, ${storedPriority(s, 'w.event_key')} from (
           select event_key, received_on, attempts, deadline_at, waits_for, overdue from woken_deferred
           union all select event_key, received_on, 0::smallint, null, null, false from woken_ignored) w
         order by event_key on conflict (event_key) do nothing returning 1)`,

@@ -50,14 +50,14 @@ const receiver: readonly Right[] = [
     'table',
     'sources',
   ],
-  ['select (event_key, source_id, event_id)', 'table', 'inbox_events'],
+  ['select (event_key, source_id, event_id, priority)', 'table', 'inbox_events'],
   [
-    'insert (source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes, trace)',
+    'insert (source_id, event_id, event_type, occurred_at, api_version, body_sha256, body_bytes, priority, trace)',
     'table',
     'inbox_events',
   ],
   ['insert (event_key, received_on, body)', 'table', 'payloads'],
-  ['insert (event_key, received_on)', 'table', 'inbox_ready'],
+  ['insert (event_key, received_on, priority)', 'table', 'inbox_ready'],
   ['insert (source_id, event_id, body_sha256)', 'table', 'deliveries'],
   ['insert (source_id, event_id)', 'table', 'inbox_redeliveries'],
   // what is known of a duplicate
@@ -219,7 +219,7 @@ const worker: readonly Right[] = [
     'looked_at',
   ],
   [
-    'insert, delete, update (workflow, event_type, event_key, wanted, asked_at, due_at, leased_until, attempts, last_error, told)',
+    'insert, delete, update (workflow, event_type, event_key, wanted, asked_at, due_at, leased_until, attempts, last_error, told, priority)',
     'table',
     'fetches',
   ],
@@ -343,7 +343,7 @@ const worker: readonly Right[] = [
   // events that did not come as a delivery: made from a provider's records, or acts of persons
   ['insert (provider, provider_account, environment)', 'table', 'sources'],
   [
-    'insert (source_id, event_id, event_type, via, occurred_at, api_version, body_sha256, body_bytes)',
+    'insert (source_id, event_id, event_type, via, occurred_at, api_version, body_sha256, body_bytes, priority)',
     'table',
     'inbox_events',
   ],

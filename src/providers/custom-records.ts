@@ -2,6 +2,7 @@
  * The records of any sender, through functions of the user's: what they return is held to what a page can
  * be before anything moves by it, and what they throw becomes a `RecordsError`.
  */
+import type { Priority } from '../core/priority.ts'
 import { HookledgerError } from '../core/errors.ts'
 import type { Name } from '../workflow/order.ts'
 import type {
@@ -44,6 +45,7 @@ export interface CustomRecordsOptions {
   readonly fetch: (
     reference: RecordReference,
     signal: AbortSignal,
+    priority?: Priority,
   ) => Promise<CustomRecord | null> | CustomRecord | null
   /** The accounts to go through; the source's own alone where absent. */
   readonly accounts?:
@@ -118,9 +120,13 @@ function makeRecords(options: CustomRecordsOptions, kinds: readonly RecordKind[]
       ]),
     list: (query: RecordQuery): Promise<RecordPage> =>
       asking(`list of ${query.kind}`, async () => checkedPage(query, await options.list(query))),
-    fetch: (reference: RecordReference, signal: AbortSignal): Promise<ProviderRecord | null> =>
+    fetch: (
+      reference: RecordReference,
+      signal: AbortSignal,
+      priority?: Priority,
+    ): Promise<ProviderRecord | null> =>
       asking(`fetch of ${reference.kind}`, async () => {
-        const found = await options.fetch(reference, signal)
+        const found = await options.fetch(reference, signal, priority)
         return found === null ? null : checkedRecord(reference, found)
       }),
     eventsOf: (record: ProviderRecord): readonly MadeEvent[] =>

@@ -2,6 +2,7 @@
  * A provider's API as `fetch` and `gather` use it, and what a failed call through it means. A source that has
  * one gives it; nothing here knows a provider.
  */
+import type { Priority } from '../core/priority.ts'
 
 /** What a failed call means. */
 export type FetchFailure =
@@ -22,9 +23,11 @@ export type FetchFailure =
 export interface ProviderApi {
   /**
    * A client for one request or a few, bound to the account. Its calls end by the signal and are never
-   * repeated behind anybody's back.
+   * repeated behind anybody's back. Near the rate limit, lower classes wait first. Default: `interactive`.
    */
-  client(account: string, signal: AbortSignal): unknown
+  client(account: string, signal: AbortSignal, priority?: Priority): unknown
+  /** Receives the highest request rate that the configuration allows for one account. */
+  readonly allow?: ((perSecond: number) => void) | undefined
   /** What a failure of a call through `client` means; never throws. The text is without payload and key. */
   failureOf(error: unknown): FetchFailure & { readonly text: string }
 }

@@ -2,6 +2,7 @@
  * What a provider's own records say, in the words that reconciliation and the success page compare by. A
  * source that can be asked has `records`; nothing here knows a provider.
  */
+import type { Priority } from '../core/priority.ts'
 import type { Environment } from './event.ts'
 import type { Name } from './order.ts'
 
@@ -121,8 +122,12 @@ export interface Records {
   /** The accounts to go through one by one; the source's own comes first. */
   accounts(own: string, signal: AbortSignal): Promise<readonly string[]>
   list(query: RecordQuery): Promise<RecordPage>
-  /** The record as it is now; null: the provider says that there is none. */
-  fetch(reference: RecordReference, signal: AbortSignal): Promise<ProviderRecord | null>
+  /** The record as it is now; null: the provider says that there is none. Default class: `background`. */
+  fetch(
+    reference: RecordReference,
+    signal: AbortSignal,
+    priority?: Priority,
+  ): Promise<ProviderRecord | null>
   /** The events that led to the record's present state; of an event itself that event. Pure. */
   eventsOf(record: ProviderRecord): readonly MadeEvent[]
   /** What it claims about money. Pure. */

@@ -106,6 +106,11 @@ export function createRegistry(
   }
 }
 
+/** Whether billing has generated any of the workflows. */
+export function hasBilling({ workflows }: Registry): boolean {
+  return [...workflows.values()].some(({ generated }) => generated !== undefined)
+}
+
 /** The types of events that this configuration looks for, as `workflow type`. */
 export function lookedForTypes(workflows: ReadonlyMap<string, Workflow>): string[] {
   return [...workflows.values()].flatMap(({ name, handlers }) =>

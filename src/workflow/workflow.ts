@@ -211,6 +211,8 @@ export interface AnyHandler {
     ((input: GatherInput<AnyEvent, string, string | null, never>) => Promise<unknown>) | undefined
   /** Built-in workflows only: true for an event that is decided without `gather`. */
   readonly skipsGather?: ((event: AnyEvent) => boolean) | undefined
+  /** Built-in workflows only: states of the order in which a webhook's fetch can restore access. */
+  readonly urgentStates?: readonly string[] | undefined
   readonly mirror?: MirrorLook | undefined
   readonly customer?:
     | ((input: {

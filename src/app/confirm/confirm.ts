@@ -4,6 +4,7 @@
  * names; about anything else it says `unknown` and gives no hint.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
 import { routeEvents } from '../../engine/decide.ts'
 import { bytesOf } from '../../inbox/inject.ts'
@@ -105,9 +106,13 @@ async function ask(
   const deadline = AbortSignal.timeout(timeoutMs)
   try {
     // A provider may ignore the signal.
-    return await withTimeout(timeoutMs, records.fetch(reference, deadline), () => {
-      throw new RecordsError('unavailable', 'the provider timed out')
-    })
+    return await withTimeout(
+      timeoutMs,
+      records.fetch(reference, deadline, priority.interactive),
+      () => {
+        throw new RecordsError('unavailable', 'the provider timed out')
+      },
+    )
   } catch (error) {
     tell(signals, 'the provider request failed', error)
     if (needsAPerson(error)) warn(signals, error.message)

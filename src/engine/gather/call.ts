@@ -109,7 +109,7 @@ async function run(
   const input = {
     source: source.name,
     account: source.account,
-    api: api?.client(source.account, signal) as never,
+    api: api?.client(source.account, signal, fetch.priority) as never,
     signal,
   }
   if (handler.mirror !== undefined)

@@ -2,6 +2,7 @@
  * What is due, account by account: a large backlog of one account, or one that is left alone for a while,
  * never stands in the way of another.
  */
+import type { Priority } from '../../core/priority.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
 import type { LookedAt } from '../answers.ts'
@@ -36,12 +37,23 @@ export function dueStatement(s: string): string {
     select h.source_id, s.provider, s.provider_account, s.environment,
       (extract(epoch from d.due_at - statement_timestamp()) * 1000)::double precision as due_ms
     from hop h join ${s}sources s on s.source_id = h.source_id
-    cross join lateral (select f.due_at from ${s}fetches f where f.source_id = h.source_id order by f.due_at limit 1) d`
+    cross join lateral (
+      select min((select f.due_at from ${s}fetches f where f.source_id = h.source_id and f.priority = p order by f.due_at limit 1)) as due_at
+      from unnest($1::smallint[]) p) d
+    where d.due_at is not null`
 }
 
 /** The accounts with something to ask, in the order of their numbers. Those of sources not configured here are left. */
-export async function readDue({ db, reading }: GatherContext, tx: Executor): Promise<DueAccount[]> {
-  const rows = await tx.query<DueRow>({ text: dueStatement(db.schema), repeated: true })
+export async function readDue(
+  { db, reading }: GatherContext,
+  tx: Executor,
+  classes: readonly Priority[],
+): Promise<DueAccount[]> {
+  const rows = await tx.query<DueRow>({
+    text: dueStatement(db.schema),
+    repeated: true,
+    values: [[...classes]],
+  })
   return rows.flatMap((row) => {
     const account = row.provider_account
     const { provider, environment } = row
@@ -100,18 +112,19 @@ export function dealShares(
 
 /**
  * The statement that locks what is due, exported so that its plan can be asserted. Nothing is waited for, and
- * what is looked at is locked with it: a worker that asks holds that first.
+ * what is looked at is locked with it: a worker that asks holds that first. Classes are read in the order of
+ * `$4`, and only until the account's share is full.
  */
 export function lockDueStatement(s: string): string {
   return `select c.* from unnest($1::integer[], $2::integer[]) as a(source_id, most)
-    cross join lateral (
+    cross join lateral (select d.* from unnest($4::smallint[]) p cross join lateral (
       select f.order_id, f.source_id, f.kind, f.object_id, f.leased_until is not null as has_expired
       from ${s}fetches f join ${s}looked_at l on l.order_id = f.order_id and l.source_id = f.source_id
         and l.kind = f.kind and l.object_id = f.object_id
-      where f.source_id = a.source_id and f.due_at <= statement_timestamp()
+      where f.source_id = a.source_id and f.priority = p and f.due_at <= statement_timestamp()
         and (f.leased_until is null or f.leased_until <= statement_timestamp())
         and f.workflow || ' ' || f.event_type = any ($3::text[])
-      order by f.due_at limit a.most for update of f, l skip locked) c`
+      order by f.due_at limit a.most for update of f, l skip locked) d limit a.most) c`
 }
 
 /** The same for what these events wait for, however long it is to be backed off. */

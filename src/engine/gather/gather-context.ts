@@ -1,4 +1,5 @@
 /** What the parts of a gatherer have in common. */
+import type { Priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
@@ -58,6 +59,7 @@ export interface LeasedFetch extends LookedAt {
   readonly askedAt: string
   /** By the database's clock, as ISO text. */
   readonly requestedAt: string
+  readonly priority: Priority
   /** The order's version before the request; null: there is no order. */
   readonly orderVersion: string | null
   readonly order: Order | null

@@ -4,6 +4,7 @@
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { reach } from '../../core/failpoints.ts'
+import { firstPriority, priorities, urgentPriorities } from '../../core/priority.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { within } from '../../runtime/timeout.ts'
 import { makeRequest, RequestsUnderWay } from './call.ts'
@@ -40,6 +41,8 @@ const minIdleMs = 10
 const maxIdleMs = 1000
 /** What may be asked within so many milliseconds is worth waiting for, for who works off what is due. */
 const soonMs = 1000
+/** Urgent fetches may exceed `concurrency` by this many, because a slow backlog can hold every slot for seconds. */
+const urgentSlots = 2
 /** How often overdue requests are looked for. */
 const sweepEveryMs = 5000
 /** Requests are ended so long before the bound of a stop that their outcomes can be written. */
@@ -67,6 +70,7 @@ class Rounds {
   #after: number | undefined
   #sweptAt = performance.now()
   #ended = 0
+  #leases = 0
   readonly loop: Loop
 
   constructor(ctx: GatherContext, poller: Poller | undefined) {
@@ -114,14 +118,19 @@ class Rounds {
     await nextTurn()
     await this.#settle()
     if (!stopping) await this.#sweep()
-    const most = stopping ? 0 : this.#ctx.settings.concurrency - this.#underWay
+    const free = this.#ctx.settings.concurrency - this.#underWay
+    const most = stopping ? 0 : free > 0 ? free : free + urgentSlots
     if (most <= 0) return this.#outcomes.isEmpty ? maxIdleMs : 0
-    const due = await dueAccounts(this.#ctx)
+    const first = firstPriority(this.#leases)
+    const classes =
+      free > 0 ? [first, ...priorities.filter((each) => each !== first)] : urgentPriorities
+    const due = await dueAccounts(this.#ctx, classes)
     if (!due.some(({ dueInMs }) => dueInMs <= 0)) {
       const waits = due.map(({ dueInMs }) => dueInMs)
       return waits.length === 0 ? null : Math.max(1, Math.min(...waits))
     }
-    const lease = await leaseFetches(this.#ctx, { most, after: this.#after })
+    const lease = await leaseFetches(this.#ctx, { most, after: this.#after, classes })
+    if (lease.leased.length > 0) this.#leases++
     this.#after = lease.leased.at(-1)?.sourceId ?? this.#after
     await this.#begin(lease.leased)
     if (lease.leased.length === 0) return lease.waitMs === 0 ? null : lease.waitMs

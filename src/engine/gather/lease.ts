@@ -3,6 +3,7 @@
  * answered can be told from what was asked before and after it. At most one of an object is under way.
  */
 import { reach } from '../../core/failpoints.ts'
+import { priorities, type Priority } from '../../core/priority.ts'
 import type { Executor, Value } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
@@ -39,6 +40,8 @@ export interface LeaseRequest {
   readonly only?: readonly bigint[] | undefined
   /** Accounts after this one come first. */
   readonly after?: number | undefined
+  /** The classes to take, in this order. Default: all, most urgent first. */
+  readonly classes?: readonly Priority[] | undefined
 }
 
 /** What was taken. */
@@ -56,8 +59,11 @@ export function gatherSetup(lockTimeoutMs: number): string {
 }
 
 /** Whether anything is due here: read without a lock, for a gatherer that is idle. */
-export async function dueAccounts(ctx: GatherContext): Promise<readonly DueAccount[]> {
-  return ctx.db.transaction((tx) => readDue(ctx, tx), { setup: keyedPlans })
+export async function dueAccounts(
+  ctx: GatherContext,
+  classes: readonly Priority[] = priorities,
+): Promise<readonly DueAccount[]> {
+  return ctx.db.transaction((tx) => readDue(ctx, tx, classes), { setup: keyedPlans })
 }
 
 /** Takes what is due, as far as the budgets go. */
@@ -75,7 +81,8 @@ export async function leaseFetches(ctx: GatherContext, request: LeaseRequest): P
 async function leaseIn(ctx: GatherContext, tx: Executor, request: LeaseRequest): Promise<Lease> {
   const { db, settings } = ctx
   const s = db.schema
-  const all = await readDue(ctx, tx)
+  const { classes = priorities } = request
+  const all = await readDue(ctx, tx, classes)
   const due =
     request.only === undefined
       ? rotated(all, request.after)
@@ -95,6 +102,7 @@ async function leaseIn(ctx: GatherContext, tx: Executor, request: LeaseRequest):
       [...shares.keys()],
       request.only === undefined ? [...shares.values()] : request.only.map(String),
       lookedForTypes(ctx.workflows),
+      ...(request.only === undefined ? [[...classes]] : []),
     ],
   })
   const within = withinShares(rows, shares)
@@ -170,6 +178,7 @@ interface TakenRow extends LockedRow {
   readonly event_type: string
   readonly event_key: string
   readonly attempts: number
+  readonly priority: Priority
   readonly age_ms: number
   readonly asked_at: Date | string
   readonly requested_at: Date | string
@@ -194,8 +203,8 @@ export function takeStatement(s: string): string {
       update ${s}fetches f set leased_until = statement_timestamp() + $5::double precision * interval '1 millisecond',
         due_at = statement_timestamp() + $5::double precision * interval '1 millisecond'
       from k where ${key('f', 'k')}
-      returning f.order_id, f.source_id, f.kind, f.object_id, f.workflow, f.event_type, f.event_key, f.attempts, f.asked_at)
-    select n.order_id, n.source_id, n.kind, n.object_id, n.sent as number, f.workflow, f.event_type, f.event_key, f.attempts,
+      returning f.order_id, f.source_id, f.kind, f.object_id, f.workflow, f.event_type, f.event_key, f.attempts, f.asked_at, f.priority)
+    select n.order_id, n.source_id, n.kind, n.object_id, n.sent as number, f.workflow, f.event_type, f.event_key, f.attempts, f.priority,
       (extract(epoch from statement_timestamp() - f.asked_at) * 1000)::double precision as age_ms, f.asked_at,
       statement_timestamp() as requested_at, o.version as order_version, o.workflow as order_workflow, o.state, o.subject,
       o.expected_amount, o.currency
@@ -237,6 +246,7 @@ async function takeNumbers(
       source,
       handler,
       attempts: row.attempts,
+      priority: row.priority,
       ageMs: Number(row.age_ms),
       askedAt: new Date(row.asked_at).toISOString(),
       requestedAt: new Date(row.requested_at).toISOString(),

@@ -186,10 +186,11 @@ function answeredParts(s: string, answered: readonly Answered[]): WritePart[] {
       answered_waits as (
         update ${s}inbox_gathers g set waiting = false from answers n
         where ${sameObject('g', 'n')} and g.waiting and g.wanted <= n.number
-        returning g.event_key, g.received_on, g.attempts, g.deadline_at, g.waits_for, g.overdue),
+        returning g.event_key, g.received_on, g.attempts, g.deadline_at, g.waits_for, g.overdue,
+          (select f.priority from ${s}fetches f where ${sameObject('f', 'n')}) as priority),
       readied as (
-        insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue)
-        select event_key, received_on, attempts, deadline_at, waits_for, overdue from answered_waits order by event_key
+        insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue, priority)
+        select * from answered_waits order by event_key
         on conflict (event_key) do nothing returning 1)`,
       values: [
         ...keyValues(fetches),

@@ -3,6 +3,7 @@
  * initial invoice for one payment: the order is the sale. Ids are numbers per type, so sales get a prefix.
  */
 import * as z from 'zod'
+import { lemonSqueezyEventKind } from '../seller/event-kinds.ts'
 import type {
   BillingAdapter,
   Route,
@@ -303,6 +304,7 @@ const subscriptions: SubscriptionEvents<RestApi> = {
 
 /** Billing on Lemon Squeezy. */
 export const lemonSqueezyBilling: BillingAdapter<RestApi> = {
+  kindOf: lemonSqueezyEventKind,
   sales: [orders, invoices, refunds],
   subscriptions,
   records: { sales: ['order', 'subscription-invoice'], subscription: 'subscription' },

@@ -1,5 +1,6 @@
 /** Translates Paddle's transactions, adjustments and subscriptions. */
 import * as z from 'zod'
+import { paddleEventKind } from '../seller/event-kinds.ts'
 import type {
   BillingAdapter,
   BuyerSearch,
@@ -267,6 +268,7 @@ const subscriptions: SubscriptionEvents<RestApi> = {
 
 /** Billing on Paddle. */
 export const paddleBilling: BillingAdapter<RestApi> = {
+  kindOf: paddleEventKind,
   sales: [sales, returns],
   subscriptions,
   records: { sales: ['transaction'], subscription: 'subscription' },

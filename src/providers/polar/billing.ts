@@ -1,5 +1,6 @@
 /** Translates Polar's orders, refunds, disputes and subscriptions. */
 import * as z from 'zod'
+import { polarEventKind } from '../seller/event-kinds.ts'
 import type {
   BillingAdapter,
   CheckoutInput,
@@ -270,6 +271,7 @@ async function quantityOf(api: RestApi, { id, quantity }: CheckoutInput): Promis
 
 /** Billing on Polar. */
 export const polarBilling: BillingAdapter<RestApi> = {
+  kindOf: polarEventKind,
   sales,
   subscriptions,
   records: { sales: ['order'], subscription: 'subscription' },

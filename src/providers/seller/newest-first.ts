@@ -1,4 +1,5 @@
 /** Reconciliation over lists that are sorted newest first and may have no time filter. */
+import { priority, type Priority } from '../../core/priority.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { KeyRefused, RecordsError, type RecordQuery, type Records } from '../../workflow/records.ts'
 import type { CustomEvent, CustomPage, CustomRecord } from '../custom-record-checks.ts'
@@ -31,8 +32,12 @@ const rescanMs = 180 * dayMs
 export function newestFirst(calls: ProviderApi, listings: readonly Listing[]): Records {
   const listingOf = (kind: string): Listing =>
     listings.find((each) => each.kind === kind) as Listing
-  const call = <T>(signal: AbortSignal, run: (api: RestApi) => Promise<T>): Promise<T> =>
-    run(calls.client('', signal) as RestApi).catch((error: unknown) => {
+  const call = <T>(
+    signal: AbortSignal,
+    run: (api: RestApi) => Promise<T>,
+    rank: Priority = priority.background,
+  ): Promise<T> =>
+    run(calls.client('', signal, rank) as RestApi).catch((error: unknown) => {
       const failure = calls.failureOf(error)
       if (failure.kind === 'refused')
         throw new KeyRefused('request', 'the provider refused a request', failure.text)
@@ -43,11 +48,15 @@ export function newestFirst(calls: ProviderApi, listings: readonly Listing[]): R
   return customRecords({
     kinds: listings.map((each) => ({ ...each, isNewestFirst: true })),
     list: (query) => call(query.signal, (api) => listWindow(api, listingOf(query.kind), query)),
-    fetch: ({ kind, id }, signal) =>
-      call(signal, async (api) => {
-        const object = await listingOf(kind).get(api, id)
-        return object ? { ...recordOf(listingOf(kind), object), id } : null
-      }),
+    fetch: ({ kind, id }, signal, rank) =>
+      call(
+        signal,
+        async (api) => {
+          const object = await listingOf(kind).get(api, id)
+          return object ? { ...recordOf(listingOf(kind), object), id } : null
+        },
+        rank,
+      ),
     eventsOf: ({ kind, object }) => listingOf(kind).events(object),
     referenceOf: () => null,
   })

@@ -1,5 +1,6 @@
 /** A JSON API with a bearer token, paced below the provider's rate limit. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { priority, type Priority } from '../../core/priority.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { fieldOf, parseJson } from '../define-source.ts'
 
@@ -68,14 +69,20 @@ export function restCalls(
   const gapMs = 120_000 / callsPerMinute
   let next = -Infinity
   const urlOf = (to: string): URL => new URL(base.replace(/\/$/, '') + to)
-  const send = async <T>(url: URL, init: RequestInit & { signal: AbortSignal }): Promise<T> => {
+  const send = async <T>(
+    url: URL,
+    init: RequestInit & { signal: AbortSignal },
+    rank: Priority,
+  ): Promise<T> => {
+    // Each class leaves part of the burst to those above it. The two lowest share theirs, so both advance.
+    const reserveMs = Math.min(rank, priority.renewal) * 5000
     const request = `${init.method} ${url.host}${url.pathname}`
     let response: Response
     let text: string
     let isSent = false
     try {
-      while (next > performance.now())
-        await sleep(next - performance.now(), undefined, { signal: init.signal })
+      while (next + reserveMs > performance.now())
+        await sleep(next + reserveMs - performance.now(), undefined, { signal: init.signal })
       next = Math.max(next, performance.now() - 60_000) + gapMs
       isSent = true
       const all = {
@@ -92,14 +99,15 @@ export function restCalls(
     return JSON.parse(text) as T
   }
   return {
-    client: (_account, signal): RestApi => ({
+    client: (_account, signal, rank = priority.interactive): RestApi => ({
       get(to, query = {}) {
         const url = urlOf(to)
         for (const [name, value] of Object.entries(query))
           if (value !== undefined) url.searchParams.set(name, value)
-        return send(url, { method: 'GET', signal })
+        return send(url, { method: 'GET', signal }, rank)
       },
-      post: (to, body) => send(urlOf(to), { method: 'POST', body: JSON.stringify(body), signal }),
+      post: (to, body) =>
+        send(urlOf(to), { method: 'POST', body: JSON.stringify(body), signal }, rank),
     }),
     failureOf(error) {
       if (!(error instanceof RestError))

@@ -3,6 +3,7 @@
  * and are repeated by nobody. Stripe also answers 404 to a key of another account, so an object that it never
  * deletes counts as `gone` only if the key's account is verified.
  */
+import type { Priority } from '../../core/priority.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import { RecordsError, type RecordsTrouble } from '../../workflow/records.ts'
@@ -11,6 +12,7 @@ import { StripeApi } from './records/stripe-api.ts'
 import { KeyAccount } from './records/stripe-key.ts'
 import { createStripeClient, NotStripes } from './records/stripe-sdk.ts'
 import { fieldsOf, invalidKeyFix, permissionFix, retryAfterMs } from './records/stripe-trouble.ts'
+import type { RequestLimits } from './request-limits.ts'
 
 /** How to call Stripe. */
 export interface StripeCallsApiOptions extends ConnectOptions {
@@ -18,6 +20,7 @@ export interface StripeCallsApiOptions extends ConnectOptions {
   readonly key: string
   /** Undefined: the SDK's. */
   readonly apiVersion?: string | undefined
+  readonly limits?: RequestLimits | undefined
 }
 
 /** What a failure says. */
@@ -28,17 +31,18 @@ const longestCallMs = 60_000
 
 /** Stripe's API for mirrors and `gather`. Loads the SDK with the first call. */
 export function stripeCallsApi(options: StripeCallsApiOptions): ProviderApi {
-  const { base, key, apiVersion, account: own } = options
-  const access = { base, key, apiVersion, account: own, callMs: longestCallMs }
+  const { base, key, apiVersion, account: own, limits } = options
+  const access = { base, key, apiVersion, account: own, limits, callMs: longestCallMs }
   const keyAccount = new KeyAccount(new StripeApi(access), own)
   return Object.freeze({
-    client: (account: string, signal: AbortSignal): unknown => {
+    client: (account: string, signal: AbortSignal, priority?: Priority): unknown => {
       const stripeAccount = headerAccount(options, account)
       // If this fails the key stays unverified, which is what `failureOf` reports.
       const onNotFound = (): Promise<void> => keyAccount.verify(signal).catch(() => {})
-      const reach = { ...access, stripeAccount, isStrict: true, onNotFound }
+      const reach = { ...access, stripeAccount, isStrict: true, onNotFound, priority }
       return createStripeClient(reach, signal).client
     },
+    allow: (perSecond: number) => limits?.allow(perSecond),
     failureOf: (error: unknown) => stripeFailure(error, keyAccount.isVerified),
   })
 }

@@ -36,6 +36,7 @@ import {
 } from '../source-options.ts'
 import type { StripeEvents } from './stripe-event-types.ts'
 import { stripeBilling } from './billing/adapter.ts'
+import { RequestLimits } from './request-limits.ts'
 import { stripeCallsApi } from './stripe-calls.ts'
 import { stripeEventTypes } from './stripe-event-types.ts'
 import { stripeRecords } from './records/stripe-records.ts'
@@ -108,8 +109,9 @@ function makeStripe(options: StripeOptions): StripeSource {
   const admits = admittedAccounts(options.connect)
   const { apiVersion, connect } = options
   const api = resolveApi(options)
-  const records = recordsOf(options, api)
-  const calls = api && stripeCallsApi({ ...api, apiVersion, account, connect })
+  const limited = api && { ...api, limits: new RequestLimits(api.key) }
+  const records = recordsOf(options, limited)
+  const calls = limited && stripeCallsApi({ ...limited, apiVersion, account, connect })
   const source: Source<'stripe', StripeEvents> = {
     provider: 'stripe',
     account,

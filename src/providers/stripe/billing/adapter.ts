@@ -2,6 +2,7 @@
 import type Stripe from 'stripe'
 import type { BillingAdapter } from '../../../billing/adapter.ts'
 import { createCheckout, findCheckout, findPriceOrProduct } from './checkout.ts'
+import { stripeEventKind } from './event-kind.ts'
 import { invoiceEvents } from './invoices.ts'
 import { purchaseEvents } from './purchases.ts'
 import { returnEvents } from './returns.ts'
@@ -11,6 +12,7 @@ import { subscriptionEvents } from './subscriptions.ts'
 export const stripeBilling: BillingAdapter<Stripe> = {
   sales: [purchaseEvents, ...invoiceEvents, ...returnEvents],
   subscriptions: subscriptionEvents,
+  kindOf: stripeEventKind,
   records: { sales: ['checkout.session', 'invoice'], subscription: 'subscription' },
   permissions: {
     read: ['Customers', 'Prices', 'Products'],

@@ -2,6 +2,7 @@
  * Stripe's own records: events of thirty days for what was never delivered, objects as they are now for
  * what events cannot tell. Nothing here writes to Stripe, and an answer that cannot be true never passes.
  */
+import { priority, type Priority } from '../../../core/priority.ts'
 import type { Environment } from '../../../workflow/event.ts'
 import type {
   EndpointState,
@@ -15,6 +16,7 @@ import type {
   Records,
 } from '../../../workflow/records.ts'
 import { RecordsError } from '../../../workflow/records.ts'
+import type { RequestLimits } from '../request-limits.ts'
 import { headerAccount, type ConnectOptions } from './connected.ts'
 import { textIn } from './json-fields.ts'
 import { StripeApi } from './stripe-api.ts'
@@ -36,6 +38,7 @@ export interface StripeRecordsOptions extends ConnectOptions {
   readonly environment?: Environment | undefined
   /** The id or URL of this source's webhook endpoint. */
   readonly endpoint?: string | undefined
+  readonly limits?: RequestLimits | undefined
 }
 
 /** How long one request may take, in milliseconds. */
@@ -43,8 +46,9 @@ const callMs = 30_000
 
 /** Stripe's records through the API. */
 export function stripeRecords(options: StripeRecordsOptions): Records {
-  const { base, key, apiVersion, environment } = options
-  const api = new StripeApi({ base, key, apiVersion, callMs, account: options.account })
+  const { base, key, apiVersion, environment, limits } = options
+  const reach = { base, key, apiVersion, callMs, account: options.account, limits }
+  const api = new StripeApi({ ...reach, priority: priority.background })
   const keyAccount = new KeyAccount(api, options.account)
   const header = (account: string): string | null => headerAccount(options, account)
   const toRecord = (kind: StripeKind, object: StripeObject, account: string): ProviderRecord => {
@@ -87,10 +91,14 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
       if (objects.length > 0) await keyAccount.verify(query.signal)
       return { records: objects.map((object) => toRecord(kind, object, query.account)), ...page }
     },
-    async fetch(reference: RecordReference, signal: AbortSignal): Promise<ProviderRecord | null> {
+    async fetch(
+      reference: RecordReference,
+      signal: AbortSignal,
+      rank: Priority = priority.background,
+    ): Promise<ProviderRecord | null> {
       const kind = knownKind(reference.kind)
       const { id, account } = reference
-      const object = await api.get({
+      const object = await new StripeApi({ ...reach, priority: rank }).get({
         path: kind.path,
         id,
         account: header(account),

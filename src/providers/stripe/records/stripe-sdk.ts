@@ -3,7 +3,9 @@
  * nothing is repeated behind its back, everything ends by the signal, and what the connection saw is known.
  */
 import type StripeClient from 'stripe'
+import { priority, type Priority } from '../../../core/priority.ts'
 import { RecordsError } from '../../../workflow/records.ts'
+import type { RequestLimits } from '../request-limits.ts'
 import { sdkClient, sdkProblem, type MakeRequest, type SdkResponse } from '../sdk.ts'
 
 /** More of one answer is not read: a page of a hundred records has a few megabytes at most. */
@@ -41,6 +43,10 @@ export interface StripeReach {
   readonly isStrict?: boolean | undefined
   /** The source's own account, which an organization key must name in every request. */
   readonly account?: string | undefined
+  /** Shared by all clients of a source. */
+  readonly limits?: RequestLimits | undefined
+  /** Default: `interactive`. */
+  readonly priority?: Priority | undefined
   /** Awaited before a 404 reaches the caller. */
   readonly onNotFound?: (() => Promise<unknown>) | undefined
 }
@@ -84,6 +90,9 @@ function requester({ reach, base, signal, seen }: OneRequest): MakeRequest {
   return async (...[, , path, method, headers, data]) => {
     let hasBegun = false
     try {
+      const account = reach.stripeAccount ?? textHeaders(headers)['Stripe-Account'] ?? ''
+      const rank = reach.priority ?? priority.interactive
+      await reach.limits?.take({ account, method, path, priority: rank }, signal)
       const answer = await fetch(new URL(base.pathname.replace(/(?<!\/)\/+$/, '') + path, base), {
         method,
         headers: withContext(textHeaders(headers), reach),
