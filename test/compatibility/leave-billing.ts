@@ -92,5 +92,5 @@ async function interrupt() {
   await hookledger.start({ loops: 1 })
 }
 
-await { settle, interrupt }[process.argv[2]]()
-;[process.argv[2]]()
+if (process.argv[2] === 'settle') await settle()
+else await interrupt()
