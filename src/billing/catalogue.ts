@@ -1,7 +1,7 @@
 /** The validated catalogue, and how items are matched against it. */
 import type { Figures, Flag } from '../workflow/decision.ts'
 import type { CreditRule } from './credits/line-lots.ts'
-import type { Item } from './facts.ts'
+import type { Item, UnknownValue } from './facts.ts'
 import type { BillingOptions, Hooks } from './options.ts'
 
 /** A product with its short forms expanded. */
@@ -43,6 +43,17 @@ export function productOf(
   return ids.map((id) => byId.get(source)?.get(id)).find((each) => each !== undefined)
 }
 
+/** The present name of a recorded product. If it was renamed, its ids lead to it. */
+export function presentName(
+  { products, byId }: Catalogue,
+  recorded: string,
+  ids: readonly string[] = [],
+): string {
+  if (products.has(recorded)) return recorded
+  const found = ids.flatMap((id) => [...byId.values()].flatMap((each) => each.get(id) ?? []))
+  return found[0]?.name ?? recorded
+}
+
 /** The most specific id of each item that the catalogue does not list. */
 export function unknownIds(catalogue: Catalogue, source: string, items: readonly Item[]): string[] {
   const unknown = items.filter((item) => productOf(catalogue, source, item) === undefined)
@@ -69,6 +80,12 @@ export function sumEntitlements(items: readonly Units[]): Map<string, number> {
     seen.add(product)
   }
   return sums
+}
+
+/** The finding for values that the adapter does not list. */
+export function unknownValues(about: Figures, values: readonly UnknownValue[]): Flag {
+  const status = [...new Set(values.map(({ field, value }) => `${field} ${value}`))].join(', ')
+  return { kind: 'unknown_status', figures: { ...about, status: status.slice(0, 400) } }
 }
 
 /** The finding for ids that the catalogue does not list. */

@@ -5,6 +5,7 @@ import type { Lookup } from '../workflow/built-in.ts'
 import type { Name } from '../workflow/order.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
 import { unknownIds } from './catalogue.ts'
+import { clockOffsetSql } from './clock.ts'
 import type { Item } from './facts.ts'
 import {
   billingOrderId,
@@ -34,6 +35,8 @@ export interface BillingContext {
   readonly isPaymentTaken: boolean
   /** When billing first ran, in milliseconds since 1970. */
   readonly cutoverMs: number
+  /** How far a test has moved billing's clock. */
+  readonly clockOffsetMs: number
 }
 
 /** SQL for when a workflow was first registered, in whole seconds like providers' times. */
@@ -53,7 +56,7 @@ function contextSql(s: string): string {
           and b.name = n ->> 'value' and b.order_id is not null offset 0)) as "freeNames",
       exists (select from ${s}ledger_payments p
         where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own offset 0) as "isPaymentTaken",
-      ${cutoverSql(s, '$2')} as "cutoverMs",
+      ${cutoverSql(s, '$2')} as "cutoverMs", ${clockOffsetSql(s)} as "clockOffsetMs",
       k.received > now() - interval '10 minutes' and exists (
         select from ${s}workflow_versions mine join ${s}workflow_versions other using (workflow)
         where workflow = $2 and mine.version = $3 and other.retired_at is null

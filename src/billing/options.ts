@@ -3,7 +3,15 @@ import type { TransactionClient } from '../workflow/transaction-client.ts'
 import type { CreditRule } from './credits/line-lots.ts'
 
 /** What a hook reports. */
-export type Hook = 'paid' | 'refunded' | 'refundFailed' | 'disputed' | 'subscribed' | 'ended'
+export type Hook =
+  | 'paid'
+  | 'refunded'
+  | 'refundFailed'
+  | 'disputed'
+  | 'subscribed'
+  | 'pastDue'
+  | 'trialEnding'
+  | 'ended'
 
 /** The argument of a hook. */
 export interface HookEvent<ProductName extends string = string> {
@@ -24,6 +32,10 @@ export interface HookEvent<ProductName extends string = string> {
     readonly status?: string
     /** Of a sale. */
     readonly reason?: 'purchase' | 'trial' | 'period' | 'change'
+    /** Of `pastDue`, if there is a grace period. */
+    readonly graceUntil?: string
+    /** Of `trialEnding`. */
+    readonly trialEnd?: string
   }
   /** The order's state when the hook runs, which can be later than the fact. */
   readonly state: string

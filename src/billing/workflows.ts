@@ -1,23 +1,19 @@
 /** Generates a provider's two workflows from the catalogue and the provider's adapter. */
-import type { Projection } from '../workflow/built-in.ts'
 import { defineUntypedWorkflow } from '../workflow/define-workflow.ts'
-import { viewEffects } from '../workflow/fold-context.ts'
 import type { FetchInput } from '../workflow/gathering.ts'
 import { name, present } from '../workflow/resolution.ts'
 import type { AnyEvent, AnyHandler, Workflow } from '../workflow/workflow.ts'
 import type { SaleEvents } from './adapter.ts'
-import type { Catalogue } from './catalogue.ts'
 import { contextLookup } from './context.ts'
-import { stateSaleCredits } from './credits/sale-credits.ts'
+import { creditProjection } from './credits/projection.ts'
 import { interruptedStates } from './event-priority.ts'
 import { hookEffectOptions } from './hooks.ts'
 import { billingOrderId, commandOf, orderResolver, workflowName } from './routing.ts'
 import type { BillingSetup, OrderKind } from './routing.ts'
 import { decideSale, type SaleInput } from './sale/decide.ts'
-import { readRecord, standingOfSale } from './sale/record.ts'
 import { buyerSearch } from './subject.ts'
+import { withRecordedBills } from './subscription/bills.ts'
 import { decideSubscription, standings, type SubscriptionInput } from './subscription/decide.ts'
-import { applyTakeOvers } from './take-over.ts'
 
 /** An account has payments that are not sales. Their events are ignored until a sale has their name. */
 const unclaimed = { unclaimed: 'ignore', unclaimedAfterMs: 60_000 } as const
@@ -31,9 +27,8 @@ export function saleWorkflow(setup: BillingSetup): Workflow {
     entitling: ['paid'],
     others: ['disputed', 'refunded', 'lost', 'foreign'],
     final: ['receipt'],
-    effects: ['sale', 'item', 'payment', 'refund', 'dispute', 'sync', 'receipt'],
+    effects: ['sale', 'item', 'payment', 'refund', 'split', 'dispute', 'sync', 'receipt'],
     handlers: setup.adapter.sales.map((events) => [events.types, saleHandler(setup, events)]),
-    project: creditProjection(setup.catalogue),
   })
 }
 
@@ -48,23 +43,29 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
     mirror: {
       object: ({ event }) => name('subscription', idOf(event)),
       fetch: (input: FetchInput) =>
-        events.fetch({ ...input, ...buyerSearch(setup.catalogue, input.source, input.subject) }),
+        events.fetch({
+          ...input,
+          ...buyerSearch(setup.catalogue, input.source, input.subject),
+          withBills: input.state === 'unpaid',
+        }),
     },
     customer: ({ event }) =>
       events.route(event).customer ?? billingOrderId(setup.provider, 'subscription', idOf(event)),
-    lookup: contextLookup(setup, (event, current) => {
-      const { id, items } = events.read(current, event)
-      return { names: [name('subscription', id)], items, subscription: id }
-    }),
+    lookup: withRecordedBills(
+      setup,
+      contextLookup(setup, (event, current) => {
+        const { id, items } = events.read(current, event)
+        return { names: [name('subscription', id)], items, subscription: id }
+      }),
+    ),
     decide: (input: SubscriptionInput) => decideSubscription(setup, input),
   }
   return generate(setup, 'subscription', {
     entitling: Object.keys(standings),
     others: [],
     final: ['ended', 'expired', 'foreign'],
-    effects: ['subscribed', 'ended'],
+    effects: ['subscribed', 'ended', 'period'],
     handlers: [[events.types, handler]],
-    project: applyTakeOvers,
   })
 }
 
@@ -124,32 +125,6 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
   }
 }
 
-function creditProjection(catalogue: Catalogue): Projection {
-  return async (sql, changes) => {
-    await applyTakeOvers(sql, changes)
-    const sales = [...new Set(changes.map(({ order }) => order))].flatMap(
-      ({ id, subject, effects }) => {
-        const hasLots = effects.some(({ data: { lots } }) => Array.isArray(lots) && lots.length > 0)
-        const record = hasLots ? readRecord(viewEffects(effects, [])) : undefined
-        if (record === undefined || subject === null) return []
-        const { returned, frozen } = standingOfSale(catalogue, record)
-        const { total, items, sale } = record
-        const lots = items.flatMap((item) => item.lots)
-        return {
-          orderId: id,
-          subject,
-          subscription: sale.subscription,
-          lots,
-          total,
-          returned,
-          frozen,
-        }
-      },
-    )
-    await stateSaleCredits(sql.schema, sql, sales)
-  }
-}
-
 interface Shape {
   readonly entitling: readonly string[]
   readonly others: readonly string[]
@@ -157,12 +132,12 @@ interface Shape {
   readonly final: readonly string[]
   readonly effects: readonly string[]
   readonly handlers: readonly (readonly [types: readonly string[], AnyHandler])[]
-  readonly project: Projection
 }
 
 function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow {
   const { catalogue, schema, version } = setup
-  const { entitling, others, final, project } = shape
+  const { entitling, others, final } = shape
+  const project = creditProjection(catalogue)
   const later = [...entitling, ...others, ...final]
   const states = ['pending', ...later]
   const base = defineUntypedWorkflow(workflowName(setup.provider, kind), {

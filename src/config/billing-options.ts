@@ -17,6 +17,8 @@ const hookNames: readonly Hook[] = [
   'refundFailed',
   'disputed',
   'subscribed',
+  'pastDue',
+  'trialEnding',
   'ended',
 ]
 const optionNames: readonly (keyof BillingOptions)[] = [

@@ -11,6 +11,8 @@ export interface FetchInput<Api = unknown> {
   readonly object: Name
   /** The order's subject, if it has one already. */
   readonly subject?: string | undefined
+  /** The order's state, if the order exists. */
+  readonly state?: string | undefined
   /** The source's name in the configuration. */
   readonly source: string
   /** The provider account that the event belongs to. */

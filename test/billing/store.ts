@@ -49,6 +49,8 @@ const prices = [
 
 type Options = Omit<Partial<HookledgerOptions>, 'billing'> & {
   billing?: Partial<BillingOptions> | null
+  /** Replaces parts of Stripe's billing adapter. */
+  adapter?: object
   source?: Partial<Parameters<typeof stripe>[0]>
 }
 type Input<Verb extends 'createSession' | 'createSubscription'> = Partial<
@@ -101,21 +103,30 @@ export class Store {
   }
 
   /** Deploys a configuration. */
-  async deploy({ billing, source, ...options }: Options = {}) {
-    const names = ['paid', 'refunded', 'refundFailed', 'disputed', 'subscribed', 'ended']
+  async deploy({ billing, source, adapter, ...options }: Options = {}) {
+    const names = [
+      'paid',
+      'refunded',
+      'refundFailed',
+      'disputed',
+      'subscribed',
+      'ended',
+      ...(adapter ? ['pastDue', 'trialEnding'] : []),
+    ]
     const afterCommit = Object.fromEntries(
       names.map((name) => [name, (event: HookEvent) => this.hooks.push(event)]),
     )
+    const selling = stripe({
+      signingSecrets: [secret],
+      apiKey: 'sk_test_store',
+      apiBase: this.url,
+      connect: ['acct_seller'],
+      ...source,
+    })
     const hookledger = createHookledger({
       database: this.bench.pool,
       sources: {
-        stripe: stripe({
-          signingSecrets: [secret],
-          apiKey: 'sk_test_store',
-          apiBase: this.url,
-          connect: ['acct_seller'],
-          ...source,
-        }),
+        stripe: adapter ? { ...selling, billing: { ...selling.billing!, ...adapter } } : selling,
       },
       billing: billing === null ? undefined : { products, afterCommit, ...billing },
       gather: { callsPerSecond: 10_000, callsPerSecondPerAccount: 10_000 },

@@ -22,6 +22,8 @@ export type SaleLot = {
   readonly credit: string
   /** A negative amount takes from the subscription's lots with this product and period end. */
   readonly amount: number
+  /** The catalogue's amount when it was sold. A change takes back units, whatever they are worth later. */
+  readonly perUnit?: number
   readonly trial?: boolean
   readonly startsAt?: string
   readonly expiresAt?: string
@@ -35,7 +37,7 @@ export interface CreditLine {
   readonly product: string
   readonly credits: Readonly<Record<string, CreditRule>>
   readonly quantity: number
-  /** 1, a signed fraction of a period, or null if unknown. */
+  /** 1, a signed number of periods, or null if unknown. */
   readonly share: number | null
   readonly trial: boolean
   readonly period?: { readonly start: string; readonly end: string } | null | undefined
@@ -69,7 +71,8 @@ export function lotsOfLine(line: CreditLine): SaleLot[] {
           product,
           credit,
           amount: installment.amount,
-          ...(trial && { trial }),
+          perUnit: rule.amount,
+          ...(trial && installment.amount > 0 && { trial }),
           ...(installment.start !== undefined && { startsAt: installment.start }),
           ...(expiresAt !== undefined && { expiresAt }),
           ...(period && { periodStart: period.start, periodEnd: period.end }),

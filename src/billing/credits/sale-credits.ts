@@ -10,12 +10,16 @@ export interface SaleCredits {
   readonly subject: string
   readonly subscription?: string | null | undefined
   /** All lots of the sale. A known lot keeps its size and dates; an omitted one is revoked. */
-  readonly lots: readonly SaleLot[]
+  readonly lots: readonly (SaleLot & { readonly aliases?: readonly string[] })[]
   /** In minor units. */
   readonly total: bigint | number
   /** Succeeded refunds plus lost disputes, in minor units. May exceed the total. */
   readonly returned: bigint | number
   readonly frozen: boolean
+  /** What the sale added to the customer's balance. */
+  readonly balance?: number | undefined
+  /** By lot key, the returned fraction of its line. Default: that of the sale. */
+  readonly lines?: Readonly<Record<string, string>> | undefined
 }
 
 /** States the credits of these sales. Idempotent and independent of the order of sales. Lock their orders first. */

@@ -2,39 +2,50 @@
 import { PermanentError } from '../../core/errors.ts'
 import type { Money } from '../../core/money.ts'
 import type { AnyEffectClaim } from '../../workflow/decision.ts'
-import { productOf, type Catalogue } from '../catalogue.ts'
+import { presentName, productOf, type Catalogue } from '../catalogue.ts'
 import { lotsOfLine } from '../credits/line-lots.ts'
 import type { Dispute, Refund, SaleFacts } from '../facts.ts'
 import type { Announcement } from '../hooks.ts'
 import type { Hook } from '../options.ts'
-import type { ItemData, SaleRecord } from './record.ts'
+import { isSplit, isTrialLine, type ItemData, type SaleRecord } from './record.ts'
 
 /** The changes of one decision. */
 export class SaleChanges {
   readonly effects: AnyEffectClaim[] = []
   readonly announcements: Announcement[] = []
+  readonly #catalogue: Catalogue
   readonly #record: SaleRecord
 
-  constructor(record: SaleRecord) {
+  constructor(catalogue: Catalogue, record: SaleRecord) {
+    this.#catalogue = catalogue
     this.#record = record
   }
 
   /** Grants the listed lines that have no item yet. */
-  addItems(catalogue: Catalogue, source: string): void {
+  addItems(source: string): void {
+    const catalogue = this.#catalogue
     const { sale, items, total, currency } = this.#record
     const { paidAt, reason, imported } = sale
     const fresh = sale.lines.flatMap((line): ItemData[] => {
       const found = productOf(catalogue, source, line)
       if (found === undefined || items.some((item) => item.line === line.id)) return []
       const { name: product, credits } = found
-      const trial = reason === 'trial' && line.recurring
+      const trial = isTrialLine(sale, line)
+      const isNegative = (line.share ?? 1) < 0
       const { graceDays } = catalogue
-      const lots = imported
-        ? []
-        : lotsOfLine({ ...line, product, credits, trial, paidAt, graceDays })
+      // The unused time of a trial was free, so it takes nothing back.
+      const lots =
+        imported || (trial && isNegative)
+          ? []
+          : lotsOfLine({ ...line, product, credits, trial, paidAt, graceDays })
       if (!lots.every(({ amount }) => Number.isSafeInteger(amount)))
         throw new PermanentError(`the credits of ${product} × ${line.quantity} are too large`)
-      const quantity = (line.share ?? 1) < 0 ? -line.quantity : line.quantity
+      const quantity = isNegative ? -line.quantity : line.quantity
+      const rates = Object.entries(credits).map(([credit, rule]) => {
+        const { amount, every } =
+          typeof rule === 'number' ? { amount: rule, every: undefined } : rule
+        return [credit, { amount, ...(every && { every }) }] as const
+      })
       return [
         {
           line: line.id,
@@ -42,6 +53,7 @@ export class SaleChanges {
           quantity,
           entitlements: line.recurring ? {} : found.entitlements,
           lots,
+          ...(rates.length > 0 && { rates: Object.fromEntries(rates) }),
         },
       ]
     })
@@ -54,27 +66,36 @@ export class SaleChanges {
   }
 
   /** Each refund counts once, and a failure is final. `captured` is its payment's amount, if recorded. */
-  addRefund({ id, payment, money, status }: Refund, captured: bigint | undefined): void {
-    const { refunds } = this.#record
+  addRefund(refund: Refund, captured: bigint | undefined): void {
+    const { id, payment, money, status, lines, tax, via } = refund
+    const { refunds, splits } = this.#record
+    const split = isSplit(refund) && !splits.has(id) ? { lines, tax } : undefined
+    if (split !== undefined) splits.set(id, split)
     const known = refunds.get(id) ?? { amount: null, payment, failed: false }
+    const counts = status === 'succeeded' && known.amount === null
+    // A credit note can name the lines before or after its refund succeeds.
+    if (split !== undefined && !counts)
+      this.effects.push({ type: 'split', reference: id, data: split })
     if (status === 'failed' && !known.failed) {
       refunds.set(id, { ...known, failed: true })
       this.effects.push({ type: 'refund', reference: id, reversal: true })
       this.#announce('refundFailed', id, { id, money, status })
-    } else if (status === 'succeeded' && known.amount === null) {
+    } else if (counts) {
       this.#requireCurrency(money)
-      refunds.set(id, { ...known, payment, amount: money.amount })
+      // What did not go back through the payment must not count against it.
+      const through = via ?? payment
+      refunds.set(id, { ...known, payment: through, amount: money.amount })
       let counted = 0n
       for (const each of refunds.values())
         if (each.payment === payment && !each.failed) counted += each.amount ?? 0n
       // A second attempt can arrive before the first one's failure. The ledger would refuse the sum.
-      const fits = captured !== undefined && counted <= captured
+      const fits = via === undefined && captured !== undefined && counted <= captured
       this.effects.push({
         type: 'refund',
         reference: id,
         amount: money,
         payment: fits ? payment : undefined,
-        data: { payment },
+        data: { payment: through, via, ...split },
       })
       this.#announce('refunded', id, { id, money, status })
     }
@@ -116,7 +137,12 @@ export class SaleChanges {
     { id, money, status }: { id: string; money: Money; status: string },
   ): void {
     const fact = { id, amount: Number(money.amount), currency: money.currency, status }
-    this.announcements.push({ hook, reference, items: this.#record.items, fact })
+    const { sale, items: recorded } = this.#record
+    const items = recorded.map(({ line, product, quantity }) => {
+      const { ids } = sale.lines.find((each) => each.id === line) ?? {}
+      return { product: presentName(this.#catalogue, product, ids), quantity }
+    })
+    this.announcements.push({ hook, reference, items, fact })
   }
 
   #requireCurrency({ currency }: Money): void {

@@ -1,10 +1,18 @@
 /** Decides an event about a sale. Pure. */
 import { PermanentError } from '../../core/errors.ts'
-import { defer, effect, fulfill, skip, type Decision, type Flag } from '../../workflow/decision.ts'
+import {
+  defer,
+  effect,
+  fulfill,
+  skip,
+  type Decision,
+  type EntitlementClaim,
+  type Flag,
+} from '../../workflow/decision.ts'
 import { withExtras } from '../../workflow/extras.ts'
 import type { Name } from '../../workflow/order.ts'
 import type { DecideInput } from '../../workflow/workflow.ts'
-import { productOf, unknownIds, unknownPrice, type Catalogue } from '../catalogue.ts'
+import { productOf, unknownIds, unknownPrice, unknownValues, type Catalogue } from '../catalogue.ts'
 import type { BillingContext } from '../context.ts'
 import type { Sale, SaleFacts } from '../facts.ts'
 import { hookEffects } from '../hooks.ts'
@@ -63,7 +71,7 @@ export function decideSale(
   const record =
     recorded ??
     (facts.sale && newRecord(facts.sale, input, isShadow || command?.action === 'import'))
-  if (record === undefined) return defer({ missing: effect('sale') })
+  if (record === undefined) return withoutSale(input)
   const isNew = recorded === undefined
   if (facts.sale === undefined || !(isNew || command?.action === 'sync')) {
     const subject = order.subject ?? undefined
@@ -109,6 +117,21 @@ export function decideSale(
   })
 }
 
+/** Refunds and disputes wait for the sale. A record whose status is unknown leaves its order pending. */
+function withoutSale(input: SaleInput): Decision {
+  const { refunds = [], refunded, disputes = [] } = input.facts
+  const flags = unknownFlags(input)
+  const wait = defer({ missing: effect('sale') })
+  if (flags.length === 0) return wait
+  const hasReturns = refunds.length + disputes.length > 0 || refunded !== undefined
+  return withExtras(hasReturns ? wait : skip('its status is unknown'), { flags })
+}
+
+function unknownFlags({ facts: { unknown = [] }, order }: SaleInput): Flag[] {
+  const sale = order.id.replace(/^[^:]+:sale:/, '')
+  return unknown.length === 0 ? [] : [unknownValues({ sale }, unknown)]
+}
+
 function newRecord(
   { buyer, total, ...sale }: Sale,
   { context }: SaleInput,
@@ -138,8 +161,8 @@ function apply(
     binds && !staysWithOwner && facts.payment?.money.amount ? facts.payment : undefined
   const isSilent = isNew && sale.imported
 
-  const changes = new SaleChanges(record)
-  if (grants) changes.addItems(catalogue, source)
+  const changes = new SaleChanges(catalogue, record)
+  if (grants) changes.addItems(source)
   addReturns(changes, input, payment, isSilent)
   const hooks =
     subject === undefined || isSilent
@@ -163,23 +186,36 @@ function apply(
       ...(command?.action === 'sync' ? [{ type: 'sync', reference: command.run }] : []),
       ...takeOverEffects(command, names, sale.subscription === undefined),
     ],
-    entitle:
-      grants && subject !== undefined
-        ? [...entitlementsOfSale(catalogue, source, record)].map(([entitlement, quantity]) => ({
-            subject,
-            entitlement,
-            quantity,
-          }))
-        : undefined,
+    entitle: entitlementClaims(catalogue, record, assessment),
   })
   const isOver = to !== 'paid' && to !== 'disputed'
   const flags = grants && !isOver ? flagsOf(catalogue, source, record) : []
+  const unknown = isForeign ? [] : unknownFlags(input)
   const isResolved = (grants || isOver) && !flags.some(({ kind }) => kind === 'unknown_price')
   return withExtras(decision, {
     learn: binds ? (context?.freeNames ?? names) : [],
-    flags,
-    settles: isResolved && !isNew ? ['unknown_price'] : [],
+    flags: [...flags, ...unknown],
+    settles: [
+      ...(isResolved && !isNew ? ['unknown_price'] : []),
+      ...(facts.sale !== undefined && unknown.length === 0 ? ['unknown_status'] : []),
+    ],
   })
+}
+
+/** Undefined leaves them as they are. A refund that names lines restates those that were granted. */
+function entitlementClaims(
+  catalogue: Catalogue,
+  record: SaleRecord,
+  { source, subject, grants }: Assessment,
+): EntitlementClaim[] | undefined {
+  const { sale, items, splits } = record
+  if (subject === undefined || !(grants || splits.size > 0)) return undefined
+  const ungranted = sale.lines.filter(({ id }) => !items.some(({ line }) => line === id))
+  const lines = sale.lines.map((line) =>
+    ungranted.includes(line) ? { ...line, quantity: 0 } : line,
+  )
+  const quantities = entitlementsOfSale(catalogue, source, { ...record, sale: { ...sale, lines } })
+  return [...quantities].map(([entitlement, quantity]) => ({ subject, entitlement, quantity }))
 }
 
 function foreignReason({ app }: Catalogue, { sale }: SaleRecord): string {

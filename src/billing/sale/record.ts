@@ -1,8 +1,9 @@
 /** A sale as its order's effects record it, and the state that follows from all of them. */
 import type { Effect } from '../../workflow/order.ts'
 import { productOf, sumEntitlements, type Catalogue } from '../catalogue.ts'
-import type { SaleLot } from '../credits/line-lots.ts'
-import type { Dispute, Sale } from '../facts.ts'
+import type { CreditRule, SaleLot } from '../credits/line-lots.ts'
+import type { Dispute, Line, Refund, Sale } from '../facts.ts'
+import { returnedOfLine, splitOf } from './returns.ts'
 
 /** The data of the effect `sale`. Its amount is the total. */
 export type SaleData = Omit<Sale, 'buyer' | 'total'> & {
@@ -20,6 +21,8 @@ export type ItemData = {
   /** Per unit. Empty for a recurring line, whose access comes from the subscription. */
   readonly entitlements: Readonly<Record<string, number>>
   readonly lots: readonly SaleLot[]
+  /** The product's credits when it was sold, for the money checks. */
+  readonly rates?: Readonly<Record<string, Pick<Exclude<CreditRule, number>, 'amount' | 'every'>>>
 }
 
 /** The data of the effect `dispute`. Each change of status adds one, with the next `turn`. */
@@ -36,6 +39,8 @@ export interface SaleRecord {
     string,
     { readonly amount: bigint | null; readonly payment: string; readonly failed: boolean }
   >
+  /** The lines and tax that refunds name, by refund id. */
+  readonly splits: Map<string, Pick<Refund, 'lines' | 'tax'>>
   /** The largest cumulative refund, by payment. */
   readonly cumulative: Map<string, bigint>
   readonly disputes: Map<string, DisputeData & { readonly amount: bigint }>
@@ -49,6 +54,7 @@ export function emptyRecord(sale: SaleData, total: bigint, currency: string): Sa
     currency,
     items: [],
     refunds: new Map(),
+    splits: new Map(),
     cumulative: new Map(),
     disputes: new Map(),
   }
@@ -61,6 +67,7 @@ export function readRecord(effects: readonly Effect[]): SaleRecord | undefined {
   const record = emptyRecord(sale.data as SaleData, sale.amount ?? 0n, sale.currency ?? '')
   for (const { type, reference, amount, data, reversed } of effects) {
     const payment = String(data['payment'])
+    if ((type === 'refund' || type === 'split') && isSplit(data)) record.splits.set(reference, data)
     if (type === 'item') {
       const item = data as ItemData
       record.items.push(reversed ? { ...item, lots: [] } : item)
@@ -78,6 +85,16 @@ export function readRecord(effects: readonly Effect[]): SaleRecord | undefined {
   return record
 }
 
+/** Whether a refund names lines or tax. */
+export function isSplit({ lines = [], tax = 0 }: Pick<Refund, 'lines' | 'tax'>): boolean {
+  return lines.length > 0 || tax > 0
+}
+
+/** Some adapters say only whether the whole sale is a trial. */
+export function isTrialLine({ reason }: Pick<Sale, 'reason'>, line: Line): boolean {
+  return line.trial ?? (reason === 'trial' && line.recurring && (line.share ?? 1) > 0)
+}
+
 /** What follows from a sale's refunds and disputes. */
 export interface SaleStanding {
   readonly state: 'paid' | 'disputed' | 'refunded' | 'lost'
@@ -85,13 +102,16 @@ export interface SaleStanding {
   /** Refunds plus lost disputes. */
   readonly returned: bigint
   readonly frozen: boolean
+  /** The ids of the lines that have lost their access to a refund that names them. */
+  readonly revokedLines: readonly string[]
 }
 
 /** Recomputed from all facts, so that their order of arrival does not matter. */
 export function standingOfSale(
   { partialRefund, openDispute }: Catalogue,
-  { total, refunds, cumulative, disputes }: SaleRecord,
+  record: SaleRecord,
 ): SaleStanding {
+  const { sale, total, refunds, cumulative, disputes } = record
   const succeeded = [...refunds.values()].map(({ amount, failed }) =>
     failed ? 0n : (amount ?? 0n),
   )
@@ -99,12 +119,22 @@ export function standingOfSale(
   const lost = [...disputes.values()].filter(({ status }) => status === 'lost')
   const frozen =
     openDispute === 'suspend' && [...disputes.values()].some(({ status }) => status === 'open')
-  const isRefunded = refunded > 0n && (refunded >= total || partialRefund === 'revoke')
+  const split = splitOf(record)
+  const revokedLines = [...split.named.keys()].filter(
+    (line) => partialRefund === 'revoke' || returnedOfLine(record, split, refunded, line) === '1',
+  )
+  const spread = refunded - split.tax - sum([...split.named.values()].map(({ amount }) => amount))
+  const isRefunded =
+    refunded > split.tax &&
+    (refunded >= total ||
+      (revokedLines.length === sale.lines.length && revokedLines.length > 0) ||
+      (partialRefund === 'revoke' && spread > 0n))
   return {
     state: lost.length > 0 ? 'lost' : isRefunded ? 'refunded' : frozen ? 'disputed' : 'paid',
     refunded,
     returned: refunded + sum(lost.map(({ amount }) => amount)),
     frozen,
+    revokedLines,
   }
 }
 
@@ -112,11 +142,15 @@ export function standingOfSale(
 export function entitlementsOfSale(
   catalogue: Catalogue,
   source: string,
-  { sale, items }: SaleRecord,
+  record: SaleRecord,
 ): Map<string, number> {
+  const { sale, items } = record
+  const { state, revokedLines } = standingOfSale(catalogue, record)
+  // The state ends all access. The entitlements stay stated, so that they return if the refund fails.
+  const revoked = state === 'refunded' ? [] : revokedLines
   return sumEntitlements(
     sale.lines
-      .filter((line) => !line.recurring)
+      .filter((line) => !line.recurring && !revoked.includes(line.id))
       .map((line) => {
         const item = items.find((each) => each.line === line.id)
         const product =

@@ -3,6 +3,7 @@ import type { EntitlementClaim } from '../../workflow/decision.ts'
 import type { Entitlement } from '../../workflow/order.ts'
 import type { Item, SubscriptionTerms } from '../facts.ts'
 import { recalled, type Memo } from './memo.ts'
+import { countedItems, latestEnd, paidTime, priceKey, type ItemKey } from './paid-time.ts'
 
 /** What access follows from. */
 export interface AccessInput<I extends Item> {
@@ -16,13 +17,17 @@ export interface AccessInput<I extends Item> {
     readonly quantities: ReadonlyMap<string, number>
     readonly unknown: readonly string[]
   }
+  /** The product of an item. Default: its price. */
+  readonly keyOf?: ItemKey<I> | undefined
+  /** True if some of the facts are unknown, so that nothing may be taken away. */
+  readonly isUncertain?: boolean | undefined
   /** The order before this decision. */
   readonly before: {
     readonly state: string
     readonly entitlements: readonly Entitlement[]
     readonly memo: Memo | null | undefined
   }
-  /** When the event was received. */
+  /** When the event was received, on billing's clock. */
   readonly at: Date | undefined
 }
 
@@ -46,7 +51,8 @@ const dayMs = 86_400_000
 /** Computes the whole set of entitlements. Pure. */
 export function accessOf<I extends Item>(input: AccessInput<I>): Access {
   const { terms, standing, before, subject } = input
-  const { quantities, unknown } = input.grants(recalled(terms.items, before.memo))
+  const items = countedItems(recalled(terms.items, before.memo), input.keyOf)
+  const { quantities, unknown } = input.grants(items)
   const end = terms.endsAt === undefined ? Infinity : Date.parse(terms.endsAt)
   const grace = standing === 'past_due' ? graceEnd(input) : -Infinity
   const until = standing === 'current' ? end : Math.min(grace, end)
@@ -58,7 +64,7 @@ export function accessOf<I extends Item>(input: AccessInput<I>): Access {
 
   const held: Held = new Map()
   for (const [name, quantity] of quantities) hold(held, name, quantity, until)
-  if (unknown.length > 0) keepCurrent(held, input, until)
+  if (unknown.length > 0 || input.isUncertain === true) keepCurrent(held, input, until)
   const hasPaidTime = standing !== 'current' && addPaidTime(held, input, end)
   const entitle = [...held]
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -97,8 +103,13 @@ function keepCurrent<I extends Item>(
 }
 
 function addPaidTime<I extends Item>(held: Held, input: AccessInput<I>, end: number): boolean {
-  const { paid = [] } = input.terms
+  const { terms, before, at, keyOf = priceKey } = input
+  if (terms.returnsUnusedTime === true) return false
+  const bills = terms.bills?.map((bill) => ({ ...bill, lines: recalled(bill.lines, before.memo) }))
+  const paid = bills === undefined ? (terms.paid ?? []) : paidTime(bills, keyOf)
   for (const time of new Set(paid.map(({ until }) => until))) {
+    // Of the periods that have passed, only the last one says when access ended.
+    if (at !== undefined && new Date(time) <= at && time !== latestEnd(paid)) continue
     const items = paid.filter(({ until }) => until === time)
     const { quantities, unknown } = input.grants(recalled(items, input.before.memo))
     const until = Math.min(Date.parse(time), end)

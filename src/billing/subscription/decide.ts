@@ -1,5 +1,6 @@
 /** Decides what a subscription's order becomes, from the subscription's current state. Pure. */
-import { mirrored, type AnyEffectClaim, type MirrorDecision } from '../../workflow/decision.ts'
+import { PermanentError } from '../../core/errors.ts'
+import { mirrored, type MirrorDecision } from '../../workflow/decision.ts'
 import { withExtras } from '../../workflow/extras.ts'
 import type { Name } from '../../workflow/order.ts'
 import { name } from '../../workflow/resolution.ts'
@@ -9,21 +10,23 @@ import {
   sumEntitlements,
   unknownIds,
   unknownPrice,
-  type Catalogue,
-  type Units,
+  unknownValues,
 } from '../catalogue.ts'
-import type { BillingContext } from '../context.ts'
+import type { Catalogue, Units } from '../catalogue.ts'
+import { receivedOnClock } from '../clock.ts'
 import type { Item, Subscription, SubscriptionStatus } from '../facts.ts'
-import { hookEffects } from '../hooks.ts'
-import type { HookEvent } from '../options.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { takeOverEffects } from '../take-over.ts'
 import { accessOf, type AccessInput } from './access.ts'
-import { recalled, rememberedKeys, type Memo } from './memo.ts'
+import type { SubscriptionContext } from './bills.ts'
+import { recalled } from './memo.ts'
+import { milestones } from './milestones.ts'
+import { nextMemo, productKey } from './next-memo.ts'
+import { isNeverPaid } from './paid-time.ts'
 
 /** The input of {@link decideSubscription}. */
-export type SubscriptionInput = MirrorInput & { readonly context?: BillingContext | undefined }
+export type SubscriptionInput = MirrorInput & { readonly context?: SubscriptionContext | undefined }
 
 /** The statuses that can give access. */
 export const standings: Readonly<Partial<Record<string, AccessInput<Item>['standing']>>> = {
@@ -34,7 +37,6 @@ export const standings: Readonly<Partial<Record<string, AccessInput<Item>['stand
   unpaid: 'stopped',
 }
 
-const dayMs = 86_400_000
 const settles = ['unknown_status', 'unknown_price']
 
 /** Decides one event about a subscription. */
@@ -44,7 +46,8 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
   if (current === null)
     return mirrored({ to: 'ended', settles, reason: 'the provider has deleted the subscription' })
   const source = event.source.name ?? ''
-  const subscription = setup.adapter.subscriptions.read(current, event)
+  const read = setup.adapter.subscriptions.read(current, event)
+  const subscription = { ...read, bills: context?.bills ?? read.bills }
   const { id, buyer, status } = subscription
   const items = recalled(subscription.items, context?.memo)
   const ownership = ownershipOf(catalogue, buyer, listed(catalogue, source, items).length > 0)
@@ -66,32 +69,65 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
     (isServed
       ? (commandOf(event)?.subject ?? subjectOf(catalogue, source, buyer, input.customer))
       : undefined)
-  const isPaused =
-    standings[status] !== undefined && catalogue.pausedBy.includes(subscription.pause ?? '')
-  const to = isPaused ? 'paused' : status
+  const to = stateOf(catalogue, { ...subscription, status }, context)
+  const { unknown = [] } = subscription
+  const standing = standings[to]
+  if (standing !== undefined && isServed) requireReadable(subscription)
+  // Paid time that cannot be read must not end early.
+  if (unknown.length > 0 && standing !== undefined && standing !== 'current')
+    return withExtras(mirrored({ flag: unknownValues({ subscription: id }, unknown) }), { learn })
   if (subject === undefined && isServed && to !== 'ended')
     return withExtras(awaitSubject(source, input.customer?.id ?? order.id, [], orBySync), { learn })
-  return follow(catalogue, input, { subscription, source, subject, to, learn })
+  const at = receivedOnClock(event, context)
+  return follow(setup, input, { subscription, source, subject, to, learn, at })
 }
 
-interface Followed {
+function stateOf(
+  { pausedBy }: Catalogue,
+  { status, pause, bills }: Subscription & { readonly status: SubscriptionStatus },
+  context: SubscriptionContext | undefined,
+): SubscriptionStatus {
+  // A provider can leave a subscription active after its first debit failed.
+  if (status === 'active' && isNeverPaid(bills ?? context?.memo?.bills)) return 'unpaid'
+  return standings[status] !== undefined && pausedBy.includes(pause ?? '') ? 'paused' : status
+}
+
+/** Facts like these would silently end access. As a dead letter they change nothing and open a finding. */
+function requireReadable(subscription: Subscription): void {
+  const { id, items, endsAt, unpaidSince, periodStart, bills = [], paid = [] } = subscription
+  const lines = bills.flatMap((bill) => bill.lines)
+  const ends = [...lines.map(({ period }) => period?.end), ...paid.map(({ until }) => until)]
+  const flaw =
+    (items.length === 0 && 'has no items') ||
+    ([...items, ...lines].some(({ quantity }) => !Number.isSafeInteger(quantity) || quantity < 0) &&
+      'has a quantity that is not a whole number') ||
+    ([endsAt, unpaidSince, periodStart, ...ends].some(
+      (time) => time !== undefined && Number.isNaN(Date.parse(time)),
+    ) &&
+      'has a time that cannot be read')
+  if (flaw !== false)
+    throw new PermanentError(
+      `subscription ${id} ${flaw}, so its access is unchanged: check it at the provider`,
+    )
+}
+
+/** A subscription of this app, and the state that its order takes. */
+export interface Followed {
   readonly subscription: Subscription
   readonly source: string
   readonly subject: string | undefined
   readonly to: SubscriptionStatus
   readonly learn: readonly Name[]
+  /** The decision's time on billing's clock. */
+  readonly at: Date
 }
 
-function follow(
-  catalogue: Catalogue,
-  input: SubscriptionInput,
-  followed: Followed,
-): MirrorDecision {
+function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followed): MirrorDecision {
+  const { catalogue } = setup
   const { event, order, entitlements, context } = input
-  const { subscription, source, subject, to, learn } = followed
-  const { id, periodEnd, endsAt } = subscription
-  const items = recalled(subscription.items, context?.memo)
-  const unknown = unknownIds(catalogue, source, items)
+  const { subscription, source, subject, to, learn, at } = followed
+  const { id, unknown: values = [] } = subscription
+  const unknown = unknownIds(catalogue, source, recalled(subscription.items, context?.memo))
   const standing = standings[to]
   const access =
     subject === undefined || standing === undefined
@@ -105,87 +141,42 @@ function follow(
             quantities: sumEntitlements(listed(catalogue, source, some)),
             unknown: unknownIds(catalogue, source, some),
           }),
+          keyOf: productKey(catalogue, source),
+          isUncertain: values.length > 0,
           before: { state: order.state, entitlements, memo: context?.memo },
-          at: event.receivedAt,
+          at,
         })
-  const known = listed(catalogue, source, items).map(({ product, quantity }) => ({
-    product,
-    quantity,
-  }))
-  const products = known.length > 0 ? known : (context?.memo?.items ?? [])
-  const memo: Memo = {
-    keys: rememberedKeys(
-      items,
-      context?.memo,
-      (key) => catalogue.byId.get(source)?.has(key) === true,
-    ),
-    hasPaidTime: access?.hasPaidTime === true,
-    items: products,
-    givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
-    periodEnd,
-    endsAt,
-  }
+  const memo = nextMemo(catalogue, followed, context?.memo, access?.hasPaidTime === true)
+  const graceUntil = access?.graceUntil ?? null
+  const items = memo.items ?? []
   const isFlagged = unknown.length > 0 && standing !== undefined
   const decision = mirrored({
     to,
     subject,
     entitle: access?.entitle,
     effects: [
-      ...milestones(catalogue, input, followed, products),
+      ...(subject === undefined
+        ? []
+        : milestones(setup, input, { ...followed, subject, items, graceUntil })),
       ...takeOverEffects(commandOf(event), [name('subscription', id)], true),
     ],
     flag: isFlagged ? unknownPrice({ subscription: id }, unknown) : undefined,
-    settles,
-    reason: access?.graceUntil
-      ? `past due: grace until ${access.graceUntil.toISOString()}`
-      : undefined,
+    settles: values.length > 0 && standing !== undefined ? ['unknown_price'] : settles,
+    reason: graceUntil
+      ? `past due: grace until ${graceUntil.toISOString()}`
+      : to === 'unpaid' && subscription.status === 'active'
+        ? 'its first payment failed, although the provider calls it active'
+        : undefined,
   })
   const isNewSubscriber = subject !== undefined && order.subject === null
   return withExtras(decision, {
     memo,
+    flags:
+      values.length > 0 && standing !== undefined
+        ? [unknownValues({ subscription: id }, values)]
+        : [],
     learn: isNewSubscriber ? [...learn, subscriberName(id)] : learn,
   })
-}
-
-/** `subscribed` and `ended` happen once each, even if the subscription is first seen after its end. */
-function milestones(
-  catalogue: Catalogue,
-  { event, order, effects, context }: SubscriptionInput,
-  { subscription, source, subject, to }: Followed,
-  items: HookEvent['items'],
-): AnyEffectClaim[] {
-  if (subject === undefined || items.length === 0 || to === 'pending' || to === 'expired') return []
-  const has = (type: string): boolean => effects.some((each) => each.type === type)
-  const createdMs = Date.parse(subscription.createdAt ?? '')
-  const eventMs = (event.occurredAt ?? event.receivedAt).getTime()
-  const cutoverMs = context?.cutoverMs ?? 0
-  const isEarlier = createdMs < cutoverMs
-  const command = commandOf(event)
-  const isImport = command?.action === 'import'
-  // Import leaves a new subscription's hooks to its own events.
-  if (isImport && !isEarlier && command.replaces === undefined) return []
-  // The app has announced what happened before the cutover, unless its webhook arrives only now.
-  const isLateStart = !event.synthetic && to !== 'ended' && eventMs - createdMs < dayMs
-  const isNews = {
-    subscribed: !isEarlier || isLateStart,
-    ended: has('subscribed') || !isEarlier || eventMs >= cutoverMs,
-  }
-  const reached = to === 'ended' ? (['subscribed', 'ended'] as const) : (['subscribed'] as const)
-  return reached
-    .filter((hook) => !has(hook))
-    .flatMap((hook) => {
-      const announcement = { hook, reference: '', items, fact: { id: subscription.id } }
-      const hooks =
-        isImport || !isNews[hook]
-          ? []
-          : hookEffects(catalogue, { order: order.id, source, subject }, announcement)
-      return [{ type: hook }, ...hooks]
-    })
-}
-
-function givesOnlyAccess(catalogue: Catalogue, source: string, item: Item): boolean {
-  const { entitlements = {}, credits = {} } = productOf(catalogue, source, item) ?? {}
-  return Object.keys(entitlements).length > 0 && Object.keys(credits).length === 0
 }
 
 function listed(catalogue: Catalogue, source: string, items: readonly Item[]): Units[] {

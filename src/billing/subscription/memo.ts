@@ -1,5 +1,6 @@
 /** What a subscription's latest decision remembers for later ones, and for `overview`. */
 import type { Lookup } from '../../workflow/built-in.ts'
+import { clockOffsetSql } from '../clock.ts'
 import type { Bill, Interval, Item, Line } from '../facts.ts'
 
 /** Stored in the decision's evidence. */
@@ -32,6 +33,8 @@ export interface MemoItem {
   /** The id as the catalogue lists it. */
   readonly price?: string | undefined
   readonly interval?: Interval | undefined
+  /** True for a product that has only metered items. */
+  readonly isUsage?: boolean | undefined
 }
 
 /** SQL for the latest memo of an order. */
@@ -42,10 +45,10 @@ export function memoSql(s: string, order: string): string {
     order by (d.evidence #>> '{fetch,number}')::bigint desc nulls last, d.decision_id desc limit 1)`
 }
 
-/** Gives `decide` the `{ memo }` of its own order. */
+/** Gives `decide` the `{ memo, clockOffsetMs }` of its own order. */
 export const memoLookup: Lookup = (sql, inputs) =>
   sql.query({
-    text: `select ${memoSql(sql.schema, 'k.id')} as memo
+    text: `select ${memoSql(sql.schema, 'k.id')} as memo, ${clockOffsetSql(sql.schema)} as "clockOffsetMs"
       from unnest($1::text[]) with ordinality as k(id, index) order by k.index`,
     values: [inputs.map(({ orderId }) => orderId)],
   })

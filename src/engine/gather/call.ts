@@ -116,6 +116,7 @@ async function run(
     return handler.mirror.fetch({
       object: Object.freeze({ kind, value: objectId }),
       subject: order?.subject ?? undefined,
+      state: order?.state,
       ...input,
     })
   if (event === null) throw new Error("the event's payload has expired or is unreadable")

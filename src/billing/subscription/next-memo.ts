@@ -1,0 +1,84 @@
+/** Builds the memo of a decision about one of the catalogue's subscriptions. Pure. */
+import { productOf, type Catalogue } from '../catalogue.ts'
+import type { Item } from '../facts.ts'
+import type { Followed } from './decide.ts'
+import { recalled, rememberedKeys, type Memo, type MemoItem } from './memo.ts'
+import { countedItems, firstUnpaidBill, oldestFirst, priceKey, type ItemKey } from './paid-time.ts'
+
+/** Items of one product have the same key. */
+export function productKey(catalogue: Catalogue, source: string): ItemKey<Item> {
+  return (item) => productOf(catalogue, source, item)?.name ?? `?${priceKey(item)}`
+}
+
+/** What this decision could not see stays as `before` has it. */
+export function nextMemo(
+  catalogue: Catalogue,
+  followed: Followed,
+  before: Memo | null | undefined,
+  hasPaidTime: boolean,
+): Memo {
+  const { subscription, source } = followed
+  const { periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime } =
+    subscription
+  const isListed = (id: string): boolean => catalogue.byId.get(source)?.has(id) === true
+  const items = recalled(subscription.items, before)
+  const known = countedItems(items, productKey(catalogue, source)).flatMap((item): MemoItem[] => {
+    const { ids, quantity, interval, isUsage } = item
+    const product = productOf(catalogue, source, item)?.name
+    if (product === undefined) return []
+    return [{ product, quantity, price: ids.find(isListed), interval, isUsage }]
+  })
+  return {
+    keys: rememberedKeys(items, before, isListed),
+    hasPaidTime,
+    items: known.length > 0 ? known : (before?.items ?? []),
+    givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
+    ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },
+    ...rememberedBills(catalogue, followed, before),
+  }
+}
+
+/** The last paid bill always stays, because it shows that the subscription was paid at all. */
+function rememberedBills(
+  catalogue: Catalogue,
+  { subscription, source, at }: Followed,
+  before: Memo | null | undefined,
+): Pick<Memo, 'bills' | 'needsBills'> {
+  if (subscription.bills === undefined)
+    return { bills: before?.bills, needsBills: before?.needsBills }
+  const sorted = oldestFirst(subscription.bills)
+  const lastPaid = sorted.findLast(({ status }) => status === 'paid')
+  const bills = sorted
+    .filter(
+      (bill) =>
+        bill.status !== 'paid' ||
+        bill === lastPaid ||
+        bill.lines.some(({ period }) => period === undefined || new Date(period.end) > at),
+    )
+    .map((bill) => ({
+      ...bill,
+      lines: recalled(bill.lines, before).map((line) => {
+        const { id, ids, price, quantity, recurring, period, share, trial, amount, isUsage } = line
+        const product = productOf(catalogue, source, line)?.name
+        return {
+          id,
+          ids,
+          price,
+          quantity,
+          recurring,
+          period,
+          share,
+          trial,
+          amount,
+          isUsage,
+          product,
+        }
+      }),
+    }))
+  return { bills, needsBills: firstUnpaidBill(sorted) !== undefined }
+}
+
+function givesOnlyAccess(catalogue: Catalogue, source: string, item: Item): boolean {
+  const { entitlements = {}, credits = {} } = productOf(catalogue, source, item) ?? {}
+  return Object.keys(entitlements).length > 0 && Object.keys(credits).length === 0
+}

@@ -1,0 +1,83 @@
+/** What a subscription's bills have paid for. Pure, and the same for every provider. */
+import type { Bill, Item, Line } from '../facts.ts'
+
+/** Units that are paid until a time. */
+export type Paid<I extends Item> = I & { readonly until: string }
+
+/** Identifies what an item sells. Lines with the same key add up. */
+export type ItemKey<I extends Item> = (item: I) => string
+
+/** The key of an item that no product lists. */
+export const priceKey = ({ price, ids }: Item): string => price ?? ids[0] ?? ''
+
+/** The sums of the signed quantities of paid lines, per product and period end. */
+export function paidTime<L extends Line>(
+  bills: readonly Bill<L>[],
+  keyOf: ItemKey<L> = priceKey,
+): Paid<L>[] {
+  const sums = new Map<string, Paid<L>>()
+  const sorted = oldestFirst(bills)
+  for (const [index, bill] of sorted.entries()) {
+    if (bill.status !== 'paid' || bill.isReturned === true) continue
+    // The current items would show the unpaid change, not what this bill paid for.
+    if (bill.isEstimate === true && sorted.slice(index + 1).some(isUnpaidChange)) continue
+    const replaces = bill.replacesEarlier === true
+    const earlierEnd = replaces ? latestEnd([...sums.values()]) : undefined
+    if (replaces) sums.clear()
+    for (const line of bill.lines) {
+      const until = line.period?.end ?? earlierEnd
+      const sign = Math.sign(line.share ?? (replaces ? 1 : (line.amount ?? 1)))
+      if (until === undefined || !line.recurring || line.trial === true) continue
+      if (replaces && sign < 0) continue
+      const key = `${until} ${keyOf(line)}`
+      const quantity = (sums.get(key)?.quantity ?? 0) + sign * line.quantity
+      sums.set(key, { ...line, quantity, until })
+    }
+  }
+  return [...sums.values()].filter(({ quantity }) => quantity > 0)
+}
+
+/** Whether the bill that created the subscription failed, and none is paid. Its status may still be `active`. */
+export function isNeverPaid(bills: readonly Bill[] | undefined): boolean {
+  return firstUnpaidBill(bills)?.status === 'failed'
+}
+
+/** The bill that created the subscription, while it is pending or failed and no other is paid. */
+export function firstUnpaidBill(bills: readonly Bill[] = []): Bill | undefined {
+  if (bills.some(({ status }) => status === 'paid')) return undefined
+  return bills.find(({ reason, status }) => reason === 'start' && status !== 'waived')
+}
+
+/** Usage adds nothing to the units that were bought. A product that has only usage counts once. */
+export function countedItems<I extends Item>(
+  items: readonly I[],
+  keyOf: ItemKey<I> = priceKey,
+): I[] {
+  const counted = new Set(items.filter((item) => item.isUsage !== true).map(keyOf))
+  return items.flatMap((item) => {
+    if (item.isUsage !== true) return item
+    if (counted.has(keyOf(item))) return []
+    counted.add(keyOf(item))
+    return { ...item, quantity: 1 }
+  })
+}
+
+/** Within one second, a change follows the bill that it changes. */
+export function oldestFirst<B extends Bill>(bills: readonly B[]): B[] {
+  const rank = ({ reason }: Bill): number => Number(reason === 'change')
+  return bills.toSorted(
+    (a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt) || rank(a) - rank(b),
+  )
+}
+
+/** Undefined if nothing is paid. */
+export function latestEnd(paid: readonly Paid<Item>[]): string | undefined {
+  return paid
+    .flatMap(({ quantity, until }) => (quantity > 0 ? until : []))
+    .sort()
+    .at(-1)
+}
+
+function isUnpaidChange({ reason, status }: Bill): boolean {
+  return reason === 'change' && status !== 'paid'
+}

@@ -1,0 +1,127 @@
+/** The rules for taking credits back, and the migration that brought them. */
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
+import type { SaleLot } from '../../../src/billing/credits/line-lots.ts'
+import { creditBalances } from '../../../src/billing/credits/reads.ts'
+import type { Database } from '../../../src/postgres/executor.ts'
+import { migrationSql } from '../../../src/postgres/migrate.ts'
+import { migrations } from '../../../src/postgres/migrations.generated.ts'
+import { createDatabase } from '../../../src/postgres/pool.ts'
+import { createHookledgerDatabase } from '../../support/hookledger-database.ts'
+import { seededRandom } from '../../support/seeded-random.ts'
+import type { TestDatabase } from '../../support/test-database.ts'
+import { account, auditViolations, day, lot } from './store.ts'
+
+let database: TestDatabase
+let db: Database
+beforeAll(async () => {
+  database = await createHookledgerDatabase()
+  db = createDatabase(database.pool({ max: 4 }), 'hookledger')
+})
+afterEach(async () => expect(await auditViolations(db)).toEqual([]))
+afterAll(() => database.drop())
+
+const month = { periodStart: day(-10), periodEnd: day(20) }
+const rest = { ...month, periodStart: day(0) }
+const change = (from: number, to: number, more: Partial<SaleLot> = {}) => [
+  lot(-from, { ...rest, ...more }),
+  lot(to, { ...rest, ...more, key: 'new', product: 'other' }),
+]
+const months = Array.from({ length: 12 }, (_, n) =>
+  lot(100, { key: `year/tokens/${n}`, startsAt: day(30 * n - 175) }),
+)
+
+it('counts the payout of a balance once, until later sales use the balance', async () => {
+  const a = account(db)
+  const period = (returned: number) => a.sale('a', [lot(3600, month)], { total: 120, returned })
+  const fewer = [lot(-2400, rest), lot(600, { ...rest, key: 'new' })]
+  expect(await period(0)).toBe(3600)
+  expect(await a.sale('b', fewer, { total: 0, balance: 60 })).toBe(1800)
+  expect([await period(60), await period(90)]).toEqual([1800, 900])
+  expect(await a.sale('b', fewer, { total: 0 }), 'an older worker omits the balance').toBe(900)
+  const next = [lot(900, { periodStart: day(20), periodEnd: day(50) })]
+  expect(await a.sale('c', next, { total: 30, balance: -30 })).toBe(900)
+})
+
+it("takes a refund from a line's latest lots", async () => {
+  const a = account(db)
+  await a.sale('a', months)
+  await a.spend(600)
+  await a.sale('a', months, { returned: 500 })
+  expect(await creditBalances(db.schema, db, a.subject)).toMatchObject([
+    { balance: 0, upcoming: 0 },
+  ])
+})
+
+it('takes back units when the catalogue has changed', async () => {
+  const a = account(db)
+  await a.sale('a', [lot(1000, { ...month, perUnit: 1000 })])
+  expect(await a.sale('b', change(1500, 100, { perUnit: 3000 }))).toBe(600)
+})
+
+it('takes what it cannot find from the change, and from no other period or trial', async () => {
+  const a = account(db)
+  await a.sale('earlier', [lot(7, { periodEnd: day(-10) })])
+  await a.sale('trial', [lot(50, { ...month, trial: true })])
+  expect(await a.sale('down', change(3600, 900))).toBe(57)
+  expect(await a.sale('paid late', [lot(4000, month)])).toBe(57 + 400 + 900)
+})
+
+it('offsets the halves of a change that is paid after they expired', async () => {
+  const a = account(db)
+  await a.sale('a', [lot(1000, { ...month, expiresAt: day(1) })])
+  await a.spend(1000)
+  await a.age(2)
+  const renewal = lot(5000, { key: 'next', product: 'other', periodEnd: day(50) })
+  expect(await a.sale('b', [...change(500, 2500, { expiresAt: day(-1) }), renewal])).toBe(5000)
+})
+
+it("keeps a line's share when an older worker states the sale", async () => {
+  const a = account(db)
+  const lots = [lot(500), lot(100, { key: 'kept' })]
+  const lines = { line: '1', kept: '0' }
+  expect(await a.sale('a', lots, { returned: 200, lines })).toBe(100)
+  expect(await a.sale('a', lots, { returned: 200 })).toBe(100)
+  expect(await a.sale('a', lots, { returned: 1000 })).toBe(0)
+})
+
+it('changes no balance by migrating, nor by the next sale of each account', async () => {
+  const pool = database.pool({ max: 1 })
+  const old = createDatabase(pool, 'earlier')
+  const run = async (list: typeof migrations) => {
+    for (const { sql } of list) await pool.query(migrationSql(sql, 'earlier'))
+  }
+  await pool.query(
+    `create schema earlier; create table earlier.migrations (like hookledger.migrations)`,
+  )
+  onTestFinished(async () => void (await pool.query('drop schema earlier cascade')))
+  await run(migrations.filter(({ id }) => id <= 28))
+  const random = seededRandom(25)
+  const roll = (sides: number) => Math.floor(random() * sides)
+  const accounts = Array.from({ length: 25 }, () => account(old))
+  const statements: (() => Promise<number>)[] = []
+  for (const a of accounts) {
+    for (let n = 0; n < 4; n++) {
+      const lots = [months, [lot(roll(999) + 1, month)], change(roll(2000) + 1, roll(999) + 1)][
+        roll(3)
+      ]!
+      const returned = [0, 0, 250, 333, 1000][roll(5)]!
+      statements.push(() => a.sale(`in_${n}`, lots, { returned }))
+      await statements.at(-1)!()
+      await a.spend(roll(500) + 1, `job${n}`)
+    }
+  }
+  const snapshot = async () =>
+    (
+      await pool.query(
+        `select lot_id, remaining, (select count(*) from earlier.credit_entries) from earlier.credit_lots order by 1`,
+      )
+    ).rows
+  const before = await snapshot()
+  const balances = await Promise.all(accounts.map((a) => a.balance()))
+  await run(migrations.filter(({ id }) => id > 28))
+  expect(await snapshot()).toEqual(before)
+  for (const state of statements) await state()
+  expect(await snapshot()).toEqual(before)
+  for (const [index, a] of accounts.entries())
+    expect(await a.sale('next', [lot(10, { periodEnd: day(50) })])).toBe(balances[index]! + 10)
+})
