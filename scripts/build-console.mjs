@@ -42,7 +42,7 @@ export async function buildConsoleIfOlder() {
 async function buildConsole() {
   process.env.NODE_ENV = 'production'
   const { build } = await import('vite')
-  await build({ configFile: join(folder, 'vite.config.ts'), logLevel: 'warn' })
+  await build({ configFile: join(folder, 'vite.config.ts'), logLevel: 'warn', build: { license: { fileName: 'licenses.md' } } })
 }
 
 function takeLock() {
@@ -68,6 +68,7 @@ function isOlder() {
     filesOf(join(folder, name)),
   )
   return [
+    program,
     ...made,
     ...['money.ts', 'labels.ts'].map((name) => join(folder, '../src/core', name)),
   ].some((file) => statSync(file).mtimeMs > since)

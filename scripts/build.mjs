@@ -4,10 +4,12 @@
  * application can bundle it again. Types are checked by `npm run types`, not here.
  */
 import * as fs from 'node:fs'
+import { createRequire } from 'node:module'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { build } from 'rolldown'
 import { isolatedDeclarationSync } from 'rolldown/experimental'
 import { buildConsoleIfOlder } from './build-console.mjs'
+import { isBundled, licenseNotices } from './bundled-packages.mjs'
 
 const root = join(import.meta.dirname, '..')
 const source = (name) => join(root, 'src', `${name}.ts`)
@@ -47,12 +49,16 @@ function bundle(format, dir, names) {
   const replacements = {
     [source('server/console/page-files')]: embeddedConsole,
     [source('runtime/optional-packages')]: () => `export { requireOptional } from '#optional'`,
+    // Its require('util') would need import.meta.url, which an application's CommonJS bundle lacks.
+    // The package omits this file in browsers too.
+    [createRequire(import.meta.resolve('qs')).resolve('object-inspect/util.inspect.js')]: () =>
+      'module.exports = {}',
   }
   return build({
     input: Object.fromEntries(names.map((name) => [name, source(name)])),
     platform: 'node',
     transform: { target: 'node20.19' },
-    external: (id) => !id.startsWith('.') && !isAbsolute(id),
+    external: (id, importer) => !id.startsWith('.') && !isAbsolute(id) && !isBundled(id, importer),
     plugins: [{ name: 'replacements', load: (id) => replacements[id]?.() }],
     treeshake: { moduleSideEffects: 'no-external' },
     checks: { pluginTimings: false },
@@ -84,10 +90,12 @@ function declare() {
 }
 
 fs.rmSync(dist, { recursive: true, force: true })
-await bundle('esm', dist, [...entries, 'cli/main'])
+const { output } = await bundle('esm', dist, [...entries, 'cli/main'])
 // For loaders that cannot require() an ES module, such as Jest. Node itself uses the files above.
 await bundle('cjs', join(dist, 'cjs'), entries)
 write('cjs/package.json', '{ "type": "commonjs" }\n')
 for (const folder of ['.', 'cjs']) write(`${folder}/optional-packages.cjs`, optionalPackages)
+const consoleNotices = fs.readFileSync(join(await buildConsoleIfOlder(), 'licenses.md'), 'utf8')
+write('THIRD-PARTY-LICENSES.md', `${consoleNotices}\n${licenseNotices(output)}`)
 declare()
 fs.chmodSync(join(dist, 'cli/main.js'), 0o755)

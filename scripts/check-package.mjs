@@ -1,14 +1,15 @@
 /**
  * Packs the tarball, installs it into an empty project and runs a ten-line app from it, as a user would.
  */
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { tsImport } from 'tsx/esm/api'
 
 const root = join(import.meta.dirname, '..')
 const versions = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).devDependencies
+const mostPackages = 45
 const dir = mkdtempSync(join(tmpdir(), 'hookledger-package-'))
 const run = (command, args, options = {}) =>
   execFileSync(command, args, {
@@ -19,14 +20,20 @@ const run = (command, args, options = {}) =>
   })
 
 try {
-  const packed = JSON.parse(
-    run('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', dir], { cwd: root }),
-  )
+  run('npm', ['pack', '--silent', '--pack-destination', dir], { cwd: root })
+  const [tarball] = readdirSync(dir)
   writeFileSync(
     join(dir, 'package.json'),
     JSON.stringify({ name: 'empty-project', private: true, type: 'module' }),
   )
-  run('npm', ['install', '--no-audit', '--no-fund', `./${packed[0].filename}`, `pg@${versions.pg}`])
+  const install = ['install', '--no-audit', '--no-fund', `./${tarball}`, `pg@${versions.pg}`]
+  const { status, stderr } = spawnSync('npm', install, { cwd: dir, encoding: 'utf8' })
+  if (status !== 0 || stderr.includes('hookledger')) throw new Error(`npm install said: ${stderr}`)
+  const installed = run('npm', ['ls', '--all', '--parseable']).trim().split('\n').length - 1
+  if (installed > mostPackages) throw new Error(`it installs ${installed} packages with pg`)
+  const notices = readFileSync(join(dir, 'node_modules/hookledger/dist/THIRD-PARTY-LICENSES.md'))
+  for (const name of ['csv-parse', 'qs', 'side-channel', 'react'])
+    if (!notices.includes(`## ${name} `)) throw new Error(`the license of ${name} is missing`)
   writeFileSync(
     join(dir, 'hookledger.config.mjs'),
     `import { createHookledger, defineWorkflow, fulfill, orderId, money, stripe } from 'hookledger'
@@ -53,6 +60,16 @@ console.log(JSON.stringify(await hookledger.entitlements('user:1')))
 await hookledger.stop()
 `,
   )
+  writeFileSync(
+    join(dir, 'simulated.mjs'),
+    `import { simulateStripe } from 'hookledger/testing'
+const { options, close } = await simulateStripe()
+const request = { method: 'POST', body: new URLSearchParams('metadata[a]=1'), headers: { authorization: 'Bearer ' + options.apiKey } }
+const customer = await (await fetch(options.apiBase + '/v1/customers', request)).json()
+if (customer.metadata?.a !== '1') throw new Error(JSON.stringify(customer))
+await close()
+`,
+  )
   const hookledger = join(dir, 'node_modules', '.bin', 'hookledger')
   const server = await tsImport('../src/dev/postgres/start.ts', import.meta.url)
   const postgres = await server.startEmbeddedPostgres({ dataDir: join(dir, 'data') })
@@ -62,9 +79,11 @@ await hookledger.stop()
     const printed = run('node', ['app.mjs'], { env }).trim()
     if (!printed.includes('"entitlement":"pro"')) throw new Error(`the app printed ${printed}`)
     run(hookledger, ['audit'], { env })
-    console.log(
-      `the packed package works: ${packed[0].filename}, ${packed[0].files.length} files, ${Math.round(packed[0].size / 1024)} KB`,
-    )
+    // These two use the bundled packages.
+    writeFileSync(join(dir, 'orders.csv'), 'order,workflow,state\n2,sale,open\n')
+    run(hookledger, ['adopt', 'orders.csv', '--check'], { env })
+    run('node', ['simulated.mjs'])
+    console.log(`${tarball} works, and installs ${installed} packages with pg`)
   } finally {
     await postgres.stop()
   }

@@ -1,0 +1,26 @@
+/**
+ * The packages that the build copies into dist/. Each serves one file, and together they would add
+ * 23 packages to every install. Their licenses require that their notices go with the copy.
+ */
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+const bundled = ['csv-parse', 'qs']
+
+/** Whether an import names a bundled package, or is made by one. */
+export const isBundled = (id, importer) =>
+  bundled.includes(id) || importer?.includes('/node_modules/') === true
+
+/** The license of every package that has a module in these chunks. Throws if one has no license file. */
+export function licenseNotices(chunks) {
+  const folders = chunks
+    .flatMap((chunk) => chunk.moduleIds ?? [])
+    .flatMap((id) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? [])
+  const notices = [...new Set(folders)].map((folder) => {
+    const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+    const file = readdirSync(folder).find((each) => /^licen[cs]e/i.test(each))
+    if (file === undefined) throw new Error(`${name} has no license file: do not bundle it`)
+    return `## ${name} - ${version} (${license})\n\n${readFileSync(join(folder, file), 'utf8').trim()}\n`
+  })
+  return notices.sort().join('\n')
+}
