@@ -1,4 +1,7 @@
-/** Runs `npm start` in an empty data directory until the simulation has finished, asks it, and stops it. */
+/**
+ * Runs `npm start` in an empty data directory until the simulation has finished, asks it, and stops it.
+ * With `--report` it checks the full report instead of the summary.
+ */
 import { execFileSync, spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +11,12 @@ const root = join(import.meta.dirname, '..')
 const dataDir = mkdtempSync(join(tmpdir(), 'hookledger-start-'))
 const env = { ...process.env, HOOKLEDGER_DATA_DIR: dataDir, PORT: '' }
 const started = Date.now()
-const child = spawn('npm', ['start'], { cwd: root, env, stdio: ['ignore', 'pipe', 'inherit'] })
+const child = spawn('npm', ['start', '--', ...process.argv.slice(2)], { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe'] })
+let narrated = ''
+child.stderr.on('data', (chunk) => {
+  narrated += chunk
+  process.stderr.write(chunk)
+})
 const closed = new Promise((resolve) =>
   child.on('close', (code, signal) => resolve({ code, signal })),
 )
@@ -25,11 +33,19 @@ try {
   console.log(printed)
   if (!inTime) throw new Error('the simulation did not finish')
   console.log(`simulation finished after ${Math.round((Date.now() - started) / 1000)} s`)
-  for (const line of [
+  if (/^\{|\b0001_/m.test(printed + narrated)) throw new Error('it printed JSON or migration names')
+  const summary = [
+    /^The demo shop handled 322 sales and [1-9]\d* subscriptions /m,
+    /^ {2}[1-9]\d* webhooks never came\. /m,
+    /^ {2}The email service failed [1-9]\d* times\. /m,
+    /^ {2}Someone edited 6 orders /m,
+    /\n\n(?:.+\n){6}\n(?:.+\n){4}simulation finished\n$/,
+  ]
+  const report = [
     /^ {2}simulated +\d+ orders and \d+ subscriptions of the shop, [1-9]\d* organizations in /m,
     /^ {2}catalogue +22 sales to 20 buyers, 8 with access /m,
     /^ {2}credits +9600 tokens spent on 32 jobs, .*; 19900 left$/m,
-    /^ {2}subscriptions +[1-9]\d* of [1-9]\d* organizations: .*\d+ active.*; [1-9]\d* seats, [1-9]\d* credits$/m,
+    /^ {2}subscriptions +[1-9]\d* started by [1-9]\d* organizations: .*\d+ active.*; [1-9]\d* seats, [1-9]\d* credits$/m,
     /^ {2}fetches +[1-9]\d* events caused [1-9]\d* requests to the provider$/m,
     /^ {2}emails +\d+ operations, \d+ calls, \d+ arrived, each exactly once$/m,
     /^ {2}mail faults +.*\d+ times 429.*; after sending: \d+ times 500, \d+ lost responses, \d+ timeouts$/m,
@@ -39,7 +55,8 @@ try {
     /^ {2}tampered with +6 orders changed by SQL: all detected$/m,
     /^ {2}compared +every other order and every subscription matches .*, and the mail service logged each email once$/m,
     /^ {2}audit +every guarantee holds; \d+ rows covered by open findings$/m,
-  ]) {
+  ]
+  for (const line of process.argv.includes('--report') ? report : summary) {
     if (!line.test(printed)) throw new Error(`the summary does not say ${line}`)
   }
   const ask = (...args) =>
@@ -54,7 +71,9 @@ try {
     const { total, processed, dead } = events
     return JSON.stringify({ total, processed, dead, orders, findings })
   }
-  const [, followed] = /explain (sub_\w+) /.exec(printed) ?? []
+  const { url, providerUrl } = JSON.parse(readFileSync(join(dataDir, 'dev.json'), 'utf8'))
+  const active = await (await fetch(`${url}/api/orders?workflow=saas&state=active`)).json()
+  const [, followed = active.items.at(-1).order_id] = /explain (sub_\w+) /.exec(printed) ?? []
   const story = ask('explain', followed)
   console.log(story)
   for (const line of [
@@ -87,7 +106,6 @@ try {
   if (left.length > 0) throw new Error(`not repaired: ${JSON.stringify(left)}`)
   console.log(ask('audit'))
   console.log(ask('status'))
-  const { url, providerUrl } = JSON.parse(readFileSync(join(dataDir, 'dev.json'), 'utf8'))
   const checkout = await fetch(providerUrl, { method: 'POST', body: 'product=pack' })
   const store = await fetch(checkout.url, { method: 'POST', body: 'action=pay' })
   // each request waits a few seconds for pending events

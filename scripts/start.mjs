@@ -1,6 +1,16 @@
 /** `npm start`: `hookledger dev` on the demo shop, with the simulation; `npm start -- --no-simulate` without. */
 import { fileURLToPath } from 'node:url'
 
+try {
+  for (const name of ['tsx', 'vite', 'pg']) import.meta.resolve(name)
+} catch {
+  console.error('The dependencies are not installed. Run: npm ci && npm start')
+  process.exit(1)
+}
+// Compiling the source and the console takes a while, and prints nothing.
+if (!process.argv.includes('--quiet'))
+  console.error('Starting a demo shop with its own PostgreSQL and a simulated Stripe...')
+
 const command = fileURLToPath(new URL('hookledger.mjs', import.meta.url))
 // the worker process runs what this one is said to run: the command line, not this script again
 process.argv = [process.argv[0], command, 'dev', '--simulate', ...process.argv.slice(2)]

@@ -281,7 +281,7 @@ describe('the emails of hookledger dev', () => {
   afterAll(() => removeDataDir(ownDir))
 
   async function simulating(orders: number): Promise<{ process: Spawned; at: DevJson }> {
-    const process = spawned(['dev', '--simulate', '--orders', String(orders)], {
+    const process = spawned(['dev', '--simulate', '--report', '--orders', String(orders)], {
       HOOKLEDGER_DATA_DIR: ownDir,
     })
     return { process, at: await untilReady(process, ownDir) }

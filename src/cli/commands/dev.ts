@@ -23,6 +23,10 @@ export const devCommand: CommandDef = command(
       description: 'Simulate this many orders (default: 300)',
       valueHint: 'N',
     },
+    report: {
+      type: 'boolean',
+      description: "Print the simulation's full report (default: a summary)",
+    },
     port: {
       type: 'string',
       description: `Listen on this port (default: PORT, else ${defaultPort} or a free one)`,
@@ -55,6 +59,7 @@ export const devCommand: CommandDef = command(
       host,
       forwardTo,
       console: args.console !== false,
+      report: args.report === true,
       simulated: args.simulate === true ? ordersOf(args.orders) : null,
     })
   },

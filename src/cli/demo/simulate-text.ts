@@ -128,7 +128,7 @@ function teamLines(teams: TeamsReport): string[][] {
   return [
     [
       '  subscriptions',
-      `${teams.subscriptions} of ${plural(teams.organizations, 'organization')}: ${list(states)}; ${plural(teams.seats, 'seat')}, ${plural(teams.credits, 'credit')}`,
+      `${teams.subscriptions} started by ${plural(teams.organizations, 'organization')}: ${list(states)}; ${plural(teams.seats, 'seat')}, ${plural(teams.credits, 'credit')}`,
     ],
     [
       '  fetches',
@@ -185,16 +185,20 @@ function whatWasFound({ now, reconciliation }: SimulationReport, style: Style): 
   ]
 }
 
-function whatHolds(
-  { differences, catalogue, teams, emails, audit, reconciliation }: SimulationReport,
-  style: Style,
-): string[][] {
-  const all = [
+/** Everything on which the database disagrees with the simulated services. */
+export function differencesIn(report: SimulationReport): string[] {
+  const { differences, catalogue, teams, emails } = report
+  return [
     ...differences,
     ...(catalogue?.differences ?? []),
     ...(teams?.differences ?? []),
     ...emails.differences,
   ]
+}
+
+function whatHolds(report: SimulationReport, style: Style): string[][] {
+  const { teams, emails, audit, reconciliation } = report
+  const all = differencesIn(report)
   const known = audit.known === 0 ? '' : `; ${plural(audit.known, 'row')} covered by open findings`
   return [
     [

@@ -33,6 +33,7 @@ import {
   timeIn,
   type Seeded,
 } from '../../dev/demo/simulate-reconciliation.ts'
+import { simulationSummary } from './simulate-summary.ts'
 import { simulationText, type SimulationReport } from './simulate-text.ts'
 import { simulatedSources } from '../../dev/testing/stripe/simulated-sources.ts'
 
@@ -48,6 +49,8 @@ export interface SimulateOptions {
   /** Where the receiver and the shop's routes are. */
   readonly url: string
   readonly orders: number
+  readonly fullReport: boolean
+  readonly consoleUrl: string | undefined
   readonly signal: AbortSignal
 }
 
@@ -123,7 +126,9 @@ export async function simulate(options: SimulateOptions): Promise<void> {
   const seeded = { lost: result.lost, tampered }
   const report = await persistently(() => reportOf(options, result, seeded, past))
   out.result({ ...report, ...(catalogue && { catalogue }) }, (safe, style) =>
-    simulationText(safe, world.program, style),
+    options.fullReport
+      ? simulationText(safe, world.program, style)
+      : simulationSummary(safe, { program: world.program, consoleUrl: options.consoleUrl }, style),
   )
   out.text('simulation finished')
 }

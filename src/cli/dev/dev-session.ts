@@ -47,6 +47,8 @@ export interface DevOptions {
   readonly host: string
   /** How many orders to simulate; null for none. */
   readonly simulated: number | null
+  /** Whether the simulation ends with its full report. */
+  readonly report: boolean
   readonly console: boolean
   /** The app's webhook route, if it receives the simulated events itself. */
   readonly forwardTo: string | undefined
@@ -138,9 +140,10 @@ export class DevSession {
     serving.ready()
     const webhooks = options.forwardTo ?? `${serving.url}/webhooks/${stripeSource(project)}`
     const sender = deliverTo(provider, webhooks, this.#closing)
+    const consoleUrl = options.console ? `${serving.url}/console` : undefined
     this.#tellWhere({
       url: serving.url,
-      ...(options.console && { console_url: `${serving.url}/console` }),
+      ...(consoleUrl && { console_url: consoleUrl }),
       webhooks,
       database_url: databaseUrl,
       provider_url: provider.url,
@@ -148,8 +151,9 @@ export class DevSession {
       env_file: envFile,
       ...(sendsEmails(project) && { email_url: mail.url }),
     })
-    if (options.simulated !== null)
-      await this.#simulate(project, { provider, mail, sender, orders: options.simulated })
+    const { simulated: orders, report: fullReport } = options
+    if (orders !== null)
+      await this.#simulate(project, { provider, mail, sender, orders, fullReport, consoleUrl })
     serving.setLogLevel(this.#logLevel(false))
     await this.#shutdown.requested
     this.#out.note('stopping: finishing current work')
@@ -157,7 +161,7 @@ export class DevSession {
 
   async #simulate(
     project: Project,
-    played: Pick<SimulateOptions, 'provider' | 'mail' | 'sender' | 'orders'>,
+    played: Omit<SimulateOptions, 'out' | 'world' | 'project' | 'db' | 'url' | 'signal'>,
   ): Promise<void> {
     const { db, close } = connect(this.#world, project)
     const url = this.#serving?.url ?? ''
@@ -264,7 +268,7 @@ export class DevSession {
         partitionsAheadDays: limits.partitionsAheadDays,
       })
       if (applied.length > 0)
-        this.#out.note(`migrated schema ${db.schemaName}: ${applied.join(', ')}`)
+        this.#out.note(`database schema ${db.schemaName} is up to date`)
       await loaded.setup?.({ query: (text) => db.query({ text }) })
     } finally {
       await close()
@@ -277,11 +281,12 @@ export class DevSession {
 
   async #serve(project: Project, options: DevOptions): Promise<Serving> {
     const { stderr, environment } = this.#world
-    const pretty = stderr.isTTY === true
+    // A person reads the demo's output, also through a pipe.
+    const pretty = stderr.isTTY === true || (options.simulated !== null && !this.#out.json)
     const log = createLog({
       level: this.#logLevel(options.simulated !== null),
       pretty,
-      color: pretty && !environment.noColor,
+      color: stderr.isTTY === true && !environment.noColor,
     })
     this.#serving = await serve({
       world: this.#world,

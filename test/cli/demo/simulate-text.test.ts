@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { simulationSummary } from '../../../src/cli/demo/simulate-summary.ts'
 import type { MailReport } from '../../../src/dev/demo/simulate-mail.ts'
 import type { ReconciliationReport } from '../../../src/dev/demo/simulate-reconciliation.ts'
 import type { TeamsReport } from '../../../src/dev/demo/simulate-teams.ts'
@@ -40,6 +41,7 @@ function summary(
   more: Partial<MailReport> = {},
   url: string | null = 'http://x/emails',
   others: object = {},
+  render = (report) => simulationText(report, 'hookledger', style),
 ): string {
   const report = {
     counts: { orders: 3, subscriptions: 0, organizations: 0, deliveries: 4, events: 3 },
@@ -55,7 +57,7 @@ function summary(
     emails_url: url,
     ...others,
   }
-  return simulationText(report as unknown as SimulationReport, 'hookledger', style)
+  return render(report as unknown as SimulationReport)
 }
 
 describe('the summary of a simulation', () => {
@@ -99,7 +101,7 @@ describe('the summary of a simulation', () => {
   it('says what the subscriptions of organizations are, and what it took to know', () => {
     const text = summary({}, null, { teams })
     expect(text).toMatch(
-      /^ {2}subscriptions +3 of 2 organizations: 2 active, 1 past_due; 9 seats, 140 credits$/m,
+      /^ {2}subscriptions +3 started by 2 organizations: 2 active, 1 past_due; 9 seats, 140 credits$/m,
     )
     expect(text).toMatch(/^ {2}fetches +31 events caused 12 requests to the provider$/m)
     expect(text).toMatch(
@@ -145,5 +147,39 @@ describe('the summary of a simulation', () => {
     expect(text).toMatch(/^ {2}tampered with +1 order changed by SQL: 0 found$/m)
     expect(text).toMatch(/^ {2}audit +broken: effect_twice$/m)
     expect(text).not.toContain('repair plan')
+  })
+})
+
+describe('the short summary', () => {
+  const next = { program: 'hookledger', consoleUrl: 'http://x/console' }
+  const short = (others, mail = {}) =>
+    summary(mail, null, others, (report) => simulationSummary(report, next, style))
+
+  it('tells a correct run in about ten lines', () => {
+    const tampered = [{ order_id: '1007', trick: 'state_changed', finding_id: 'a1b320ef' }]
+    const text = short({
+      counts: { orders: 3, subscriptions: 1, duplicatedEvents: 2, reordered: 1 },
+      reconciliation: { ...reconciliation, lost: 4, recovered: 4, tampered },
+      catalogue: { sales: 2, differences: [], store_url: 'http://x/store' },
+      examples: ['1001'],
+    })
+    expect(text).toContain('5 sales and 1 subscription ')
+    expect(text).toContain('4 webhooks never came')
+    expect(text).toMatch(/console\n.*store\n.*hookledger explain 1001\n/)
+    expect(text.split('\n').filter(Boolean)).toHaveLength(10)
+  })
+
+  it.each([
+    [{ differences: ['order 1 is paid'] }],
+    [{ catalogue: { differences: ['user:1 has 3 tokens'] } }],
+    [{ audit: { holds: false, broken: ['effect_twice'], known: 0 } }],
+    [{ now: { ...now, events: { total: 3, dead: 1 } } }],
+    [{ reconciliation: { ...reconciliation, complete: false } }],
+    [{ reconciliation: { ...reconciliation, missing: ['evt_1'] } }],
+    [{ reconciliation: { ...reconciliation, tampered: [{ finding_id: null }] } }],
+    [{}, { differences: ['email op-1 arrived 2 times'] }],
+    [{}, { service: null, states: { sent: 2, dead: 1 } }],
+  ])('gives way to the full report after %j', (others, mail = {}) => {
+    expect(short(others, mail)).toBe(summary(mail, null, others))
   })
 })
