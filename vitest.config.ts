@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { fileTimes } from './test/support/file-times.ts'
 
 const local = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
 const { exports } = JSON.parse(readFileSync(local('package.json'), 'utf8')) as {
@@ -62,6 +63,7 @@ export default defineConfig({
   test: {
     maxWorkers: Math.min(availableParallelism(), 6),
     isolate: false,
+    reporters: ['default', fileTimes],
     setupFiles: ['test/support/reset.ts'],
     experimental: { fsModuleCache: true, fsModuleCachePath: local('.build/cache') },
     // Timeouts only end a test that hangs. They are no measure of speed.
@@ -89,7 +91,7 @@ export default defineConfig({
       project('browser', ['test/**/*.e2e.test.ts']),
       project('alerts', ['test/**/*.prom.test.ts']),
       project('infrastructure', ['test/**/*.infra.test.ts'], { testTimeout: 240_000, ...after(2) }),
-      project('long', ['test/**/*.long.crash.test.ts'], { testTimeout: 600_000 }),
+      project('long', ['test/**/*.long.crash.test.ts'], { testTimeout: 600_000, ...after(1) }),
     ],
   },
 })

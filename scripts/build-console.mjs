@@ -42,7 +42,11 @@ export async function buildConsoleIfOlder() {
 async function buildConsole() {
   process.env.NODE_ENV = 'production'
   const { build } = await import('vite')
-  await build({ configFile: join(folder, 'vite.config.ts'), logLevel: 'warn', build: { license: { fileName: 'licenses.md' } } })
+  await build({
+    configFile: join(folder, 'vite.config.ts'),
+    logLevel: 'warn',
+    build: { license: { fileName: 'licenses.md' } },
+  })
 }
 
 function takeLock() {

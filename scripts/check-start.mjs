@@ -11,7 +11,11 @@ const root = join(import.meta.dirname, '..')
 const dataDir = mkdtempSync(join(tmpdir(), 'hookledger-start-'))
 const env = { ...process.env, HOOKLEDGER_DATA_DIR: dataDir, PORT: '' }
 const started = Date.now()
-const child = spawn('npm', ['start', '--', ...process.argv.slice(2)], { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe'] })
+const child = spawn('npm', ['start', '--', ...process.argv.slice(2)], {
+  cwd: root,
+  env,
+  stdio: ['ignore', 'pipe', 'pipe'],
+})
 let narrated = ''
 child.stderr.on('data', (chunk) => {
   narrated += chunk

@@ -10,6 +10,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { mutants } from '../../campaign/mutants.ts'
 import type { CampaignRecord } from '../../campaign/record.ts'
 import { compiled } from '../support/compiled.ts'
+import { sampled, sized } from '../support/size.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'hookledger-campaign-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -39,18 +40,22 @@ const broken = ({ violations }: CampaignRecord): string[] => [
   ...new Set(violations.map(({ invariant }) => invariant)),
 ]
 
+const size = sized({ small: ['--seconds', '20', '--orders', '30'], full: [] })
+
 describe('a campaign', () => {
   it('of the product as it is breaks nothing, and something happened in it', async () => {
-    const { code, record } = await run('--seed', 'long')
+    const { code, record } = await run('--seed', 'long', ...size)
     expect(record.violations).toEqual([])
     expect(code).toBe(0)
   })
 
-  it.each([
-    ['acknowledges-first', /^I1_/],
-    ['sends-anew', /^I8_mail_differs$/],
-    ['never-reconciles', /^L2_not_here$/],
-  ] as const)('of a product that %s is broken, and says by what', async (mutant, invariant) => {
+  it.each(
+    sampled(1, [
+      ['acknowledges-first', /^I1_/],
+      ['sends-anew', /^I8_mail_differs$/],
+      ['never-reconciles', /^L2_not_here$/],
+    ] as const),
+  )('of a product that %s is broken, and says by what', async (mutant, invariant) => {
     expect(mutants).toContain(mutant)
     const { code, record } = await run(
       ...[

@@ -61,7 +61,9 @@ async function openCopy() {
     cli: (directory, ...args) => runCliIn(directory, [...args, ...config], env),
     states: (view) => column(`select distinct state from ${view} order by 1`),
     balances: async () =>
-      Object.fromEntries(await rows('select substr(subject, 6), balance::int from credit_balances')),
+      Object.fromEntries(
+        await rows('select substr(subject, 6), balance::int from credit_balances'),
+      ),
     async startWorker(directory) {
       // The lease of the process that died is not worth waiting for.
       await pool.query(`update outbox_operations set leased_until = now() where state = 'sending'`)
@@ -84,7 +86,14 @@ async function finish({ column, cli, states, balances }, worker, directory) {
   const reason = ['--reason', 'fixed']
   await cli(directory, 'dead', 'replay', '--all', ...reason)
   await cli(directory, 'outbox', 'retry', '--destination', 'billing-hooks', ...reason)
-  await cli(directory, 'subject', 'link', fixture.sales.untagged.customer, 'user:untagged', ...reason)
+  await cli(
+    directory,
+    'subject',
+    'link',
+    fixture.sales.untagged.customer,
+    'user:untagged',
+    ...reason,
+  )
   worker.send([...fixture.withheld, ...laterEvents], 20)
 
   await expect.poll(balances, patiently).toEqual(balancesFinished)
@@ -100,9 +109,9 @@ async function finish({ column, cli, states, balances }, worker, directory) {
   const paid = await column(`select substr(subject, 6) from public.hooks where hook = 'paid'`)
   expect(new Set(paid)).toEqual(new Set(Object.keys(balancesFinished)))
   const withoutAccess = ['annual', 'canceled', 'debt', 'lost', 'partial']
-  expect(
-    new Set(await column('select substr(subject, 6) from current_entitlements')),
-  ).toEqual(new Set([...paid, 'friend'].filter((name) => !withoutAccess.includes(name))))
+  expect(new Set(await column('select substr(subject, 6) from current_entitlements'))).toEqual(
+    new Set([...paid, 'friend'].filter((name) => !withoutAccess.includes(name))),
+  )
   expect(JSON.parse(await cli(current, 'audit', '--json'))).toMatchObject({ holds: true })
 }
 

@@ -4,8 +4,12 @@
  */
 import { describe, expect, it } from 'vitest'
 import { broken, catchingCases, drill } from '../support/drilled-examples.ts'
+import { sampled } from '../support/size.ts'
 
-const slow = broken.filter(([, , , only]) => only !== 'pure')
+const slow = sampled(
+  2,
+  broken.filter(([, , , only]) => only !== 'pure'),
+)
 
 describe('a broken example', () => {
   it.each(slow)('%s is caught as %s', async (name, fault, promise, only) => {
@@ -23,7 +27,10 @@ describe('a broken example', () => {
 
 describe('the same shop with nothing broken', () => {
   it('passes what catches the others', async () => {
-    const { code, report } = await drill('right', Object.values(catchingCases).join(','))
+    const { code, report } = await drill(
+      'right',
+      slow.map(([name]) => catchingCases[name]).join(','),
+    )
     expect(report.faults).toEqual([])
     expect(report.cases.every(({ exercised }) => exercised)).toBe(true)
     expect(code).toBe(0)

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { startDriver } from '../support/failpoint-process.ts'
 import { createProbe, probe, probeWorkflow, until, type Probe } from '../support/probe.ts'
+import { sized } from '../support/size.ts'
 
-const backlog = 100_000
+const backlog = sized({ small: 10_000, full: 100_000 })
 /** Everything that waits is decided within this, and so is what came last. */
 const patienceMs = 250_000
 
@@ -23,7 +24,7 @@ async function fill({ pool }: Probe): Promise<void> {
     await pool.query(statement)
 }
 
-it('a backlog of 100,000 events holds up no answer to honest senders, and all of it is decided once', async () => {
+it('a large backlog holds up no answer to honest senders, and all of it is decided once', async () => {
   const bench = await createProbe({ workflows: [probeWorkflow()] })
   const count = async (text: string): Promise<number> =>
     (await bench.rows<{ n: number }>(`select count(*)::int as n from ${text}`))[0]?.n ?? 0
@@ -45,7 +46,7 @@ it('a backlog of 100,000 events holds up no answer to honest senders, and all of
       )
       await sleep(50)
     }
-    expect(live).toBeGreaterThan(100)
+    expect(live).toBeGreaterThan(backlog / 1000)
     await until(
       () => count(`orders where state = 'paid' and order_id like 'live-%'`),
       (paid) => paid === live,

@@ -1,6 +1,7 @@
 import { describe, it } from 'vitest'
 import { faultActions, type FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { playReceiverFaults, playWorkerFaults } from '../support/fault-cases.ts'
+import { sampled } from '../support/size.ts'
 
 const cases = (letter: 'R' | 'W', last: number): [string, FaultAction][] =>
   Array.from({ length: last + 1 }, (_, step) => `${letter}${step}`).flatMap((step) =>
@@ -8,7 +9,7 @@ const cases = (letter: 'R' | 'W', last: number): [string, FaultAction][] =>
   )
 
 describe('a worker', () => {
-  it.each(cases('W', 7))('comes to the same after %s %s', async (step, action) => {
+  it.each(sampled(2, cases('W', 7)))('comes to the same after %s %s', async (step, action) => {
     await playWorkerFaults([`${step}:2:${action}`], action)
   })
 })
@@ -20,7 +21,7 @@ describe('a worker that is stopped in its transaction', () => {
 })
 
 describe('a receiver', () => {
-  it.each(cases('R', 10))('comes to the same after %s %s', async (step, action) => {
+  it.each(sampled(2, cases('R', 10)))('comes to the same after %s %s', async (step, action) => {
     await playReceiverFaults([`${step}:3:${action}`], action)
   })
 })

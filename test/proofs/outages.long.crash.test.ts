@@ -7,9 +7,12 @@ import { startPostgresForCrashTest } from '../support/crash-postgres.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { hourOfTraffic, recovery, sendAll, showFigures } from '../support/outage.ts'
 import { createReconcileProof, type ReconcileProof } from '../support/reconcile-proof.ts'
+import { sized } from '../support/size.ts'
 
 /** Passes come so often that none has to be waited for. */
 const options = { reconcile: { everyMs: 1000, lagMs: 0, callsPerSecond: 10_000 } }
+
+const orders = sized({ small: 40, full: 250 })
 
 const closing: (() => Promise<unknown>)[] = []
 afterEach(async () => {
@@ -27,7 +30,7 @@ async function shop(
 describe('an hour of traffic', () => {
   it('is decided when the worker comes back, and nothing of it is found missing', async () => {
     const proof = await shop()
-    const world = hourOfTraffic('worker')
+    const world = hourOfTraffic('worker', orders)
     proof.ask(world.double)
     const statuses = await sendAll(proof, world)
     expect(new Set(statuses)).toEqual(new Set([200]))
@@ -45,14 +48,14 @@ describe('an hour of traffic', () => {
 
   it('is found at the provider when the endpoint was off, all of it', async () => {
     const proof = await shop()
-    const world = hourOfTraffic('endpoint')
+    const world = hourOfTraffic('endpoint', orders)
     const endedAt = performance.now()
     proof.ask(world.double)
     await proof.hookledger.start()
     const measured = await recovery(proof, world, { accepted: 0, fate: 'dropped', endedAt })
     showFigures('endpoint off', measured)
     expect(measured.wrong).toEqual([])
-    expect(measured.findings['event_missing closed']).toBeGreaterThan(500)
+    expect(measured.findings['event_missing closed']).toBeGreaterThan(2 * orders)
   })
 
   it('is answered 503 while PostgreSQL is off, and found at the provider by the same process once it is back', async () => {
@@ -77,18 +80,18 @@ describe('an hour of traffic', () => {
         drop: async () => void (await Promise.all(pools.map((pool) => pool.end()))),
       },
     })
-    const world = hourOfTraffic('database')
+    const world = hourOfTraffic('database', orders)
     proof.ask(world.double)
     await proof.hookledger.start()
     await server.kill()
     // each of them waits for as long as a sender would
-    const statuses = await sendAll(proof, world, 128)
+    const statuses = await sendAll(proof, world, sized({ small: 64, full: 128 }))
     expect(new Set(statuses)).toEqual(new Set([503]))
     await server.restart()
     const endedAt = performance.now()
     const measured = await recovery(proof, world, { accepted: 0, fate: 'dropped', endedAt })
     showFigures('PostgreSQL off', measured)
     expect(measured.wrong).toEqual([])
-    expect(measured.findings['event_missing closed']).toBeGreaterThan(500)
+    expect(measured.findings['event_missing closed']).toBeGreaterThan(2 * orders)
   })
 })

@@ -1,13 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import { playCampaign } from '../support/reconcile-campaign.ts'
 import { seedNames } from '../support/reconcile-seeds.ts'
+import { sized } from '../support/size.ts'
 
-describe('a thousand histories of which a shop was told only a part', () => {
+const size = sized({ small: 100, full: 1000 })
+
+describe('many histories of which a shop was told only a part', () => {
   it('have everything found by one pass, nothing invented, nothing changed by a second one, and are mended by repairs', async () => {
-    const { histories, sown, fates } = await playCampaign({ histories: 1000, withinMs: 550_000 })
-    expect(histories).toBeGreaterThanOrEqual(1000)
+    const { histories, sown, fates } = await playCampaign({ histories: size, withinMs: 550_000 })
+    expect(histories).toBeGreaterThanOrEqual(size)
     expect([...sown].sort()).toEqual([...seedNames].sort())
-    expect(fates.get('dropped')).toBeGreaterThan(500)
-    expect(fates.get('hidden')).toBeGreaterThan(500)
+    expect(fates.get('dropped')).toBeGreaterThan(size / 2)
+    expect(fates.get('hidden')).toBeGreaterThan(size / 2)
   }, 600_000)
 })

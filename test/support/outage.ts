@@ -28,8 +28,8 @@ export interface Recovery {
 }
 
 /** An hour in which the provider did its part. */
-export function hourOfTraffic(seed: string): World {
-  return makeWorld(seed, ordersAnHour, { lossy: 0, dropped: 0, hidden: 0, seeded: 0 })
+export function hourOfTraffic(seed: string, orders: number = ordersAnHour): World {
+  return makeWorld(seed, orders, { lossy: 0, dropped: 0, hidden: 0, seeded: 0 })
 }
 
 /** Sends deliveries of the hour, all of them or the first `most`; the statuses that they were answered with. */

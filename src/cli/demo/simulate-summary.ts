@@ -22,7 +22,8 @@ export function simulationSummary(report: SimulationReport, next: NextSteps, sty
   const { lost, tampered } = reconciliation
   const faults = [
     `${plural(counts.duplicatedEvents, 'webhook')} came more than once and ${counts.reordered} out of order. Each counted once.`,
-    lost > 0 && `${plural(lost, 'webhook')} never came. Hookledger recovered every one from Stripe.`,
+    lost > 0 &&
+      `${plural(lost, 'webhook')} never came. Hookledger recovered every one from Stripe.`,
     mailFaults > 0 &&
       `The email service failed ${plural(mailFaults, 'time')}. Every email arrived exactly once.`,
     tampered.length > 0 &&

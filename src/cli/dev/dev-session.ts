@@ -267,8 +267,7 @@ export class DevSession {
         environment,
         partitionsAheadDays: limits.partitionsAheadDays,
       })
-      if (applied.length > 0)
-        this.#out.note(`database schema ${db.schemaName} is up to date`)
+      if (applied.length > 0) this.#out.note(`database schema ${db.schemaName} is up to date`)
       await loaded.setup?.({ query: (text) => db.query({ text }) })
     } finally {
       await close()

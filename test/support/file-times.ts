@@ -1,0 +1,30 @@
+/** A reporter that records how long each test file took, and prints the slowest. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import type { Reporter, TestModule } from 'vitest/node'
+
+const root = join(import.meta.dirname, '../..')
+const shown = 15
+
+export const fileTimes: Reporter = {
+  onTestRunEnd(modules) {
+    // A run of a few files already shows their times, and must not replace a whole record.
+    if (modules.length <= shown) return
+    const lines = modules
+      .toSorted((a, b) => secondsOf(b) - secondsOf(a))
+      .map((each) =>
+        [secondsOf(each).toFixed(1), each.project.name, relative(root, each.moduleId)].join('\t'),
+      )
+    const projects = [...new Set(modules.map(({ project }) => project.name))].sort()
+    const file = `.build/test-times/${projects.join('+')}.tsv`
+    mkdirSync(join(root, '.build/test-times'), { recursive: true })
+    writeFileSync(join(root, file), `${lines.join('\n')}\n`)
+    const slowest = lines.slice(0, shown).join('\n')
+    process.stdout.write(`\nSlowest files, in seconds (all are in ${file}):\n${slowest}\n`)
+  },
+}
+
+function secondsOf(module: TestModule): number {
+  const { setupDuration, collectDuration, duration } = module.diagnostic()
+  return (setupDuration + collectDuration + duration) / 1000
+}

@@ -1,0 +1,17 @@
+/**
+ * The size of the `.long.crash` tests. They are small unless HOOKLEDGER_TEST_SIZE is `full`, so that
+ * CI can run them all. HOOKLEDGER_ROUND selects another sample of their cases.
+ */
+import fc from 'fast-check'
+
+const isFull = process.env['HOOKLEDGER_TEST_SIZE'] === 'full'
+const seed = Number(process.env['HOOKLEDGER_ROUND'] ?? 1)
+
+export const sized = <T>({ small, full }: { small: T; full: T }): T => (isFull ? full : small)
+
+/** All cases at full size, otherwise a seeded sample of `count`. */
+export function sampled<T>(count: number, cases: readonly T[]): readonly T[] {
+  if (isFull) return cases
+  const subsets = fc.subarray([...cases], { minLength: count, maxLength: count })
+  return fc.sample(subsets, { seed, numRuns: 1, unbiased: true })[0] as T[]
+}
