@@ -35,26 +35,25 @@ async function render(): Promise<string> {
   return [
     '/** Made by scripts/make-console-types.ts from the table of routes. */',
     'export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }',
-    await routeTypes('Requests', 'input', ({ params, query, body }) => ({
+    await routeTypes('Requests', ({ params, query, body }) => ({
       params: params ?? typed('Record<string, never>'),
       query: query ?? typed('Record<string, never>'),
       body: body ?? typed('undefined'),
     })),
-    await routeTypes('Responses', 'output', ({ answer }) => ({ answer: answer ?? z.unknown() })),
+    await routeTypes('Responses', ({ answer }) => ({ answer: answer ?? z.unknown() })),
   ].join('\n')
 }
 
 /** Renders an interface with one property per route. */
 async function routeTypes(
   name: string,
-  io: 'input' | 'output',
   partsOf: (shape: (typeof apiRoutes)[number]['shape']) => Record<string, z.ZodType>,
 ): Promise<string> {
   const routes = apiRoutes
     .map(({ method, path, shape }) => [`${method} ${path}`, z.object(partsOf(shape))] as const)
     .sort(([a], [b]) => (a < b ? -1 : 1))
   const schema = z.toJSONSchema(z.object(Object.fromEntries(routes)), {
-    io,
+    io: 'input',
     target: 'draft-7',
     unrepresentable: 'any',
   })

@@ -1117,6 +1117,85 @@ interface Responses {
   }
   'GET /events/{source}/{event_id}': {
     answer: {
+      decisions: {
+        decision_id: string
+        event_key: string | null
+        order_id: string | null
+        kind: string
+        final: boolean
+        from_state: string | null
+        to_state: string | null
+        reason: string
+        evidence: unknown
+        workflow_version: string | null
+        actor: string
+        attempts: number
+        decided_at: string
+      }[]
+      effects: {
+        effect_type: string
+        effect_reference: string
+        amount: string | null
+        currency: string | null
+        payment_id: string | null
+        data: unknown
+        decision_id: string
+        recorded_at: string
+      }[]
+      findings: {
+        finding_id: string
+        class: string
+        kind: string
+        severity: string
+        state: string
+        owner: string
+        order_id: string | null
+        event_key: string | null
+        event_id: string | null
+        event_type: string | null
+        evidence: unknown
+        record: {
+          kind: string
+          id: string
+          account: string
+        } | null
+        due_at: string
+        overdue: boolean
+        first_seen_at: string
+        last_seen_at: string
+        closed_at: string | null
+        closed_because: string | null
+        dismissed_until: string | null
+        times_seen: number
+      }[]
+      looks: {
+        source: string
+        kind: string
+        object_id: string
+        sent: string
+        answered: string
+        applied: string
+        decision_id: string | null
+        answered_at: string | null
+        waiting: number
+        asked_at: string | null
+        next_request_at: string | null
+        attempts: number
+        last_error: string | null
+      }[]
+      answers: {
+        evidence_id: string
+        source: string
+        kind: string
+        object_id: string
+        number: string
+        is_found: boolean
+        is_late: boolean
+        requested_at: string
+        fetched_at: string
+        body_sha256: string
+        body_bytes: number
+      }[]
       event: {
         event_key: string
         source: string
@@ -1161,31 +1240,6 @@ interface Responses {
           id: string
         } | null
       }[]
-      decisions: {
-        decision_id: string
-        event_key: string | null
-        order_id: string | null
-        kind: string
-        final: boolean
-        from_state: string | null
-        to_state: string | null
-        reason: string
-        evidence: unknown
-        workflow_version: string | null
-        actor: string
-        attempts: number
-        decided_at: string
-      }[]
-      effects: {
-        effect_type: string
-        effect_reference: string
-        amount: string | null
-        currency: string | null
-        payment_id: string | null
-        data: unknown
-        decision_id: string
-        recorded_at: string
-      }[]
       operations: {
         operation_id: string
         sequence: string
@@ -1197,7 +1251,6 @@ interface Responses {
         decision_id: string | null
         state: string
         promise: string
-        promise_text: string
         key: string
         key_generation: number
         attempts: number
@@ -1240,60 +1293,7 @@ interface Responses {
           text: string
           asks: boolean
         }
-      }[]
-      findings: {
-        finding_id: string
-        class: string
-        kind: string
-        severity: string
-        state: string
-        owner: string
-        order_id: string | null
-        event_key: string | null
-        event_id: string | null
-        event_type: string | null
-        evidence: unknown
-        record: {
-          kind: string
-          id: string
-          account: string | null
-        } | null
-        due_at: string
-        overdue: boolean
-        first_seen_at: string
-        last_seen_at: string
-        closed_at: string | null
-        closed_because: string | null
-        dismissed_until: string | null
-        times_seen: number
-      }[]
-      looks: {
-        source: string
-        kind: string
-        object_id: string
-        sent: string
-        answered: string
-        applied: string
-        decision_id: string | null
-        answered_at: string | null
-        waiting: number
-        asked_at: string | null
-        next_request_at: string | null
-        attempts: number
-        last_error: string | null
-      }[]
-      answers: {
-        evidence_id: string
-        source: string
-        kind: string
-        object_id: string
-        number: string
-        is_found: boolean
-        is_late: boolean
-        requested_at: string
-        fetched_at: string
-        body_sha256: string
-        body_bytes: number
+        promise_text: string
       }[]
       caused_by: {
         kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
@@ -1432,7 +1432,7 @@ interface Responses {
         record: {
           kind: string
           id: string
-          account: string | null
+          account: string
         } | null
         due_at: string
         overdue: boolean
@@ -1647,7 +1647,6 @@ interface Responses {
         decision_id: string | null
         state: string
         promise: string
-        promise_text: string
         key: string
         key_generation: number
         attempts: number
@@ -1690,6 +1689,7 @@ interface Responses {
           text: string
           asks: boolean
         }
+        promise_text: string
       }
       caused: {
         event_id: string
@@ -1712,7 +1712,7 @@ interface Responses {
         record: {
           kind: string
           id: string
-          account: string | null
+          account: string
         } | null
         due_at: string
         overdue: boolean
@@ -1772,7 +1772,6 @@ interface Responses {
   }
   'GET /orders/{order_id}': {
     answer: {
-      order_id: string
       order: {
         order_id: string
         workflow: string
@@ -1790,67 +1789,6 @@ interface Responses {
           name: string
         }[]
       } | null
-      why: {
-        state: string
-        since: string | null
-        text: string
-        decision_id: string | null
-        event: {
-          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
-          id: string
-        } | null
-      } | null
-      refused: {
-        at: string
-        decision_id: string
-        event: {
-          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
-          id: string
-        } | null
-        event_type: string | null
-        verdict: 'refused' | 'waits'
-        from_state: string | null
-        to_state: string | null
-        reason: string
-        finding_ids: string[]
-      }[]
-      open: {
-        about: {
-          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
-          id: string
-        } | null
-        text: string
-        at: string | null
-        asks: boolean
-      }[]
-      timeline: {
-        at: string
-        what:
-          | 'arrived'
-          | 'redelivered'
-          | 'decided'
-          | 'recorded'
-          | 'called'
-          | 'looked'
-          | 'found'
-          | 'repaired'
-          | 'verified'
-          | 'closed'
-          | 'acted'
-        text: string
-        details: string[]
-        event_id: string | null
-        decision_id: string | null
-        links: {
-          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
-          id: string
-        }[]
-        figures: {
-          name: string
-          amount: string
-          currency: string
-        }[]
-      }[]
       events: {
         event_key: string
         source: string
@@ -1923,7 +1861,6 @@ interface Responses {
         decision_id: string | null
         state: string
         promise: string
-        promise_text: string
         key: string
         key_generation: number
         attempts: number
@@ -1966,6 +1903,7 @@ interface Responses {
           text: string
           asks: boolean
         }
+        promise_text: string
       }[]
       findings: {
         finding_id: string
@@ -1982,7 +1920,7 @@ interface Responses {
         record: {
           kind: string
           id: string
-          account: string | null
+          account: string
         } | null
         due_at: string
         overdue: boolean
@@ -1992,21 +1930,6 @@ interface Responses {
         closed_because: string | null
         dismissed_until: string | null
         times_seen: number
-      }[]
-      repairs: {
-        repair_id: string
-        finding_id: string
-        finding_kind: string
-        order_id: string | null
-        plan: unknown
-        reason: string
-        actor: string
-        database_role: string
-        previous_state: unknown
-        new_state: unknown
-        decision_id: string | null
-        applied_at: string
-        verified_at: string | null
       }[]
       acts: {
         act: string
@@ -2043,6 +1966,21 @@ interface Responses {
         body_sha256: string
         body_bytes: number
       }[]
+      repairs: {
+        repair_id: string
+        finding_id: string
+        finding_kind: string
+        order_id: string | null
+        plan: unknown
+        reason: string
+        actor: string
+        database_role: string
+        previous_state: unknown
+        new_state: unknown
+        decision_id: string | null
+        applied_at: string
+        verified_at: string | null
+      }[]
       runs: {
         run_id: string
         source: string
@@ -2061,6 +1999,68 @@ interface Responses {
         finished_at: string | null
       }[]
       omitted_decisions: number
+      order_id: string
+      why: {
+        state: string
+        since: string | null
+        text: string
+        decision_id: string | null
+        event: {
+          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
+          id: string
+        } | null
+      } | null
+      refused: {
+        at: string
+        decision_id: string
+        event: {
+          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
+          id: string
+        } | null
+        event_type: string | null
+        verdict: 'refused' | 'waits'
+        from_state: string | null
+        to_state: string | null
+        reason: string
+        finding_ids: string[]
+      }[]
+      open: {
+        about: {
+          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
+          id: string
+        } | null
+        text: string
+        at: string | null
+        asks: boolean
+      }[]
+      timeline: {
+        at: string
+        what:
+          | 'arrived'
+          | 'redelivered'
+          | 'decided'
+          | 'recorded'
+          | 'called'
+          | 'looked'
+          | 'found'
+          | 'repaired'
+          | 'verified'
+          | 'closed'
+          | 'acted'
+        text: string
+        details: string[]
+        event_id: string | null
+        decision_id: string | null
+        links: {
+          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
+          id: string
+        }[]
+        figures: {
+          name: string
+          amount: string
+          currency: string
+        }[]
+      }[]
     }
   }
   'GET /orders/{order_id}/graph': {
@@ -2102,9 +2102,38 @@ interface Responses {
   }
   'GET /overview': {
     answer: {
+      checkpoints: {
+        source: string
+        kind: string
+        through: string
+        age_ms: number
+        moved_at: string
+        in_work: boolean
+        deep_at: string | null
+      }[]
+      runs: {
+        run_id: string
+        source: string
+        how: string
+        actor: string
+        state: string
+        coverage: unknown
+        calls: number
+        injected: number
+        opened: number
+        closed: number
+        repaired: number
+        error: string | null
+        started_at: string
+        seen_at: string
+        finished_at: string | null
+      }[]
+      repairs: {
+        applied: number
+        unverified: number
+        oldest_unverified_age_ms: number | null
+      }
       at: string
-      served: 'yes' | 'no'
-      verdict: string
       unserved: {
         count: number
         orders: number
@@ -2120,18 +2149,6 @@ interface Responses {
           since: string
         }[]
       }
-      first: {
-        code: string
-        text: string
-        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
-        id: string | null
-      } | null
-      todo: {
-        code: string
-        text: string
-        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
-        id: string | null
-      }[]
       stages: {
         stage: 'inbox' | 'waiting' | 'gathering' | 'outbox' | 'findings' | 'reconciliation'
         unfinished: number
@@ -2140,25 +2157,6 @@ interface Responses {
         overdue: number
         uncertain: number
       }[]
-      last_minute: {
-        received: number
-        decided: number
-        duplicates: number
-        failed: number
-        sent: number
-        rejected: number
-      }
-      last_day: {
-        received: number
-        decided: number
-        duplicates: number
-        failed: number
-        sent: number
-        rejected: number
-      }
-      duplicates_absorbed: number
-      decided_last_minute: number
-      asking: number
       findings: {
         open: number
         overdue: number
@@ -2196,37 +2194,6 @@ interface Responses {
           failures: number
         }[]
       } | null
-      checkpoints: {
-        source: string
-        kind: string
-        through: string
-        age_ms: number
-        moved_at: string
-        in_work: boolean
-        deep_at: string | null
-      }[]
-      runs: {
-        run_id: string
-        source: string
-        how: string
-        actor: string
-        state: string
-        coverage: unknown
-        calls: number
-        injected: number
-        opened: number
-        closed: number
-        repaired: number
-        error: string | null
-        started_at: string
-        seen_at: string
-        finished_at: string | null
-      }[]
-      repairs: {
-        applied: number
-        unverified: number
-        oldest_unverified_age_ms: number | null
-      }
       processes: {
         process_id: string
         host: string
@@ -2245,6 +2212,39 @@ interface Responses {
         drift: 'none' | 'older' | 'newer'
         partitions_until: string | null
       }
+      decided_last_minute: number
+      asking: number
+      served: 'yes' | 'no'
+      verdict: string
+      first: {
+        code: string
+        text: string
+        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
+        id: string | null
+      } | null
+      todo: {
+        code: string
+        text: string
+        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
+        id: string | null
+      }[]
+      last_minute: {
+        received: number
+        decided: number
+        duplicates: number
+        failed: number
+        sent: number
+        rejected: number
+      }
+      last_day: {
+        received: number
+        decided: number
+        duplicates: number
+        failed: number
+        sent: number
+        rejected: number
+      }
+      duplicates_absorbed: number
       rejections: {
         source: string
         reason: string

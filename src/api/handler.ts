@@ -5,15 +5,17 @@
 import { randomUUID } from 'node:crypto'
 import { Hono } from 'hono'
 import type { z } from 'zod'
-import type { HookledgerParts } from '../parts.ts'
+import type { Identity } from '../config/console-options.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { toJson } from '../core/json.ts'
-import { describeDatabaseError } from '../postgres/sqlstate.ts'
-import { may, type Identity } from '../operator/shared/access.ts'
-import { requireOwnPage, WrongContentType } from './cross-site.ts'
+import { may } from '../operator/shared/access.ts'
+import { encodeAmounts } from '../operator/shared/columns.ts'
 import type { Door, Visitor } from '../operator/shared/door.ts'
-import { problemOf, problemResponse } from './problem.ts'
 import type { ApiContext, ApiRoute } from '../operator/shared/route.ts'
+import type { HookledgerParts } from '../parts.ts'
+import { describeDatabaseError } from '../postgres/sqlstate.ts'
+import { requireOwnPage, WrongContentType } from './cross-site.ts'
+import { problemOf, problemResponse } from './problem.ts'
 
 /** What the API is made of. */
 export interface ApiOptions {
@@ -93,7 +95,7 @@ async function answer(
     }
     const data = await route.handle(context, input)
     if (data instanceof Response) return data
-    return new Response(toJson(data), {
+    return new Response(toJson(encodeAmounts(route.shape.answer, data)), {
       headers: { 'content-type': 'application/json; charset=utf-8' },
     })
   } catch (error) {

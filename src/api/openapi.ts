@@ -1,7 +1,7 @@
 /** The OpenAPI document, made from the very table of routes that the server runs. */
 import { z } from 'zod'
-import { csrfHeader } from './cross-site.ts'
 import type { ApiRoute } from '../operator/shared/route.ts'
+import { csrfHeader } from './cross-site.ts'
 
 /** A document of OpenAPI 3.1. */
 export type OpenApiDocument = Readonly<Record<string, unknown>>
@@ -57,14 +57,14 @@ function operation(route: ApiRoute): Record<string, unknown> {
     'x-permission': route.permission,
     ...(parameters.length > 0 && { parameters }),
     ...(shape.body !== undefined && {
-      requestBody: { required: true, content: json(schemaOf(shape.body, 'input')) },
+      requestBody: { required: true, content: json(schemaOf(shape.body)) },
     }),
     responses: {
       200: {
         description: 'The response.',
         content:
           route.answers === undefined
-            ? json(schemaOf(shape.answer, 'output'))
+            ? json(schemaOf(shape.answer))
             : { [route.answers]: { schema: { type: 'string' } } },
       },
       default: {
@@ -86,7 +86,7 @@ function json(schema: unknown): Record<string, unknown> {
 
 function parametersOf(schema: z.ZodObject | undefined, where: 'path' | 'query'): unknown[] {
   if (schema === undefined) return []
-  const { properties = {}, required = [] } = schemaOf(schema, 'input') as {
+  const { properties = {}, required = [] } = schemaOf(schema) as {
     readonly properties?: Readonly<Record<string, unknown>>
     readonly required?: readonly string[]
   }
@@ -98,7 +98,8 @@ function parametersOf(schema: z.ZodObject | undefined, where: 'path' | 'query'):
   }))
 }
 
-function schemaOf(schema: z.ZodType, io: 'input' | 'output'): Record<string, unknown> {
-  const { $schema: _, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any' })
+/** The input side of a schema is its JSON form, in a response too: there an amount is text. */
+function schemaOf(schema: z.ZodType): Record<string, unknown> {
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' })
   return rest
 }

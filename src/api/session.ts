@@ -1,36 +1,38 @@
 /** Who I am here, what I may do, and how to sign in and out. */
 import { z } from 'zod'
+import type { Role } from '../config/console-options.ts'
 import { HookledgerError } from '../core/errors.ts'
-import { permissionsOf, roles, type Permission, type Role } from '../operator/shared/access.ts'
-import { openApi } from './openapi.ts'
+import { permissionsOf, roles, type Permission } from '../operator/shared/access.ts'
+import { count, flag, text, time } from '../operator/shared/columns.ts'
+import { idText } from '../operator/shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../operator/shared/route.ts'
-import { idText, moment } from '../operator/shared/schemas.ts'
+import { openApi } from './openapi.ts'
 
 const role = z.enum(roles as [Role, ...Role[]])
 
 const session = z.strictObject({
   /** Null: nobody is signed in. */
-  actor: z.string().nullable(),
+  actor: text.nullable(),
   roles: z.array(role),
-  permissions: z.array(z.string()),
+  permissions: z.array(text),
   /** Sent back as `x-hookledger-csrf` with every act. */
-  csrf: z.string().nullable(),
+  csrf: text.nullable(),
   door: z.enum(['oidc', 'app', 'loopback']),
   /** Where signing in begins, below the prefix. */
-  sign_in_path: z.string().nullable(),
+  sign_in_path: text.nullable(),
   environment: z.enum(['live', 'test']),
-  schema: z.string(),
+  schema: text,
   /** The bulk acts that a second person must approve. */
-  approval: z.strictObject({ bulk_from: z.number().int().nullable() }),
+  approval: z.strictObject({ bulk_from: count.nullable() }),
 })
 
 const sessionView = z.strictObject({
-  session_id: z.string(),
-  actor: z.string(),
+  session_id: text,
+  actor: text,
   roles: z.array(role),
-  began_at: moment,
-  last_seen_at: moment,
-  expires_at: moment,
+  began_at: time,
+  last_seen_at: time,
+  expires_at: time,
 })
 
 function permissionsOfAll(given: readonly Role[]): Permission[] {
@@ -70,7 +72,7 @@ export function sessionRoutes(
       path: '/session/end',
       permission: 'read',
       summary: 'Sign out and delete the session.',
-      shape: { answer: z.strictObject({ ended: z.boolean() }) },
+      shape: { answer: z.strictObject({ ended: flag }) },
       handle: async ({ door, request }) => {
         const headers = await door.signOut(request)
         headers.set('content-type', 'application/json; charset=utf-8')
@@ -98,7 +100,7 @@ export function sessionRoutes(
       shape: {
         params: z.strictObject({ session_id: idText }),
         body: z.strictObject({}),
-        answer: z.strictObject({ ended: z.boolean() }),
+        answer: z.strictObject({ ended: flag }),
       },
       handle: async ({ door, identity }, { params }) => {
         const ended = (await door.sessions?.end(params.session_id, identity.actor)) ?? false
@@ -111,7 +113,7 @@ export function sessionRoutes(
       path: '/openapi.json',
       permission: 'public',
       summary: 'Get this document.',
-      shape: { answer: z.looseObject({ openapi: z.string() }) },
+      shape: { answer: z.looseObject({ openapi: text }) },
       handle: async () => openApi(others(), prefix) as { openapi: string },
     }),
   ]

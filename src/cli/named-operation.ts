@@ -2,7 +2,7 @@
 import { HookledgerError } from '../core/errors.ts'
 import type { Database } from '../postgres/executor.ts'
 import { findOperations } from '../operator/outbox/operations.ts'
-import type { OperationView } from '../operator/ledger/views.ts'
+import type { OperationView } from '../operator/outbox/views.ts'
 
 /**
  * The operation that is meant.

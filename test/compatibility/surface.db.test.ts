@@ -7,7 +7,10 @@ import { createTestDatabase } from '../support/test-database.ts'
 import { checkOutRelease, current, releases, runCliIn, runIn } from './released.ts'
 
 /** Lines that were wrong in a release. Each correction belongs in the changelog. */
-const corrected: RegExp[] = []
+const corrected: RegExp[] = [
+  // The account of a finding's record is never null, as the list of findings always declared.
+  /\.record\.account: null\|string$/,
+]
 
 const surface = async (directory) =>
   (await runIn(directory, ['test/compatibility/print-surface.js'], env)).trim().split('\n')

@@ -1,16 +1,16 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { destinationStatus } from '../../src/operator/outbox/destinations.ts'
 import { explain } from '../../src/operator/explain/explain.ts'
+import { destinationStatus } from '../../src/operator/outbox/destinations.ts'
 import { listOperations } from '../../src/operator/outbox/list.ts'
-import { seriesOf } from './gauge-series.ts'
-import { causedBy } from '../../src/operator/outbox/consequences.ts'
-import { nextStep } from '../../src/operator/outbox/story.ts'
 import {
+  causedBy,
   findOperations,
   openStates,
   operationsAbout,
 } from '../../src/operator/outbox/operations.ts'
+import { nextStep } from '../../src/operator/outbox/story.ts'
 import { status } from '../../src/operator/status/status.ts'
+import { seriesOf } from './gauge-series.ts'
 import { LedgerDatabase, type LedgerFixture } from './ledger-fixture.ts'
 import { outboxHistory, recordOperation, sha256, type OutboxHistory } from './outbox-fixture.ts'
 

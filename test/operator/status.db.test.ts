@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { listDead } from '../../src/operator/events/dead.ts'
+import { listDead } from '../../src/operator/events/failures.ts'
 import { findFindings } from '../../src/operator/findings/findings.ts'
 import { listFindings } from '../../src/operator/findings/list.ts'
 import { status } from '../../src/operator/status/status.ts'

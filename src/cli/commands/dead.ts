@@ -1,18 +1,17 @@
 /** `hookledger dead list|show|replay`: what can go no further by itself, and how to try again. */
 import type { CommandDef } from 'citty'
 import { HookledgerError } from '../../core/errors.ts'
-import { listDead, type DeadEvent } from '../../operator/events/dead.ts'
+import { listDead, listFailures, type DeadEvent } from '../../operator/events/failures.ts'
 import { explain } from '../../operator/explain/explain.ts'
+import { sequencedOf } from '../../operator/shared/config.ts'
 import { command, commandGroup } from '../command.ts'
 import { explainText } from '../format/explain-text.ts'
 import { warnUnknownTypes } from '../filter-warnings.ts'
 import { rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { sequencedOf } from '../sequenced.ts'
 import { reasonArgs, runReplay } from './replay.ts'
 import { columns, plural, relative } from '../format/table.ts'
-import { listFailures } from '../../operator/events/failures.ts'
 import { optionalTime } from '../time-option.ts'
 
 const since = {

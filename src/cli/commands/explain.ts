@@ -5,7 +5,7 @@ import { explain } from '../../operator/explain/explain.ts'
 import { command } from '../command.ts'
 import { explainText } from '../format/explain-text.ts'
 import { withDatabase } from '../project.ts'
-import { sequencedOf } from '../sequenced.ts'
+import { sequencedOf } from '../../operator/shared/config.ts'
 import { similarSubject } from '../../app/subjects/suggestions.ts'
 
 /** The command. */

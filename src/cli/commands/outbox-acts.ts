@@ -7,8 +7,9 @@ import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/migrate.ts'
-import { noneInSequence } from '../../operator/outbox/blocked.ts'
+import { requireDestination } from '../../operator/outbox/controls.ts'
 import { listOperations } from '../../operator/outbox/list.ts'
+import { noneInSequence } from '../../operator/outbox/operations.ts'
 import { nextStep } from '../../operator/outbox/story.ts'
 import { command, usageError, type CommandWorld } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
@@ -17,7 +18,6 @@ import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { actorOf } from './replay.ts'
 import { plural } from '../format/table.ts'
-import { requireDestination } from '../../operator/outbox/controls.ts'
 
 const idArg = {
   type: 'positional',

@@ -1,17 +1,18 @@
 /** An explanation as a person reads it: what it is now, then the story, then what is still open. */
+import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
+import type { CustomerProblem } from '../../operator/customers/problems.ts'
 import {
   creditEntryLimit,
   type ExplainedRecord,
   type Explanation,
 } from '../../operator/explain/explain.ts'
 import { openLook } from '../../operator/explain/look-story.ts'
+import type { TimelineEntry } from '../../operator/explain/timeline-entry.ts'
+import { effectName, figures, money } from '../../operator/explain/timeline.ts'
+import type { EventView } from '../../operator/ledger/views.ts'
 import { openStates } from '../../operator/outbox/operations.ts'
 import { nextStep, operationName } from '../../operator/outbox/story.ts'
-import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
-import type { EventView, OperationRecord } from '../../operator/ledger/views.ts'
-import { effectName, figures, money } from '../../operator/explain/timeline.ts'
-import type { TimelineEntry } from '../../operator/explain/timeline-entry.ts'
-import type { CustomerProblem } from '../../operator/customers/problems.ts'
+import type { OperationRecord } from '../../operator/outbox/views.ts'
 import type { Style } from './output.ts'
 import { columns, moment, relative } from './table.ts'
 

@@ -1,8 +1,9 @@
 /** Operations as a person reads them. Never what was sent or answered. */
-import type { CausedEvent } from '../../operator/outbox/consequences.ts'
-import { nextStep, operationName, outcomeOf, promiseOf } from '../../operator/outbox/story.ts'
-import type { ActView, OperationRecord, OperationView } from '../../operator/ledger/views.ts'
 import { effectName, figures } from '../../operator/explain/timeline.ts'
+import type { ActView } from '../../operator/ledger/views.ts'
+import type { CausedEvent } from '../../operator/outbox/operations.ts'
+import { nextStep, operationName, outcomeOf, promiseOf } from '../../operator/outbox/story.ts'
+import type { OperationRecord, OperationView } from '../../operator/outbox/views.ts'
 import type { Style } from './output.ts'
 import { columns, moment, plural, relative } from './table.ts'
 

@@ -2,62 +2,49 @@
  * Every promise as queries: zero rows is what holds. Each check is one statement, so that it sees one
  * moment, and none holds a snapshot longer than it runs. Read-only; safe beside workers.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
-import { acceptedChecks } from './accepted.ts'
-import type { AuditCheck, AuditLimits, AuditedPromise } from './check.ts'
-import { creditChecks } from './credits.ts'
-import { doorChecks, shadowChecks } from './doors.ts'
-import { onceChecks, togetherChecks } from './effects.ts'
-import { entitledChecks } from './entitled.ts'
-import { explainedChecks } from './explained.ts'
-import { evidenceChecks, gatheringChecks } from './gathered.ts'
-import { endedOperationChecks, openOperationChecks } from './outbox-open.ts'
-import { askedChecks, operationChecks } from './outbox.ts'
-import { subjectChecks, toldChecks } from './subjects.ts'
-import { reconciledChecks, repairedChecks } from './reconciled.ts'
-import { stuckChecks } from './stuck.ts'
+import { count, flag, text, type View } from '../shared/columns.ts'
 import { counted, type Count } from '../shared/row-values.ts'
+import { acceptedChecks } from './acceptance.ts'
+import type { AuditCheck, AuditLimits } from './check.ts'
+import { checkpointChecks } from './checkpoints.ts'
+import { commitChecks } from './commits.ts'
+import { creditChecks } from './credits.ts'
+import { entitledChecks } from './entitlements.ts'
+import { explainedChecks } from './explanations.ts'
+import { operationChecks } from './operations.ts'
+import { progressChecks } from './progress.ts'
 
 /** Every check, in the order of the promises. */
 export const auditChecks: readonly AuditCheck[] = [
   ...acceptedChecks,
-  ...onceChecks,
-  ...togetherChecks,
-  ...askedChecks,
+  ...commitChecks,
   ...creditChecks,
   ...entitledChecks,
-  ...shadowChecks,
-  ...stuckChecks,
-  ...gatheringChecks,
-  ...openOperationChecks,
-  ...toldChecks,
+  ...progressChecks,
   ...operationChecks,
-  ...reconciledChecks,
+  ...checkpointChecks,
   ...explainedChecks,
-  ...evidenceChecks,
-  ...doorChecks,
-  ...endedOperationChecks,
-  ...subjectChecks,
-  ...repairedChecks,
 ]
 
-/** What one check saw; the keys are what `--json` prints. */
-export interface AuditResult {
-  readonly promise: AuditedPromise
-  readonly check: string
-  readonly holds: boolean
-  /** What holds, or should. */
-  readonly says: string
-  readonly violations: Count
-  /** Further ones that a finding names: somebody answers for each and its time is not over, or accepted it until a day. */
-  readonly known: Count
-  /** At most ten of them. */
-  readonly examples: readonly { readonly key: string; readonly detail: string }[]
-  /** Why it could not be checked (a role without the right to read); null when it was. */
-  readonly skipped: string | null
-  readonly duration_ms: Count
-}
+export const auditResult = z.strictObject({
+  promise: z.enum(['P1', 'P2', 'P3', 'P4', 'P5', 'P6', 'P7', 'P8']),
+  check: text,
+  holds: flag,
+  /** What the check asserts. */
+  says: text,
+  violations: count,
+  /** Further violations that a finding covers: it is not overdue, or it is dismissed. */
+  known: count,
+  /** At most ten violations. */
+  examples: z.array(z.strictObject({ key: text, detail: text })),
+  /** Why the check could not run, such as a missing privilege. */
+  skipped: text.nullable(),
+  duration_ms: count,
+})
+export type AuditResult = View<typeof auditResult>
 
 /** The answer of `hookledger audit`. */
 export interface AuditReport {

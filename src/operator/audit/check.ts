@@ -47,3 +47,7 @@ export interface AuditCheck {
   readonly sql: (schema: string, schemaName: string) => string
   readonly values?: (limits: AuditLimits, schemaName: string) => readonly Value[]
 }
+
+/** SQL for a bound number of milliseconds as an interval. */
+export const milliseconds = (parameter: string): string =>
+  `${parameter}::bigint * interval '1 millisecond'`

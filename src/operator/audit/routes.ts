@@ -1,45 +1,30 @@
 /** Every promise as queries, asked of the database at this moment. */
 import { z } from 'zod'
-import { promiseNames } from './check.ts'
-import { audit, defaultAuditLimits, type AuditResult } from './audit.ts'
-import { requiredTime } from '../shared/row-values.ts'
 import { cached } from '../shared/cached.ts'
+import { flag, text, time, type View } from '../shared/columns.ts'
 import { defineRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
-import { moment } from '../shared/schemas.ts'
-import type { Shape } from '../shared/wire.ts'
-
-const count = z.number().int()
-
-const check: Shape<AuditResult> = z.strictObject({
-  promise: z.enum(['P1', 'P2', 'P3', 'P4', 'P5', 'P6', 'P7', 'P8']),
-  check: z.string(),
-  holds: z.boolean(),
-  says: z.string(),
-  violations: count,
-  known: count,
-  examples: z.array(z.strictObject({ key: z.string(), detail: z.string() })),
-  skipped: z.string().nullable(),
-  duration_ms: count,
-})
+import { requiredTime } from '../shared/row-values.ts'
+import { audit, auditResult, defaultAuditLimits } from './audit.ts'
+import { promiseNames } from './check.ts'
 
 const answer = z.strictObject({
   /** When these answers began to be read: they are kept for a minute. */
-  asked_at: moment,
-  holds: z.boolean(),
+  asked_at: time,
+  holds: flag,
   promises: z.array(
     z.strictObject({
-      promise: z.string(),
-      name: z.string(),
-      holds: z.boolean(),
-      checks: z.array(check),
+      promise: text,
+      name: text,
+      holds: flag,
+      checks: z.array(auditResult),
     }),
   ),
 })
 
 /** Whole tables are read: whoever asks while an answer is made, or within a minute, gets that one. */
-const answers = new WeakMap<object, ReturnType<typeof cached<z.input<typeof answer>>>>()
+const answers = new WeakMap<object, ReturnType<typeof cached<View<typeof answer>>>>()
 
-function askPromises({ db, parts }: ApiContext): Promise<z.input<typeof answer>> {
+function askPromises({ db, parts }: ApiContext): Promise<View<typeof answer>> {
   const known = answers.get(parts)
   const ask =
     known ??
@@ -57,8 +42,7 @@ function askPromises({ db, parts }: ApiContext): Promise<z.input<typeof answer>>
   return ask(db)
 }
 
-/** The routes. */
-export const promiseRoutes: readonly ApiRoute[] = [
+export const auditRoutes: readonly ApiRoute[] = [
   defineRoute({
     method: 'GET',
     path: '/promises',

@@ -1,72 +1,103 @@
-/** What can be done with many things at once, and which things those are. */
-import type { ReplayableState } from '../../repair/replay/replay.ts'
+/** What a bulk action can do, and the filters that select its targets. */
+import { z } from 'zod'
+import type { View } from '../shared/columns.ts'
+import { idText, timeInput } from '../shared/inputs.ts'
 
-/** Events that are replayed. */
-export interface BulkEvents {
-  readonly states: readonly ReplayableState[]
-  readonly types: readonly string[]
-  readonly failed_since?: string | undefined
-  readonly error?: string | undefined
-  /** `provider:account`, or with the environment behind it. */
-  readonly source: string | null
+const at = timeInput.nullable().default(null)
+
+const named = idText.nullable().default(null)
+
+/** Shorter than that of a single act: it stands in the record of every one. */
+export const bulkReason = z.string().trim().min(3).max(1900)
+
+const eventFilter = z.strictObject({
+  states: z
+    .array(z.enum(['dead', 'ignored', 'deferred', 'delayed']))
+    .min(1)
+    .max(4)
+    .default(['dead']),
+  types: z.array(idText).max(50).default([]),
+  source: named,
+  /** Leaves out dead events that died earlier. */
+  failed_since: timeInput.optional(),
+  /** An `error` of `GET /failures`. */
+  error: z.string().max(1000).optional(),
   /** Received at this moment or later, and before that one. */
-  readonly from: string | null
-  readonly to: string | null
-}
+  from: at,
+  to: at,
+})
 
-/** Operations that wait for a person. */
-export interface BulkOperations {
-  readonly states: readonly ('dead' | 'uncertain')[]
-  readonly destination: string | null
-  readonly order_id: string | null
-  readonly from: string | null
-  readonly to: string | null
-}
+const operationFilter = z.strictObject({
+  states: z
+    .array(z.enum(['dead', 'uncertain']))
+    .min(1)
+    .max(2)
+    .default(['dead']),
+  destination: named,
+  order_id: named,
+  /** Recorded at this moment or later, and before that one. */
+  from: at,
+  to: at,
+})
 
-/** Findings that are open. */
-export interface BulkFindings {
-  readonly states: readonly ('open' | 'repairing' | 'dismissed')[]
-  readonly kind: string | null
-  readonly class: string | null
-  readonly owner: string | null
-  readonly order_id: string | null
-  readonly overdue: boolean
-}
+const findingFilter = z.strictObject({
+  states: z
+    .array(z.enum(['open', 'repairing', 'dismissed']))
+    .min(1)
+    .max(3)
+    .default(['open']),
+  kind: named,
+  class: z.enum(['lag', 'contradiction']).nullable().default(null),
+  owner: named,
+  order_id: named,
+  overdue: z.boolean().default(false),
+})
 
-/** What is to be done, and with what. */
-export type BulkWork =
-  | { readonly act: 'replay'; readonly filter: BulkEvents; readonly details: BulkNothing }
-  | {
-      readonly act: 'retry' | 'discard'
-      readonly filter: BulkOperations
-      readonly details: BulkNothing
-    }
-  | {
-      readonly act: 'assign'
-      readonly filter: BulkFindings
-      readonly details: { readonly owner: string }
-    }
-  | {
-      readonly act: 'dismiss'
-      readonly filter: BulkFindings
-      readonly details: { readonly until: string }
-    }
-  | {
-      readonly act: 'repair'
-      readonly filter: BulkFindings
-      /** `choice` null: what each kind of finding suggests. */
-      readonly details: { readonly choice: BulkChoice | null }
-    }
+/** Chosen by whoever asks, a new one for a new plan: what is asked twice is planned once. */
+const common = { bulk_id: z.uuid(), reason: bulkReason }
 
-/** No details. */
-export type BulkNothing = Readonly<Record<string, never>>
+const nothing = z.strictObject({}).default({})
 
-/** Choices that mean the same for every finding. */
-export type BulkChoice = 'provider' | 'restore' | 'accept' | 'keep'
+export const planBody = z.discriminatedUnion('act', [
+  z.strictObject({ ...common, act: z.literal('replay'), filter: eventFilter, details: nothing }),
+  z.strictObject({ ...common, act: z.literal('retry'), filter: operationFilter, details: nothing }),
+  z.strictObject({
+    ...common,
+    act: z.literal('discard'),
+    filter: operationFilter,
+    details: nothing,
+  }),
+  z.strictObject({
+    ...common,
+    act: z.literal('assign'),
+    filter: findingFilter,
+    details: z.strictObject({ owner: z.string().trim().min(1).max(200) }),
+  }),
+  z.strictObject({
+    ...common,
+    act: z.literal('dismiss'),
+    filter: findingFilter,
+    details: z.strictObject({ until: timeInput }),
+  }),
+  z.strictObject({
+    ...common,
+    act: z.literal('repair'),
+    filter: findingFilter,
+    details: z.strictObject({
+      /** Null: what each kind of finding suggests. */
+      choice: z.enum(['provider', 'restore', 'accept', 'keep']).nullable().default(null),
+    }),
+  }),
+])
 
-/** The states of a bulk act. */
-export type BulkState =
-  'planned' | 'waiting_approval' | 'running' | 'done' | 'failed' | 'canceled' | 'rejected'
+export type BulkEvents = View<typeof eventFilter>
+export type BulkOperations = View<typeof operationFilter>
+export type BulkFindings = View<typeof findingFilter>
+
+type WorkOf<Plan> = Plan extends unknown ? Omit<Plan, keyof typeof common> : never
+
+/** An action with its filter and details. */
+export type BulkWork = WorkOf<View<typeof planBody>>
 
 /** A target, as it stood when it was planned. */
 export interface BulkTarget {

@@ -4,14 +4,14 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
-import { replayKeys, type ReplayableState, type ReplayedKeys } from '../../repair/replay/replay.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
-import { guarded } from './guarded-database.ts'
-import type { AdminContext } from '../shared/context.ts'
 import { repairsOf } from '../../repair/findings/create-repairs.ts'
+import { replayKeys, type ReplayableState, type ReplayedKeys } from '../../repair/replay/replay.ts'
+import type { AdminContext } from '../shared/config.ts'
 import { actsOver, lockOperation, Unchanged } from '../shared/single-acts.ts'
 import type { BulkTarget, BulkWork } from './actions.ts'
+import { guarded } from './guarded-database.ts'
 
 /** A bulk act that runs. */
 export interface RunningBulk {

@@ -5,9 +5,9 @@
 import { HookledgerError } from '../../core/errors.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
-import { mostTargets, type BulkState, type BulkWork } from './actions.ts'
+import { mostTargets, type BulkWork } from './actions.ts'
 import { bulkTargets } from './targets.ts'
-import { bulkConfirm, readBulk, type BulkView } from './views.ts'
+import { readBulk, type BulkState, type BulkView } from './views.ts'
 
 /** Why, and who. */
 export interface BulkBy {
@@ -224,10 +224,10 @@ function requireState(bulk: BulkView, states: readonly BulkState[], what: string
 }
 
 function requireTyped(bulk: BulkView, typed: string): void {
-  if (typed === bulkConfirm(bulk)) return
+  if (typed === bulk.confirm) return
   throw new HookledgerError(
     'HKL_API_CONFIRM',
-    `nothing was done: type ${bulkConfirm(bulk)} (the number of targets) to confirm`,
+    `nothing was done: type ${bulk.confirm} (the number of targets) to confirm`,
   )
 }
 

@@ -3,210 +3,50 @@
  * number; approved by a second person where the configuration asks for it; canceled at any moment.
  */
 import { z } from 'zod'
-import type { BulkWork } from './actions.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { replayResults, replayResultsView } from '../events/failures.ts'
+import type { View } from '../shared/columns.ts'
+import { by, confirmText } from '../shared/inputs.ts'
+import { pageQuery, pageView } from '../shared/list.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { bulkReason, planBody, type BulkWork } from './actions.ts'
 import { approveBulk, cancelBulk, planBulk, rejectBulk, startBulk } from './lifecycle.ts'
 import { wakeBulk } from './run.ts'
-import { listBulk, listBulkItems, readBulk, type BulkItemView, type BulkView } from './views.ts'
-import type { Database } from '../../postgres/executor.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { idText, moment, pageOf, pageQuery } from '../shared/schemas.ts'
-import { by } from '../events/routes.ts'
-import { replayResults } from '../events/failures.ts'
+import {
+  bulkItemView,
+  bulkState,
+  bulkView,
+  listBulk,
+  listBulkItems,
+  readBulk,
+  type BulkView,
+} from './views.ts'
 
-const at = z.iso.datetime({ offset: true }).nullable().default(null)
-const named = idText.nullable().default(null)
-/** Shorter than that of a single act: it stands in the record of every one. */
-const reason = z.string().trim().min(3).max(1900)
-
-const eventFilter = z.strictObject({
-  states: z
-    .array(z.enum(['dead', 'ignored', 'deferred', 'delayed']))
-    .min(1)
-    .max(4)
-    .default(['dead']),
-  types: z.array(idText).max(50).default([]),
-  source: named,
-  /** Leaves out dead events that died earlier. */
-  failed_since: z.iso.datetime({ offset: true }).optional(),
-  /** An `error` of `GET /failures`. */
-  error: z.string().max(1000).optional(),
-  /** Received at this moment or later, and before that one. */
-  from: at,
-  to: at,
-})
-
-const operationFilter = z.strictObject({
-  states: z
-    .array(z.enum(['dead', 'uncertain']))
-    .min(1)
-    .max(2)
-    .default(['dead']),
-  destination: named,
-  order_id: named,
-  /** Recorded at this moment or later, and before that one. */
-  from: at,
-  to: at,
-})
-
-const findingFilter = z.strictObject({
-  states: z
-    .array(z.enum(['open', 'repairing', 'dismissed']))
-    .min(1)
-    .max(3)
-    .default(['open']),
-  kind: named,
-  class: z.enum(['lag', 'contradiction']).nullable().default(null),
-  owner: named,
-  order_id: named,
-  overdue: z.boolean().default(false),
-})
-
-/** Chosen by whoever asks, a new one for a new plan: what is asked twice is planned once. */
-const common = { bulk_id: z.uuid(), reason }
-const nothing = z.strictObject({}).default({})
-
-const planBody = z.discriminatedUnion('act', [
-  z.strictObject({ ...common, act: z.literal('replay'), filter: eventFilter, details: nothing }),
-  z.strictObject({ ...common, act: z.literal('retry'), filter: operationFilter, details: nothing }),
-  z.strictObject({
-    ...common,
-    act: z.literal('discard'),
-    filter: operationFilter,
-    details: nothing,
-  }),
-  z.strictObject({
-    ...common,
-    act: z.literal('assign'),
-    filter: findingFilter,
-    details: z.strictObject({ owner: z.string().trim().min(1).max(200) }),
-  }),
-  z.strictObject({
-    ...common,
-    act: z.literal('dismiss'),
-    filter: findingFilter,
-    details: z.strictObject({ until: z.iso.datetime({ offset: true }) }),
-  }),
-  z.strictObject({
-    ...common,
-    act: z.literal('repair'),
-    filter: findingFilter,
-    details: z.strictObject({
-      /** Null: what each kind of finding suggests. */
-      choice: z.enum(['provider', 'restore', 'accept', 'keep']).nullable().default(null),
-    }),
-  }),
-])
-
-const acts = z.enum(['replay', 'retry', 'discard', 'assign', 'dismiss', 'repair'])
-const states = z.enum([
-  'planned',
-  'waiting_approval',
-  'running',
-  'done',
-  'failed',
-  'canceled',
-  'rejected',
-])
-const itemStates = z.enum(['pending', 'done', 'unchanged', 'failed'])
-const count = z.number().int()
-
-const bulk = z.strictObject({
-  bulk_id: z.string(),
-  act: acts,
-  filter: z.record(z.string(), z.unknown()),
-  details: z.record(z.string(), z.unknown()),
-  /** How many targets were planned: fixed from then on. */
-  count,
-  state: states,
-  reason: z.string(),
-  actor: z.string(),
-  needs_approval: z.boolean(),
-  planned_at: moment,
-  started_at: moment.nullable(),
-  approved_by: z.string().nullable(),
-  approved_at: moment.nullable(),
-  /** Who canceled or rejected it. */
-  ended_by: z.string().nullable(),
-  finished_at: moment.nullable(),
-  done: count,
-  /** So already, or in another state by now: left alone. */
-  unchanged: count,
-  failed: count,
-  pending: count,
-  /** What is to be typed to start or approve it. */
-  confirm: z.string(),
-})
-
-const item = z.strictObject({
-  number: count,
-  target: z.string(),
-  reference: z
-    .strictObject({
-      kind: z.enum(['order', 'event', 'operation', 'finding', 'subject', 'workflow']),
-      id: z.string(),
-    })
-    .nullable(),
-  title: z.string(),
-  was: z.string(),
-  state: itemStates,
-  code: z.string().nullable(),
-  message: z.string().nullable(),
-  result: z.string().nullable(),
-  error: z.string().nullable(),
-  answered_at: moment.nullable(),
-})
-
-const bulkWithSample = bulk.extend({
+const bulkWithSample = bulkView.extend({
   /** The first targets; all of them are listed below `/items`. */
-  sample: z.array(item),
+  sample: z.array(bulkItemView),
   /** For a replay: the current states of its events. `done` only counts those that were queued. */
-  results: z
-    .strictObject({
-      processed: count,
-      rejected: count,
-      failed: count,
-      deferred: count,
-      ignored: count,
-      pending: count,
-    })
-    .nullable(),
+  results: replayResultsView.nullable(),
 })
-
-function bulkAnswer(view: BulkView): z.input<typeof bulk> {
-  return {
-    ...view,
-    act: acts.parse(view.act),
-    filter: { ...view.filter },
-    details: { ...view.details },
-  }
-}
-
-function itemAnswer({ reference, ...view }: BulkItemView): z.input<typeof item> {
-  return { ...view, reference: reference === null ? null : { ...reference } }
-}
 
 const sampleSize = 20
 
-async function withSample(db: Database, view: BulkView): Promise<z.input<typeof bulkWithSample>> {
+async function withSample(db: Database, view: BulkView): Promise<View<typeof bulkWithSample>> {
   const { items } = await listBulkItems(db, view.bulk_id, { limit: sampleSize })
   const results = view.act === 'replay' ? await replayResults(db, { bulkId: view.bulk_id }) : null
-  return { ...bulkAnswer(view), results, sample: items.map(itemAnswer) }
+  return { ...view, results, sample: items }
 }
 
 const params = z.strictObject({ bulk_id: z.uuid() })
-const confirm = z.string().max(512)
 
-const reading: readonly ApiRoute[] = [
+export const bulkRoutes: readonly ApiRoute[] = [
   defineRoute({
     method: 'GET',
     path: '/bulk',
     permission: 'read',
     summary: 'List bulk actions, newest first.',
-    shape: { query: pageQuery.extend({ state: states.optional() }), answer: pageOf(bulk) },
-    handle: async ({ db }, { query }) => {
-      const { items, next } = await listBulk(db, query)
-      return { items: items.map(bulkAnswer), next }
-    },
+    shape: { query: pageQuery.extend({ state: bulkState.optional() }), answer: pageView(bulkView) },
+    handle: ({ db }, { query }) => listBulk(db, query),
   }),
   defineRoute({
     method: 'GET',
@@ -228,18 +68,14 @@ const reading: readonly ApiRoute[] = [
     summary: "List a bulk action's targets and their results.",
     shape: {
       params,
-      query: pageQuery.extend({ state: itemStates.optional() }),
-      answer: pageOf(item),
+      query: pageQuery.extend({ state: bulkItemView.shape.state.optional() }),
+      answer: pageView(bulkItemView),
     },
     handle: async ({ db }, { params: { bulk_id: id }, query }) => {
       await readBulk(db, id)
-      const { items, next } = await listBulkItems(db, id, query)
-      return { items: items.map(itemAnswer), next }
+      return listBulkItems(db, id, query)
     },
   }),
-]
-
-const acting: readonly ApiRoute[] = [
   defineRoute({
     method: 'POST',
     path: '/bulk',
@@ -262,7 +98,11 @@ const acting: readonly ApiRoute[] = [
     path: '/bulk/{bulk_id}/start',
     permission: 'operate',
     summary: 'Start a bulk action that you planned. `confirm` is the number of targets.',
-    shape: { params, body: z.strictObject({ reason, confirm }), answer: bulkWithSample },
+    shape: {
+      params,
+      body: z.strictObject({ reason: bulkReason, confirm: confirmText }),
+      answer: bulkWithSample,
+    },
     handle: async (context, { params: { bulk_id: id }, body }) => {
       const { db, parts } = context
       const typed = { ...by(context, body), confirm: body.confirm }
@@ -276,7 +116,11 @@ const acting: readonly ApiRoute[] = [
     path: '/bulk/{bulk_id}/approve',
     permission: 'approve',
     summary: "Approve and run another operator's bulk action. `confirm` is the number of targets.",
-    shape: { params, body: z.strictObject({ reason, confirm }), answer: bulkWithSample },
+    shape: {
+      params,
+      body: z.strictObject({ reason: bulkReason, confirm: confirmText }),
+      answer: bulkWithSample,
+    },
     handle: async (context, { params: { bulk_id: id }, body }) => {
       const { db, parts } = context
       const typed = { ...by(context, body), confirm: body.confirm }
@@ -290,7 +134,7 @@ const acting: readonly ApiRoute[] = [
     path: '/bulk/{bulk_id}/reject',
     permission: 'approve',
     summary: 'Reject a bulk action that awaits approval.',
-    shape: { params, body: z.strictObject({ reason }), answer: bulkWithSample },
+    shape: { params, body: z.strictObject({ reason: bulkReason }), answer: bulkWithSample },
     handle: async (context, { params: { bulk_id: id }, body }) =>
       withSample(context.db, await rejectBulk(context.db, id, by(context, body))),
   }),
@@ -299,11 +143,8 @@ const acting: readonly ApiRoute[] = [
     path: '/bulk/{bulk_id}/cancel',
     permission: 'operate',
     summary: 'Cancel the rest of a bulk action. Finished items are not undone.',
-    shape: { params, body: z.strictObject({ reason }), answer: bulkWithSample },
+    shape: { params, body: z.strictObject({ reason: bulkReason }), answer: bulkWithSample },
     handle: async (context, { params: { bulk_id: id }, body }) =>
       withSample(context.db, await cancelBulk(context.db, id, by(context, body))),
   }),
 ]
-
-/** The routes. */
-export const bulkRoutes: readonly ApiRoute[] = [...reading, ...acting]

@@ -9,10 +9,9 @@ import { reach } from '../../core/failpoints.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { classify, describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { createLoop, type Loop } from '../../runtime/loop.ts'
-import type { AdminContext } from '../shared/context.ts'
+import type { AdminContext } from '../shared/config.ts'
 import { Unchanged } from '../shared/single-acts.ts'
 import type { BulkWork } from './actions.ts'
-import { countedItems } from './views.ts'
 import {
   answerAlone,
   doItem,
@@ -21,6 +20,7 @@ import {
   type ItemAnswer,
   type RunningBulk,
 } from './item.ts'
+import { countedItems } from './views.ts'
 
 /** So many targets are read at a time. */
 const chunk = 100

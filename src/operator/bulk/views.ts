@@ -1,65 +1,67 @@
 /** Bulk acts as people read them: what was planned, by whom, how far it has come, and what became of each target. */
+import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
-import { cursorForms, pageOf, readCursor, type Page, type PageRequest } from '../shared/pager.ts'
-import type { Reference } from '../shared/reference.ts'
-import { isoTime, requiredTime, type IsoTime } from '../shared/row-values.ts'
-import type { BulkState } from './actions.ts'
 import { eventResultSql } from '../events/failures.ts'
+import { count, flag, fromRow, queryView, text, time, type View } from '../shared/columns.ts'
+import { cursorForms, pageOf, readCursor, type Page, type PageRequest } from '../shared/pager.ts'
+import { reference } from '../shared/reference.ts'
 
-/** A bulk act; the keys are what the API sends. */
-export interface BulkView {
-  readonly bulk_id: string
-  readonly act: string
-  readonly filter: Readonly<Record<string, unknown>>
-  readonly details: Readonly<Record<string, unknown>>
-  /** How many targets were planned: fixed from then on. */
-  readonly count: number
-  readonly state: BulkState
-  readonly reason: string
-  readonly actor: string
-  readonly needs_approval: boolean
-  readonly planned_at: IsoTime
-  readonly started_at: IsoTime | null
-  readonly approved_by: string | null
-  readonly approved_at: IsoTime | null
+export const bulkState = z.enum([
+  'planned',
+  'waiting_approval',
+  'running',
+  'done',
+  'failed',
+  'canceled',
+  'rejected',
+])
+export type BulkState = View<typeof bulkState>
+
+export const bulkView = z.strictObject({
+  bulk_id: text,
+  act: z.enum(['replay', 'retry', 'discard', 'assign', 'dismiss', 'repair']),
+  filter: z.record(text, z.unknown()),
+  details: z.record(text, z.unknown()),
+  /** The number of targets, which is fixed when the action is planned. */
+  count,
+  state: bulkState,
+  reason: text,
+  actor: text,
+  needs_approval: flag,
+  planned_at: time,
+  started_at: time.nullable(),
+  approved_by: text.nullable(),
+  approved_at: time.nullable(),
   /** Who canceled or rejected it. */
-  readonly ended_by: string | null
-  readonly finished_at: IsoTime | null
-  /** How many were done, were so already or are in another state by now, failed, and are left. */
-  readonly done: number
-  readonly unchanged: number
-  readonly failed: number
-  readonly pending: number
-  /** What is to be typed to start or approve it. */
-  readonly confirm: string
-}
+  ended_by: text.nullable(),
+  finished_at: time.nullable(),
+  done: count,
+  /** Targets that were skipped, because they were already done or changed state. */
+  unchanged: count,
+  failed: count,
+  pending: count,
+  /** The text to type to start or approve it. */
+  confirm: text,
+})
+export type BulkView = View<typeof bulkView>
 
-/** One target. */
-export interface BulkItemView {
-  readonly number: number
-  readonly target: string
-  /** Where it can be looked at; null: it is not there any more. */
-  readonly reference: Reference | null
-  readonly title: string
-  readonly was: string
-  readonly state: 'pending' | 'done' | 'unchanged' | 'failed'
-  readonly code: string | null
-  readonly message: string | null
-  /** The current state and error of a replayed event; otherwise null. */
-  readonly result: string | null
-  readonly error: string | null
-  readonly answered_at: IsoTime | null
-}
-
-type Times = 'planned_at' | 'started_at' | 'approved_at' | 'finished_at'
-type BulkRow = Omit<BulkView, Times | 'confirm'> &
-  Record<Times, Date | string | null> & { readonly cursor: string }
-
-/** What is typed to start or approve it: how many there are. */
-export function bulkConfirm({ count }: { readonly count: number }): string {
-  return String(count)
-}
+export const bulkItemView = z.strictObject({
+  number: count,
+  target: text,
+  /** Null if the target no longer exists. */
+  reference: reference.nullable(),
+  title: text,
+  was: text,
+  state: z.enum(['pending', 'done', 'unchanged', 'failed']),
+  code: text.nullable(),
+  message: text.nullable(),
+  /** With `error`, the current state of a replayed event. */
+  result: text.nullable(),
+  error: text.nullable(),
+  answered_at: time.nullable(),
+})
+export type BulkItemView = View<typeof bulkItemView>
 
 /**
  * One bulk act.
@@ -70,11 +72,11 @@ export async function readBulk(
   db: { readonly schema: string } & Pick<Executor, 'query'>,
   bulkId: string,
 ): Promise<BulkView> {
-  const [row] = await db.query<BulkRow>({
+  const [row] = await queryView(db, bulkView, {
     text: `${selectBulk(db.schema)} where b.bulk_id = $1::uuid`,
     values: [bulkId],
   })
-  if (row !== undefined) return viewOf(row)
+  if (row !== undefined) return row
   throw new HookledgerError('HKL_NOT_FOUND', 'there is no such bulk action: check the list')
 }
 
@@ -83,12 +85,17 @@ export async function listBulk(
   db: Database,
   { state, cursor, limit }: PageRequest & { readonly state?: BulkState | undefined },
 ): Promise<Page<BulkView>> {
-  const after = readCursor(cursor, [cursorForms.moment, cursorForms.uuid])
-  const rows = await db.query<BulkRow>({
+  const after = readCursor(cursor, [cursorForms.timestamptz, cursorForms.uuid])
+  const rows = await db.query<{ cursor: string; bulk_id: string }>({
     text: bulkListStatement(db.schema),
     values: [state ?? null, after?.[0] ?? null, after?.[1] ?? null, limit + 1],
   })
-  return pageOf(rows, limit, ({ cursor: at, bulk_id: id }) => [at, id], viewOf)
+  return pageOf(
+    rows,
+    limit,
+    ({ cursor: at, bulk_id: id }) => [at, id],
+    (row) => fromRow(bulkView, row),
+  )
 }
 
 /** The statement of the list, exported so that its plan can be asserted. */
@@ -104,24 +111,27 @@ export async function listBulkItems(
   bulkId: string,
   { state, cursor, limit }: PageRequest & { readonly state?: BulkItemView['state'] | undefined },
 ): Promise<Page<BulkItemView>> {
-  const after = readCursor(cursor, [cursorForms.number])
-  const rows = await db.query<ItemRow>({
+  const after = readCursor(cursor, [cursorForms.bigint])
+  const rows = await db.query<{ number: number; target: string; place: string | null }>({
     text: bulkItemsStatement(db.schema),
     values: [bulkId, state ?? null, after?.[0] ?? '-1', limit + 1],
   })
-  return pageOf(rows, limit, ({ number }) => [String(number)], itemOf)
-}
-
-interface ItemRow extends Omit<BulkItemView, 'reference' | 'title' | 'answered_at'> {
-  readonly answered_at: Date | string | null
-  readonly title: string | null
-  readonly place: string | null
+  return pageOf(
+    rows,
+    limit,
+    ({ number }) => [String(number)],
+    (row) =>
+      fromRow(bulkItemView, {
+        ...row,
+        reference: row.place && { kind: row.target.split(':')[0], id: row.place },
+      }),
+  )
 }
 
 /** The statement of the targets, exported so that its plan can be asserted. */
 export function bulkItemsStatement(s: string): string {
   return `select i.number, i.target, i.was, i.state, i.code, i.message, i.answered_at, r.result, r.error,
-      coalesce(e.title, o.title, f.title) as title, coalesce(e.place, o.place, f.place) as place
+      coalesce(e.title, o.title, f.title, i.target) as title, coalesce(e.place, o.place, f.place) as place
     from (select * from ${s}bulk_items t where t.bulk_id = $1::uuid and ($2::text is null or t.state = $2)
       and t.number > $3::integer order by t.number limit $4) i
     left join lateral (
@@ -141,19 +151,9 @@ export function bulkItemsStatement(s: string): string {
     order by i.number`
 }
 
-function itemOf({ place, title, answered_at: at, ...row }: ItemRow): BulkItemView {
-  const kind = row.target.slice(0, row.target.indexOf(':')) as Reference['kind']
-  return {
-    ...row,
-    reference: place === null ? null : { kind, id: place },
-    title: title ?? row.target,
-    answered_at: isoTime(at),
-  }
-}
-
 /** Only what runs is counted: of everything else it is written down, or nothing is done yet. */
 function selectBulk(s: string): string {
-  return `select b.bulk_id::text as bulk_id, b.act, b.filter, b.details, b.targets as count, b.state, b.reason, b.actor,
+  return `select b.bulk_id::text as bulk_id, b.act, b.filter, b.details, b.targets as count, b.targets::text as confirm, b.state, b.reason, b.actor,
       b.needs_approval, b.planned_at, b.started_at, b.approved_by, b.approved_at, b.ended_by, b.finished_at,
       b.planned_at::text as cursor, (b.done + i.done)::integer as done, (b.unchanged + i.unchanged)::integer as unchanged,
       (b.failed + i.failed)::integer as failed,
@@ -167,15 +167,4 @@ export function countedItems(s: string): string {
   return `select count(*) filter (where t.state = 'done') as done, count(*) filter (where t.state = 'unchanged') as unchanged,
       count(*) filter (where t.state = 'failed') as failed
     from ${s}bulk_items t where t.bulk_id = b.bulk_id and t.state <> 'pending'`
-}
-
-function viewOf({ cursor: _, ...row }: BulkRow): BulkView {
-  return {
-    ...row,
-    planned_at: requiredTime(row.planned_at as Date | string),
-    started_at: isoTime(row.started_at),
-    approved_at: isoTime(row.approved_at),
-    finished_at: isoTime(row.finished_at),
-    confirm: bulkConfirm(row),
-  }
 }

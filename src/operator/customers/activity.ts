@@ -1,7 +1,49 @@
 /** A customer's orders, subscriptions, payments, refunds, credits and messages, newest first. */
-import type { Database, Row } from '../../postgres/executor.ts'
+import { z } from 'zod'
+import type { Database } from '../../postgres/executor.ts'
 import { refundsSql } from '../ledger/export.ts'
+import { digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
 import type { CustomerMatch } from './find-customer.ts'
+import { subjectOrder } from './subject-record.ts'
+
+const money = { order_id: text, amount: digits, currency: text, recorded_at: time }
+
+/** The lists of the customer page. To add one, add its row here and its query below. */
+const rows = {
+  orders: subjectOrder.omit({ updated_at: true }),
+  subscriptions: z.strictObject({
+    subscription_id: text,
+    source: text,
+    order_id: text,
+    state: text,
+    access_until: time.nullable(),
+  }),
+  payments: z.strictObject({ payment_id: text, source: text, applied: flag, ...money }),
+  refunds: z.strictObject({ refund_id: text, effect_type: text, reversed: flag, ...money }),
+  credits: z.strictObject({
+    subject: text,
+    credit: text,
+    balance: digits,
+    frozen: digits,
+    upcoming: digits,
+  }),
+  messages: z.strictObject({
+    operation_id: text,
+    name: text,
+    destination: text,
+    state: text,
+    created_at: time,
+  }),
+}
+
+export const activityView = z.strictObject({
+  orders: z.array(rows.orders),
+  subscriptions: z.array(rows.subscriptions),
+  payments: z.array(rows.payments),
+  refunds: z.array(rows.refunds),
+  credits: z.array(rows.credits),
+  messages: z.array(rows.messages),
+})
 
 /** The most rows of each list. */
 export const activityLimit = 100
@@ -26,38 +68,51 @@ export async function recentEventKeys(
 export async function customerActivity(
   db: Database,
   { orderIds, subjects }: CustomerMatch,
-): Promise<Record<string, Row[]>> {
+): Promise<View<typeof activityView>> {
   const s = db.schema
   const source = `concat_ws(':', n.provider, n.provider_account, n.environment) as source`
   const mine = (rows: string): string =>
     `unnest($1::text[]) k(id) cross join lateral (select * from ${rows} r where r.order_id = k.id offset 0) t`
-  const list = (text: string, keys = orderIds): Promise<Row[]> =>
-    db.query({ text: `${text} limit ${activityLimit}`, values: [keys] })
-  const lists = {
-    orders:
-      list(`select order_id, workflow, state, coalesce(w.entitles, false) as entitles, opened_at
-      from ${mine(`${s}orders`)} left join ${s}workflow_states w using (workflow, state) order by opened_at desc`),
-    subscriptions: list(`select t.object_id as subscription_id, ${source}, order_id, o.state,
+  const list = <Schema extends z.ZodObject>(
+    view: Schema,
+    sql: string,
+    keys = orderIds,
+  ): Promise<View<Schema>[]> =>
+    queryView(db, view, { text: `${sql} limit ${activityLimit}`, values: [keys] })
+  const [orders, subscriptions, payments, refunds, credits, messages] = await Promise.all([
+    list(
+      rows.orders,
+      `select order_id, workflow, state, coalesce(w.entitles, false) as entitles, opened_at
+      from ${mine(`${s}orders`)} left join ${s}workflow_states w using (workflow, state) order by opened_at desc`,
+    ),
+    list(
+      rows.subscriptions,
+      `select t.object_id as subscription_id, ${source}, order_id, o.state,
         (select max(valid_until) from ${s}entitlements e where e.order_id = t.order_id and e.active) as access_until
       from ${mine(`${s}looked_at`)} join ${s}sources n using (source_id) join ${s}orders o using (order_id)
-      where t.kind = 'subscription' order by o.opened_at desc`),
-    payments:
-      list(`select payment_id, source, order_id, amount::text, currency, applied, recorded_at
-      from ${mine(`${s}payments`)} order by recorded_at desc`),
-    refunds:
-      list(`select refund_id, effect_type, order_id, amount::text, currency, reversed, recorded_at
-      from ${mine(`(${refundsSql(s)})`)} order by recorded_at desc`),
-    credits: list(
+      where t.kind = 'subscription' order by o.opened_at desc`,
+    ),
+    list(
+      rows.payments,
+      `select payment_id, source, order_id, amount::text, currency, applied, recorded_at
+      from ${mine(`${s}payments`)} order by recorded_at desc`,
+    ),
+    list(
+      rows.refunds,
+      `select refund_id, effect_type, order_id, amount::text, currency, reversed, recorded_at
+      from ${mine(`(${refundsSql(s)})`)} order by recorded_at desc`,
+    ),
+    list(
+      rows.credits,
       `select subject, credit, balance::text, frozen::text, upcoming::text
       from ${s}credit_balances where subject = any ($1::text[]) order by subject, credit`,
       subjects,
     ),
-    messages: list(`select operation_id::text, name, destination, state, created_at
-      from ${mine(`${s}outbox_operations`)} order by sequence desc`),
-  }
-  return Object.fromEntries(
-    await Promise.all(
-      Object.entries(lists).map(async ([name, rows]) => [name, await rows] as const),
+    list(
+      rows.messages,
+      `select operation_id::text, name, destination, state, created_at
+      from ${mine(`${s}outbox_operations`)} order by sequence desc`,
     ),
-  )
+  ])
+  return { orders, subscriptions, payments, refunds, credits, messages }
 }

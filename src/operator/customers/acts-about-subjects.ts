@@ -5,16 +5,17 @@
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import type { Subject } from '../explain/find-subject.ts'
-import type { ActView } from '../ledger/views.ts'
-import { requiredTime } from '../shared/row-values.ts'
+import { actView } from '../ledger/views.ts'
+import { queryView, text, type View } from '../shared/columns.ts'
 
 /** A link of a customer, or a merge of a subject. */
-export interface SubjectActView extends ActView {
-  /** Which subject the customer is, or into which one the target was merged: as it was said then. */
-  readonly subject: string
-  /** `stripe:stripe:live`, which knows the customer; null for a merge. */
-  readonly source: string | null
-}
+export const subjectActView = actView.extend({
+  /** The subject that it was linked to or merged into, as named at the time. */
+  subject: text,
+  /** The customer's source. Null for a merge. */
+  source: text.nullable(),
+})
+export type SubjectActView = View<typeof subjectActView>
 
 /** Most names, and most acts, that are told. */
 const most = 100
@@ -31,7 +32,7 @@ export async function actsAboutSubjects(
       ? 'select $1::text as subject'
       : `select l.subject from ${s}sources n cross join lateral (select * from ${s}customer_links l where l.source_id = n.source_id and l.customer_id = $1 offset 0) l
           where l.subject is not null`
-  const rows = await db.query<Omit<SubjectActView, 'acted_at'> & { acted_at: Date | string }>({
+  return queryView(db, subjectActView, {
     text: `with now as materialized (
         select distinct ${presentSubject(s, 'a.subject')} as subject from (${asked}) a),
       names as materialized (
@@ -53,5 +54,4 @@ export async function actsAboutSubjects(
       order by a.act_id limit ${most}`,
     values: [id],
   })
-  return rows.map((row) => ({ ...row, acted_at: requiredTime(row.acted_at) }))
 }

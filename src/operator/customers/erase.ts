@@ -3,28 +3,26 @@
  * typed is the subject itself.
  */
 import { z } from 'zod'
-import { applyErasure, planErasure, type ErasureReport } from '../../app/erase.ts'
-import { requireConfirmed } from '../shared/confirm.ts'
+import { applyErasure, planErasure } from '../../app/erase.ts'
+import { count, flag, text } from '../shared/columns.ts'
+import { idText, reasonText, requireConfirmed } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { idText, reasonText } from '../shared/schemas.ts'
 
 const params = z.strictObject({ subject: idText })
 
 /** Other texts that stand for the same person: an email address. They are replaced as the subject is. */
 const alsoTexts = z.array(z.string().min(4).max(512)).max(20).default([])
 
-const count = z.number().int()
-
 const report = z.strictObject({
   /** True once it is done. */
-  applied: z.boolean(),
+  applied: flag,
   /** What the subject is called from now on; null in a plan. */
-  pseudonym: z.string().nullable(),
+  pseudonym: text.nullable(),
   /** Number of the record among the acts; null in a plan. */
-  act_id: z.string().nullable(),
+  act_id: text.nullable(),
   /** The subject, and what was merged into it; pseudonyms once it is done. */
-  subjects: z.array(z.string()),
-  order_ids: z.array(z.string()),
+  subjects: z.array(text),
+  order_ids: z.array(text),
   /** How many orders there are; the list above ends at 100. */
   orders: count,
   events: count,
@@ -34,38 +32,25 @@ const report = z.strictObject({
   answers: count,
   decisions: count,
   /** Entitlements that are active: from then on nobody asks for them under the old name. */
-  active: z.array(z.strictObject({ order_id: z.string(), entitlement: z.string() })),
+  active: z.array(z.strictObject({ order_id: text, entitlement: text })),
   /** Ids that hold the subject themselves, and stay. */
-  kept_ids: z.array(z.string()),
+  kept_ids: z.array(text),
   /** Where the final scan still found the person. */
-  remaining: z.array(z.strictObject({ column: z.string(), rows: count })),
+  remaining: z.array(z.strictObject({ column: text, rows: count })),
   /** What has to come to its end first; empty once it is done. */
   unfinished: z.array(
     z.strictObject({
       kind: z.enum(['event', 'operation', 'change']),
-      id: z.string(),
-      state: z.string(),
+      id: text,
+      state: text,
       /** Whether `give_up` ends it. */
-      can_give_up: z.boolean(),
+      can_give_up: flag,
     }),
   ),
   /** What is to be typed. */
-  confirm: z.string(),
+  confirm: text,
 })
 
-function answerOf(erasure: ErasureReport): z.input<typeof report> {
-  return {
-    ...erasure,
-    subjects: [...erasure.subjects],
-    order_ids: [...erasure.order_ids],
-    active: [...erasure.active],
-    kept_ids: [...erasure.kept_ids],
-    remaining: [...erasure.remaining],
-    unfinished: [...erasure.unfinished],
-  }
-}
-
-/** The routes. */
 export const eraseRoutes: readonly ApiRoute[] = [
   defineRoute({
     method: 'POST',
@@ -74,7 +59,7 @@ export const eraseRoutes: readonly ApiRoute[] = [
     summary: 'Preview the erasure of a subject.',
     shape: { params, body: z.strictObject({ also: alsoTexts }), answer: report },
     handle: async ({ db }, { params: { subject }, body: { also } }) =>
-      answerOf(await planErasure(db, { subject, also })),
+      planErasure(db, { subject, also }),
   }),
   defineRoute({
     method: 'POST',
@@ -85,7 +70,7 @@ export const eraseRoutes: readonly ApiRoute[] = [
       params,
       body: z.strictObject({
         reason: reasonText,
-        confirm: z.string(),
+        confirm: text,
         also: alsoTexts,
         /** Gives up what waits or is dead, and would need its body. */
         give_up: z.boolean().default(false),
@@ -96,7 +81,7 @@ export const eraseRoutes: readonly ApiRoute[] = [
       const { also, reason, confirm, give_up: giveUp } = body
       requireConfirmed(confirm, subject)
       const by = { reason, actor: identity.actor }
-      return answerOf(await applyErasure(db, { subject, also, giveUp, confirm, ...by }))
+      return applyErasure(db, { subject, also, giveUp, confirm, ...by })
     },
   }),
 ]

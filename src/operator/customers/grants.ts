@@ -5,16 +5,11 @@
 import { z } from 'zod'
 import { endGiven, giveAway } from '../../app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from '../../app/subjects/subjects.ts'
-import { requireConfirmed } from '../shared/confirm.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { idText, reasonText } from '../shared/schemas.ts'
-import { by } from '../events/routes.ts'
 import { grantWarnings } from '../../app/subjects/suggestions.ts'
+import { text } from '../shared/columns.ts'
+import { by, confirmText, idText, reasonText, requireConfirmed } from '../shared/inputs.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
-/** What a person typed; compared by the server. */
-const confirm = z.string().max(512)
-
-/** The routes. */
 export const grantRoutes: readonly ApiRoute[] = [
   defineRoute({
     method: 'POST',
@@ -23,7 +18,7 @@ export const grantRoutes: readonly ApiRoute[] = [
     summary: 'Check a grant for unknown names, without changing anything.',
     shape: {
       body: z.strictObject({ subject: idText, entitlements: z.array(idText).max(50) }),
-      answer: z.strictObject({ warnings: z.array(z.string()) }),
+      answer: z.strictObject({ warnings: z.array(text) }),
     },
     handle: async ({ db }, { body }) => ({
       warnings: await grantWarnings(db, body.subject, body.entitlements),
@@ -50,9 +45,9 @@ export const grantRoutes: readonly ApiRoute[] = [
           .max(50),
         until: z.iso.datetime({ offset: true }).nullable().default(null),
         reason: reasonText,
-        confirm,
+        confirm: confirmText,
       }),
-      answer: z.strictObject({ order_id: z.string(), subject: z.string() }),
+      answer: z.strictObject({ order_id: text, subject: text }),
     },
     handle: async (context, { body }) => {
       const { id, subject, entitlements } = body
@@ -70,9 +65,9 @@ export const grantRoutes: readonly ApiRoute[] = [
     summary: 'End a manual grant. `confirm` is its order id.',
     shape: {
       params: z.strictObject({ order_id: idText }),
-      body: z.strictObject({ reason: reasonText, confirm }),
+      body: z.strictObject({ reason: reasonText, confirm: confirmText }),
       answer: z.strictObject({
-        order_id: z.string(),
+        order_id: text,
         outcome: z.enum(['ended', 'already_ended']),
       }),
     },
@@ -91,7 +86,7 @@ export const grantRoutes: readonly ApiRoute[] = [
     summary: 'Merge two subjects permanently. `confirm` is the subject.',
     shape: {
       params: z.strictObject({ subject: idText }),
-      body: z.strictObject({ into: idText, reason: reasonText, confirm }),
+      body: z.strictObject({ into: idText, reason: reasonText, confirm: confirmText }),
       answer: z.strictObject({ outcome: z.enum(['merged', 'existed']) }),
     },
     handle: async (context, { params: { subject: from }, body }) => {
@@ -116,7 +111,7 @@ export const grantRoutes: readonly ApiRoute[] = [
         /** Also where the customer is linked with another subject. */
         replace: z.boolean().default(false),
         reason: reasonText,
-        confirm,
+        confirm: confirmText,
       }),
       answer: z.strictObject({ outcome: z.enum(['linked', 'existed']) }),
     },

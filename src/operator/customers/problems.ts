@@ -1,15 +1,18 @@
 /** A customer's open problems, each with its cause in one sentence and the action that fixes it. */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { text, type View } from '../shared/columns.ts'
 import type { CustomerMatch } from './find-customer.ts'
 
-/** A problem. `kind` and `id` name the finding, event or operation that the fix applies to. */
-export interface CustomerProblem {
-  readonly cause: string
-  readonly fix: 'accept' | 'repair' | 'replay' | 'redecide' | 'retry' | 'link' | 'grant' | null
-  readonly kind: 'finding' | 'event' | 'operation'
-  readonly id: string
-  readonly order_id: string | null
-}
+/** `kind` and `id` name the finding, event or operation that the fix applies to. */
+export const customerProblem = z.strictObject({
+  cause: text,
+  fix: z.enum(['accept', 'repair', 'replay', 'redecide', 'retry', 'link', 'grant']).nullable(),
+  kind: z.enum(['finding', 'event', 'operation']),
+  id: text,
+  order_id: text.nullable(),
+})
+export type CustomerProblem = View<typeof customerProblem>
 
 type Diagnosis = Pick<CustomerProblem, 'cause' | 'fix'>
 

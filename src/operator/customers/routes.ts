@@ -1,73 +1,53 @@
-/** The customer page. */
+/** Customers and subjects: their pages, entitlements, grants and erasure. */
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
-import { activityLimit, customerActivity, recentEventKeys } from './activity.ts'
-import { findCustomer } from './find-customer.ts'
-import { customerProblems } from './problems.ts'
 import { findSubject } from '../explain/find-subject.ts'
-import { eventHits } from '../explain/search.ts'
-import { readSubject } from './subject-record.ts'
+import { eventHits, searchHit } from '../explain/search.ts'
+import { flag, text } from '../shared/columns.ts'
+import { idText } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { exactNumber, idText, moment } from '../shared/schemas.ts'
-import { subjectAnswer } from './subject-shapes.ts'
-import { searchHit } from '../shared/list-shapes.ts'
-
-const text = z.string()
-const rows = (shape: z.ZodRawShape): z.ZodType => z.array(z.strictObject(shape))
-const money = { order_id: text, amount: exactNumber, currency: text, recorded_at: moment }
+import { activityLimit, activityView, customerActivity, recentEventKeys } from './activity.ts'
+import { entitlementList } from './entitlements.ts'
+import { eraseRoutes } from './erase.ts'
+import { findCustomer } from './find-customer.ts'
+import { grantRoutes } from './grants.ts'
+import { customerProblem, customerProblems } from './problems.ts'
+import { readSubject, subjectView } from './subject-record.ts'
 
 const answer = z.strictObject({
   subjects: z.array(text),
   /** Null unless exactly one subject matches. */
-  access: subjectAnswer.nullable(),
-  problems: rows({
-    cause: text,
-    fix: z.enum(['accept', 'repair', 'replay', 'redecide', 'retry', 'link', 'grant']).nullable(),
-    kind: z.enum(['finding', 'event', 'operation']),
-    id: text,
-    order_id: text.nullable(),
-  }),
-  orders: rows({
-    order_id: text,
-    workflow: text,
-    state: text,
-    entitles: z.boolean(),
-    opened_at: moment,
-  }),
-  subscriptions: rows({
-    subscription_id: text,
-    source: text,
-    order_id: text,
-    state: text,
-    access_until: moment.nullable(),
-  }),
-  payments: rows({ payment_id: text, source: text, applied: z.boolean(), ...money }),
-  refunds: rows({ refund_id: text, effect_type: text, reversed: z.boolean(), ...money }),
-  credits: rows({
-    subject: text,
-    credit: text,
-    balance: exactNumber,
-    frozen: exactNumber,
-    upcoming: exactNumber,
-  }),
-  messages: rows({
-    operation_id: text,
-    name: text,
-    destination: text,
-    state: text,
-    created_at: moment,
-  }),
+  access: subjectView.nullable(),
+  problems: z.array(customerProblem),
+  ...activityView.shape,
   /** The customer's 10 newest events. */
   events: z.array(searchHit),
   /** The configured sources, for linking a provider customer. */
-  sources: rows({ name: text, provider: text }),
-  truncated: z.boolean(),
+  sources: z.array(z.strictObject({ name: text, provider: text })),
+  truncated: flag,
   /** The customer index is catching up, so events may be missing. */
-  indexing: z.boolean(),
+  indexing: flag,
 })
 
-/** The routes. */
 export const customerRoutes: readonly ApiRoute[] = [
+  ...entitlementList,
+  ...grantRoutes,
+  ...eraseRoutes,
+  defineRoute({
+    method: 'GET',
+    path: '/subjects/{subject}',
+    permission: 'read',
+    summary: "Get a subject's entitlements, orders, customers and merges.",
+    shape: { params: z.strictObject({ subject: idText }), answer: subjectView },
+    handle: async ({ db }, { params: { subject } }) => {
+      const record = await readSubject(db, subject)
+      if (record !== null) return record
+      throw new HookledgerError(
+        'HKL_NOT_FOUND',
+        'no order, entitlement or link names this subject: search for an order or a customer',
+      )
+    },
+  }),
   defineRoute({
     method: 'GET',
     path: '/subjects/{subject}/summary',

@@ -2,98 +2,86 @@
  * What a subject may use at this moment and because of what: each entitlement with the orders that state it and the
  * decisions behind them, its orders, its customers at providers, and what it is one with. By index throughout.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
-import { actsAboutSubjects, type SubjectActView } from './acts-about-subjects.ts'
-import { eventReference, type Reference } from '../shared/reference.ts'
-import { isoTime, requiredTime, type IsoTime } from '../shared/row-values.ts'
+import { findingView } from '../findings/findings.ts'
+import { decisionView, orderView } from '../ledger/views.ts'
+import { digits, flag, fromRow, queryView, text, time, type View } from '../shared/columns.ts'
+import { reference, withEvent, type EventRow } from '../shared/reference.ts'
+import { actsAboutSubjects, subjectActView } from './acts-about-subjects.ts'
 
-/** What it may use now, combined over its orders as declared. */
-export interface UsableEntitlement {
-  readonly entitlement: string
-  /** Digits. */
-  readonly quantity: string
-  readonly valid_until: IsoTime | null
-  /** How several orders count together: `any`, `max` or `sum`. */
-  readonly combine: string
-}
+const usableEntitlement = z.strictObject({
+  entitlement: text,
+  quantity: digits,
+  valid_until: time.nullable(),
+  /** How several orders are combined: `any`, `max` or `sum`. */
+  combine: text,
+})
 
-/** A decision as the cause of access. */
-export interface AccessCause {
-  readonly decision_id: string
-  readonly kind: string
-  readonly reason: string
-  readonly decided_at: IsoTime
-  readonly event: Reference | null
-}
+const accessCause = decisionView
+  .pick({ decision_id: true, kind: true, reason: true, decided_at: true })
+  .extend({ event: reference.nullable() })
 
-/** What one order entitles it to, and since which decision. */
-export interface AccessGround {
-  /** Under which name: its own, or one that was merged into it. */
-  readonly subject: string
-  readonly entitlement: string
-  readonly order_id: string
-  readonly workflow: string
-  readonly order_state: string
-  /** Whether that state entitles. */
-  readonly entitles: boolean
-  /** Whether it counts now: active, and its end has not come. */
-  readonly in_force: boolean
-  readonly quantity: string | null
-  readonly valid_until: IsoTime | null
-  readonly granted: AccessCause | null
-  /** The decision that changed it last. */
-  readonly changed: AccessCause | null
-}
+/** What one order entitles a subject to, with the decisions that granted it and last changed it. */
+const accessGround = z.strictObject({
+  /** The subject itself, or one that was merged into it. */
+  subject: text,
+  entitlement: text,
+  order_id: text,
+  workflow: text,
+  order_state: text,
+  entitles: flag,
+  in_force: flag,
+  quantity: digits.nullable(),
+  valid_until: time.nullable(),
+  granted: accessCause.nullable(),
+  changed: accessCause.nullable(),
+})
 
-/** One of its orders. */
-export interface SubjectOrder {
-  readonly order_id: string
-  readonly workflow: string
-  readonly state: string
-  readonly entitles: boolean
-  readonly opened_at: IsoTime
-  readonly updated_at: IsoTime
-}
+export const subjectOrder = orderView.pick({
+  order_id: true,
+  workflow: true,
+  state: true,
+  entitles: true,
+  opened_at: true,
+  updated_at: true,
+})
 
-/** An order of it that somebody has to look at. */
-export interface SubjectFinding {
-  readonly finding_id: string
-  readonly kind: string
-  readonly state: string
-  readonly owner: string
-  readonly due_at: IsoTime
-  readonly order_id: string
-}
+const subjectFinding = findingView
+  .pick({ finding_id: true, kind: true, state: true, owner: true, due_at: true })
+  .extend({ order_id: text })
 
-/** A subject. */
-export interface SubjectRecord {
-  readonly subject: string
-  /** What it is now: itself, or what it was merged into. */
-  readonly present: string
-  /** What was merged into that. */
-  readonly merged: readonly string[]
-  readonly may_use: readonly UsableEntitlement[]
-  readonly grounds: readonly AccessGround[]
-  readonly orders: readonly SubjectOrder[]
-  /** Findings about its orders that are not closed. */
-  readonly findings: readonly SubjectFinding[]
-  readonly customers: readonly {
-    readonly source: string
-    readonly customer_id: string
-    readonly linked_at: IsoTime | null
-  }[]
-  /** Links and merges, by whom and why. */
-  readonly acts: readonly SubjectActView[]
-  /** Whether a list above ends at its limit: the lists of the console go on. */
-  readonly is_cut: boolean
-}
+const linkedCustomer = z.strictObject({
+  source: text,
+  customer_id: text,
+  linked_at: time.nullable(),
+})
+
+export const subjectView = z.strictObject({
+  subject: text,
+  /** The subject itself, or the one that it was merged into. */
+  present: text,
+  /** The subjects that were merged into `present`. */
+  merged: z.array(text),
+  may_use: z.array(usableEntitlement),
+  grounds: z.array(accessGround),
+  orders: z.array(subjectOrder),
+  findings: z.array(subjectFinding),
+  customers: z.array(linkedCustomer),
+  acts: z.array(subjectActView),
+  /** Whether any of these lists reached its limit. */
+  is_cut: flag,
+})
 
 /** Most names, grounds, orders, findings and customers that are told. */
 const most = 100
 
 /** Reads a subject; null where nothing knows it. */
-export async function readSubject(db: Database, subject: string): Promise<SubjectRecord | null> {
+export async function readSubject(
+  db: Database,
+  subject: string,
+): Promise<View<typeof subjectView> | null> {
   const s = db.schema
   const [now] = await db.query<{ present: string; merged: string[] }>({
     text: `select n.subject as present, array(select from_subject from ${s}subject_merges m
@@ -130,34 +118,30 @@ export async function readSubject(db: Database, subject: string): Promise<Subjec
   }
 }
 
-async function readUsable(db: Database, present: string): Promise<UsableEntitlement[]> {
+async function readUsable(
+  db: Database,
+  present: string,
+): Promise<View<typeof usableEntitlement>[]> {
   const s = db.schema
-  const rows = await db.query<UsableEntitlement & { valid_until: Date | string | null }>({
+  return queryView(db, usableEntitlement, {
     text: `select c.entitlement, c.quantity::text as quantity, c.valid_until, coalesce(r.combine, 'any') as combine
       from ${s}current_entitlements c left join ${s}entitlement_rules r on r.entitlement = c.entitlement
       where c.subject = $1 order by c.entitlement limit ${most}`,
     values: [present],
   })
-  return rows.map((row) => ({ ...row, valid_until: isoTime(row.valid_until) }))
-}
-
-type CauseRow = Omit<AccessCause, 'event' | 'decided_at'> & {
-  readonly decided_at: string
-  readonly source: string | null
-  readonly event_id: string | null
-}
-
-type GroundRow = Omit<AccessGround, 'granted' | 'changed' | 'valid_until'> & {
-  readonly valid_until: Date | string | null
-  readonly granted: CauseRow | null
-  readonly changed: CauseRow | null
 }
 
 /** Those that count first, then the newest: a long history does not hide what is in force. */
-async function readGrounds(db: Database, names: readonly string[]): Promise<AccessGround[]> {
+async function readGrounds(
+  db: Database,
+  names: readonly string[],
+): Promise<View<typeof accessGround>[]> {
   const s = db.schema
-  const rows = await db.query<GroundRow>({
-    text: `with g as materialized (
+  return queryView(
+    db,
+    accessGround,
+    {
+      text: `with g as materialized (
         select e.*, e.active and (e.valid_until is null or e.valid_until > ${s}billing_time()) as in_force
         from unnest($1::text[]) as name(subject)
         cross join lateral (select * from ${s}entitlements e where e.subject = name.subject offset 0) e
@@ -168,14 +152,13 @@ async function readGrounds(db: Database, names: readonly string[]): Promise<Acce
       from g join ${s}orders o on o.order_id = g.order_id
       join ${s}workflow_states w on w.workflow = o.workflow and w.state = o.state
       order by g.in_force desc, g.entitlement, g.changed_by desc, g.order_id`,
-    values: [names],
-  })
-  return rows.map((row) => ({
-    ...row,
-    valid_until: isoTime(row.valid_until),
-    granted: causeOf(row.granted),
-    changed: causeOf(row.changed),
-  }))
+      values: [names],
+    },
+    (row: Record<'granted' | 'changed', EventRow | null>) => ({
+      granted: causeOf(row.granted),
+      changed: causeOf(row.changed),
+    }),
+  )
 }
 
 /** SQL: a decision with the event that it was made for, as JSON. Its ids are texts: they may pass 2^53. */
@@ -187,16 +170,16 @@ function causeSql(s: string, decisionId: string): string {
     left join ${s}sources n on n.source_id = e.source_id where d.decision_id = ${decisionId})`
 }
 
-function causeOf(row: CauseRow | null): AccessCause | null {
-  if (row === null) return null
-  const { source, event_id: id, decided_at: at, ...rest } = row
-  const event = source === null || id === null ? null : eventReference({ source, event_id: id })
-  return { ...rest, decided_at: requiredTime(at), event }
+function causeOf(row: EventRow | null): View<typeof accessCause> | null {
+  return row && fromRow(accessCause, { ...row, ...withEvent(row) })
 }
 
-async function readOrders(db: Database, names: readonly string[]): Promise<SubjectOrder[]> {
+async function readOrders(
+  db: Database,
+  names: readonly string[],
+): Promise<View<typeof subjectOrder>[]> {
   const s = db.schema
-  const rows = await db.query<SubjectOrder & { opened_at: Date; updated_at: Date }>({
+  return queryView(db, subjectOrder, {
     text: `with mine as materialized (
         select o.* from unnest($1::text[]) as name(subject)
         cross join lateral (select * from ${s}orders o where o.subject = name.subject offset 0) o
@@ -206,30 +189,27 @@ async function readOrders(db: Database, names: readonly string[]): Promise<Subje
       order by m.opened_at desc, m.order_id`,
     values: [names],
   })
-  return rows.map((row) => ({
-    ...row,
-    opened_at: requiredTime(row.opened_at),
-    updated_at: requiredTime(row.updated_at),
-  }))
 }
 
-async function readFindings(db: Database, orderIds: readonly string[]): Promise<SubjectFinding[]> {
-  const rows = await db.query<SubjectFinding & { due_at: Date }>({
+async function readFindings(
+  db: Database,
+  orderIds: readonly string[],
+): Promise<View<typeof subjectFinding>[]> {
+  return queryView(db, subjectFinding, {
     text: `select f.finding_id, f.kind, f.state, f.owner, f.due_at, f.order_id
       from unnest($1::text[]) as mine(order_id) cross join lateral (
         select * from ${db.schema}findings f where f.order_id = mine.order_id offset 0) f
       where f.state in ('open', 'repairing') order by f.due_at, f.finding_id limit ${most}`,
     values: [orderIds],
   })
-  return rows.map((row) => ({ ...row, due_at: requiredTime(row.due_at) }))
 }
 
 async function readCustomers(
   db: Database,
   names: readonly string[],
-): Promise<{ source: string; customer_id: string; linked_at: IsoTime | null }[]> {
+): Promise<View<typeof linkedCustomer>[]> {
   const s = db.schema
-  const rows = await db.query<{ source: string; customer_id: string; linked_at: Date | null }>({
+  return queryView(db, linkedCustomer, {
     text: `select concat_ws(':', n.provider, n.provider_account, n.environment) as source, l.customer_id, l.linked_at
       from unnest($1::text[]) as name(subject) cross join lateral (
         select * from ${s}customer_links l where l.subject = name.subject offset 0) l
@@ -237,5 +217,4 @@ async function readCustomers(
       order by l.linked_at, l.customer_id limit ${most}`,
     values: [names],
   })
-  return rows.map((row) => ({ ...row, linked_at: isoTime(row.linked_at) }))
 }

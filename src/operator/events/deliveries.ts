@@ -3,48 +3,44 @@
  * number that a write would pay for: a page is looked for in a bounded stretch of numbers, and says where it
  * stopped.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { requiredTime, type IsoTime } from '../shared/row-values.ts'
-import { keyAt } from '../shared/key-at.ts'
-import {
-  cursorForms,
-  readCursor,
-  writeCursor,
-  type Page,
-  type PageRequest,
-} from '../shared/pager.ts'
+import { digits, queryView, text, time, type View } from '../shared/columns.ts'
+import { period, textFilter } from '../shared/inputs.ts'
+import { defineList, type ListRequest } from '../shared/list.ts'
+import { cursorForms, readCursor, writeCursor, type Page } from '../shared/pager.ts'
+import { keyAt } from './key-at.ts'
 
-/** A request that was let in. */
-export interface ListedDelivery {
-  readonly delivery_id: string
-  readonly source: string
-  readonly event_id: string
-  readonly event_type: string | null
-  /** `duplicate`: it brought what was known already, and changed nothing. */
-  readonly verdict: 'new' | 'duplicate'
-  readonly body_sha256: string
-  readonly received_at: IsoTime
-}
+const listedDelivery = z.strictObject({
+  delivery_id: digits,
+  source: text,
+  event_id: text,
+  event_type: text.nullable(),
+  verdict: z.enum(['new', 'duplicate']),
+  body_sha256: text,
+  received_at: time,
+})
 
-/** Which of them. */
-export interface DeliveryFilter extends PageRequest {
-  readonly verdict?: 'new' | 'duplicate' | undefined
-  readonly source?: string | undefined
-  readonly from?: string | undefined
-  readonly to?: string | undefined
-}
+const filters = { verdict: z.enum(['new', 'duplicate']).optional(), source: textFilter, ...period }
+type DeliveryFilter = ListRequest<typeof filters>
+type DeliveryRow = View<typeof listedDelivery>
+
+export const deliveryList = defineList({
+  name: 'deliveries',
+  summary: 'List accepted deliveries, including duplicates.',
+  filters,
+  item: listedDelivery,
+  page: listDeliveries,
+})
 
 /** The first stretch of numbers, and how far a page looks at most. */
 const firstStretch = 1000
 const mostLooked = 200_000
 
 /** A page; where it is short and has a `next`, the filter fits little of what was looked through. */
-export async function listDeliveries(
-  db: Database,
-  filter: DeliveryFilter,
-): Promise<Page<ListedDelivery>> {
-  const cursor = readCursor(filter.cursor, [cursorForms.number])
+async function listDeliveries(db: Database, filter: DeliveryFilter): Promise<Page<DeliveryRow>> {
+  const cursor = readCursor(filter.cursor, [cursorForms.bigint])
   const numbered = { table: `${db.schema}deliveries`, key: 'delivery_id' }
   let before =
     cursor?.[0] === undefined
@@ -61,9 +57,8 @@ export async function listDeliveries(
     before = from
     if (rows.length > filter.limit || looked >= BigInt(mostLooked)) break
   }
-  const shown = rows.slice(0, filter.limit)
-  const items = shown.map((row) => ({ ...row, received_at: requiredTime(row.received_at) }))
-  const last = rows.length > filter.limit ? shown.at(-1)?.delivery_id : undefined
+  const items = rows.slice(0, filter.limit)
+  const last = rows.length > filter.limit ? items.at(-1)?.delivery_id : undefined
   if (last !== undefined) return { items, next: writeCursor([last]) }
   const isEnd = before <= first || !(await isAnyBefore(db, before))
   return { items, next: isEnd ? null : writeCursor([before.toString()]) }
@@ -77,8 +72,6 @@ async function isAnyBefore(db: Database, number: bigint): Promise<boolean> {
   })
   return rows.length > 0
 }
-
-type DeliveryRow = Omit<ListedDelivery, 'received_at'> & { readonly received_at: Date | string }
 
 /** The statement that reads a stretch, exported so that its plan can be asserted. */
 export function stretchStatement(s: string): string {
@@ -113,7 +106,7 @@ function readStretch(
     filter.verdict ?? null,
   ]
   return db.transaction(
-    (tx) => tx.query<DeliveryRow>({ text: stretchStatement(db.schema), values }),
+    (tx) => queryView(tx, listedDelivery, { text: stretchStatement(db.schema), values }),
     // the index by number finds ranges of pages, which only a bitmap can tell
     { setup: `${keyedPlans}; set local enable_bitmapscan = on` },
   )

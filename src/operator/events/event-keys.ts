@@ -3,10 +3,13 @@
  * the list of a state is taken from there; everything else goes along the keys of all events. What no index knows is
  * looked for in a bounded stretch, whatever the size of the inbox and of a backlog.
  */
+import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Executor, Value } from '../../postgres/executor.ts'
-import { keyAt } from '../shared/key-at.ts'
-import { cursorForms, pastPrefix, readCursor, stopOf, type PageRequest } from '../shared/pager.ts'
+import { period, textFilter } from '../shared/inputs.ts'
+import type { ListRequest } from '../shared/list.ts'
+import { cursorForms, pastPrefix, readCursor, stopOf } from '../shared/pager.ts'
+import { keyAt } from './key-at.ts'
 
 /** The states of events, in the order of how much they ask of somebody. */
 export const eventStates = ['pending', 'deferred', 'dead', 'processed', 'ignored'] as const
@@ -14,18 +17,17 @@ export const eventStates = ['pending', 'deferred', 'dead', 'processed', 'ignored
 /** One of them. */
 export type EventState = (typeof eventStates)[number]
 
-/** Which events. */
-export interface EventFilter extends PageRequest {
-  readonly state?: EventState | undefined
+export const eventFilters = {
+  state: z.enum(eventStates).optional(),
   /** The provider, or `provider:account:environment`. */
-  readonly source?: string | undefined
-  readonly type?: string | undefined
-  readonly order_id?: string | undefined
-  /** The beginning of an event's id. */
-  readonly text?: string | undefined
-  readonly from?: string | undefined
-  readonly to?: string | undefined
+  source: textFilter,
+  type: textFilter,
+  order_id: textFilter,
+  /** The beginning of an event id. */
+  text: textFilter,
+  ...period,
 }
+type EventFilter = ListRequest<typeof eventFilters>
 
 /** Keys, one more than the page holds where there are more; and where looking stopped before the end. */
 export interface FoundEvents {
@@ -39,7 +41,7 @@ export async function findEventKeys(
   s: string,
   filter: EventFilter,
 ): Promise<FoundEvents> {
-  const values: Value[] = [readCursor(filter.cursor, [cursorForms.number])?.[0] ?? null]
+  const values: Value[] = [readCursor(filter.cursor, [cursorForms.bigint])?.[0] ?? null]
   const bind = (value: Value): string => `$${values.push(value)}`
   const bounds = [`($1::bigint is null or k.event_key < $1::bigint)`]
   // what came after the newest that was decided is a backlog, and may be long

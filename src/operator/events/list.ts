@@ -2,49 +2,60 @@
  * The inbox as a list: what arrived, newest first. What is not finished is little and read from where it is
  * kept; everything else goes along the events themselves.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { counted, isoTime, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
-import { eventStates, findEventKeys, type EventFilter, type EventState } from './event-keys.ts'
-import { pageOf, type Page } from '../shared/pager.ts'
+import { count, digits, queryView, text, time } from '../shared/columns.ts'
+import { defineList } from '../shared/list.ts'
+import { pageOf } from '../shared/pager.ts'
+import { counted, type Count } from '../shared/row-values.ts'
+import { eventFilters, eventStates, findEventKeys, type EventState } from './event-keys.ts'
 
-/** An event in a list; the keys are those of the view `webhook_inbox`. */
-export interface ListedEvent {
-  readonly event_key: string
-  /** `provider:account:environment`. */
-  readonly source: string
-  readonly event_id: string
-  readonly event_type: string
-  readonly via: string
-  readonly state: string
-  readonly attempts: Count
-  readonly deliveries: Count
-  readonly order_id: string | null
-  readonly last_error: string | null
-  readonly waits_for: string | null
-  readonly received_at: IsoTime
-  readonly deadline_at: IsoTime | null
-  readonly next_attempt_at: IsoTime | null
-}
+const listedEvent = z.strictObject({
+  event_key: digits,
+  source: text,
+  event_id: text,
+  event_type: text,
+  via: text,
+  state: text,
+  attempts: count,
+  deliveries: count,
+  order_id: text.nullable(),
+  last_error: text.nullable(),
+  waits_for: text.nullable(),
+  received_at: time,
+  deadline_at: time.nullable(),
+  next_attempt_at: time.nullable(),
+})
 
-/** A page of the events that fit, the newest first. */
-export async function listEvents(db: Database, filter: EventFilter): Promise<Page<ListedEvent>> {
-  return db.transaction(
-    async (tx) => {
-      const { keys, stop } = await findEventKeys(tx, db.schema, filter)
-      const rows = await tx.query<EventRow>({
-        text: `select v.event_key, concat_ws(':', v.provider, v.provider_account, v.environment) as source, v.event_id,
+export const eventList = defineList({
+  name: 'events',
+  summary: 'List events, newest first.',
+  filters: eventFilters,
+  item: listedEvent,
+  page: (db, filter) =>
+    db.transaction(
+      async (tx) => {
+        const { keys, stop } = await findEventKeys(tx, db.schema, filter)
+        const rows = await queryView(tx, listedEvent, {
+          text: `select v.event_key, concat_ws(':', v.provider, v.provider_account, v.environment) as source, v.event_id,
             v.event_type, v.via, v.state, v.attempts, v.deliveries, v.order_id, v.last_error, v.waits_for, v.received_at,
             v.deadline_at, v.next_attempt_at
           from ${db.schema}webhook_inbox v where v.event_key = any ($1::bigint[]) order by v.event_key desc`,
-        values: [keys],
-      })
-      return pageOf(rows, filter.limit, ({ event_key: key }) => [key], viewOf, stop)
-    },
-    // ranges of moments are found by block ranges, which only a bitmap can tell
-    { setup: `${keyedPlans}; set local enable_bitmapscan = on` },
-  )
-}
+          values: [keys],
+        })
+        return pageOf(
+          rows,
+          filter.limit,
+          (row) => [row.event_key],
+          (row) => row,
+          stop,
+        )
+      },
+      // Time ranges use a block range index, which needs a bitmap scan.
+      { setup: `${keyedPlans}; set local enable_bitmapscan = on` },
+    ),
+})
 
 /** How many events are in each state: of what is finished, as the status counts it. */
 export async function countEvents(
@@ -64,21 +75,4 @@ export async function countEvents(
     state,
     events: state === 'processed' ? Math.max(0, of('total') - open) : of(state),
   }))
-}
-
-type EventRow = Omit<ListedEvent, 'received_at' | 'deadline_at' | 'next_attempt_at'> & {
-  readonly received_at: Date | string
-  readonly deadline_at: Date | string | null
-  readonly next_attempt_at: Date | string | null
-}
-
-function viewOf(row: EventRow): ListedEvent {
-  return {
-    ...row,
-    attempts: counted(row.attempts),
-    deliveries: counted(row.deliveries),
-    received_at: requiredTime(row.received_at),
-    deadline_at: isoTime(row.deadline_at),
-    next_attempt_at: isoTime(row.next_attempt_at),
-  }
 }

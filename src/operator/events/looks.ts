@@ -2,47 +2,47 @@
  * What was asked of providers about an order: which objects it follows, which answers came, what is still
  * waited for. Never what was answered: that is read with `read_evidence`, and the reading is recorded.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { isoTime, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
+import { age, count, flag, queryOne, queryView, text, time, type View } from '../shared/columns.ts'
 
-/** An object that an order follows, or an event (kind `event`) for which something is gathered. */
-export interface LookView {
-  readonly source: string
-  readonly kind: string
-  readonly object_id: string
-  /** The number of the last request. */
-  readonly sent: string
-  /** The number of the newest answer. */
-  readonly answered: string
-  /** The number of the newest answer that a decision was made from, and that decision. */
-  readonly applied: string
-  readonly decision_id: string | null
-  readonly answered_at: IsoTime | null
-  /** Events that wait for an answer now. */
-  readonly waiting: Count
-  /** Since when a request is due or under way; null where none is. */
-  readonly asked_at: IsoTime | null
-  readonly next_request_at: IsoTime | null
-  readonly attempts: Count
-  readonly last_error: string | null
-}
+/** An object that an order follows, or an event (kind `event`) that data is fetched for. */
+export const lookView = z.strictObject({
+  source: text,
+  kind: text,
+  object_id: text,
+  /** The numbers of the last request, the newest response and the newest applied response. */
+  sent: text,
+  answered: text,
+  applied: text,
+  decision_id: text.nullable(),
+  answered_at: time.nullable(),
+  /** Events that wait for a response. */
+  waiting: count,
+  /** Since when a request has been due or running. */
+  asked_at: time.nullable(),
+  next_request_at: time.nullable(),
+  attempts: count,
+  last_error: text.nullable(),
+})
+export type LookView = View<typeof lookView>
 
-/** One answer. */
-export interface AnswerView {
-  readonly evidence_id: string
-  readonly source: string
-  readonly kind: string
-  readonly object_id: string
-  readonly number: string
-  readonly is_found: boolean
-  /** It came after the answer to a later request, and changed nothing. */
-  readonly is_late: boolean
-  readonly requested_at: IsoTime
-  readonly fetched_at: IsoTime
-  readonly body_sha256: string
-  /** Whether its bytes are still kept. */
-  readonly body_bytes: Count
-}
+/** A provider's response, without its body. */
+export const answerView = z.strictObject({
+  evidence_id: text,
+  source: text,
+  kind: text,
+  object_id: text,
+  number: text,
+  is_found: flag,
+  /** It arrived after the response to a later request, and changed nothing. */
+  is_late: flag,
+  requested_at: time,
+  fetched_at: time,
+  body_sha256: text,
+  body_bytes: count,
+})
+export type AnswerView = View<typeof answerView>
 
 /** How many answers of one order are read, the newest. */
 export const shownAnswers = 200
@@ -50,10 +50,7 @@ export const shownAnswers = 200
 /** The objects that an order follows. */
 export async function looksOf(db: Database, orderId: string): Promise<LookView[]> {
   const s = db.schema
-  const rows = await db.query<
-    Omit<LookView, 'answered_at' | 'asked_at' | 'next_request_at'> &
-      Record<'answered_at' | 'asked_at' | 'next_request_at', Date | string | null>
-  >({
+  return queryView(db, lookView, {
     text: `select concat_ws(':', n.provider, n.provider_account, n.environment) as source, l.kind, l.object_id,
         l.sent::text as sent, l.answered::text as answered, l.applied::text as applied, l.applied_by::text as decision_id, l.answered_at,
         (select count(*)::integer from ${s}inbox_gathers g where g.order_id = l.order_id and g.source_id = l.source_id
@@ -64,21 +61,12 @@ export async function looksOf(db: Database, orderId: string): Promise<LookView[]
       where l.order_id = $1 order by l.source_id, l.kind, l.object_id`,
     values: [orderId],
   })
-  return rows.map((row) => ({
-    ...row,
-    answered_at: isoTime(row.answered_at),
-    asked_at: isoTime(row.asked_at),
-    next_request_at: isoTime(row.next_request_at),
-  }))
 }
 
 /** The newest answers about an order's objects, the oldest of them first. */
 export async function answersOf(db: Database, orderId: string): Promise<AnswerView[]> {
   const s = db.schema
-  const rows = await db.query<
-    Omit<AnswerView, 'requested_at' | 'fetched_at'> &
-      Record<'requested_at' | 'fetched_at', Date | string>
-  >({
+  const newest = await queryView(db, answerView, {
     text: `select e.evidence_id::text as evidence_id, concat_ws(':', n.provider, n.provider_account, n.environment) as source,
         e.kind, e.object_id, e.number::text as number, e.is_found, e.is_late, e.requested_at, e.fetched_at,
         encode(e.body_sha256, 'hex') as body_sha256, e.body_bytes
@@ -86,11 +74,7 @@ export async function answersOf(db: Database, orderId: string): Promise<AnswerVi
       where e.order_id = $1 order by e.evidence_id desc limit ${shownAnswers}`,
     values: [orderId],
   })
-  return rows.reverse().map((row) => ({
-    ...row,
-    requested_at: requiredTime(row.requested_at),
-    fetched_at: requiredTime(row.fetched_at),
-  }))
+  return newest.reverse()
 }
 
 /** Events that wait for an answer about an order. */
@@ -102,46 +86,31 @@ export async function gatheringEvents(db: Database, orderId: string): Promise<st
   return rows.map((row) => row.event_key)
 }
 
-/** What `status` says of requests to providers. */
-export interface GatheringStatus {
-  /** Requests that are due, under way or backed off; each serves all events that wait for it. */
-  readonly requests: Count
-  /** Of those, the ones that failed the last time. */
-  readonly failing: Count
-  readonly oldest_age_ms: Count | null
-  readonly last_error: string | null
-  /** Sources and accounts that are left alone for a while. */
-  readonly paused: readonly {
-    readonly budget: string
-    readonly until: IsoTime
-    readonly failures: Count
-  }[]
-}
+const fetchCounts = z.strictObject({
+  /** Fetches that are due, running or backed off. Each serves all events that wait for it. */
+  requests: count,
+  failing: count,
+  oldest_age_ms: age.nullable(),
+  last_error: text.nullable(),
+})
+
+/** A source or account whose circuit breaker is open. */
+const pausedBudget = z.strictObject({ budget: text, until: time, failures: count })
+
+export const gatheringView = fetchCounts.extend({ paused: z.array(pausedBudget) })
+export type GatheringStatus = View<typeof gatheringView>
 
 /** Counts the requests that are open; null where there is nothing to tell. */
 export async function gatheringStatus(db: Database): Promise<GatheringStatus | null> {
   const s = db.schema
-  const [row] = await db.query<{
-    requests: string
-    failing: string
-    oldest: string | null
-    last_error: string | null
-  }>({
+  const counts = await queryOne(db, fetchCounts, {
     text: `select count(*) as requests, count(*) filter (where attempts > 0) as failing,
-        ceil(extract(epoch from clock_timestamp() - min(asked_at)) * 1000)::bigint as oldest,
+        ceil(extract(epoch from clock_timestamp() - min(asked_at)) * 1000)::bigint as oldest_age_ms,
         (array_agg(last_error order by asked_at) filter (where last_error is not null))[1] as last_error
       from ${s}fetches`,
   })
-  const paused = await db.query<{ budget: string; until: Date | string; failures: number }>({
+  const paused = await queryView(db, pausedBudget, {
     text: `select budget, closed_until as until, failures from ${s}fetch_budgets where closed_until > now() order by budget`,
   })
-  const requests = Number(row?.requests ?? 0)
-  if (requests === 0 && paused.length === 0) return null
-  return {
-    requests,
-    failing: Number(row?.failing ?? 0),
-    oldest_age_ms: row?.oldest == null ? null : Math.max(0, Number(row.oldest)),
-    last_error: row?.last_error ?? null,
-    paused: paused.map((each) => ({ ...each, until: requiredTime(each.until) })),
-  }
+  return counts.requests === 0 && paused.length === 0 ? null : { ...counts, paused }
 }

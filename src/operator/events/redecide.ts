@@ -4,18 +4,33 @@
  */
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
-import { createRedecider, type Redecider } from '../../repair/redecide/run.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { RedecisionPlan } from '../../repair/redecide/redecide-plan.ts'
+import { createRedecider, type Redecider } from '../../repair/redecide/run.ts'
 import { stableText } from '../../workflow/difference.ts'
-import { requireConfirmed } from '../shared/confirm.ts'
-import { requireEvent } from './event-named.ts'
+import { moneyView } from '../findings/repair-views.ts'
+import { decisionView } from '../ledger/views.ts'
+import { amount, digits, flag, fromRow, text, type View } from '../shared/columns.ts'
+import {
+  by,
+  confirmText,
+  eventParams,
+  reasonBody,
+  reasonText,
+  requireConfirmed,
+} from '../shared/inputs.ts'
 import { defineRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
-import { exactNumber, idText, reasonText } from '../shared/schemas.ts'
-import { amount } from '../findings/repair-shapes.ts'
-import { by, decisionOf, decisionShape } from './routes.ts'
+import { requireEvent } from './event-named.ts'
 
-const text = z.string()
+export const recordedDecision = decisionView.pick({
+  decision_id: true,
+  kind: true,
+  order_id: true,
+  from_state: true,
+  to_state: true,
+  reason: true,
+  decided_at: true,
+})
 
 const redecision = z.strictObject({
   plan_id: text,
@@ -30,14 +45,14 @@ const redecision = z.strictObject({
     workflow: text.nullable(),
     from: text.nullable(),
     to: text.nullable(),
-    version: exactNumber,
+    version: digits,
   }),
-  payment: amount.extend({ id: text, applied: z.boolean() }).nullable(),
+  payment: moneyView.extend({ id: text, applied: flag }).nullable(),
   effects: z.array(
     z.strictObject({
       type: text,
       reference: text,
-      amount: exactNumber.nullable(),
+      amount: amount.nullable(),
       currency: text.nullable(),
     }),
   ),
@@ -54,21 +69,6 @@ function redecisionId(plan: RedecisionPlan): string {
   return createHash('sha256').update(stableText(plan)).digest('hex')
 }
 
-function redecisionAnswer(plan: RedecisionPlan): z.input<typeof redecision> {
-  const { payment } = plan
-  return {
-    ...plan,
-    plan_id: redecisionId(plan),
-    payment: payment === null ? null : { ...payment, amount: payment.amount.toString() },
-    effects: plan.effects.map((each) => ({ ...each, amount: each.amount?.toString() ?? null })),
-    granted: [...plan.granted],
-    revoked: [...plan.revoked],
-    operations: [...plan.operations],
-    findings: [...plan.findings],
-    closes: [...plan.closes],
-  }
-}
-
 async function redeciderOf({ parts }: ApiContext): Promise<Redecider> {
   const { work } = await parts.contexts()
   return createRedecider(work, parts.signals, (keys, ms) => parts.gatherNow(keys, ms))
@@ -80,9 +80,6 @@ const redecided = z.strictObject({
   order_id: text.nullable(),
 })
 
-const eventParams = z.strictObject({ source: idText, event_id: idText })
-
-/** The routes. */
 export const redecideRoutes: readonly ApiRoute[] = [
   defineRoute({
     method: 'POST',
@@ -91,12 +88,12 @@ export const redecideRoutes: readonly ApiRoute[] = [
     summary: 'Preview the re-evaluation of an event. Reading its body is audited.',
     shape: {
       params: eventParams,
-      body: z.strictObject({ reason: reasonText }),
+      body: reasonBody,
       answer: z.strictObject({
         /** `recorded`: it was decided anew already. */
         outcome: z.enum(['plan', 'recorded']),
         plan: redecision.nullable(),
-        decision: decisionShape.nullable(),
+        decision: recordedDecision.nullable(),
         /** What is to be typed; null where there is nothing to be done. */
         confirm: text.nullable(),
       }),
@@ -106,11 +103,11 @@ export const redecideRoutes: readonly ApiRoute[] = [
       const redecider = await redeciderOf(context)
       const planned = await redecider.plan({ id: `event:${key}` }, by(context, body))
       if (planned.kind === 'recorded') {
-        const decision = decisionOf(planned.decision)
-        return { outcome: 'recorded', plan: null, decision, confirm: null }
+        const decision = fromRow(recordedDecision, { ...planned.decision })
+        return { outcome: 'recorded' as const, plan: null, decision, confirm: null }
       }
-      const plan = redecisionAnswer(planned.plan)
-      return { outcome: 'plan', plan, decision: null, confirm: planned.plan.order.id }
+      const plan = { ...planned.plan, plan_id: redecisionId(planned.plan) }
+      return { outcome: 'plan' as const, plan, decision: null, confirm: planned.plan.order.id }
     },
   }),
   defineRoute({
@@ -123,7 +120,7 @@ export const redecideRoutes: readonly ApiRoute[] = [
       body: z.strictObject({
         plan_id: z.string().regex(/^[0-9a-f]{64}$/),
         reason: reasonText,
-        confirm: z.string().max(512),
+        confirm: confirmText,
       }),
       answer: redecided,
     },
@@ -178,10 +175,9 @@ async function firstOne(
   return again?.kind === 'recorded' ? again.decision : null
 }
 
-function recorded(decision: { readonly decision_id: string; readonly order_id: string | null }): {
-  readonly outcome: 'recorded'
+function recorded(decision: {
   readonly decision_id: string
   readonly order_id: string | null
-} {
+}): View<typeof redecided> {
   return { outcome: 'recorded', decision_id: decision.decision_id, order_id: decision.order_id }
 }

@@ -1,86 +1,107 @@
-/** Requests that were answered with an error and stored nothing: counts by source, reason and minute. */
-import type { Database } from '../../postgres/executor.ts'
-import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { rejectionReason } from './rejection-reasons.ts'
-import { counted, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
-import {
-  cursorForms,
-  pageOf,
-  readCursor,
-  stopOf,
-  type Page,
-  type PageRequest,
-} from '../shared/pager.ts'
+/** Requests that were rejected and stored nothing, counted by source, reason and minute. */
+import { z } from 'zod'
+import { count, digits, text, time } from '../shared/columns.ts'
+import { period, textFilter } from '../shared/inputs.ts'
+import { defineList } from '../shared/list.ts'
+import { readPage } from '../shared/pager.ts'
 
-/** Requests of one minute that were refused for one reason. */
-export interface ListedRejection {
-  readonly rejection_id: string
-  /** As the path named it; empty where it named none that is known. */
-  readonly source: string
-  readonly reason: string
-  /** What the reason means. */
-  readonly means: string
-  /** What to do about it; empty where nothing is known. */
-  readonly next: string
-  readonly times: Count
-  readonly first_at: IsoTime
-  readonly last_at: IsoTime
-}
+const listedRejection = z.strictObject({
+  rejection_id: digits,
+  source: text,
+  reason: text,
+  /** What the reason means, and what to do about it. */
+  means: text,
+  next: text,
+  times: count,
+  first_at: time,
+  last_at: time,
+})
 
-/** Which of them. */
-export interface RejectionFilter extends PageRequest {
-  readonly source?: string | undefined
-  readonly reason?: string | undefined
-  readonly from?: string | undefined
-  readonly to?: string | undefined
-}
+export const rejectionList = defineList({
+  name: 'rejections',
+  summary: 'List rejected requests, counted per minute.',
+  filters: { source: textFilter, reason: textFilter, ...period },
+  item: listedRejection,
+  page: (db, filter) =>
+    readPage(
+      db,
+      listedRejection,
+      filter,
+      {
+        table: `${db.schema}rejections`,
+        keys: { rejection_id: 'bigint' },
+        descending: true,
+        scanned: {
+          't.source = ?': filter.source,
+          't.reason = ?': filter.reason,
+          't.last_at >= ?::timestamptz': filter.from,
+          't.first_at < ?::timestamptz': filter.to,
+        },
+      },
+      ({ reason }: { reason: string }) =>
+        reasons[reason] ?? { means: reason.replaceAll('_', ' '), next: '' },
+    ),
+})
 
-/** A page, the newest first. */
-export async function listRejections(
-  db: Database,
-  filter: RejectionFilter,
-): Promise<Page<ListedRejection>> {
-  const before = readCursor(filter.cursor, [cursorForms.number])?.[0] ?? null
-  const along = `from ${db.schema}rejections where ($1::bigint is null or rejection_id < $1::bigint)`
-  const order = 'order by rejection_id desc'
-  const { source, reason, from, to } = filter
-  const isFiltered = [source, reason, from, to].some((each) => each !== undefined)
-  return db.transaction(
-    async (tx) => {
-      const text = `select array[rejection_id::text] ${along} ${order}`
-      const stop = isFiltered ? await stopOf(tx, { text, values: [before] }) : null
-      const rows = await tx.query<RejectionRow>({
-        text: `select rejection_id, source, reason, times, first_at, last_at ${along}
-            and ($3::text is null or source = $3) and ($4::text is null or reason = $4)
-            and ($5::timestamptz is null or last_at >= $5::timestamptz)
-            and ($6::timestamptz is null or first_at < $6::timestamptz)
-            and ($7::bigint is null or rejection_id >= $7::bigint)
-          ${order} limit $2`,
-        values: [
-          before,
-          filter.limit + 1,
-          source ?? null,
-          reason ?? null,
-          from ?? null,
-          to ?? null,
-          stop?.[0] ?? null,
-        ],
-      })
-      return pageOf(rows, filter.limit, (row) => [row.rejection_id], viewOf, stop)
-    },
-    { setup: keyedPlans },
-  )
-}
-
-type RejectionRow = Omit<ListedRejection, 'means' | 'next' | 'first_at' | 'last_at'> &
-  Record<'first_at' | 'last_at', Date | string>
-
-function viewOf(row: RejectionRow): ListedRejection {
-  return {
-    ...row,
-    ...rejectionReason(row.reason),
-    times: counted(row.times),
-    first_at: requiredTime(row.first_at),
-    last_at: requiredTime(row.last_at),
-  }
+const reasons: Readonly<Record<string, { means: string; next: string }>> = {
+  mismatch: {
+    means: 'The signature does not match the body.',
+    next: 'Check the signing secret, and that no proxy changes the body. Otherwise the sender is not your provider.',
+  },
+  missing: {
+    means: 'There is no signature.',
+    next: 'If the sender is your provider, check its endpoint settings. Otherwise ignore it.',
+  },
+  malformed: {
+    means: 'The signature is not in the form that the provider uses.',
+    next: 'Check that the address belongs to this source, and that no proxy joins or cuts headers.',
+  },
+  too_old: {
+    means: 'It was signed too long ago.',
+    next: "If frequent, check this host's clock and any queue in front of it. Replayed requests also cause this.",
+  },
+  too_new: {
+    means: 'It was signed in the future.',
+    next: 'Check the clock of this host.',
+  },
+  unknown_source: {
+    means: 'No source of this name is configured.',
+    next: 'Compare the address at the provider with the names in the configuration.',
+  },
+  too_large: {
+    means: 'The body is larger than the limit.',
+    next: 'Raise limits.bodyBytes if your provider sends such bodies.',
+  },
+  too_slow: {
+    means: 'Reading the body timed out.',
+    next: 'Check the network in front of this server. The provider will retry.',
+  },
+  aborted: {
+    means: 'The sender disconnected before the body was complete.',
+    next: 'Check the timeouts in front of this server. The provider will retry.',
+  },
+  body_consumed: {
+    means: 'Something had read the body before Hookledger did.',
+    next: 'Mount Hookledger before express.json() and the like: the signature is over the raw bytes.',
+  },
+  not_bytes: {
+    means: 'ingest() was not given the raw bytes.',
+    next: 'Pass the body as a Uint8Array, exactly as it came.',
+  },
+  content_encoding: {
+    means: 'The body was compressed.',
+    next: 'Ask the sender for plain bodies; providers send them plain.',
+  },
+  method: {
+    means: 'The method was not POST.',
+    next: 'No action needed: probably a browser or a health check.',
+  },
+  unavailable: {
+    means: 'It could not be stored: the database did not respond.',
+    next: 'Check the database. The provider will retry.',
+  },
+  unstorable: {
+    means: 'The database refuses to store it.',
+    next: 'Check the log at this time for the cause.',
+  },
 }

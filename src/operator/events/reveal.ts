@@ -6,16 +6,17 @@ import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
-import { requireEvent } from './event-named.ts'
+import { count, digits, text } from '../shared/columns.ts'
+import { idText, reasonText } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { exactNumber, idText, reasonText } from '../shared/schemas.ts'
+import { requireEvent } from './event-named.ts'
 
 const bytesShape = z.strictObject({
   /** The exact bytes. */
-  base64: z.string(),
-  length: z.number().int(),
+  base64: text,
+  length: count,
   /** Of these bytes, in hexadecimal. */
-  sha256: z.string(),
+  sha256: text,
 })
 
 function bytesOf(bytes: Uint8Array): z.input<typeof bytesShape> {
@@ -43,7 +44,6 @@ function gone(what: string): HookledgerError {
   )
 }
 
-/** The routes. */
 export const revealRoutes: readonly ApiRoute[] = [
   defineRoute({
     method: 'POST',
@@ -76,7 +76,7 @@ export const revealRoutes: readonly ApiRoute[] = [
           bytesShape.extend({
             part: z.enum(['request', 'answer']),
             /** Number of the attempt; 0 of the request. */
-            number: z.number().int(),
+            number: count,
           }),
         ),
       }),
@@ -100,7 +100,7 @@ export const revealRoutes: readonly ApiRoute[] = [
     permission: 'reveal',
     summary: 'Reveal the provider response behind a decision. Audited.',
     shape: {
-      body: z.strictObject({ evidence_id: exactNumber, reason: reasonText }),
+      body: z.strictObject({ evidence_id: digits, reason: reasonText }),
       answer: bytesShape,
     },
     handle: async ({ db, identity }, { body: { evidence_id: id, reason } }) => {

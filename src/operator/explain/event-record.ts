@@ -2,60 +2,64 @@
  * Everything about one event: what arrived and how often, what was decided and why, what it made, what it waits
  * for. Never a body: that is read with `read_payload`, and the reading is recorded.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import type { Sequenced } from '../outbox/blocked.ts'
-import { operationsAbout } from '../outbox/operations.ts'
-import { readEffectsOf, readRecord, type OrderRecord } from './order-record.ts'
-import type { EffectView, EventView, OperationRecord } from '../ledger/views.ts'
-import type { Reference } from '../shared/reference.ts'
-import { counted, isoTime, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
+import { eventView, type EventView } from '../ledger/views.ts'
+import { operationsAbout, type Sequenced } from '../outbox/operations.ts'
+import { describeOperation } from '../outbox/story.ts'
+import { operationDetail } from '../outbox/views.ts'
+import { count, flag, queryOne, queryView, text, time, type View } from '../shared/columns.ts'
+import { reference } from '../shared/reference.ts'
+import { textIn } from '../shared/row-values.ts'
+import { readEffectsOf, readRecord, recordView, type OrderRecord } from './order-record.ts'
+import { timelineEntry } from './timeline-entry.ts'
+import { timelineOf } from './timeline.ts'
 
-/** What else is known of an event. */
-export interface EventHead {
-  readonly order_id: string | null
-  readonly api_version: string | null
-  readonly body_sha256: string
-  readonly body_bytes: Count
-  /** Whether its body is still kept: without one it cannot be replayed. */
-  readonly has_body: boolean
-  /** Of a dead one: `redelivery` or `operator`; null for others. */
-  readonly rearmed_by: string | null
-  readonly rearmed_at: IsoTime | null
-  /** A worker has it in a batch at this moment. */
-  readonly in_work: boolean
-}
+const eventHead = z.strictObject({
+  order_id: text.nullable(),
+  api_version: text.nullable(),
+  body_sha256: text,
+  body_bytes: count,
+  /** Whether its body is still stored. Without it, the event cannot be replayed. */
+  has_body: flag,
+  /** What can revive a dead event: `redelivery` or `operator`. */
+  rearmed_by: text.nullable(),
+  rearmed_at: time.nullable(),
+  /** A worker is processing it now. */
+  in_work: flag,
+})
 
-/** A request that brought it. */
-export interface DeliveryView {
-  readonly delivery_id: string
-  readonly received_at: IsoTime
-  readonly body_sha256: string
-  /** Whether the bytes were those of the body that counts. */
-  readonly same_body: boolean
-}
+const deliveryView = z.strictObject({
+  delivery_id: text,
+  received_at: time,
+  body_sha256: text,
+  /** Whether its body equals the first one, which is the one that is used. */
+  same_body: flag,
+})
 
-/** What wakes it. */
-export interface WaitView {
-  /** `order`: a change of that order; anything else: a name. */
-  readonly kind: string
-  readonly name: string
-  readonly source: string | null
-  readonly about: Reference | null
-}
+/** What wakes a waiting event: a change of an order (kind `order`), or a name. */
+const waitView = z.strictObject({
+  kind: text,
+  name: text,
+  source: text.nullable(),
+  about: reference.nullable(),
+})
 
-/** All of it. */
-export interface EventRecord {
-  readonly event: EventView
-  readonly head: EventHead
-  readonly deliveries: readonly DeliveryView[]
-  readonly waits: readonly WaitView[]
-  readonly effects: readonly EffectView[]
-  readonly operations: readonly OperationRecord[]
-  /** The operation of ours that caused it at the provider. */
-  readonly caused_by: Reference | null
-  /** What tells its story: its own rows, nothing else of its order. */
-  readonly record: OrderRecord
-}
+export const eventDetail = recordView
+  .pick({ decisions: true, effects: true, findings: true, looks: true, answers: true })
+  .extend({
+    event: eventView,
+    head: eventHead,
+    /** What became of the event, as a sentence. */
+    verdict: text,
+    deliveries: z.array(deliveryView),
+    waits: z.array(waitView),
+    operations: z.array(operationDetail),
+    /** The operation that caused the event at the provider. */
+    caused_by: reference.nullable(),
+    timeline: z.array(timelineEntry),
+  })
+type EventDetail = View<typeof eventDetail>
 
 /** How many deliveries are told, the first of them. */
 export const shownDeliveries = 200
@@ -65,7 +69,7 @@ export async function eventRecord(
   db: Database,
   key: string,
   sequenced: Sequenced,
-): Promise<EventRecord | null> {
+): Promise<EventDetail | null> {
   const s = db.schema
   const own = await readRecord(db, null, [key])
   const event = own.events.find((each) => each.event_key === key)
@@ -94,20 +98,20 @@ export async function eventRecord(
     deliveries,
     waits,
     effects,
-    operations,
+    operations: operations.map(describeOperation),
+    verdict: verdictOf(event, own),
+    decisions: own.decisions,
+    findings: own.findings,
+    looks: own.looks,
+    answers: own.answers,
     caused_by: causes[0] === undefined ? null : { kind: 'operation', id: causes[0] },
-    record: { ...own, effects, operations },
+    timeline: timelineOf({ ...own, effects, operations }),
   }
 }
 
-async function readHead(db: Database, key: string): Promise<EventHead> {
+async function readHead(db: Database, key: string): Promise<EventDetail['head']> {
   const s = db.schema
-  const [row] = await db.query<
-    Omit<EventHead, 'rearmed_at' | 'body_bytes'> & {
-      body_bytes: number
-      rearmed_at: Date | string | null
-    }
-  >({
+  return queryOne(db, eventHead, {
     text: `select v.order_id, e.api_version, encode(e.body_sha256, 'hex') as body_sha256, e.body_bytes,
         exists (select from ${s}payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date)
           or exists (select from ${s}payloads_held h where h.event_key = e.event_key) as has_body,
@@ -120,13 +124,11 @@ async function readHead(db: Database, key: string): Promise<EventHead> {
       where e.event_key = $1::bigint`,
     values: [key],
   })
-  if (row === undefined) throw new Error('an event that was there a moment ago is not there')
-  return { ...row, body_bytes: counted(row.body_bytes), rearmed_at: isoTime(row.rearmed_at) }
 }
 
-async function readDeliveries(db: Database, key: string): Promise<DeliveryView[]> {
+async function readDeliveries(db: Database, key: string): Promise<EventDetail['deliveries']> {
   const s = db.schema
-  const rows = await db.query<Omit<DeliveryView, 'received_at'> & { received_at: Date | string }>({
+  return queryView(db, deliveryView, {
     text: `select d.delivery_id, d.received_at, encode(d.body_sha256, 'hex') as body_sha256,
         d.body_sha256 = e.body_sha256 as same_body
       from ${s}inbox_events e
@@ -134,26 +136,26 @@ async function readDeliveries(db: Database, key: string): Promise<DeliveryView[]
       where e.event_key = $1::bigint order by d.delivery_id limit ${shownDeliveries}`,
     values: [key],
   })
-  return rows.map((row) => ({ ...row, received_at: requiredTime(row.received_at) }))
 }
 
-async function readWaits(db: Database, key: string): Promise<WaitView[]> {
+async function readWaits(db: Database, key: string): Promise<EventDetail['waits']> {
   const s = db.schema
-  const rows = await db.query<Omit<WaitView, 'about'>>({
-    text: `select w.kind, w.name,
+  return queryView(
+    db,
+    waitView,
+    {
+      text: `select w.kind, w.name,
         case when n.source_id is not null then concat_ws(':', n.provider, n.provider_account, n.environment) end as source
       from ${s}inbox_waits w left join ${s}sources n on n.source_id = w.source_id
       where w.event_key = $1::bigint order by w.kind, w.name limit 100`,
-    values: [key],
-  })
-  return rows.map((row) => ({
-    ...row,
-    about: row.kind === 'order' ? { kind: 'order', id: row.name } : null,
-  }))
+      values: [key],
+    },
+    ({ kind, name }) => ({ about: kind === 'order' ? { kind, id: name } : null }),
+  )
 }
 
 /** What became of it, as a sentence. */
-export function verdictOf({ event, record }: Pick<EventRecord, 'event' | 'record'>): string {
+function verdictOf(event: EventView, record: OrderRecord): string {
   const last = record.decisions.findLast((each) => each.event_key === event.event_key)
   const why = last === undefined ? '' : `${last.kind}: ${last.reason}`
   switch (event.state) {
@@ -171,10 +173,4 @@ export function verdictOf({ event, record }: Pick<EventRecord, 'event' | 'record
         : `waits for ${event.waits_for}${after}`
     }
   }
-}
-
-function textIn(value: unknown, key: string): string | null {
-  if (typeof value !== 'object' || value === null || !(key in value)) return null
-  const found = (value as Record<string, unknown>)[key]
-  return typeof found === 'string' ? found : null
 }

@@ -2,14 +2,14 @@
  * What happened to an order, an event, a name, an operation or a finding: the record and its story. Read-only, and
  * by index for everything that it reads.
  */
+import {
+  creditBalances,
+  creditHistory,
+  type CreditBalance,
+  type CreditEntry,
+} from '../../billing/credits/reads.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { actsAboutSubjects, type SubjectActView } from '../customers/acts-about-subjects.ts'
-import { findSubject, type Subject } from './find-subject.ts'
-import { findFindings, operationOf } from '../findings/findings.ts'
-import { noneInSequence, type Sequenced } from '../outbox/blocked.ts'
-import { readRecord, type OrderRecord } from './order-record.ts'
-import type { TimelineEntry } from './timeline-entry.ts'
-import { timelineOf } from './timeline.ts'
 import {
   findCustomer,
   mayBeCustomer,
@@ -17,8 +17,12 @@ import {
   type CustomerMatch,
 } from '../customers/find-customer.ts'
 import { customerProblems, type CustomerProblem } from '../customers/problems.ts'
-import { creditBalances, creditHistory } from '../../billing/credits/reads.ts'
-import type { CreditBalance, CreditEntry } from '../../billing/credits/reads.ts'
+import { findFindings, operationOf } from '../findings/findings.ts'
+import { noneInSequence, type Sequenced } from '../outbox/operations.ts'
+import { findSubject, type Subject } from './find-subject.ts'
+import { readRecord, type OrderRecord } from './order-record.ts'
+import type { TimelineEntry } from './timeline-entry.ts'
+import { timelineOf } from './timeline.ts'
 
 /** The answer of `hookledger explain`; the keys are what `--json` prints. */
 export interface Explanation {

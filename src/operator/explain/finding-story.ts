@@ -1,24 +1,30 @@
 /** What belongs to one finding alone: its repairs, what people did about it, and its own story. */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { isSeenByPasses, type FindingView } from '../findings/findings.ts'
+import { findingView, isSeenByPasses, type FindingView } from '../findings/findings.ts'
+import { repairsAbout, repairView, runsAt } from '../findings/reconciliation.ts'
+import { actView } from '../ledger/views.ts'
+import type { View } from '../shared/columns.ts'
+import { eventReference, reference, type Reference } from '../shared/reference.ts'
 import { actsAbout } from './order-record.ts'
-import { repairsAbout, runsAt, type RepairView } from '../findings/reconciliation.ts'
-import type { ActView } from '../ledger/views.ts'
-import { eventReference, type Reference } from '../shared/reference.ts'
+import { timelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
-import type { TimelineEntry } from './timeline-entry.ts'
 
-/** All of it. */
-export interface FindingStory {
+export const findingDetail = z.strictObject({
+  finding: findingView,
   /** The event that it is about. */
-  readonly event: Reference | null
-  readonly repairs: readonly RepairView[]
-  readonly acts: readonly ActView[]
-  readonly timeline: readonly TimelineEntry[]
-}
+  event: reference.nullable(),
+  repairs: z.array(repairView),
+  acts: z.array(actView),
+  /** The actions that its state permits. */
+  allowed: z.array(z.enum(['repair', 'assign', 'dismiss'])),
+  timeline: z.array(timelineEntry),
+})
 
-/** Reads it. */
-export async function findingStory(db: Database, finding: FindingView): Promise<FindingStory> {
+export async function findingStory(
+  db: Database,
+  finding: FindingView,
+): Promise<View<typeof findingDetail>> {
   const { finding_id: id, first_seen_at: first, closed_at: closed } = finding
   const moments = isSeenByPasses(finding) ? [first, ...(closed === null ? [] : [closed])] : []
   const [event, repairs, acts, runs] = await Promise.all([
@@ -43,7 +49,7 @@ export async function findingStory(db: Database, finding: FindingView): Promise<
     runs,
     omitted_decisions: 0,
   })
-  return { event, repairs, acts, timeline }
+  return { finding, event, repairs, acts, timeline, allowed: allowedIn(finding.state) }
 }
 
 async function eventOf(db: Database, { event_key: key }: FindingView): Promise<Reference | null> {
@@ -55,4 +61,10 @@ async function eventOf(db: Database, { event_key: key }: FindingView): Promise<R
     values: [key],
   })
   return row === undefined ? null : eventReference(row)
+}
+
+/** A finding that is dismissed may still be repaired, or be somebody else's; one that is closed is over. */
+function allowedIn(state: string): View<typeof findingDetail>['allowed'] {
+  if (state === 'closed') return []
+  return state === 'dismissed' ? ['repair', 'assign'] : ['repair', 'assign', 'dismiss']
 }

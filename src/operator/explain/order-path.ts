@@ -2,60 +2,59 @@
  * The way of an order through its workflow: which states, which transitions, how often, what was refused. The
  * workflow says what could be, its decisions what was.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
-import { eventReference, type Reference } from '../shared/reference.ts'
-import { counted, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
+import { count, flag, queryView, text, time, type View } from '../shared/columns.ts'
+import { reference, withEvent } from '../shared/reference.ts'
+import { counted, requiredTime } from '../shared/row-values.ts'
 
-/** A state of a graph. */
-export interface GraphState {
-  readonly state: string
-  readonly entitles: boolean
-  readonly is_initial: boolean
-  readonly is_current: boolean
-  /** Whether the present configuration declares it. */
-  readonly is_declared: boolean
-  /** How often the order came into it. */
-  readonly visits: Count
-  /** Decisions that left it there. */
-  readonly stays: Count
-}
+const graphState = z.strictObject({
+  state: text,
+  entitles: flag,
+  is_initial: flag,
+  is_current: flag,
+  /** Whether the current configuration declares it. */
+  is_declared: flag,
+  visits: count,
+  /** Decisions that left the order in this state. */
+  stays: count,
+})
+type GraphState = View<typeof graphState>
 
-/** A transition. */
-export interface GraphTransition {
-  readonly from: string
-  readonly to: string
-  readonly is_declared: boolean
-  readonly taken: Count
-  readonly last_at: IsoTime | null
-  /** How often it was asked for and not permitted. */
-  readonly refused: Count
-}
+const graphTransition = z.strictObject({
+  from: text,
+  to: text,
+  is_declared: flag,
+  taken: count,
+  last_at: time.nullable(),
+  /** How often it was requested and not permitted. */
+  refused: count,
+})
+type GraphTransition = View<typeof graphTransition>
 
-/** One step of the way. */
-export interface GraphStep {
-  readonly at: IsoTime
-  /** Null for the first one. */
-  readonly from: string | null
-  readonly to: string
-  readonly decision_id: string
-  readonly kind: string
-  readonly event: Reference | null
-}
+const graphStep = z.strictObject({
+  at: time,
+  from: text.nullable(),
+  to: text,
+  decision_id: text,
+  kind: text,
+  event: reference.nullable(),
+})
+type GraphStep = View<typeof graphStep>
 
-/** The graph of an order. */
-export interface OrderGraph {
-  readonly workflow: string
-  /** Whether the present configuration has the workflow: without it only what was taken is known. */
-  readonly is_configured: boolean
-  readonly initial: string | null
-  readonly current: string
-  readonly states: readonly GraphState[]
-  readonly transitions: readonly GraphTransition[]
-  /** The newest steps, the oldest of them first. */
-  readonly path: readonly GraphStep[]
-  readonly omitted_steps: Count
-}
+export const orderGraphView = z.strictObject({
+  workflow: text,
+  is_configured: flag,
+  initial: text.nullable(),
+  current: text,
+  states: z.array(graphState),
+  transitions: z.array(graphTransition),
+  /** The newest steps, oldest first. */
+  path: z.array(graphStep),
+  omitted_steps: count,
+})
+export type OrderGraph = View<typeof orderGraphView>
 
 /** How many steps are told. */
 const shownSteps = 200
@@ -118,16 +117,11 @@ export async function orderGraph(
 
 async function readSteps(db: Database, orderId: string): Promise<GraphStep[]> {
   const s = db.schema
-  const rows = await db.query<{
-    decided_at: Date | string
-    from_state: string | null
-    to_state: string
-    decision_id: string
-    kind: string
-    source: string | null
-    event_id: string | null
-  }>({
-    text: `select d.decided_at, d.from_state, d.to_state, d.decision_id, d.kind, e.event_id,
+  return queryView(
+    db,
+    graphStep,
+    {
+      text: `select d.decided_at as at, d.from_state as "from", d.to_state as "to", d.decision_id, d.kind, e.event_id,
         case when e.event_key is not null then concat_ws(':', n.provider, n.provider_account, n.environment) end as source
       from (
         select * from ${s}ledger_decisions d where d.order_id = $1 and d.to_state is not null
@@ -136,16 +130,10 @@ async function readSteps(db: Database, orderId: string): Promise<GraphStep[]> {
       left join ${s}inbox_events e on e.event_key = d.event_key
       left join ${s}sources n on n.source_id = e.source_id
       order by d.decision_id desc`,
-    values: [orderId],
-  })
-  return rows.map(({ source, event_id: id, ...row }) => ({
-    at: requiredTime(row.decided_at),
-    from: row.from_state,
-    to: row.to_state,
-    decision_id: row.decision_id,
-    kind: row.kind,
-    event: source === null || id === null ? null : eventReference({ source, event_id: id }),
-  }))
+      values: [orderId],
+    },
+    withEvent,
+  )
 }
 
 function transitionsOf(

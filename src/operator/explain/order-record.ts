@@ -2,59 +2,56 @@
  * Everything that is recorded about one order, or about events that belong to none: read as it is,
  * nothing interpreted. Rows carry the names of the views' columns.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { findingsAbout, isSeenByPasses, type FindingView } from '../findings/findings.ts'
+import { answersOf, answerView, gatheringEvents, looksOf, lookView } from '../events/looks.ts'
 import {
-  answersOf,
-  gatheringEvents,
-  looksOf,
-  type AnswerView,
-  type LookView,
-} from '../events/looks.ts'
-import { noneInSequence, type Sequenced } from '../outbox/blocked.ts'
-import { operationsAbout } from '../outbox/operations.ts'
-import type {
-  ActView,
-  DecisionView,
-  EffectView,
-  EntitlementView,
-  EventView,
-  OperationRecord,
-  OrderView,
-  PaymentView,
+  findingsAbout,
+  findingView,
+  isSeenByPasses,
+  type FindingView,
+} from '../findings/findings.ts'
+import { repairsAbout, repairView, runsAt, runView } from '../findings/reconciliation.ts'
+import {
+  actView,
+  decisionView,
+  effectView,
+  entitlementView,
+  eventView,
+  orderView,
+  paymentView,
+  type ActView,
+  type DecisionView,
+  type EffectView,
+  type EventView,
+  type OrderView,
 } from '../ledger/views.ts'
-import { repairsAbout, runsAt, type RepairView, type RunView } from '../findings/reconciliation.ts'
-import {
-  counted,
-  exactAmount,
-  exactJson,
-  isoTime,
-  requiredTime,
-  type Count,
-  type IsoTime,
-} from '../shared/row-values.ts'
+import { noneInSequence, operationsAbout, type Sequenced } from '../outbox/operations.ts'
+import { attemptView, operationView } from '../outbox/views.ts'
+import { count, queryView, type View } from '../shared/columns.ts'
+import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
 
-/** All of it. */
-export interface OrderRecord {
-  readonly order: OrderView | null
-  readonly events: readonly EventView[]
-  readonly decisions: readonly DecisionView[]
-  readonly payments: readonly PaymentView[]
-  readonly effects: readonly EffectView[]
-  readonly entitlements: readonly EntitlementView[]
-  readonly operations: readonly OperationRecord[]
-  readonly findings: readonly FindingView[]
-  readonly acts: readonly ActView[]
-  /** The provider's objects that it follows, and the answers about them. */
-  readonly looks: readonly LookView[]
-  readonly answers: readonly AnswerView[]
-  /** What was repaired, by whom and why. */
-  readonly repairs: readonly RepairView[]
-  /** The passes over the provider's records that saw these findings. */
-  readonly runs: readonly RunView[]
-  /** Decisions that are older than the newest {@link shownDecisions} and were left out. */
-  readonly omitted_decisions: Count
-}
+export const recordView = z.strictObject({
+  /** Null if the order was never opened, because the events that named it were refused. */
+  order: orderView.nullable(),
+  events: z.array(eventView),
+  decisions: z.array(decisionView),
+  payments: z.array(paymentView),
+  effects: z.array(effectView),
+  entitlements: z.array(entitlementView),
+  operations: z.array(operationView.extend({ tries: z.array(attemptView) })),
+  findings: z.array(findingView),
+  acts: z.array(actView),
+  /** The provider's objects that the order follows, and the responses about them. */
+  looks: z.array(lookView),
+  answers: z.array(answerView),
+  repairs: z.array(repairView),
+  /** The reconciliation runs that saw these findings. */
+  runs: z.array(runView),
+  /** How many decisions are older than the newest `shownDecisions`. */
+  omitted_decisions: count,
+})
+export type OrderRecord = View<typeof recordView>
 
 /** How many decisions of one order are read, the newest. */
 export const shownDecisions = 500
@@ -115,8 +112,6 @@ function momentsOf({
   return [first, last, ...(closed === null ? [] : [closed])]
 }
 
-type Raw<View, Times extends keyof View> = Omit<View, Times> & Record<Times, Date | string>
-
 async function readDecisions(
   db: Database,
   orderId: string | null,
@@ -124,7 +119,7 @@ async function readDecisions(
 ): Promise<{ decisions: DecisionView[]; omitted: Count }> {
   const columns = `d.decision_id, d.event_key, d.order_id, d.kind, d.final, d.from_state, d.to_state, d.reason,
     d.evidence::text as evidence, d.workflow_version, d.actor, d.attempts, d.decided_at`
-  const rows = await db.query<Raw<DecisionView, 'decided_at'> & { evidence: string | null }>({
+  const rows = await queryView(db, decisionView, {
     text: `select * from (
         (select ${columns} from ${db.schema}ledger_decisions d where d.order_id = $1 order by d.decision_id desc limit ${shownDecisions + 1})
         union
@@ -139,15 +134,7 @@ async function readDecisions(
     rows.length <= shownDecisions
       ? 0
       : Math.max(0, (await countDecisions(db, orderId)) - shown.length)
-  return {
-    omitted,
-    decisions: shown.map((row) => ({
-      ...row,
-      evidence: exactJson(row.evidence),
-      attempts: counted(row.attempts),
-      decided_at: requiredTime(row.decided_at),
-    })),
-  }
+  return { omitted, decisions: shown }
 }
 
 async function countDecisions(db: Database, orderId: string | null): Promise<Count> {
@@ -175,39 +162,22 @@ async function waitingEvents(db: Database, orderId: string): Promise<string[]> {
 
 async function readOrder(db: Database, orderId: string): Promise<OrderView | null> {
   const s = db.schema
-  const [row] = await db.query<
-    Raw<OrderView, 'opened_at' | 'updated_at'> & { expected_amount: string | null }
-  >({
+  const [order] = await queryView(db, orderView, {
     text: `select o.order_id, o.workflow, o.state, coalesce(w.entitles, false) as entitles, o.subject, o.expected_amount,
-        o.currency, o.provider_account, o.version, o.opened_at, o.updated_at
+        o.currency, o.provider_account, o.version, o.opened_at, o.updated_at,
+        to_json(array(select json_build_object('kind', kind, 'name', name) from ${s}order_names
+          where order_id = $1 and kind <> 'order' order by kind, name)) as names
       from ${s}orders o left join ${s}workflow_states w on w.workflow = o.workflow and w.state = o.state
       where o.order_id = $1`,
     values: [orderId],
   })
-  if (row === undefined) return null
-  const names = await db.query<{ kind: string; name: string }>({
-    text: `select kind, name from ${s}order_names where order_id = $1 and kind <> 'order' order by kind, name`,
-    values: [orderId],
-  })
-  return {
-    ...row,
-    expected_amount: exactAmount(row.expected_amount),
-    version: counted(row.version),
-    opened_at: requiredTime(row.opened_at),
-    updated_at: requiredTime(row.updated_at),
-    names,
-  }
+  return order ?? null
 }
 
 async function readEvents(db: Database, keys: readonly string[]): Promise<EventView[]> {
   if (keys.length === 0) return []
   const s = db.schema
-  type Row = Raw<EventView, 'received_at'> &
-    Record<
-      'occurred_at' | 'last_delivered_at' | 'deadline_at' | 'next_attempt_at',
-      Date | string | null
-    >
-  const rows = await db.query<Row>({
+  return queryView(db, eventView, {
     text: `select v.event_key, concat_ws(':', v.provider, v.provider_account, v.environment) as source, v.event_id, v.event_type,
         v.via, v.state, v.attempts, v.last_error, v.received_at, v.occurred_at, v.deliveries, l.last_delivered_at, l.bodies,
         v.waits_for, v.deadline_at, v.next_attempt_at
@@ -219,44 +189,25 @@ async function readEvents(db: Database, keys: readonly string[]): Promise<EventV
       where v.event_key = any ($1::bigint[]) order by v.event_key`,
     values: [keys],
   })
-  return rows.map((row) => ({
-    ...row,
-    attempts: counted(row.attempts),
-    deliveries: counted(row.deliveries),
-    bodies: counted(row.bodies),
-    received_at: requiredTime(row.received_at),
-    occurred_at: isoTime(row.occurred_at),
-    last_delivered_at: isoTime(row.last_delivered_at),
-    deadline_at: isoTime(row.deadline_at),
-    next_attempt_at: isoTime(row.next_attempt_at),
-  }))
 }
 
-async function readPayments(db: Database, orderId: string): Promise<PaymentView[]> {
-  const rows = await db.query<Raw<PaymentView, 'recorded_at'> & { amount: string }>({
+async function readPayments(db: Database, orderId: string): Promise<OrderRecord['payments']> {
+  return queryView(db, paymentView, {
     text: `select payment_id, amount, currency, applied, decision_id, recorded_at
       from ${db.schema}ledger_payments where order_id = $1 order by recorded_at, payment_id`,
     values: [orderId],
   })
-  return rows.map((row) => ({
-    ...row,
-    amount: exactAmount(row.amount),
-    recorded_at: requiredTime(row.recorded_at),
-  }))
 }
-
-type EffectRow = Raw<EffectView, 'recorded_at'> & { amount: string | null; data: string | null }
 
 const effectColumns =
   'effect_type, effect_reference, amount, currency, payment_id, data::text as data, decision_id, recorded_at'
 
 async function readEffects(db: Database, orderId: string): Promise<EffectView[]> {
-  const rows = await db.query<EffectRow>({
+  return queryView(db, effectView, {
     text: `select ${effectColumns}
       from ${db.schema}fulfillment_effects where order_id = $1 order by decision_id, effect_type, effect_reference`,
     values: [orderId],
   })
-  return rows.map(effectView)
 }
 
 /** The effects that these decisions made, by the key of their orders. */
@@ -266,46 +217,31 @@ export async function readEffectsOf(
 ): Promise<EffectView[]> {
   const orders = decisions.flatMap(({ order_id: id }) => id ?? [])
   if (orders.length === 0) return []
-  const rows = await db.query<EffectRow>({
+  return queryView(db, effectView, {
     text: `select ${effectColumns} from ${db.schema}fulfillment_effects
       where order_id = any ($1::text[]) and decision_id = any ($2::bigint[])
       order by decision_id, effect_type, effect_reference`,
     values: [[...new Set(orders)], decisions.map((each) => each.decision_id)],
   })
-  return rows.map(effectView)
 }
 
-function effectView(row: EffectRow): EffectView {
-  return {
-    ...row,
-    amount: exactAmount(row.amount),
-    data: exactJson(row.data),
-    recorded_at: requiredTime(row.recorded_at),
-  }
-}
-
-async function readEntitlements(db: Database, orderId: string): Promise<EntitlementView[]> {
-  const rows = await db.query<
-    Omit<EntitlementView, 'valid_until'> & { quantity: string; valid_until: Date | string | null }
-  >({
+async function readEntitlements(
+  db: Database,
+  orderId: string,
+): Promise<OrderRecord['entitlements']> {
+  return queryView(db, entitlementView, {
     text: `select subject, entitlement, quantity, valid_until, active, stated, granted_by, changed_by
       from ${db.schema}entitlements where order_id = $1 order by subject, entitlement`,
     values: [orderId],
   })
-  return rows.map((row) => ({
-    ...row,
-    quantity: exactAmount(row.quantity),
-    valid_until: isoTime(row.valid_until),
-  }))
 }
 
 /** What people did about these targets (`operation:` and its id), in the order of its doing. */
 export async function actsAbout(db: Database, targets: readonly string[]): Promise<ActView[]> {
   if (targets.length === 0) return []
-  const rows = await db.query<Raw<ActView, 'acted_at'>>({
+  return queryView(db, actView, {
     text: `select act, target, reason, actor, acted_at from ${db.schema}operator_acts
       where target = any ($1::text[]) order by act_id`,
     values: [targets],
   })
-  return rows.map((row) => ({ ...row, acted_at: requiredTime(row.acted_at) }))
 }

@@ -2,51 +2,54 @@
  * Why an order is in its state, what was refused and why, and what is still open about it. Pure: the same record
  * gives the same answers.
  */
+import { z } from 'zod'
 import { wordsOf } from '../../core/labels.ts'
 import type { FindingView } from '../findings/findings.ts'
-import { openLook } from './look-story.ts'
+import type { DecisionView, EventView } from '../ledger/views.ts'
 import { openStates } from '../outbox/operations.ts'
 import { nextStep, operationName } from '../outbox/story.ts'
+import { flag, text, time, type View } from '../shared/columns.ts'
+import { eventReference, reference } from '../shared/reference.ts'
+import { textIn } from '../shared/row-values.ts'
+import { openLook } from './look-story.ts'
 import type { OrderRecord } from './order-record.ts'
-import type { DecisionView, EventView } from '../ledger/views.ts'
-import { eventReference, type Reference } from '../shared/reference.ts'
-import type { IsoTime } from '../shared/row-values.ts'
 
-/** What moved an order into the state in which it is. */
-export interface StateReason {
-  readonly state: string
-  /** Null where the decision is older than those that are shown. */
-  readonly since: IsoTime | null
-  readonly text: string
-  readonly decision_id: string | null
-  readonly event: Reference | null
-}
+/** What moved an order into its current state. */
+export const stateReasonView = z.strictObject({
+  state: text,
+  /** Null if the decision is older than those shown. */
+  since: time.nullable(),
+  text: text,
+  decision_id: text.nullable(),
+  event: reference.nullable(),
+})
+export type StateReason = View<typeof stateReasonView>
 
-/** A change that was not made: it was a contradiction, or it waits. */
-export interface RefusedChange {
-  readonly at: IsoTime
-  readonly decision_id: string
-  readonly event: Reference | null
-  readonly event_type: string | null
-  /** `waits`: it is tried again when what it waits for comes. */
-  readonly verdict: 'refused' | 'waits'
-  readonly from_state: string | null
-  /** The state that was asked for, where that was the reason. */
-  readonly to_state: string | null
-  readonly reason: string
-  /** The findings that were opened with it. */
-  readonly finding_ids: readonly string[]
-}
+/** A change that was contradicted, or that still waits. */
+export const refusedChange = z.strictObject({
+  at: time,
+  decision_id: text,
+  event: reference.nullable(),
+  event_type: text.nullable(),
+  verdict: z.enum(['refused', 'waits']),
+  from_state: text.nullable(),
+  /** The requested state, if that was the reason. */
+  to_state: text.nullable(),
+  reason: text,
+  finding_ids: z.array(text),
+})
+export type RefusedChange = View<typeof refusedChange>
 
 /** Something unfinished, and what happens next. */
-export interface OpenThing {
-  readonly about: Reference | null
-  readonly text: string
-  /** When something happens by itself, or it is due; null where nothing does. */
-  readonly at: IsoTime | null
-  /** Whether nothing goes on until a person decides. */
-  readonly asks: boolean
-}
+export const openThing = z.strictObject({
+  about: reference.nullable(),
+  text: text,
+  /** When it is due or continues automatically. */
+  at: time.nullable(),
+  /** It needs an operator. */
+  asks: flag,
+})
+export type OpenThing = View<typeof openThing>
 
 /** Why the order is in its state; null for what is no order yet. */
 export function stateReason(record: OrderRecord): StateReason | null {
@@ -184,10 +187,4 @@ function openEvent(event: EventView): OpenThing[] {
 
 function eventOf(record: OrderRecord, { event_key: key }: DecisionView): EventView | null {
   return key === null ? null : (record.events.find((each) => each.event_key === key) ?? null)
-}
-
-function textIn(value: unknown, key: string): string | null {
-  if (typeof value !== 'object' || value === null || !(key in value)) return null
-  const found = (value as Record<string, unknown>)[key]
-  return typeof found === 'string' ? found : null
 }

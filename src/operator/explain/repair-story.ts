@@ -1,5 +1,6 @@
 /** Repairs in words: from what to what, by whom and why, and whether both sides were seen to agree. Pure. */
 import type { RepairView } from '../findings/reconciliation.ts'
+import { textIn } from '../shared/row-values.ts'
 import type { TimelineEntry } from './timeline-entry.ts'
 
 /** The entries of a repair: that it was applied, and that it was verified. */
@@ -50,10 +51,4 @@ function choiceOf({ plan }: RepairView): string {
 
 function stateIn(value: unknown): string | null {
   return textIn(value, 'state')
-}
-
-function textIn(value: unknown, key: string): string | null {
-  if (typeof value !== 'object' || value === null || !(key in value)) return null
-  const found = (value as Record<string, unknown>)[key]
-  return typeof found === 'string' ? found : null
 }

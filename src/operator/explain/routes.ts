@@ -1,23 +1,71 @@
-/** One order: its story, why it is in its state, and its way through the workflow. */
+/** Search, and the page of one order, event, operation or finding. */
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
-import { findOrder } from './find-order.ts'
-import { orderGraph } from './order-path.ts'
-import { readRecord } from './order-record.ts'
-import { openThings, refusedChanges, stateReason } from './order-why.ts'
-import { timelineOf } from './timeline.ts'
-import { configuredWorkflow } from '../shared/configured-workflow.ts'
+import { requireEvent, unknownEvent } from '../events/event-named.ts'
+import { findingView, requireFinding } from '../findings/findings.ts'
+import { causedBy, causedEvent } from '../outbox/operations.ts'
+import { describeOperation } from '../outbox/story.ts'
+import { operationDetail } from '../outbox/views.ts'
+import { text } from '../shared/columns.ts'
+import { configuredWorkflow, sequencedOf } from '../shared/config.ts'
+import { eventParams, findingParams, idText, operationParams } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { idText } from '../shared/schemas.ts'
-import { sequencedOf } from '../shared/sequenced.ts'
-import { orderAnswer, orderGraphAnswer } from './order-shapes.ts'
-import { toldOperation } from '../outbox/told-operation.ts'
-import { toWire } from '../shared/wire.ts'
+import { eventDetail, eventRecord } from './event-record.ts'
+import { findOrder } from './find-order.ts'
+import { findingDetail, findingStory } from './finding-story.ts'
+import { orderGraph, orderGraphView } from './order-path.ts'
+import { readRecord, recordView } from './order-record.ts'
+import {
+  openThing,
+  openThings,
+  refusedChange,
+  refusedChanges,
+  stateReason,
+  stateReasonView,
+} from './order-why.ts'
+import { search, searchHit } from './search.ts'
+import { timelineEntry } from './timeline-entry.ts'
+import { timelineOf } from './timeline.ts'
 
 const params = z.strictObject({ order_id: idText })
 
-/** The routes. */
-export const orderRoutes: readonly ApiRoute[] = [
+const orderAnswer = recordView.extend({
+  order_id: text,
+  why: stateReasonView.nullable(),
+  refused: z.array(refusedChange),
+  open: z.array(openThing),
+  timeline: z.array(timelineEntry),
+  operations: z.array(operationDetail),
+})
+
+const operationAnswer = z.strictObject({
+  operation: operationDetail,
+  /** Events that it caused at the provider. */
+  caused: z.array(causedEvent),
+  findings: z.array(findingView),
+  timeline: z.array(timelineEntry),
+})
+
+export const explainRoutes: readonly ApiRoute[] = [
+  defineRoute({
+    method: 'GET',
+    path: '/search',
+    permission: 'read',
+    summary: 'Search by any id or name.',
+    shape: {
+      query: z.strictObject({ q: z.string().trim().min(1).max(512) }),
+      answer: z.strictObject({
+        items: z.array(searchHit),
+        /** Present while the customer index is catching up. */
+        indexing: z.boolean().optional(),
+      }),
+    },
+    handle: async ({ db }, { query: { q } }) => {
+      if (q.includes('\u0000'))
+        throw new HookledgerError('HKL_API_INPUT_INVALID', 'q: no id contains NUL')
+      return search(db, q)
+    },
+  }),
   defineRoute({
     method: 'GET',
     path: '/orders/{order_id}',
@@ -28,16 +76,15 @@ export const orderRoutes: readonly ApiRoute[] = [
       const found = await findOrder(db, id)
       if (found === null) throw unknownOrder()
       const record = await readRecord(db, id, found.event_keys, [], sequencedOf(parts))
-      const { operations, ...rest } = record
-      return toWire({
+      return {
         order_id: id,
         why: stateReason(record),
         refused: refusedChanges(record),
         open: openThings(record),
         timeline: timelineOf(record),
-        ...rest,
-        operations: operations.map(toldOperation),
-      })
+        ...record,
+        operations: record.operations.map(describeOperation),
+      }
     },
   }),
   defineRoute({
@@ -45,12 +92,56 @@ export const orderRoutes: readonly ApiRoute[] = [
     path: '/orders/{order_id}/graph',
     permission: 'read',
     summary: "Get an order's path through its workflow's states.",
-    shape: { params, answer: orderGraphAnswer },
+    shape: { params, answer: orderGraphView },
     handle: async ({ db, parts }, { params: { order_id: id } }) => {
       const graph = await orderGraph(db, id, (name) => configuredWorkflow(parts, name))
       if (graph === null) throw unknownOrder()
       return graph
     },
+  }),
+  defineRoute({
+    method: 'GET',
+    path: '/events/{source}/{event_id}',
+    permission: 'read',
+    summary: 'Get an event, without its body.',
+    shape: { params: eventParams, answer: eventDetail },
+    handle: async ({ db, parts }, { params }) => {
+      const { event_key: key } = await requireEvent(db, params)
+      const found = await eventRecord(db, key, sequencedOf(parts))
+      if (found === null) throw unknownEvent()
+      return found
+    },
+  }),
+  defineRoute({
+    method: 'GET',
+    path: '/operations/{operation_id}',
+    permission: 'read',
+    summary: 'Get an operation, without its request and responses.',
+    shape: { params: operationParams, answer: operationAnswer },
+    handle: async ({ db, parts }, { params: { operation_id: id } }) => {
+      const record = await readRecord(db, null, [], [id], sequencedOf(parts))
+      const operation = record.operations.find((each) => each.operation_id === id.toLowerCase())
+      if (operation === undefined)
+        throw new HookledgerError(
+          'HKL_OUTBOX_OPERATION_UNKNOWN',
+          'there is no operation with this id: check the list',
+        )
+      return {
+        operation: describeOperation(operation),
+        caused: await causedBy(db, operation),
+        findings: record.findings,
+        timeline: timelineOf(record),
+      }
+    },
+  }),
+  defineRoute({
+    method: 'GET',
+    path: '/findings/{finding_id}',
+    permission: 'read',
+    summary: 'Get a finding and its available actions.',
+    shape: { params: findingParams, answer: findingDetail },
+    handle: async ({ db }, { params }) =>
+      findingStory(db, await requireFinding(db, params.finding_id)),
   }),
 ]
 

@@ -1,16 +1,19 @@
 /** What an id or a name leads to, of any kind: what `explain` finds, as links. */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { findSubject, type Subject } from './find-subject.ts'
 import { findCustomer, mayBeCustomer, ownersOf, subjectsNamed } from '../customers/find-customer.ts'
+import { text, type View } from '../shared/columns.ts'
+import { findSubject, type Subject } from './find-subject.ts'
 
-/** A hit; the id of an event is `source/event_id`. */
-export interface SearchHit {
-  readonly kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer'
-  readonly id: string
-  readonly title: string
-  /** What it is, and where it stands. */
-  readonly where: string
-}
+export const searchHit = z.strictObject({
+  kind: z.enum(['order', 'event', 'operation', 'finding', 'subject', 'customer']),
+  /** An event's id is `source/event_id`. */
+  id: text,
+  title: text,
+  /** What it is, and its state. */
+  where: text,
+})
+export type SearchHit = View<typeof searchHit>
 
 /** Hits of one kind. */
 const mostHits = 25

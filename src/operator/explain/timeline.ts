@@ -4,17 +4,16 @@
  */
 import { wordsOf } from '../../core/labels.ts'
 import { formatMoney } from '../../core/money.ts'
-import { afterItsCauses } from './decision-times.ts'
 import { isSeenByPasses, type FindingView } from '../findings/findings.ts'
-import { answerEntry, lookedFrom, namedEvidence } from './look-story.ts'
-import type { OrderRecord } from './order-record.ts'
-import { operationEntries, operationName } from '../outbox/story.ts'
 import type { RunView } from '../findings/reconciliation.ts'
 import type { ActView, DecisionView, EventView } from '../ledger/views.ts'
-import { eventReference } from '../shared/reference.ts'
+import { operationEntries, operationName } from '../outbox/story.ts'
+import { eventReference, type Reference } from '../shared/reference.ts'
+import { afterItsCauses } from './decision-times.ts'
+import { answerEntry, lookedFrom, namedEvidence } from './look-story.ts'
+import type { OrderRecord } from './order-record.ts'
 import { repairEntries } from './repair-story.ts'
-import type { TimelineEntry, TimelineFigure } from './timeline-entry.ts'
-import { decisionLinks, targetOf } from './timeline-links.ts'
+import type { TimelineEntry } from './timeline-entry.ts'
 
 /** Entries of the same moment stand in this order: causes first. */
 const order: readonly TimelineEntry['what'][] = [
@@ -234,7 +233,10 @@ function acted(record: OrderRecord, act: ActView): TimelineEntry {
 }
 
 /** The money that it moved, of payments and effects. */
-function decisionFigures(record: OrderRecord, { decision_id: id }: DecisionView): TimelineFigure[] {
+function decisionFigures(
+  record: OrderRecord,
+  { decision_id: id }: DecisionView,
+): TimelineEntry['figures'] {
   const moved = [
     ...record.payments.map((each) => ({ ...each, name: `payment ${each.payment_id}` })),
     ...record.effects.map((each) => ({
@@ -286,4 +288,26 @@ function pairs(value: unknown): string[] {
       ? [effectName(each[0], typeof each[1] === 'string' ? each[1] : '')]
       : [],
   )
+}
+
+/** The event, and the operations that it asked for. */
+function decisionLinks(
+  record: OrderRecord,
+  { decision_id: id }: DecisionView,
+  event: EventView | undefined,
+): Reference[] {
+  return [
+    ...(event === undefined ? [] : [eventReference(event)]),
+    ...record.operations
+      .filter((operation) => operation.decision_id === id)
+      .map((operation): Reference => ({ kind: 'operation', id: operation.operation_id })),
+  ]
+}
+
+/** What an act was done to: `event:12`, `operation:…`, `finding:…`; an order's own page is where this stands. */
+function targetOf(record: OrderRecord, { target }: ActView): Reference[] {
+  const [, kind = '', id = ''] = /^(\w+):(.*)$/s.exec(target) ?? []
+  if (kind === 'operation' || kind === 'finding' || kind === 'subject') return [{ kind, id }]
+  if (kind !== 'event') return []
+  return record.events.filter((event) => event.event_key === id).map(eventReference)
 }

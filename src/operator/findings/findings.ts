@@ -1,63 +1,35 @@
 /** Findings as people read them: what differs, since when, who answers for it, until when. */
+import { z } from 'zod'
+import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { findingKinds } from '../../workflow/finding-kinds.ts'
-import {
-  counted,
-  exactJson,
-  isoTime,
-  requiredTime,
-  type Count,
-  type IsoTime,
-} from '../shared/row-values.ts'
+import { count, digits, flag, json, queryView, text, time, type View } from '../shared/columns.ts'
+import { textIn } from '../shared/row-values.ts'
 
-/** A finding; the keys are what `--json` prints. */
-export interface FindingView {
-  readonly finding_id: string
-  readonly class: string
-  readonly kind: string
-  readonly severity: string
-  readonly state: string
-  readonly owner: string
-  readonly order_id: string | null
-  readonly event_key: string | null
-  readonly event_id: string | null
-  readonly event_type: string | null
-  readonly evidence: unknown
-  /** The provider's record that it compares. */
-  readonly record: { readonly kind: string; readonly id: string; readonly account: string } | null
-  readonly due_at: IsoTime
-  readonly overdue: boolean
-  readonly first_seen_at: IsoTime
-  readonly last_seen_at: IsoTime
-  readonly closed_at: IsoTime | null
-  readonly closed_because: string | null
-  /** Of a dismissed one. */
-  readonly dismissed_until: IsoTime | null
-  readonly times_seen: Count
-}
-
-interface FindingRow {
-  finding_id: string
-  class: string
-  kind: string
-  severity: string
-  state: string
-  owner: string
-  order_id: string | null
-  event_key: string | null
-  event_id: string | null
-  event_type: string | null
-  evidence: string
-  due_at: Date | string
-  overdue: boolean
-  first_seen_at: Date | string
-  last_seen_at: Date | string
-  closed_at: Date | string | null
-  closed_because: string | null
-  dismissed_until: Date | string | null
-  record: string | null
-  times_seen: string
-}
+export const findingView = z.strictObject({
+  finding_id: text,
+  class: text,
+  kind: text,
+  severity: text,
+  state: text,
+  owner: text,
+  order_id: text.nullable(),
+  event_key: digits.nullable(),
+  event_id: text.nullable(),
+  event_type: text.nullable(),
+  evidence: json,
+  /** The provider's record that was compared. */
+  record: z.strictObject({ kind: text, id: text, account: text }).nullable(),
+  due_at: time,
+  overdue: flag,
+  first_seen_at: time,
+  last_seen_at: time,
+  closed_at: time.nullable(),
+  closed_because: text.nullable(),
+  dismissed_until: time.nullable(),
+  times_seen: count,
+})
+export type FindingView = View<typeof findingView>
 
 /** The kinds that findings of this database have, whatever made them. */
 export async function knownFindingKinds(db: Database): Promise<string[]> {
@@ -70,27 +42,15 @@ export async function knownFindingKinds(db: Database): Promise<string[]> {
 /** The finding with this id; several when only the beginning of an id (six digits or more) is given. */
 export async function findFindings(db: Database, id: string): Promise<FindingView[]> {
   if (!/^[0-9a-f-]{6,36}$/i.test(id)) return []
-  const rows = await db.query<FindingRow>({
-    text: `${selectFindings(db.schema)} where f.finding_id::text like $1 order by f.finding_id limit 10`,
+  return queryView(db, findingView, {
+    text: `${selectFindings(db.schema)} where t.finding_id::text like $1 order by t.finding_id limit 10`,
     values: [`${id.toLowerCase()}%`],
   })
-  return rows.map(findingView)
-}
-
-/** The findings with these ids, by due date. */
-export async function findingsWith(db: Database, ids: readonly string[]): Promise<FindingView[]> {
-  const rows = await db.query<FindingRow>({
-    text: `${selectFindings(db.schema)} where f.finding_id = any ($1::uuid[]) order by f.due_at, f.finding_id`,
-    values: [ids],
-  })
-  return rows.map(findingView)
 }
 
 /** The operation that a finding is about; null for one about something else. */
 export function operationOf({ evidence }: Pick<FindingView, 'evidence'>): string | null {
-  if (typeof evidence !== 'object' || evidence === null || !('operation' in evidence)) return null
-  const { operation } = evidence
-  return typeof operation === 'string' ? operation : null
+  return textIn(evidence, 'operation')
 }
 
 /** Whether passes over the provider's records find it: neither deciding an event nor dispatching an operation does. */
@@ -109,37 +69,38 @@ export async function findingsAbout(
   },
 ): Promise<FindingView[]> {
   const ofOperations =
-    about.operationIds.length === 0 ? '' : `or f.evidence ->> 'operation' = any ($3::text[])`
-  const rows = await db.query<FindingRow>({
+    about.operationIds.length === 0 ? '' : `or t.evidence ->> 'operation' = any ($3::text[])`
+  return queryView(db, findingView, {
     text: `${selectFindings(db.schema)}
-      where f.order_id = $1 or f.event_key = any ($2::bigint[]) ${ofOperations} order by f.first_seen_at, f.finding_id`,
+      where t.order_id = $1 or t.event_key = any ($2::bigint[]) ${ofOperations} order by t.first_seen_at, t.finding_id`,
     values: [
       about.orderId,
       about.eventKeys,
       ...(about.operationIds.length === 0 ? [] : [about.operationIds]),
     ],
   })
-  return rows.map(findingView)
+}
+
+/** The columns of `findingView`, from the finding `t` and the event that `findingJoins` adds. */
+export const findingColumns = `t.finding_id, t.class, t.kind, t.severity, t.state, t.owner, t.order_id, t.event_key,
+  e.event_id, e.event_type, t.evidence::text, t.due_at, (t.due_at < now() and t.state in ('open', 'repairing')) as overdue,
+  t.first_seen_at, t.last_seen_at, t.closed_at, t.closed_because, t.reference as record,
+  case when t.state = 'dismissed' then t.dismissed_until end as dismissed_until, t.times_seen`
+
+export function findingJoins(s: string): string {
+  return `left join ${s}inbox_events e on e.event_key = t.event_key`
 }
 
 function selectFindings(s: string): string {
-  return `select f.finding_id::text as finding_id, f.class, f.kind, f.severity, f.state, f.owner, f.order_id, f.event_key,
-    e.event_id, e.event_type, f.evidence::text as evidence, f.due_at, (f.due_at < now() and f.state in ('open', 'repairing')) as overdue,
-    f.first_seen_at, f.last_seen_at, f.closed_at, f.closed_because, f.reference::text as record,
-    case when f.state = 'dismissed' then f.dismissed_until end as dismissed_until, f.times_seen
-    from ${s}findings f left join ${s}inbox_events e on e.event_key = f.event_key`
+  return `select ${findingColumns} from ${s}findings t ${findingJoins(s)}`
 }
 
-function findingView(row: FindingRow): FindingView {
-  return {
-    ...row,
-    evidence: exactJson(row.evidence),
-    record: row.record === null ? null : (exactJson(row.record) as FindingView['record']),
-    dismissed_until: isoTime(row.dismissed_until),
-    due_at: requiredTime(row.due_at),
-    first_seen_at: requiredTime(row.first_seen_at),
-    last_seen_at: requiredTime(row.last_seen_at),
-    closed_at: isoTime(row.closed_at),
-    times_seen: counted(row.times_seen),
-  }
+/** @throws HookledgerError HKL_FINDING_UNKNOWN */
+export async function requireFinding(db: Database, id: string): Promise<FindingView> {
+  const [finding] = await findFindings(db, id)
+  if (finding !== undefined) return finding
+  throw new HookledgerError(
+    'HKL_FINDING_UNKNOWN',
+    'there is no finding with this id: check the list',
+  )
 }

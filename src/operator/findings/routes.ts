@@ -1,40 +1,85 @@
 /**
- * Repairs: a plan that a person reads, and the act that does exactly that. Of a plan only its id comes back: it is
- * made again, and where anything differs nothing is done.
+ * Findings: the lists, assign, dismiss and repair. A client sends back only a plan's id. The plan is
+ * made again, and nothing is applied if it differs.
  */
 import { z } from 'zod'
-import { applyPlanned, planRepair } from '../../repair/findings/repair-plans.ts'
-import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { findFindings } from './findings.ts'
-import { repairConfirm, requireConfirmed } from '../shared/confirm.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { idText, reasonText } from '../shared/schemas.ts'
+import { applyPlanned, planRepair } from '../../repair/findings/repair-plans.ts'
+import { text, time, type View } from '../shared/columns.ts'
 import {
-  planAnswer,
-  repairChoice,
-  repairPlan,
-  repairReport,
-  reportAnswer,
-} from './repair-shapes.ts'
-import { by } from '../events/routes.ts'
+  by,
+  confirmText,
+  findingParams,
+  idText,
+  reasonText,
+  requireConfirmed,
+  timeInput,
+} from '../shared/inputs.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { assignOnce, dismissOnce } from '../shared/single-acts.ts'
+import { requireFinding } from './findings.ts'
+import { findingList, runList } from './list.ts'
+import { checkpointView, readCheckpoints } from './reconciliation.ts'
+import { planAnswer, repairChoice, repairPlan, repairReport, reportAnswer } from './repair-views.ts'
 
-const text = z.string()
+const findingAct = z.strictObject({
+  finding_id: text,
+  outcome: z.enum(['done', 'unchanged']),
+  state: text,
+  owner: text,
+  dismissed_until: time.nullable(),
+})
 
-async function requireFinding(
+async function actionResult(
   db: Database,
   id: string,
-): Promise<{ readonly id: string; readonly kind: string; readonly order_id: string | null }> {
-  const [finding] = await findFindings(db, id)
-  if (finding === undefined)
-    throw new HookledgerError('HKL_FINDING_UNKNOWN', 'there is no finding with this id')
-  return { id: finding.finding_id, kind: finding.kind, order_id: finding.order_id }
+  changed: boolean,
+): Promise<View<typeof findingAct>> {
+  const { state, owner, dismissed_until } = await requireFinding(db, id)
+  return { finding_id: id, outcome: changed ? 'done' : 'unchanged', state, owner, dismissed_until }
 }
 
-const findingParams = z.strictObject({ finding_id: z.uuid() })
-
-/** The routes. */
-export const repairRoutes: readonly ApiRoute[] = [
+export const findingRoutes: readonly ApiRoute[] = [
+  ...findingList,
+  ...runList,
+  defineRoute({
+    method: 'GET',
+    path: '/checkpoints',
+    permission: 'read',
+    summary: 'List reconciliation checkpoints.',
+    shape: { answer: z.strictObject({ items: z.array(checkpointView) }) },
+    handle: async ({ db }) => ({ items: await readCheckpoints(db) }),
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/findings/{finding_id}/assign',
+    permission: 'operate',
+    summary: 'Assign a finding.',
+    shape: {
+      params: findingParams,
+      body: z.strictObject({ owner: z.string().trim().min(1).max(200), reason: reasonText }),
+      answer: findingAct,
+    },
+    handle: async (context, { params: { finding_id: id }, body }) => {
+      const done = await assignOnce(context.db, id, body.owner, by(context, body))
+      return actionResult(context.db, id, done !== null)
+    },
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/findings/{finding_id}/dismiss',
+    permission: 'operate',
+    summary: 'Dismiss a finding until a date. It reopens if its evidence changes.',
+    shape: {
+      params: findingParams,
+      body: z.strictObject({ until: timeInput, reason: reasonText }),
+      answer: findingAct,
+    },
+    handle: async (context, { params: { finding_id: id }, body }) => {
+      const done = await dismissOnce(context.db, id, new Date(body.until), by(context, body))
+      return actionResult(context.db, id, done !== null)
+    },
+  }),
   defineRoute({
     method: 'GET',
     path: '/findings/{finding_id}/plan',
@@ -62,15 +107,15 @@ export const repairRoutes: readonly ApiRoute[] = [
     },
     handle: async ({ db, parts }, { params, query }) => {
       const finding = await requireFinding(db, params.finding_id)
-      const planned = await planRepair(await parts.repairs(), finding.id, query)
+      const planned = await planRepair(await parts.repairs(), finding.finding_id, query)
       const choices = planned.kind === 'plan' ? planned.plan.choices : []
       return {
-        finding_id: finding.id,
+        finding_id: finding.finding_id,
         outcome: planned.kind,
         plan: planned.kind === 'plan' ? planAnswer(planned.plan) : null,
         why: planned.kind === 'choose' ? planned.why : null,
-        choices: [...(planned.kind === 'choose' ? planned.choices : choices)],
-        confirm: repairConfirm(finding),
+        choices: planned.kind === 'choose' ? planned.choices : choices,
+        confirm: finding.order_id ?? finding.kind,
       }
     },
   }),
@@ -88,16 +133,23 @@ export const repairRoutes: readonly ApiRoute[] = [
         /** The plan's own; null with a plan that nobody had to choose. */
         choice: idText.nullable().default(null),
         reason: reasonText,
-        confirm: z.string().max(512),
+        confirm: confirmText,
       }),
       answer: repairReport,
     },
     handle: async (context, { params, body }) => {
       const finding = await requireFinding(context.db, params.finding_id)
-      requireConfirmed(body.confirm, repairConfirm(finding))
+      requireConfirmed(body.confirm, finding.order_id ?? finding.kind)
       const given = { planId: body.plan_id, choice: body.choice }
       const repairs = await context.parts.repairs()
-      return reportAnswer(await applyPlanned(repairs, finding, given, by(context, body)))
+      return reportAnswer(
+        await applyPlanned(
+          repairs,
+          { ...finding, id: finding.finding_id },
+          given,
+          by(context, body),
+        ),
+      )
     },
   }),
 ]

@@ -3,61 +3,47 @@
  * each of them stopped, so that none is ever read twice or sorted whole. Each keeps its own order when they are
  * merged: numbers and moments need not agree, since whoever took a number first may have begun later.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { requiredTime, type IsoTime } from '../shared/row-values.ts'
-import {
-  cursorForms,
-  readCursor,
-  writeCursor,
-  type Page,
-  type PageRequest,
-} from '../shared/pager.ts'
+import { fromRow, text, time, type View } from '../shared/columns.ts'
+import { period, textFilter } from '../shared/inputs.ts'
+import { defineList, type ListRequest } from '../shared/list.ts'
+import { cursorForms, readCursor, writeCursor, type Page } from '../shared/pager.ts'
 
-/** One act. */
-export interface ListedAct {
-  /** Of one kind and number: no two acts have the same. */
-  readonly act_id: string
-  readonly act: string
-  /** `order:42`, `event:<source>/<event id>`, `operation:<id>`, `finding:<id>`, `subject:…`. */
-  readonly target: string
-  readonly reason: string
-  readonly actor: string
-  readonly database_role: string
-  readonly acted_at: IsoTime
-}
+const listedAct = z.strictObject({
+  act_id: text,
+  act: text,
+  target: text,
+  reason: text,
+  actor: text,
+  database_role: text,
+  acted_at: time,
+})
 
-/** Which acts. */
-export interface ActFilter extends PageRequest {
-  readonly actor?: string | undefined
-  readonly act?: string | undefined
-  readonly target?: string | undefined
-  readonly from?: string | undefined
-  readonly to?: string | undefined
-}
+const filters = { actor: textFilter, act: textFilter, target: textFilter, ...period }
 
-interface ActRow {
-  readonly stream: number
-  readonly position: string
-  readonly act: string
-  readonly target: string
-  readonly reason: string
-  readonly actor: string
-  readonly database_role: string
-  readonly acted_at: Date | string
-}
+export const actList = defineList({
+  name: 'acts',
+  summary: 'List the audit log of operator actions and reads.',
+  filters,
+  item: listedAct,
+  page: listActs,
+})
 
 const letters = ['a', 'p', 'o', 'r'] as const
 const orNothing = ({ source }: RegExp): RegExp => new RegExp(`^$|${source}`, 'u')
-const number = orNothing(cursorForms.number)
+const number = orNothing(cursorForms.bigint)
 /** Where each stream stopped; empty: it was not begun. */
-const positions = [number, number, number, orNothing(cursorForms.moment)]
+const positions = [number, number, number, orNothing(cursorForms.timestamptz)]
 
-/** A page of acts. */
-export async function listActs(db: Database, filter: ActFilter): Promise<Page<ListedAct>> {
+async function listActs(
+  db: Database,
+  filter: ListRequest<typeof filters>,
+): Promise<Page<View<typeof listedAct>>> {
   const cursor = readCursor(filter.cursor, positions)
   const at = (index: number): string | null => cursor?.[index] || null
   const targets = filter.target === undefined ? null : await writtenTargets(db, filter.target)
-  const rows = await db.query<ActRow>({
+  const rows = await db.query<{ stream: number; position: string }>({
     text: actsStatement(db.schema),
     values: [
       at(0),
@@ -77,25 +63,8 @@ export async function listActs(db: Database, filter: ActFilter): Promise<Page<Li
     (_, index) => shown.findLast((row) => row.stream === index)?.position ?? at(index) ?? '',
   )
   return {
-    items: shown.map(
-      ({
-        stream,
-        position,
-        acted_at: actedAt,
-        act,
-        target,
-        reason,
-        actor,
-        database_role: role,
-      }) => ({
-        act,
-        target,
-        reason,
-        actor,
-        database_role: role,
-        act_id: `${letters[stream] ?? ''}${position}`,
-        acted_at: requiredTime(actedAt),
-      }),
+    items: shown.map((row) =>
+      fromRow(listedAct, { ...row, act_id: `${letters[row.stream]}${row.position}` }),
     ),
     next: rows.length > filter.limit ? writeCursor(stopped) : null,
   }

@@ -1,253 +1,176 @@
-/**
- * The ledger as lists, the newest decision first: what was decided, and what payments and effects came of it.
- * What no index knows (a kind, a type, whether a payment was applied) is looked for in a bounded stretch of a list.
- */
-import type { Database, Executor } from '../../postgres/executor.ts'
+/** The lists of orders, decisions, effects and payments, newest first. */
+import { z } from 'zod'
+import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { exactJson, requiredTime, type IsoTime } from '../shared/row-values.ts'
-import {
-  cursorForms,
-  pageOf,
-  readCursor,
-  stopOf,
-  type Page,
-  type PageRequest,
-} from '../shared/pager.ts'
+import { findCustomer } from '../customers/find-customer.ts'
+import { digits, flag, json, text, time } from '../shared/columns.ts'
+import { flagFilter, period, textFilter } from '../shared/inputs.ts'
+import { defineList } from '../shared/list.ts'
+import { during, pastPrefix, readPage, startsWith } from '../shared/pager.ts'
+import { ownerSql } from './export.ts'
+import { orderView } from './views.ts'
 
-/** A decision in a list. */
-export interface ListedDecision {
-  readonly decision_id: string
-  readonly kind: string
-  readonly final: boolean
-  readonly order_id: string | null
-  readonly workflow: string | null
-  readonly from_state: string | null
-  readonly to_state: string | null
-  readonly reason: string
-  readonly actor: string
-  readonly source: string | null
-  readonly event_id: string | null
-  readonly event_type: string | null
-  readonly decided_at: IsoTime
-}
+const listedOrder = orderView.omit({ provider_account: true, version: true, names: true }).extend({
+  /** The order's subject or that of its entitlements, after merges. */
+  customer: text.nullable(),
+})
 
-/** Which decisions. */
-export interface DecisionFilter extends PageRequest {
-  readonly kind?: string | undefined
-  readonly order_id?: string | undefined
-  readonly workflow?: string | undefined
-}
+export const orderList = defineList({
+  name: 'orders',
+  summary: 'List orders, newest first.',
+  filters: {
+    workflow: textFilter,
+    state: textFilter,
+    subject: textFilter,
+    /** A subject, an email address, a user id or a provider's customer id. */
+    customer: textFilter,
+    /** The beginning of an order id. */
+    text: textFilter,
+    ...period,
+  },
+  item: listedOrder,
+  async page(db, filter) {
+    const s = db.schema
+    const ids = await matchingOrderIds(db, filter.customer, filter.text)
+    const prefix = ids === undefined ? filter.text : undefined
+    return readPage(db, listedOrder, filter, {
+      table: `${s}orders`,
+      keys: { opened_at: 'timestamptz', order_id: 'text' },
+      descending: true,
+      lookup: { 't.order_id = any (?::text[])': ids, 't.subject = ?': filter.subject },
+      indexed: during('t.opened_at', filter),
+      scanned: {
+        't.workflow = ?': filter.workflow,
+        't.state = ?': filter.state,
+        ...startsWith('t.order_id', prefix),
+      },
+      columns: `t.*, coalesce(w.entitles, false) as entitles, ${ownerSql(s, 't.order_id')} as customer`,
+      joins: `left join ${s}workflow_states w on w.workflow = t.workflow and w.state = t.state`,
+    })
+  },
+})
 
-/** A page of decisions. */
-export async function listDecisions(
+/** If more ids than this begin with a prefix, scanning the list is cheaper than looking each one up. */
+const mostIds = 5000
+
+async function matchingOrderIds(
   db: Database,
-  filter: DecisionFilter,
-): Promise<Page<ListedDecision>> {
-  const s = db.schema
-  const from = [
-    readCursor(filter.cursor, [cursorForms.number])?.[0] ?? null,
-    filter.order_id ?? null,
-  ]
-  const along = `from ${s}ledger_decisions d
-    where ($1::bigint is null or d.decision_id < $1::bigint) and ($2::text is null or d.order_id = $2)`
-  const isFiltered = filter.kind !== undefined || filter.workflow !== undefined
-  return inOrder(db, async (tx) => {
-    const stop = isFiltered
-      ? await stopOf(tx, {
-          text: `select array[d.decision_id::text] ${along} order by d.decision_id desc`,
-          values: from,
-        })
-      : null
-    const rows = await tx.query<ListedDecision & { readonly decided_at: Date | string }>({
-      text: `select d.decision_id, d.kind, d.final, d.order_id, d.workflow, d.from_state, d.to_state, d.reason, d.actor,
-          case when e.event_key is not null then concat_ws(':', n.provider, n.provider_account, n.environment) end as source,
-          e.event_id, e.event_type, d.decided_at
-        from (select d.* ${along} and ($4::text is null or d.kind = $4) and ($5::text is null or d.workflow = $5)
-            and ($6::bigint is null or d.decision_id >= $6::bigint)
-          order by d.decision_id desc limit $3) d
-        left join ${s}inbox_events e on e.event_key = d.event_key
-        left join ${s}sources n on n.source_id = e.source_id order by d.decision_id desc`,
-      values: [
-        ...from,
-        filter.limit + 1,
-        filter.kind ?? null,
-        filter.workflow ?? null,
-        stop?.[0] ?? null,
-      ],
-    })
-    return pageOf(
-      rows,
-      filter.limit,
-      ({ decision_id: id }) => [id],
-      (row) => ({ ...row, decided_at: requiredTime(row.decided_at) }),
-      stop,
+  customer: string | undefined,
+  prefix: string | undefined,
+): Promise<string[] | undefined> {
+  if (customer !== undefined)
+    return (await findCustomer(db, customer, null)).orderIds.filter((id) =>
+      id.startsWith(prefix ?? ''),
     )
-  })
+  if (prefix === undefined) return undefined
+  const rows = await db.transaction(
+    (tx) =>
+      tx.query<{ order_id: string }>({
+        text: `select order_id from ${db.schema}orders where order_id >= $1 and order_id < $2 order by order_id limit ${mostIds + 1}`,
+        values: [prefix, pastPrefix(prefix)],
+      }),
+    { setup: keyedPlans },
+  )
+  return rows.length > mostIds ? undefined : rows.map((row) => row.order_id)
 }
 
-/** An effect in a list, with what it absorbed: the proof that it exists once. */
-export interface ListedEffect {
-  readonly order_id: string
-  readonly effect_type: string
-  readonly effect_reference: string
-  readonly amount: string | null
-  readonly currency: string | null
-  readonly payment_id: string | null
-  readonly data: unknown
-  /** The decision that made it: the first, and the only one. */
-  readonly decision_id: string
-  /** Later decisions about its order that found it there and changed nothing. */
-  readonly absorbed: string
-  readonly recorded_at: IsoTime
-}
+const listedDecision = z.strictObject({
+  decision_id: digits,
+  kind: text,
+  final: flag,
+  order_id: text.nullable(),
+  workflow: text.nullable(),
+  from_state: text.nullable(),
+  to_state: text.nullable(),
+  reason: text,
+  actor: text,
+  source: text.nullable(),
+  event_id: text.nullable(),
+  event_type: text.nullable(),
+  decided_at: time,
+})
 
-/** Which effects. */
-export interface EffectFilter extends PageRequest {
-  readonly order_id?: string | undefined
-  readonly type?: string | undefined
-  readonly reference?: string | undefined
-  readonly from?: string | undefined
-  readonly to?: string | undefined
-}
+export const decisionList = defineList({
+  name: 'decisions',
+  summary: 'List decisions and their reasons, newest first.',
+  filters: { kind: textFilter, order_id: textFilter, workflow: textFilter },
+  item: listedDecision,
+  page: (db, filter) =>
+    readPage(db, listedDecision, filter, {
+      table: `${db.schema}ledger_decisions`,
+      keys: { decision_id: 'bigint' },
+      descending: true,
+      indexed: { 't.order_id = ?': filter.order_id },
+      scanned: { 't.kind = ?': filter.kind, 't.workflow = ?': filter.workflow },
+      columns: `t.*, e.event_id, e.event_type, case when e.event_key is not null then concat_ws(':', n.provider, n.provider_account, n.environment) end as source`,
+      joins: `left join ${db.schema}inbox_events e on e.event_key = t.event_key
+      left join ${db.schema}sources n on n.source_id = e.source_id`,
+    }),
+})
 
-/** A page of effects. */
-export async function listEffects(db: Database, filter: EffectFilter): Promise<Page<ListedEffect>> {
-  const s = db.schema
-  const { number, text } = cursorForms
-  const [before = null, type = null, reference = null] =
-    readCursor(filter.cursor, [number, text, text]) ?? []
-  const from = [before, type, reference, filter.order_id ?? null]
-  const along = `from ${ofOrder(`${s}fulfillment_effects`, filter, '$4')} f
-    where ($1::bigint is null or f.decision_id <= $1::bigint)
-      and ($1::bigint is null or f.decision_id < $1::bigint or (f.effect_type, f.effect_reference) > ($2, $3))
-      and f.order_id = coalesce($4::text, f.order_id)`
-  const order = 'order by f.decision_id desc, f.effect_type, f.effect_reference'
-  const isFiltered = (filter.type ?? filter.reference ?? filter.from ?? filter.to) !== undefined
-  return inOrder(db, async (tx) => {
-    const stop = isFiltered
-      ? await stopOf(tx, {
-          text: `select array[f.decision_id::text, f.effect_type, f.effect_reference] ${along} ${order}`,
-          values: from,
-        })
-      : null
-    const rows = await tx.query<
-      ListedEffect & { readonly data: string; readonly recorded_at: Date | string }
-    >({
-      text: `select f.order_id, f.effect_type, f.effect_reference, f.amount, f.currency, f.payment_id, f.data::text as data,
-          f.decision_id, (select count(*) from ${s}ledger_decisions a where a.order_id = f.order_id and a.kind = 'absorbed'
-            and a.decision_id > f.decision_id) as absorbed, f.recorded_at
-        from (select f.* ${along} and ($6::text is null or f.effect_type = $6) and ($7::text is null or f.effect_reference = $7)
-            and f.recorded_at >= $11::timestamptz and f.recorded_at < $12::timestamptz
-            and ($8::bigint is null or f.decision_id >= $8::bigint)
-            and ($8::bigint is null or f.decision_id > $8::bigint or (f.effect_type, f.effect_reference) <= ($9, $10))
-          ${order} limit $5) f
-        ${order}`,
-      values: [
-        ...from,
-        filter.limit + 1,
-        filter.type ?? null,
-        filter.reference ?? null,
-        stop?.[0] ?? null,
-        stop?.[1] ?? null,
-        stop?.[2] ?? null,
-        filter.from ?? '-infinity',
-        filter.to ?? 'infinity',
-      ],
-    })
-    return pageOf(
-      rows,
-      filter.limit,
-      (row) => [row.decision_id, row.effect_type, row.effect_reference],
-      (row) => ({ ...row, data: exactJson(row.data), recorded_at: requiredTime(row.recorded_at) }),
-      stop,
-    )
-  })
-}
+const listedEffect = z.strictObject({
+  order_id: text,
+  effect_type: text,
+  effect_reference: text,
+  amount: digits.nullable(),
+  currency: text.nullable(),
+  payment_id: text.nullable(),
+  data: json,
+  decision_id: digits,
+  /** How many later decisions of its order changed nothing. */
+  absorbed: digits,
+  recorded_at: time,
+})
 
-/** A payment in a list. */
-export interface ListedPayment {
-  readonly source: string
-  readonly payment_id: string
-  readonly order_id: string
-  readonly amount: string | null
-  readonly currency: string
-  /** False: it was contradicted, and nothing was given for it. */
-  readonly applied: boolean
-  readonly decision_id: string
-  readonly recorded_at: IsoTime
-}
+export const effectList = defineList({
+  name: 'effects',
+  summary: 'List effects, each with its decision and its number of duplicates.',
+  filters: { order_id: textFilter, type: textFilter, reference: textFilter, ...period },
+  item: listedEffect,
+  page: (db, filter) =>
+    readPage(db, listedEffect, filter, {
+      table: `${db.schema}fulfillment_effects`,
+      keys: { decision_id: 'bigint', effect_type: 'text', effect_reference: 'text' },
+      descending: true,
+      lookup: { 't.order_id = ?': filter.order_id },
+      scanned: {
+        't.effect_type = ?': filter.type,
+        't.effect_reference = ?': filter.reference,
+        ...during('t.recorded_at', filter),
+      },
+      columns: `t.order_id, t.effect_type, t.effect_reference, t.amount, t.currency, t.payment_id, t.data::text,
+      t.decision_id, t.recorded_at, (select count(*) from ${db.schema}ledger_decisions a
+        where a.order_id = t.order_id and a.kind = 'absorbed' and a.decision_id > t.decision_id) as absorbed`,
+    }),
+})
 
-/** Which payments. */
-export interface PaymentFilter extends PageRequest {
-  readonly order_id?: string | undefined
-  readonly applied?: boolean | undefined
-  readonly from?: string | undefined
-  readonly to?: string | undefined
-}
+const listedPayment = z.strictObject({
+  source: text,
+  payment_id: text,
+  order_id: text,
+  amount: digits.nullable(),
+  currency: text,
+  applied: flag,
+  decision_id: digits,
+  recorded_at: time,
+})
 
-/** A page of payments. */
-export async function listPayments(
-  db: Database,
-  filter: PaymentFilter,
-): Promise<Page<ListedPayment>> {
-  const s = db.schema
-  const [before = null, payment = null] =
-    readCursor(filter.cursor, [cursorForms.number, cursorForms.text]) ?? []
-  const from = [before, payment, filter.order_id ?? null]
-  const along = `from ${ofOrder(`${s}ledger_payments`, filter, '$3')} p
-    where ($1::bigint is null or p.decision_id <= $1::bigint)
-      and ($1::bigint is null or p.decision_id < $1::bigint or p.payment_id > $2)
-      and p.order_id = coalesce($3::text, p.order_id)`
-  const order = 'order by p.decision_id desc, p.payment_id'
-  return inOrder(db, async (tx) => {
-    const stop =
-      (filter.applied ?? filter.from ?? filter.to) === undefined
-        ? null
-        : await stopOf(tx, {
-            text: `select array[p.decision_id::text, p.payment_id] ${along} ${order}`,
-            values: from,
-          })
-    const rows = await tx.query<ListedPayment & { readonly recorded_at: Date | string }>({
-      text: `select concat_ws(':', n.provider, n.provider_account, n.environment) as source, p.payment_id, p.order_id,
-          p.amount, p.currency, p.applied, p.decision_id, p.recorded_at
-        from (select p.* ${along} and ($5::boolean is null or p.applied = $5)
-            and p.recorded_at >= $8::timestamptz and p.recorded_at < $9::timestamptz
-            and ($6::bigint is null or p.decision_id >= $6::bigint)
-            and ($6::bigint is null or p.decision_id > $6::bigint or p.payment_id <= $7)
-          ${order} limit $4) p
-        join ${s}sources n on n.source_id = p.source_id ${order}`,
-      values: [
-        ...from,
-        filter.limit + 1,
-        filter.applied ?? null,
-        stop?.[0] ?? null,
-        stop?.[1] ?? null,
-        filter.from ?? '-infinity',
-        filter.to ?? 'infinity',
-      ],
-    })
-    return pageOf(
-      rows,
-      filter.limit,
-      (row) => [row.decision_id, row.payment_id],
-      (row) => ({ ...row, recorded_at: requiredTime(row.recorded_at) }),
-      stop,
-    )
-  })
-}
+export const paymentFilters = { order_id: textFilter, applied: flagFilter, ...period }
 
-/** A table, or of it what an order has: that is little, and found by the order whatever statistics say. */
-function ofOrder(
-  table: string,
-  filter: { readonly order_id?: string | undefined },
-  id: string,
-): string {
-  return filter.order_id === undefined
-    ? table
-    : `(select * from ${table} where order_id = ${id} offset 0)`
-}
-
-/** Along an index, whatever the statistics say of a database that was just filled. */
-function inOrder<T>(db: Database, read: (tx: Executor) => Promise<T>): Promise<T> {
-  return db.transaction(read, { setup: keyedPlans })
-}
+export const paymentList = defineList({
+  name: 'payments',
+  summary: 'List applied and contradicted payments.',
+  filters: paymentFilters,
+  item: listedPayment,
+  hasOwnExport: true,
+  page: (db, filter) =>
+    readPage(db, listedPayment, filter, {
+      table: `${db.schema}ledger_payments`,
+      keys: { decision_id: 'bigint', payment_id: 'text' },
+      descending: true,
+      lookup: { 't.order_id = ?': filter.order_id },
+      scanned: { 't.applied = ?': filter.applied, ...during('t.recorded_at', filter) },
+      columns: `t.*, concat_ws(':', n.provider, n.provider_account, n.environment) as source`,
+      joins: `join ${db.schema}sources n on n.source_id = t.source_id`,
+    }),
+})

@@ -2,9 +2,10 @@
  * A workflow: its states and what may follow what, which versions of it ran, and how many orders stand where. The
  * present configuration says what could be, the database what is.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
-import { isoTime, requiredTime, type IsoTime } from '../shared/row-values.ts'
+import { count, digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
 
 /** How many orders stand in a state. */
 export interface StateCount {
@@ -14,44 +15,39 @@ export interface StateCount {
   readonly orders: string
 }
 
-/** A state of a workflow. */
-export interface WorkflowState {
-  readonly state: string
-  readonly entitles: boolean
-  readonly is_initial: boolean
-  /** Whether the present configuration declares it. */
-  readonly is_declared: boolean
-  readonly orders: string
-}
+const versionView = z.strictObject({
+  version: text,
+  is_current: flag,
+  event_types: z.array(text),
+  effect_types: z.array(text),
+  first_registered_at: time,
+  last_registered_at: time,
+  retired_at: time.nullable(),
+})
 
-/** A version that ran here. */
-export interface WorkflowVersion {
-  readonly version: string
-  /** Whether the present configuration is this one. */
-  readonly is_current: boolean
-  readonly event_types: readonly string[]
-  readonly effect_types: readonly string[]
-  readonly first_registered_at: IsoTime
-  readonly last_registered_at: IsoTime
-  readonly retired_at: IsoTime | null
-}
-
-/** A workflow, or what is known of one that the configuration no longer has. */
-export interface WorkflowRecord {
-  readonly workflow: string
-  readonly is_configured: boolean
-  /** It decides and records, and neither grants nor sends. */
-  readonly in_shadow: boolean
-  readonly initial: string | null
+export const workflowView = z.strictObject({
+  workflow: text,
+  is_configured: flag,
+  in_shadow: flag,
+  initial: text.nullable(),
   /** Who opens its orders: `app` or `event`. */
-  readonly opens: string | null
-  readonly sources: readonly string[]
-  readonly states: readonly WorkflowState[]
-  readonly transitions: readonly { readonly from: string; readonly to: string }[]
-  /** Histories whose every order is checked at each start; null: it has none, and nothing is checked. */
-  readonly histories: number | null
-  readonly versions: readonly WorkflowVersion[]
-}
+  opens: text.nullable(),
+  sources: z.array(text),
+  states: z.array(
+    z.strictObject({
+      state: text,
+      entitles: flag,
+      is_initial: flag,
+      is_declared: flag,
+      orders: digits,
+    }),
+  ),
+  transitions: z.array(z.strictObject({ from: text, to: text })),
+  /** How many example histories are checked at startup, or null if it has none. */
+  histories: count.nullable(),
+  versions: z.array(versionView),
+})
+export type WorkflowRecord = View<typeof workflowView>
 
 /** Counts the orders of every workflow by state. Reads all of them: keep the answer for a while. */
 export async function countOrders(db: Database): Promise<StateCount[]> {
@@ -78,12 +74,17 @@ export async function readWorkflow(
       text: `select state, entitles from ${s}workflow_states where workflow = $1 order by registered_at, state`,
       values: [name],
     }),
-    db.query<Omit<WorkflowVersion, 'is_current'>>({
-      text: `select version, event_types, effect_types, first_registered_at, last_registered_at, retired_at
+    queryView(
+      db,
+      versionView,
+      {
+        text: `select version, event_types, effect_types, first_registered_at, last_registered_at, retired_at
         from ${s}workflow_versions where workflow = $1
         order by last_registered_at desc, version limit ${mostVersions}`,
-      values: [name],
-    }),
+        values: [name],
+      },
+      (row) => ({ is_current: row['version'] === workflow?.version }),
+    ),
   ])
   if (workflow === null && registered.length === 0 && versions.length === 0) return null
   const declared = workflow?.shadowOf ?? workflow
@@ -99,13 +100,7 @@ export async function readWorkflow(
       targets.map((to) => ({ from, to })),
     ),
     histories: workflow?.histories?.length ?? null,
-    versions: versions.map((row) => ({
-      ...row,
-      is_current: row.version === workflow?.version,
-      first_registered_at: requiredTime(row.first_registered_at),
-      last_registered_at: requiredTime(row.last_registered_at),
-      retired_at: isoTime(row.retired_at),
-    })),
+    versions,
   }
 }
 
@@ -115,7 +110,7 @@ function statesOf(
   workflow: Workflow | null,
   registered: readonly { readonly state: string; readonly entitles: boolean }[],
   counts: readonly StateCount[],
-): WorkflowState[] {
+): WorkflowRecord['states'] {
   const ordersIn = new Map(
     counts.filter((each) => each.workflow === name).map((each) => [each.state, each.orders]),
   )

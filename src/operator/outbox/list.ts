@@ -1,28 +1,39 @@
-/**
- * The outbox as a list, the newest first. What is not finished and little is taken from where it is indexed, and so is
- * what an order has; everything else goes along the numbers of operations, a bounded stretch at a time.
- */
-import type { Database, Executor, Value } from '../../postgres/executor.ts'
+/** The outbox as a list, newest first. */
+import { z } from 'zod'
+import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import type { Sequenced } from './blocked.ts'
-import { openStates, operationsWith } from './operations.ts'
-import type { OperationView } from '../ledger/views.ts'
-import {
-  cursorForms,
-  pageOf,
-  readCursor,
-  stopOf,
-  type Page,
-  type PageRequest,
-} from '../shared/pager.ts'
+import { sequencedOf } from '../shared/config.ts'
+import { textFilter } from '../shared/inputs.ts'
+import { defineList } from '../shared/list.ts'
+import { readPage, type Page, type PageRequest } from '../shared/pager.ts'
+import { markBlocked, openStates, operationColumns, type Sequenced } from './operations.ts'
+import { operationView, type OperationView } from './views.ts'
 
-/** Which operations. */
-export interface OperationListFilter extends PageRequest {
-  readonly destination?: string | undefined
-  /** A state, or `unfinished`. */
-  readonly state?: string | undefined
-  readonly order_id?: string | undefined
-}
+export const operationList = defineList({
+  name: 'operations',
+  summary: 'List outbox operations, newest first.',
+  filters: {
+    destination: textFilter,
+    state: z
+      .enum([
+        'unfinished',
+        'pending',
+        'sending',
+        'sent',
+        'uncertain',
+        'dead',
+        'canceled',
+        'discarded',
+      ])
+      .optional(),
+    order_id: textFilter,
+  },
+  item: operationView,
+  page(db, { state, order_id: orderId, ...request }, parts) {
+    const states = state === undefined ? [] : state === 'unfinished' ? openStates : [state]
+    return readOperations(db, { ...request, states, orderId }, sequencedOf(parts))
+  },
+})
 
 /** Which operations to list. */
 export interface OperationFilter {
@@ -35,112 +46,63 @@ export interface OperationFilter {
   readonly limit: number
 }
 
-interface Key {
-  readonly operation_id: string
-  readonly sequence: string
-}
-
-/** A page of operations. */
-export async function listOperationPage(
-  db: Database,
-  filter: OperationListFilter,
-  sequenced: Sequenced,
-): Promise<Page<OperationView>> {
-  const { state, destination, order_id: orderId } = filter
-  const states = state === undefined ? [] : state === 'unfinished' ? openStates : [state]
-  const after = readCursor(filter.cursor, [cursorForms.number])?.[0]
-  const query = { states, destination, orderId, after, limit: filter.limit + 1 }
-  const { keys, stop } = await db.transaction((tx) => findKeys(tx, db.schema, query, 'bounded'), {
-    setup: keyedPlans,
-  })
-  const ids = keys.slice(0, filter.limit).map(({ operation_id: id }) => id)
-  const views = new Map(
-    (await operationsWith(db, ids, sequenced)).map((view) => [view.operation_id, view]),
-  )
-  return pageOf(
-    keys,
-    filter.limit,
-    ({ sequence }) => [sequence],
-    // operations are never removed
-    ({ operation_id: id }) => views.get(id) as OperationView,
-    stop,
-  )
-}
-
 /** Lists matching operations, newest first, however far back they are. */
 export async function listOperations(
   db: Database,
   filter: OperationFilter,
   sequenced: Sequenced,
-): Promise<OperationView[]> {
-  const { keys } = await db.transaction((tx) => findKeys(tx, db.schema, filter, 'full'))
-  const ids = keys.map((key) => key.operation_id)
-  return operationsWith(db, ids, sequenced)
+): Promise<readonly OperationView[]> {
+  return (await readOperations(db, { ...filter, unbounded: true }, sequenced)).items
 }
 
-async function findKeys(
-  tx: Executor,
-  s: string,
-  filter: OperationFilter,
-  scan: 'bounded' | 'full',
-): Promise<{ readonly keys: readonly Key[]; readonly stop: readonly string[] | null }> {
-  const { destination, orderId: order } = filter
-  const states = filter.states.length === 0 ? null : filter.states
-  const values: Value[] = [filter.after ?? null]
-  const bind = (value: Value): string => `$${values.push(value)}`
-  const named = await idsByIndex(tx, s, states, order)
-  const rows =
-    named === null
-      ? `${s}outbox_operations`
-      : `(select p.* from unnest(${bind(named)}::uuid[]) as n(id) cross join lateral (
-          select * from ${s}outbox_operations p where p.operation_id = n.id offset 0) p)`
-  const along = `from ${rows} o where ($1::bigint is null or o.sequence < $1::bigint)`
-  const atStart = [...values]
-  const looked: string[] = []
-  if (states !== null) looked.push(`o.state = any (${bind(states)}::text[])`)
-  if (destination !== undefined) looked.push(`o.destination = ${bind(destination)}`)
-  if (order !== undefined) looked.push(`o.order_id = ${bind(order)}`)
-  const stop =
-    scan === 'full' || looked.length === 0 || named !== null
-      ? null
-      : await stopOf(tx, {
-          text: `select array[o.sequence::text] ${along} order by o.sequence desc`,
-          values: atStart,
-        })
-  if (stop !== null) looked.push(`o.sequence >= ${bind(stop[0] ?? '')}::bigint`)
-  const keys = await tx.query<Key>({
-    text: `select o.operation_id::text as operation_id, o.sequence ${along} ${looked.map((each) => `and ${each}`).join(' ')}
-      order by o.sequence desc limit ${bind(filter.limit)}`,
-    values,
+async function readOperations(
+  db: Database,
+  filter: OperationFilter & PageRequest,
+  sequenced: Sequenced,
+): Promise<Page<OperationView>> {
+  const ids = await matchingIds(db, filter)
+  const { items, next } = await readPage(db, operationView, filter, {
+    table: `${db.schema}outbox_operations`,
+    keys: { sequence: 'bigint' },
+    descending: true,
+    lookup: { 't.operation_id = any (?::uuid[])': ids },
+    indexed: { 't.sequence < ?::bigint': filter.after },
+    scanned: {
+      't.state = any (?::text[])': filter.states.length === 0 ? undefined : filter.states,
+      't.destination = ?': filter.destination,
+      't.order_id = ?': filter.orderId,
+    },
+    columns: operationColumns(db.schema),
   })
-  return { keys, stop }
+  return { items: await markBlocked(db, items, sequenced), next }
 }
 
-/** Operations that are looked up one by one; where there are more, all of them are gone along instead. */
-const mostNamed = 1000
+/** If more operations than this match, scanning the list is cheaper than looking each one up. */
+const mostIds = 1000
 
-/** The operations of an order, or those that are not finished; null where neither is asked for, or they are very many. */
-async function idsByIndex(
-  tx: Executor,
-  s: string,
-  states: readonly string[] | null,
-  order: string | undefined,
-): Promise<readonly string[] | null> {
-  const isOpen = states?.every((state) => openStates.includes(state)) === true
-  if (order === undefined && !isOpen) return null
-  const of = (where: string): string =>
-    `(select operation_id from ${s}outbox_operations where ${where} limit ${mostNamed + 1})`
-  const lists =
-    order === undefined
-      ? [
-          of('next_attempt_at is not null'),
-          of(`state = 'sending'`),
-          of(`state in ('dead', 'uncertain')`),
-        ]
-      : [of('order_id = $1')]
-  const rows = await tx.query<{ operation_id: string }>({
-    text: `select distinct l.operation_id::text as operation_id from (${lists.join(' union all ')}) l limit ${mostNamed + 1}`,
-    values: order === undefined ? [] : [order],
-  })
-  return rows.length > mostNamed ? null : rows.map((row) => row.operation_id)
+/** The operations of an order, or the unfinished ones. Both have indexes of their own. */
+async function matchingIds(
+  db: Database,
+  { states, orderId }: OperationFilter,
+): Promise<string[] | undefined> {
+  const isOpen = states.length > 0 && states.every((state) => openStates.includes(state))
+  if (orderId === undefined && !isOpen) return undefined
+  const unfinished = [
+    'next_attempt_at is not null',
+    `state = 'sending'`,
+    `state in ('dead', 'uncertain')`,
+  ]
+  const lists = (orderId === undefined ? unfinished : ['order_id = $1']).map(
+    (where) =>
+      `(select operation_id from ${db.schema}outbox_operations where ${where} limit ${mostIds + 1})`,
+  )
+  const rows = await db.transaction(
+    (tx) =>
+      tx.query<{ operation_id: string }>({
+        text: `select distinct operation_id from (${lists.join(' union all ')}) l limit ${mostIds + 1}`,
+        values: orderId === undefined ? [] : [orderId],
+      }),
+    { setup: keyedPlans },
+  )
+  return rows.length > mostIds ? undefined : rows.map((row) => row.operation_id)
 }

@@ -1,12 +1,16 @@
-/**
- * Operations as people read them: where each stands, what was tried, what comes next. Never a request
- * or an answer: those are read through `read_operation`, which records who and why.
- */
+/** Reads operations, their attempts, what blocks them and what they caused. */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { appOperationId } from '../../postgres/permanent-id.ts'
-import { blockedBy, noneInSequence, type Sequenced } from './blocked.ts'
-import type { AttemptView, OperationRecord, OperationView } from '../ledger/views.ts'
-import { counted, exactJson, isoTime, requiredTime } from '../shared/row-values.ts'
+import { fromRow, queryView, text, type View } from '../shared/columns.ts'
+import {
+  attemptView,
+  operationView,
+  type AttemptView,
+  type BlockingOperation,
+  type OperationRecord,
+  type OperationView,
+} from './views.ts'
 
 /** States in which an operation is not finished. */
 export const openStates: readonly string[] = ['pending', 'sending', 'uncertain', 'dead']
@@ -14,20 +18,6 @@ export const openStates: readonly string[] = ['pending', 'sending', 'uncertain',
 /** How many operations of one order are read, the newest; and how many attempts of each. */
 export const shownOperations = 500
 const shownAttempts = 200
-
-/** The operations with these ids, newest first. */
-export async function operationsWith(
-  db: Database,
-  ids: readonly string[],
-  sequenced: Sequenced,
-): Promise<OperationView[]> {
-  if (ids.length === 0) return []
-  const rows = await db.query<OperationRow>({
-    text: `${selectOperations(db.schema)} where o.operation_id = any ($1::uuid[]) order by o.sequence desc`,
-    values: [ids],
-  })
-  return viewsOf(db, rows, sequenced)
-}
 
 /**
  * The operations whose id begins so (six digits or more): several where that is the beginning of
@@ -43,15 +33,15 @@ export async function findOperations(
   const named =
     bounds === null
       ? []
-      : await db.query<OperationRow>({
-          text: `${selectOperations(db.schema)} where o.operation_id between $1::uuid and $2::uuid order by o.operation_id limit 10`,
+      : await queryView(db, operationView, {
+          text: `${selectOperations(db.schema)} where t.operation_id between $1::uuid and $2::uuid order by t.operation_id limit 10`,
           values: bounds,
         })
-  return viewsOf(db, named.length > 0 ? named : await findByKey(db, id), sequenced)
+  return markBlocked(db, named.length > 0 ? named : await findByKey(db, id), sequenced)
 }
 
 /** What the app recorded under this key: its id follows from it, for each destination that there is. */
-async function findByKey(db: Database, key: string): Promise<OperationRow[]> {
+async function findByKey(db: Database, key: string): Promise<OperationView[]> {
   const s = db.schema
   const destinations = await db.query<{ destination: string; installation_id: string }>({
     text: `select d.destination, i.installation_id::text as installation_id
@@ -61,8 +51,8 @@ async function findByKey(db: Database, key: string): Promise<OperationRow[]> {
   const ids = destinations.map((each) =>
     appOperationId(each.installation_id, each.destination, key),
   )
-  return db.query<OperationRow>({
-    text: `${selectOperations(s)} where o.operation_id = any ($1::uuid[]) and o.effect_type is null order by o.operation_id`,
+  return queryView(db, operationView, {
+    text: `${selectOperations(s)} where t.operation_id = any ($1::uuid[]) and t.effect_type is null order by t.operation_id`,
     values: [ids],
   })
 }
@@ -85,12 +75,12 @@ export async function operationsAbout(
   sequenced: Sequenced = noneInSequence,
 ): Promise<OperationRecord[]> {
   if (about.orderId === null && about.ids.length === 0) return []
-  const rows = await db.query<OperationRow>({
+  const rows = await queryView(db, operationView, {
     text: `select * from (
-        (${selectOperations(db.schema)} where o.order_id = $1 order by o.sequence desc limit ${shownOperations})
+        (${selectOperations(db.schema)} where t.order_id = $1 order by t.sequence desc limit ${shownOperations})
         union all
-        (${selectOperations(db.schema)} where o.operation_id = any ($2::uuid[])
-          and ($1::text is null or o.order_id is distinct from $1))
+        (${selectOperations(db.schema)} where t.operation_id = any ($2::uuid[])
+          and ($1::text is null or t.order_id is distinct from $1))
       ) c order by c.sequence`,
     values: [about.orderId, about.ids],
   })
@@ -98,22 +88,8 @@ export async function operationsAbout(
     db,
     rows.map((row) => row.operation_id),
   )
-  const views = await viewsOf(db, rows, sequenced)
+  const views = await markBlocked(db, rows, sequenced)
   return views.map((view) => ({ ...view, tries: tries.get(view.operation_id) ?? [] }))
-}
-
-interface AttemptRow {
-  operation_id: string
-  number: number
-  kind: string
-  key_generation: number
-  dispatcher: string
-  started_at: Date | string
-  outcome: string | null
-  status: number | null
-  error: string | null
-  late: boolean | null
-  answered_at: Date | string | null
 }
 
 async function readAttempts(
@@ -121,11 +97,11 @@ async function readAttempts(
   ids: readonly string[],
 ): Promise<Map<string, AttemptView[]>> {
   const s = db.schema
-  const found = new Map<string, AttemptView[]>()
+  const found = new Map<string, AttemptView[]>(ids.map((id) => [id, []]))
   if (ids.length === 0) return found
-  const rows = await db.query<AttemptRow>({
+  const rows = await db.query<{ operation_id: string }>({
     text: `select a.operation_id, a.number, a.kind, a.key_generation, a.dispatcher, a.started_at,
-        w.outcome, w.status, w.error, w.late, w.answered_at
+        w.outcome, w.status, w.error, w.late is true as late, w.answered_at
       from unnest($1::uuid[]) as k(id)
       cross join lateral (
         select * from ${s}outbox_attempts t where t.operation_id = k.id order by t.number desc limit ${shownAttempts}) a
@@ -133,69 +109,83 @@ async function readAttempts(
       order by a.operation_id, a.number`,
     values: [ids],
   })
-  for (const { operation_id: id, ...row } of rows) {
-    const attempts = found.get(id) ?? []
-    found.set(id, attempts)
-    attempts.push({
-      ...row,
-      number: counted(row.number),
-      key_generation: counted(row.key_generation),
-      late: row.late === true,
-      started_at: requiredTime(row.started_at),
-      answered_at: isoTime(row.answered_at),
-    })
-  }
+  for (const row of rows) found.get(row.operation_id)?.push(fromRow(attemptView, row))
   return found
 }
 
-type Times =
-  | 'next_attempt_at'
-  | 'first_attempt_at'
-  | 'key_until'
-  | 'uncertain_since'
-  | 'leased_until'
-  | 'finished_at'
-
-type OperationRow = Omit<OperationView, Times | 'created_at' | 'receipt' | 'key' | 'blocked_by'> &
-  Record<Times, Date | string | null> & { created_at: Date | string; receipt: string | null }
-
-function selectOperations(s: string): string {
-  return `select o.operation_id::text as operation_id, o.sequence, o.destination, o.name, o.order_id, o.effect_type, o.effect_reference,
-    o.decision_id, o.state, o.promise, o.key_generation, o.attempts, o.created_at, o.next_attempt_at, o.first_attempt_at,
-    case when o.promise = 'once' then o.first_attempt_at + o.window_ms * interval '1 millisecond' end as key_until,
-    o.uncertain_since, o.leased_until, o.leased_by, o.last_error, o.receipt::text as receipt, o.while_states,
-    encode(o.request_sha256, 'hex') as request_sha256, o.request_bytes, o.finished_at,
-    exists (select 1 from ${s}outbox_requests r where r.operation_id = o.operation_id) as has_request
-    from ${s}outbox_operations o`
+/** The columns of `operationView`, from the row `t`. `markBlocked` fills in `blocked_by`. */
+export function operationColumns(s: string): string {
+  return `t.operation_id, t.sequence, t.destination, t.name, t.order_id, t.effect_type, t.effect_reference,
+    t.decision_id, t.state, t.promise, t.key_generation, t.attempts, t.created_at, t.next_attempt_at, t.first_attempt_at,
+    t.operation_id || case when t.key_generation > 1 then ':' || t.key_generation else '' end as key,
+    case when t.promise = 'once' then t.first_attempt_at + t.window_ms * interval '1 millisecond' end as key_until,
+    t.uncertain_since, t.leased_until, t.leased_by, t.last_error, t.receipt::text, t.while_states,
+    encode(t.request_sha256, 'hex') as request_sha256, t.request_bytes, t.finished_at, null as blocked_by,
+    exists (select 1 from ${s}outbox_requests r where r.operation_id = t.operation_id) as has_request`
 }
 
-async function viewsOf(
+function selectOperations(s: string): string {
+  return `select ${operationColumns(s)} from ${s}outbox_operations t`
+}
+
+/** The destinations that take the operations of an order in sequence, by name. */
+export type Sequenced = ReadonlySet<string>
+
+/** No destination does. */
+export const noneInSequence: Sequenced = new Set()
+
+/** Sets `blocked_by` to the first unfinished operation of the same order and destination. */
+export async function markBlocked(
   db: Database,
-  rows: readonly OperationRow[],
+  operations: readonly OperationView[],
   sequenced: Sequenced,
 ): Promise<OperationView[]> {
-  const blocking = await blockedBy(db, rows, sequenced)
-  return rows.map((row) => ({
-    ...operationView(row),
-    blocked_by: blocking.get(row.operation_id) ?? null,
+  // An operation that is being sent, or that needs an operator, does not wait for another.
+  const waiting = operations.filter(
+    (each) =>
+      each.order_id !== null && each.next_attempt_at !== null && sequenced.has(each.destination),
+  )
+  if (waiting.length === 0) return [...operations]
+  const s = db.schema
+  const rows = await db.query<BlockingOperation & { blocked: string }>({
+    text: `select o.operation_id::text as blocked, e.operation_id::text as operation_id, e.name, e.destination,
+        e.effect_reference, e.state, (e.state in ('dead', 'uncertain') and e.next_attempt_at is null) as asks
+      from unnest($1::uuid[]) as k(id)
+      join ${s}outbox_operations o on o.operation_id = k.id
+      cross join lateral (
+        select * from ${s}outbox_operations f
+        where f.order_id = o.order_id and f.destination = o.destination and f.sequence < o.sequence
+          and f.state not in ('sent', 'canceled', 'discarded')
+        order by f.sequence limit 1) e`,
+    values: [waiting.map((each) => each.operation_id)],
+  })
+  const blockers = new Map(rows.map(({ blocked, ...blocker }) => [blocked, blocker]))
+  return operations.map((each) => ({
+    ...each,
+    blocked_by: blockers.get(each.operation_id) ?? null,
   }))
 }
 
-function operationView(row: OperationRow): Omit<OperationView, 'blocked_by'> {
-  const generation = counted(row.key_generation)
-  return {
-    ...row,
-    key: generation > 1 ? `${row.operation_id}:${generation}` : row.operation_id,
-    key_generation: generation,
-    attempts: counted(row.attempts),
-    request_bytes: counted(row.request_bytes),
-    receipt: exactJson(row.receipt),
-    created_at: requiredTime(row.created_at),
-    next_attempt_at: isoTime(row.next_attempt_at),
-    first_attempt_at: isoTime(row.first_attempt_at),
-    key_until: isoTime(row.key_until),
-    uncertain_since: isoTime(row.uncertain_since),
-    leased_until: isoTime(row.leased_until),
-    finished_at: isoTime(row.finished_at),
-  }
+/** An event that an operation caused at the provider, with its decision. */
+export const causedEvent = z.strictObject({
+  event_id: text,
+  event_type: text,
+  decision_id: text,
+  kind: text,
+})
+export type CausedEvent = View<typeof causedEvent>
+
+/** The events whose decision names the operation as their cause, by the index of its order. */
+export async function causedBy(
+  db: Database,
+  operation: Pick<OperationView, 'operation_id' | 'order_id'>,
+): Promise<CausedEvent[]> {
+  if (operation.order_id === null) return []
+  const s = db.schema
+  return db.query<CausedEvent>({
+    text: `select e.event_id, e.event_type, d.decision_id, d.kind
+      from ${s}ledger_decisions d join ${s}inbox_events e on e.event_key = d.event_key
+      where d.order_id = $1 and d.evidence ->> 'operation' = $2 order by d.decision_id limit 100`,
+    values: [operation.order_id, operation.operation_id],
+  })
 }

@@ -1,16 +1,128 @@
-/** Destinations: their status, pause and resume; and resending an operation. */
+/** Operations and destinations: the list, retry, resolve, discard, resend, pause and resume. */
 import { z } from 'zod'
-import { resendOperation, setPaused } from './controls.ts'
-import { destinationStatus } from './destinations.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { ActReport } from '../../outbox/acts.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { count, flag, text } from '../shared/columns.ts'
+import {
+  by,
+  confirmText,
+  idText,
+  operationParams,
+  reasonBody,
+  reasonText,
+  requireConfirmed,
+} from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { idText, reasonText } from '../shared/schemas.ts'
-import { destinationView } from '../status/overview-shapes.ts'
-import { by, requireOperation } from '../events/routes.ts'
+import { actsOver, retryOnce } from '../shared/single-acts.ts'
+import { resendOperation, setPaused } from './controls.ts'
+import { destinationStatus, destinationView } from './destinations.ts'
+import { operationList } from './list.ts'
 
-const result = z.strictObject({ destination: z.string(), outcome: z.enum(['done', 'unchanged']) })
+const result = z.strictObject({ destination: text, outcome: z.enum(['done', 'unchanged']) })
 
-/** The routes. */
-export const outboxControlRoutes: readonly ApiRoute[] = [
+const operationAct = z.strictObject({
+  operation_id: text,
+  destination: text,
+  order_id: text.nullable(),
+  /** `unchanged`: it was asked for before and is due; nothing was recorded. */
+  outcome: z.enum(['done', 'unchanged']),
+  from: text,
+  to: text,
+  key_generation: count,
+  attempts: count,
+})
+
+interface OperationState {
+  readonly operation_id: string
+  readonly destination: string
+  readonly order_id: string | null
+  readonly state: string
+  readonly key_generation: number
+  readonly attempts: number
+}
+
+/** @throws HookledgerError HKL_OUTBOX_OPERATION_UNKNOWN */
+async function requireOperation(db: Database, id: string): Promise<OperationState> {
+  const [row] = await db.query<OperationState>({
+    text: `select operation_id::text as operation_id, destination, order_id, state, key_generation, attempts
+      from ${db.schema}outbox_operations where operation_id = $1::uuid`,
+    values: [id],
+  })
+  if (row !== undefined) return row
+  throw new HookledgerError('HKL_OUTBOX_OPERATION_UNKNOWN', 'there is no operation with this id')
+}
+
+function actAnswer(report: ActReport): z.input<typeof operationAct> {
+  return {
+    operation_id: report.operationId,
+    destination: report.destination,
+    order_id: report.orderId,
+    outcome: 'done',
+    from: report.from,
+    to: report.to,
+    key_generation: report.keyGeneration,
+    attempts: report.attempts,
+  }
+}
+
+async function requireOperationConfirmed(db: Database, id: string, typed: string): Promise<void> {
+  const operation = await requireOperation(db, id)
+  requireConfirmed(typed, operation.order_id ?? operation.destination)
+}
+
+export const outboxRoutes: readonly ApiRoute[] = [
+  ...operationList,
+  defineRoute({
+    method: 'POST',
+    path: '/operations/{operation_id}/retry',
+    permission: 'operate',
+    summary: 'Retry a dead or uncertain operation.',
+    shape: { params: operationParams, body: reasonBody, answer: operationAct },
+    handle: async (context, { params: { operation_id: id }, body }) => {
+      const report = await retryOnce(context.parts, id, by(context, body))
+      if (report !== null) return actAnswer(report)
+      const { state, ...standing } = await requireOperation(context.db, id)
+      return { ...standing, outcome: 'unchanged' as const, from: state, to: state }
+    },
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/operations/{operation_id}/resolve',
+    permission: 'operate',
+    summary:
+      'Record whether an operation was done. `confirm` is its order, or its destination if it has none.',
+    shape: {
+      params: operationParams,
+      body: z.strictObject({
+        as: z.enum(['sent', 'not_done']),
+        reason: reasonText,
+        confirm: confirmText,
+      }),
+      answer: operationAct,
+    },
+    handle: async (context, { params: { operation_id: id }, body }) => {
+      await requireOperationConfirmed(context.db, id, body.confirm)
+      const acts = await actsOver(context.parts, context.db)
+      return actAnswer(await acts.resolve(id, { as: body.as }, by(context, body)))
+    },
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/operations/{operation_id}/discard',
+    permission: 'operate',
+    summary: 'Discard an operation. `confirm` is its order, or its destination if it has none.',
+    shape: {
+      params: operationParams,
+      body: z.strictObject({ reason: reasonText, confirm: confirmText }),
+      answer: operationAct,
+    },
+    handle: async (context, { params: { operation_id: id }, body }) => {
+      await requireOperationConfirmed(context.db, id, body.confirm)
+      const acts = await actsOver(context.parts, context.db)
+      return actAnswer(await acts.discard(id, by(context, body)))
+    },
+  }),
   defineRoute({
     method: 'GET',
     path: '/destinations',
@@ -29,8 +141,8 @@ export const outboxControlRoutes: readonly ApiRoute[] = [
         : 'Resume sending to a destination.',
       shape: {
         params: z.strictObject({ destination: idText }),
-        body: z.strictObject({ reason: reasonText }),
-        answer: result.extend({ paused: z.boolean() }),
+        body: reasonBody,
+        answer: result.extend({ paused: flag }),
       },
       handle: (context, { params, body }) =>
         setPaused(context.db, context.parts.config.destinations, {
@@ -47,9 +159,9 @@ export const outboxControlRoutes: readonly ApiRoute[] = [
     summary:
       'Send a sent operation again as a new one. Pass a new UUID as `id` to make the request idempotent.',
     shape: {
-      params: z.strictObject({ operation_id: z.uuid() }),
+      params: operationParams,
       body: z.strictObject({ id: z.uuid().optional(), reason: reasonText }),
-      answer: result.extend({ operation_id: z.string() }),
+      answer: result.extend({ operation_id: text }),
     },
     handle: async (context, { params, body }) => {
       const original = await requireOperation(context.db, params.operation_id)

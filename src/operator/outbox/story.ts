@@ -1,13 +1,16 @@
 /**
  * Operations in words: how one is called, what each attempt came to, what happens next and when. Pure.
  */
-import type {
-  AttemptView,
-  BlockingOperation,
-  OperationRecord,
-  OperationView,
-} from '../ledger/views.ts'
 import type { TimelineEntry } from '../explain/timeline-entry.ts'
+import type { View } from '../shared/columns.ts'
+import {
+  operationDetail,
+  type AttemptView,
+  type BlockingOperation,
+  type NextStep,
+  type OperationRecord,
+  type OperationView,
+} from './views.ts'
 
 /** `receipt to email`, or `refund re_1 to email`: how a person calls an operation. */
 export function operationName(
@@ -89,14 +92,6 @@ export function promiseOf({ promise, destination }: OperationView): string {
     : `at least once: ${destination} may not honor idempotency keys, so a retry can arrive twice`
 }
 
-/** What happens next: when, and what. `at` is null where nothing happens by itself, or it is finished. */
-export interface NextStep {
-  readonly at: string | null
-  readonly text: string
-  /** Whether nothing goes on until a person decides. */
-  readonly asks: boolean
-}
-
 /** What happens next to an operation. */
 export function nextStep(operation: OperationView): NextStep {
   const { operation_id: id, next_attempt_at: at, destination, blocked_by: blocking } = operation
@@ -148,4 +143,8 @@ function uncertainStep(operation: OperationView, at: string): string {
   return until === null || Date.parse(at) < Date.parse(until)
     ? 'the same request will be retried with the same key'
     : 'its key may have expired: it will be looked up first'
+}
+
+export function describeOperation(operation: OperationRecord): View<typeof operationDetail> {
+  return { ...operation, next: nextStep(operation), promise_text: promiseOf(operation) }
 }

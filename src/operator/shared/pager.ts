@@ -1,15 +1,111 @@
-/**
- * Pages of lists by keyset: a cursor is where the page before ended, and no page is ever counted from the start.
- * What comes back from a browser is checked again: a cursor is an input like any other.
- */
+/** Keyset paging. A cursor holds the keys of the last row, and is validated like any other input. */
+import type { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
-import type { Executor, Statement } from '../../postgres/executor.ts'
+import type { Database, Executor, Row, Statement, Value } from '../../postgres/executor.ts'
+import { keyedPlans } from '../../postgres/keyed-plans.ts'
+import { fromRow, type View } from './columns.ts'
 
-/** What a page is asked with. */
+type KeyType = 'bigint' | 'timestamptz' | 'text' | 'uuid'
+
+/** SQL conditions on the row `t`, each with the value of its `?`. An undefined value omits the condition. */
+type Conditions = Readonly<Record<string, Value | undefined>>
+
+/** How a list is read. */
+export interface ListQuery {
+  readonly table: string
+  /** The columns of an index that identify a row, with their types. */
+  readonly keys: Readonly<Record<string, KeyType>>
+  /** Reverses the first key. The others always ascend, as in the indexes. */
+  readonly descending?: boolean
+  /** Conditions that few rows meet and another index finds. They run first, whatever the statistics say. */
+  readonly lookup?: Conditions
+  /** Conditions that the index of `keys` serves. */
+  readonly indexed?: Conditions
+  /** Conditions without an index. If one is set, a page reads at most `mostLooked` rows. */
+  readonly scanned?: Conditions
+  /** Default: `t.*`. These and `joins` are evaluated only for the rows of the page. */
+  readonly columns?: string
+  readonly joins?: string
+  /** Additional planner settings. */
+  readonly setup?: string
+}
+
+/** Reads a page of a list. A short page with a cursor means that the scan reached its bound. */
+export async function readPage<Schema extends z.ZodObject, Selected extends Row = Row>(
+  db: Database,
+  view: Schema,
+  request: PageRequest,
+  query: ListQuery,
+  extend?: (row: Selected) => object,
+): Promise<Page<View<Schema>>> {
+  const values: Value[] = []
+  const bind = (value: Value): string => `$${values.push(value)}`
+  const sql = (conditions: Conditions = {}): string[] =>
+    Object.entries(conditions).flatMap(([condition, value]) =>
+      value === undefined ? [] : [condition.replace('?', () => bind(value))],
+    )
+  const keys = Object.keys(query.keys).map((key) => `t.${key}`)
+  const order = `order by ${keys.map((key, at) => (at === 0 && query.descending ? `${key} desc` : key)).join()}`
+  const cursorSql = `array[${keys.map((key) => `${key}::text`).join()}]`
+  const forms = Object.values(query.keys).map((type) => cursorForms[type])
+  const cursor = readCursor(request.cursor, forms)
+  const lookup = sql(query.lookup).join(' and ')
+  const table =
+    lookup === '' ? query.table : `(select * from ${query.table} t where ${lookup} offset 0)`
+  const where = ['true', ...sql(query.indexed)]
+  if (cursor !== null) where.push(keyBound(query, 'after', cursor.map(bind)))
+  const from = (): string => `from ${table} t where ${where.join(' and ')} ${order}`
+  const unfiltered = { text: `select ${cursorSql} ${from()}`, values: [...values] }
+  const scanned = sql(query.scanned)
+  const read = async (tx: Executor): Promise<Page<View<Schema>>> => {
+    const stop = scanned.length > 0 && !request.unbounded ? await stopOf(tx, unfiltered) : null
+    where.push(...scanned)
+    if (stop !== null) where.push(keyBound(query, 'through', stop.map(bind)))
+    const rows = await tx.query<Selected & { cursor: string[] }>({
+      text: `select ${query.columns ?? 't.*'}, ${cursorSql} as cursor
+        from (select t.* ${from()} limit ${bind(request.limit + 1)}) t ${query.joins ?? ''} ${order}`,
+      values,
+    })
+    return pageOf(
+      rows,
+      request.limit,
+      (row) => row.cursor,
+      (row) => fromRow(view, { ...row, ...extend?.(row) }),
+      stop,
+    )
+  }
+  return db.transaction(
+    read,
+    request.unbounded ? {} : { setup: `${keyedPlans}; ${query.setup ?? ''}` },
+  )
+}
+
+/** SQL for the rows after a position, or up to and including it. */
+function keyBound(
+  { keys, descending }: ListQuery,
+  side: 'after' | 'through',
+  position: readonly string[],
+): string {
+  const columns = Object.keys(keys).map((key) => `t.${key}`)
+  const values = Object.values(keys).map((type, at) => `${position[at]}::${type}`)
+  const compare = (from: number, operator: string): string =>
+    `(${columns.slice(from).join()}) ${operator} (${values.slice(from).join()})`
+  const first = (operator: string): string => `${columns[0]} ${operator} ${values[0]}`
+  const ascending = side === 'after' ? '>' : '<='
+  if (!descending) return compare(0, ascending)
+  if (columns.length === 1) return first(side === 'after' ? '<' : '>=')
+  // A row comparison cannot mix directions, so the first key gets a bound of its own for the index.
+  const reversed = side === 'after' ? '<' : '>'
+  return `${first(`${reversed}=`)} and (${first(reversed)} or ${compare(1, ascending)})`
+}
+
+/** Which page to read. */
 export interface PageRequest {
   /** The `next` of the page before. */
   readonly cursor?: string | undefined
   readonly limit: number
+  /** Scans as far as needed to fill the page. The CLI may wait for that; an API request may not. */
+  readonly unbounded?: boolean
 }
 
 /** A page. */
@@ -80,11 +176,11 @@ export function readCursor(
 }
 
 /** Forms of parts. */
-export const cursorForms: Readonly<Record<'number' | 'moment' | 'text' | 'uuid', RegExp>> = {
+export const cursorForms: Readonly<Record<KeyType, RegExp>> = {
   // whatever has so few digits is a bigint
-  number: /^\d{1,18}$/,
+  bigint: /^\d{1,18}$/,
   // as the database writes it: microseconds and zone
-  moment: /^\d{4,6}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d{1,6})?[+-]\d\d(:\d\d)?$/,
+  timestamptz: /^\d{4,6}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d{1,6})?[+-]\d\d(:\d\d)?$/,
   text: /^[^\u0000]{0,512}$/u,
   uuid: /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/,
 }
@@ -100,4 +196,15 @@ function parsed(cursor: string): unknown {
 /** What texts that begin with `text` lie before, by the bytes of their characters. */
 export function pastPrefix(text: string): string {
   return `${text}\u{10FFFF}`
+}
+
+export function startsWith(column: string, prefix: string | undefined): Conditions {
+  return { [`${column} >= ?`]: prefix, [`${column} < ?`]: prefix && pastPrefix(prefix) }
+}
+
+export function during(
+  column: string,
+  { from, to }: Partial<Record<'from' | 'to', string | undefined>>,
+): Conditions {
+  return { [`${column} >= ?::timestamptz`]: from, [`${column} < ?::timestamptz`]: to }
 }

@@ -1,10 +1,13 @@
 /** A thing that has a page of its own, by what it is and its id. */
+import { z } from 'zod'
+import { text, type View } from './columns.ts'
 
-/** What it is: an event's id is `source/event_id`, since other providers may give the same one. */
-export interface Reference {
-  readonly kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
-  readonly id: string
-}
+/** An event's id is `source/event_id`, because two providers may use the same id. */
+export const reference = z.strictObject({
+  kind: z.enum(['order', 'event', 'operation', 'finding', 'subject', 'workflow']),
+  id: text,
+})
+export type Reference = View<typeof reference>
 
 /** An event as a reference. */
 export function eventReference(event: {
@@ -12,4 +15,13 @@ export function eventReference(event: {
   readonly event_id: string
 }): Reference {
   return { kind: 'event', id: `${event.source}/${event.event_id}` }
+}
+
+/** The columns that name a row's event. They are null if it has none. */
+export type EventRow = Record<'source' | 'event_id', string | null>
+
+export function withEvent({ source, event_id }: EventRow): { event: Reference | null } {
+  return {
+    event: source === null || event_id === null ? null : eventReference({ source, event_id }),
+  }
 }

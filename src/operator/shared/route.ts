@@ -3,9 +3,11 @@
  * server, the OpenAPI document and the tests read the same table, so that none of them can know another one.
  */
 import type { z } from 'zod'
+import type { Identity } from '../../config/console-options.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import type { Database } from '../../postgres/executor.ts'
-import type { Identity, Permission } from './access.ts'
+import type { Permission } from './access.ts'
+import type { View } from './columns.ts'
 import type { Door, Visitor } from './door.ts'
 
 /** What a handler is given beside its input. */
@@ -48,11 +50,11 @@ export interface RouteDefinition<Shape extends RouteShape> {
   /** The content type, where it is not JSON. */
   readonly answers?: string
   readonly shape: Shape
-  /**
-   * Answers the data, or a whole response where it is no JSON. That the data is what `answer` says is held by
-   * the tests, which validate every answer against the OpenAPI document.
-   */
-  handle(context: ApiContext, input: RouteInput<Shape>): Promise<object>
+  /** Returns the data, or a whole response if it is not JSON or sets headers. */
+  handle(
+    context: ApiContext,
+    input: RouteInput<Shape>,
+  ): Promise<NoInfer<View<Shape['answer']>> | Response>
 }
 
 /** A route as the server and the tests see it. */

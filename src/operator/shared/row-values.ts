@@ -22,11 +22,6 @@ export function requiredTime(value: Date | string): IsoTime {
   return isoTime(value) ?? ''
 }
 
-/** An amount in minor units, exact at any size. */
-export function exactAmount(value: string | number | bigint | null | undefined): bigint | null {
-  return value === null || value === undefined ? null : BigInt(value)
-}
-
 /** Whole tokens, so that digits of a string, of a fraction or of an exponent are never taken for an integer. */
 const stringOrNumber = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
 
@@ -42,4 +37,11 @@ export function exactJson(text: string | null): unknown {
   return JSON.parse(tagged, (_, value: unknown) =>
     typeof value === 'string' && value.startsWith('\u0000') ? BigInt(value.slice(1)) : value,
   )
+}
+
+/** A text field of stored JSON, or null. */
+export function textIn(value: unknown, key: string): string | null {
+  if (typeof value !== 'object' || value === null || !(key in value)) return null
+  const found = (value as Record<string, unknown>)[key]
+  return typeof found === 'string' ? found : null
 }

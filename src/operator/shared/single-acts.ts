@@ -2,8 +2,9 @@
  * Acts on one thing that somebody may ask for twice: by a double click, or in two tabs. The second is answered with
  * what is so already, under the lock under which the first was done, and leaves no second record.
  */
-import type { Database, Executor } from '../../postgres/executor.ts'
 import type { ActReason, ActReport } from '../../outbox/acts.ts'
+import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
 import {
   assignFinding,
   dismissFinding,
@@ -11,8 +12,7 @@ import {
   type FindingActReport,
 } from '../../reconciliation/findings/actions.ts'
 import { guarded } from '../bulk/guarded-database.ts'
-import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
-import type { AdminContext } from './context.ts'
+import type { AdminContext } from './config.ts'
 
 /** What was asked for is so already: nothing was done, and nothing recorded. */
 export class Unchanged extends Error {}

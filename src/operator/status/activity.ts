@@ -2,30 +2,28 @@
  * How much happened, bucket by bucket: what arrived, was decided, absorbed, sent, and what failed. Counted by
  * block range indexes; a bucket that is over is counted once and kept, so that looking again costs what is new.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
+import { count, time, type View } from '../shared/columns.ts'
+import { counted } from '../shared/row-values.ts'
 
-/** What happened in one stretch of time. */
-export interface ActivityFigures {
-  /** New events, through whichever door. */
-  readonly received: Count
-  /** Events that got their last word. */
-  readonly decided: Count
-  /** Deliveries of events that were stored already. */
-  readonly duplicates: Count
-  /** Calls that did not do what they should, and events that died. */
-  readonly failed: Count
-  /** Operations that their destination took. */
-  readonly sent: Count
-  /** Requests that were refused. */
-  readonly rejected: Count
-}
+export const activityFigures = z.strictObject({
+  /** New events, from any origin. */
+  received: count,
+  /** Events that got their final decision. */
+  decided: count,
+  /** Deliveries of events that were already stored. */
+  duplicates: count,
+  /** Failed calls and events that died. */
+  failed: count,
+  sent: count,
+  rejected: count,
+})
+export type ActivityFigures = View<typeof activityFigures>
 
-/** A bucket. */
-export interface ActivityBucket extends ActivityFigures {
-  /** When it begins. */
-  readonly at: IsoTime
-}
+/** `at` is the start of the bucket. */
+export const activityBucket = z.strictObject({ at: time, ...activityFigures.shape })
+export type ActivityBucket = View<typeof activityBucket>
 
 /** How far back. */
 export type ActivityWindow = '1h' | '24h' | '7d'

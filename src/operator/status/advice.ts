@@ -2,21 +2,22 @@
  * What to do about what is wrong, the worst first: what keeps paying customers waiting comes before what only a
  * person can end, and that before what is late. Pure.
  */
-import { duration, relative } from '../shared/durations.ts'
-import type { ProcessView, Stage } from './overview-parts.ts'
+import { z } from 'zod'
 import { frequentCheckpoints, type ReconciliationStatus } from '../findings/reconciliation.ts'
-import type { OverviewFacts } from './overview-facts.ts'
-import type { Reference } from '../shared/reference.ts'
+import { text, type View } from '../shared/columns.ts'
+import { duration, relative } from '../shared/durations.ts'
+import { reference, type Reference } from '../shared/reference.ts'
+import type { FirstThings, OverviewFacts, ProcessView, Stage } from './overview-parts.ts'
 
-/** One thing to do. */
-export interface Advice {
-  /** Stable, for what reads it: `no_worker`. */
-  readonly code: string
-  readonly text: string
-  /** What to look at; null where it is about a process. */
-  readonly kind: Reference['kind'] | null
-  readonly id: string | null
-}
+export const adviceView = z.strictObject({
+  /** A stable name, such as `no_worker`. */
+  code: text,
+  text: text,
+  /** With `id`, the page to open. Null if the advice is about a process. */
+  kind: reference.shape.kind.nullable(),
+  id: text.nullable(),
+})
+export type Advice = View<typeof adviceView>
 
 /** What the rules read. The overview and the status report both supply it. */
 export interface AdviceFacts
@@ -29,7 +30,7 @@ export interface AdviceFacts
   readonly findings: Pick<OverviewFacts['findings'], 'overdue' | 'contradiction'>
   readonly processes: readonly Pick<ProcessView, 'alive' | 'roles'>[]
   readonly schema?: OverviewFacts['schema']
-  readonly firsts: Partial<OverviewFacts['firsts']>
+  readonly firsts: Partial<FirstThings>
 }
 
 /** Something due for so long while its process should be there deserves a question, in milliseconds. */

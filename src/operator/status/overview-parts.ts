@@ -1,18 +1,25 @@
 /** What the first page is made of: stages, findings, processes, the schema, and what to look at first. */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { gatheringView } from '../events/looks.ts'
+import { reconciliationView } from '../findings/reconciliation.ts'
+import { destinationView } from '../outbox/destinations.ts'
+import { count, flag, queryView, text, time, type View } from '../shared/columns.ts'
 import type { Reference } from '../shared/reference.ts'
 import { counted, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
+import { unservedView } from './unserved.ts'
 
-/** A stage that events go through, and what is not finished there. */
-export interface Stage {
-  readonly stage: 'inbox' | 'waiting' | 'gathering' | 'outbox' | 'findings' | 'reconciliation'
-  readonly unfinished: Count
-  /** Of the oldest unfinished thing; of reconciliation: of the oldest checkpoint. */
-  readonly oldest_age_ms: Count | null
-  readonly dead: Count
-  readonly overdue: Count
-  readonly uncertain: Count
-}
+/** What is unfinished at one stage. */
+export const stageView = z.strictObject({
+  stage: z.enum(['inbox', 'waiting', 'gathering', 'outbox', 'findings', 'reconciliation']),
+  unfinished: count,
+  /** The age of the oldest unfinished item or, for reconciliation, of the oldest checkpoint. */
+  oldest_age_ms: count.nullable(),
+  dead: count,
+  overdue: count,
+  uncertain: count,
+})
+export type Stage = View<typeof stageView>
 
 /** The stages whose figures stand in tables of their own: inbox, waiting, gathering, findings. */
 export async function readStages(db: Database): Promise<Stage[]> {
@@ -72,33 +79,24 @@ export function stagesStatement(s: string): string {
     (select ${age('min(first_seen_at)')} from ${s}findings where state in ('open', 'repairing')) as findings_ms`
 }
 
-/** Open findings. */
-export interface FindingCounts {
-  readonly open: Count
-  readonly overdue: Count
-  /** End by themselves. */
-  readonly lag: Count
-  /** A person decides. */
-  readonly contradiction: Count
-  readonly by_kind: readonly {
-    readonly class: string
-    readonly kind: string
-    readonly open: Count
-    readonly overdue: Count
-  }[]
-}
+const kindCount = z.strictObject({ class: text, kind: text, open: count, overdue: count })
+
+/** Open findings. A lag resolves automatically; a contradiction needs an operator. */
+export const findingCountsView = z.strictObject({
+  open: count,
+  overdue: count,
+  lag: count,
+  contradiction: count,
+  by_kind: z.array(kindCount),
+})
+export type FindingCounts = View<typeof findingCountsView>
 
 /** Counts open findings by class and kind. */
 export async function findingCounts(db: Database): Promise<FindingCounts> {
-  const rows = await db.query<{ class: string; kind: string; open: string; overdue: string }>({
+  const kinds = await queryView(db, kindCount, {
     text: `select class, kind, count(*) as open, count(*) filter (where due_at < now()) as overdue
       from ${db.schema}findings where state in ('open', 'repairing') group by class, kind order by class, kind`,
   })
-  const kinds = rows.map((row) => ({
-    ...row,
-    open: counted(row.open),
-    overdue: counted(row.overdue),
-  }))
   const sum = (of: (row: (typeof kinds)[number]) => number): number =>
     kinds.reduce((total, row) => total + of(row), 0)
   return {
@@ -110,47 +108,40 @@ export async function findingCounts(db: Database): Promise<FindingCounts> {
   }
 }
 
-/** A process that was heard of lately. */
-export interface ProcessView {
-  readonly process_id: string
-  readonly host: string
-  readonly pid: Count
-  readonly roles: readonly string[]
-  readonly version: string
-  readonly started_at: IsoTime
-  readonly seen_at: IsoTime
-  /** Heard of in the last 30 seconds. */
-  readonly alive: boolean
-}
+export const processView = z.strictObject({
+  process_id: text,
+  host: text,
+  pid: count,
+  roles: z.array(text),
+  version: text,
+  started_at: time,
+  seen_at: time,
+  /** It sent a heartbeat in the last 30 seconds. */
+  alive: flag,
+})
+export type ProcessView = View<typeof processView>
 
 /** The processes of the last hour, those at work first. */
 export async function processesHeardOf(db: Database): Promise<ProcessView[]> {
-  const rows = await db.query<
-    Omit<ProcessView, 'started_at' | 'seen_at'> & Record<'started_at' | 'seen_at', Date | string>
-  >({
+  return queryView(db, processView, {
     text: `select process_id::text as process_id, host, pid, roles, version, started_at, seen_at,
         seen_at > clock_timestamp() - interval '30 seconds' as alive
       from ${db.schema}processes where seen_at > clock_timestamp() - interval '1 hour'
       order by alive desc, seen_at desc, process_id limit 200`,
   })
-  return rows.map((row) => ({
-    ...row,
-    started_at: requiredTime(row.started_at),
-    seen_at: requiredTime(row.seen_at),
-  }))
 }
 
-/** The database's schema, against what this version knows. */
-export interface SchemaFacts {
-  readonly name: string
-  readonly environment: string
-  readonly migration: Count
-  readonly newest: Count
-  /** `older`: to be migrated. `newer`: a newer version has migrated it, and this one still runs on it. */
-  readonly drift: 'none' | 'older' | 'newer'
-  /** The last day for which bodies have a partition of their own. */
-  readonly partitions_until: string | null
-}
+export const schemaView = z.strictObject({
+  name: text,
+  environment: text,
+  migration: count,
+  newest: count,
+  /** `older` needs a migration. `newer` was migrated by a later version, and still works with this one. */
+  drift: z.enum(['none', 'older', 'newer']),
+  /** The last day that has a partition for bodies. */
+  partitions_until: text.nullable(),
+})
+export type SchemaFacts = View<typeof schemaView>
 
 /** Reads them, with the database's clock. */
 export async function schemaFacts(
@@ -179,30 +170,21 @@ export async function schemaFacts(
   return { at: requiredTime(row.at), facts: facts as SchemaFacts }
 }
 
-/** Refused requests of one source. */
-export interface RejectionCount {
-  readonly source: string
-  readonly reason: string
-  readonly times: Count
-  readonly last_at: IsoTime
-}
+export const rejectionCount = z.strictObject({
+  source: text,
+  reason: text,
+  times: count,
+  last_at: time,
+})
+type RejectionCount = View<typeof rejectionCount>
 
 /** What was refused in the last 24 hours. */
-export async function refusedLately(db: Database): Promise<RejectionCount[]> {
-  const rows = await db.query<{
-    source: string
-    reason: string
-    times: string
-    last_at: Date | string
-  }>({
+export async function refusedLately(db: Database, limit: number | null): Promise<RejectionCount[]> {
+  return queryView(db, rejectionCount, {
     text: `select source, reason, sum(times)::bigint as times, max(last_at) as last_at from ${db.schema}rejections
-      where last_at > now() - interval '24 hours' group by source, reason order by source, reason limit 200`,
+      where last_at > now() - interval '24 hours' group by source, reason order by source, reason limit $1::integer`,
+    values: [limit],
   })
-  return rows.map((row) => ({
-    ...row,
-    times: counted(row.times),
-    last_at: requiredTime(row.last_at),
-  }))
 }
 
 /** What to look at first, of each sort of thing; null where there is none. */
@@ -245,3 +227,20 @@ export async function firstThings(db: Database): Promise<FirstThings> {
     went_back: refer('finding', row?.['went_back']),
   }
 }
+
+/** What the overview reads, before it adds a verdict and advice. */
+export const overviewFacts = reconciliationView.extend({
+  at: time,
+  unserved: unservedView,
+  stages: z.array(stageView),
+  findings: findingCountsView,
+  destinations: z.array(destinationView),
+  gathering: gatheringView.nullable(),
+  processes: z.array(processView),
+  schema: schemaView,
+  /** Decisions in the current minute and the one before it. */
+  decided_last_minute: count,
+  /** Operations that need an operator. */
+  asking: count,
+})
+export type OverviewFacts = View<typeof overviewFacts>

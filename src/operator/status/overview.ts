@@ -2,49 +2,51 @@
  * The first page: is everybody who paid served, and if not, what to do first; how old the oldest unfinished
  * thing is at each stage. Counts of small tables and partial indexes: as cheap at a million events as at ten.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/migrate.ts'
-import { adviceOf, type Advice } from './advice.ts'
-import { totalOf, type Activity, type ActivityFigures } from './activity.ts'
-import { destinationStatus } from '../outbox/destinations.ts'
 import { gatheringStatus } from '../events/looks.ts'
-import type { OverviewFacts } from './overview-facts.ts'
+import { frequentCheckpoints, reconciliationStatus } from '../findings/reconciliation.ts'
+import { destinationStatus } from '../outbox/destinations.ts'
+import { count, text, type View } from '../shared/columns.ts'
+import { activityFigures, totalOf, type Activity } from './activity.ts'
+import { adviceOf, adviceView } from './advice.ts'
 import {
   findingCounts,
   firstThings,
+  overviewFacts,
   processesHeardOf,
   readStages,
   refusedLately,
+  rejectionCount,
   schemaFacts,
-  type RejectionCount,
+  type OverviewFacts,
   type Stage,
 } from './overview-parts.ts'
-import { frequentCheckpoints, reconciliationStatus } from '../findings/reconciliation.ts'
-import type { Count } from '../shared/row-values.ts'
-import { shadowStatus, type ShadowStatus } from './shadow.ts'
+import { shadowStatus, shadowView } from './shadow.ts'
 import { readUnserved, type UnservedReport } from './unserved.ts'
 
-/** The answer. */
-export interface Overview extends Omit<OverviewFacts, 'firsts'> {
-  /** Whether everybody who paid is served, as far as anybody can know. */
-  readonly served: 'yes' | 'no'
+export const overviewView = overviewFacts.extend({
+  /** Whether every paying customer is served, as far as the database shows. */
+  served: z.enum(['yes', 'no']),
   /** The same as a sentence. */
-  readonly verdict: string
-  readonly first: Advice | null
-  /** Everything that there is to do, the worst first. */
-  readonly todo: readonly Advice[]
-  /** What happened in the last minute that is over. */
-  readonly last_minute: ActivityFigures
-  readonly last_day: ActivityFigures
-  /** Deliveries of the last 24 hours that were of events known already. */
-  readonly duplicates_absorbed: Count
-  /** Requests refused in the last 24 hours, by source and reason. */
-  readonly rejections: readonly RejectionCount[]
-  readonly shadow: ShadowStatus | null
-}
+  verdict: text,
+  first: adviceView.nullable(),
+  /** Everything to do, worst first. */
+  todo: z.array(adviceView),
+  /** The last complete minute. */
+  last_minute: activityFigures,
+  last_day: activityFigures,
+  /** This and `rejections` cover the last 24 hours. */
+  duplicates_absorbed: count,
+  rejections: z.array(rejectionCount),
+  shadow: shadowView.nullable(),
+})
 
-/** Reads it. */
-export async function overview(db: Database, activity: Activity): Promise<Overview> {
+export async function overview(
+  db: Database,
+  activity: Activity,
+): Promise<View<typeof overviewView>> {
   // a handful of connections are enough: the second group waits for the first
   const [unserved, stages, findings, destinations] = await Promise.all([
     readUnserved(db),
@@ -60,14 +62,14 @@ export async function overview(db: Database, activity: Activity): Promise<Overvi
   ])
   const [firsts, rejections, shadow, hour, day] = await Promise.all([
     firstThings(db),
-    refusedLately(db),
+    refusedLately(db, 200),
     shadowStatus(db),
     activity.buckets('1h'),
     activity.buckets('24h'),
   ])
   const minute = totalOf(hour.slice(-2, -1))
   const lastDay = totalOf(day)
-  const { firsts: _, ...facts } = withReconciliation({
+  const facts = withReconciliation({
     at: schema.at,
     unserved,
     stages,
@@ -79,7 +81,6 @@ export async function overview(db: Database, activity: Activity): Promise<Overvi
     schema: schema.facts,
     decided_last_minute: totalOf(hour.slice(-2)).decided,
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
-    firsts,
   })
   const todo = adviceOf({ ...facts, firsts, wentBack: firsts.went_back !== null })
   return {

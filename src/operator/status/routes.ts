@@ -1,11 +1,10 @@
 /** The first page: is everybody who paid served, and what happened lately. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { Activity, type ActivityWindow } from './activity.ts'
-import { overview } from './overview.ts'
 import { cached } from '../shared/cached.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { activityBucket, overviewAnswer } from './overview-shapes.ts'
+import { Activity, activityBucket, type ActivityWindow } from './activity.ts'
+import { overview, overviewView } from './overview.ts'
 
 const activities = new WeakMap<Database, Activity>()
 
@@ -25,14 +24,13 @@ const seriesOf = {
   '7d': cached(30_000, (db) => activityOf(db).buckets('7d')),
 } as const satisfies Readonly<Record<ActivityWindow, unknown>>
 
-/** The routes. */
-export const overviewRoutes: readonly ApiRoute[] = [
+export const statusRoutes: readonly ApiRoute[] = [
   defineRoute({
     method: 'GET',
     path: '/overview',
     permission: 'read',
     summary: 'Check whether every paying customer is served, and what to do first.',
-    shape: { answer: overviewAnswer },
+    shape: { answer: overviewView },
     handle: ({ db }) => presentOverview(db),
   }),
   defineRoute({

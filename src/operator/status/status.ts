@@ -2,12 +2,17 @@
  * What an operator wants to know first: how much is in which state, how old the oldest of it is, and
  * what is late. Counts only; every query stays within a second at a million events.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { destinationStatus, type DestinationStatus } from '../outbox/destinations.ts'
-import { shadowStatus, type ShadowStatus } from './shadow.ts'
+import { newestMigration } from '../../postgres/migrate.ts'
 import { gatheringStatus, type GatheringStatus } from '../events/looks.ts'
 import { reconciliationStatus, type ReconciliationStatus } from '../findings/reconciliation.ts'
-import { counted, isoTime, type Count, type IsoTime } from '../shared/row-values.ts'
+import { countOrders } from '../ledger/workflows.ts'
+import { destinationStatus, type DestinationStatus } from '../outbox/destinations.ts'
+import { age, count, queryOne, time } from '../shared/columns.ts'
+import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
+import { findingCounts, refusedLately, schemaFacts, type FindingCounts } from './overview-parts.ts'
+import { shadowStatus, type ShadowStatus } from './shadow.ts'
 
 /** The answer of `hookledger status`; the keys are what `--json` prints. Ages are in milliseconds. */
 export interface StatusReport {
@@ -50,12 +55,7 @@ export interface StatusReport {
     readonly orders: Count
   }[]
   readonly entitlements: { readonly active: Count }
-  readonly findings: readonly {
-    readonly class: string
-    readonly kind: string
-    readonly open: Count
-    readonly overdue: Count
-  }[]
+  readonly findings: FindingCounts['by_kind']
   /** Where operations go, and what of them is not finished. */
   readonly destinations: readonly DestinationStatus[]
   /** How far the providers' own records have been looked at, and what the last passes came to. */
@@ -84,126 +84,98 @@ export interface StatusReport {
 
 /** Reads the status of a schema. */
 export async function status(db: Database): Promise<StatusReport> {
-  const s = db.schema
-  // a handful of connections are enough to overlap the big counts with the small ones
-  const all = await Promise.all([
-    db.query<InstallationRow>({ text: installationSql(s), values: [db.schemaName] }),
-    db.query<CountsRow>({ text: countsSql(s) }),
-    db.query<{ workflow: string; state: string; orders: string }>({
-      text: `select workflow, state, count(*) as orders from ${s}orders group by workflow, state order by workflow, state`,
-    }),
-    db.query<{ class: string; kind: string; open: string; overdue: string }>({
-      text: `select class, kind, count(*) as open, count(*) filter (where due_at < now()) as overdue
-        from ${s}findings where state in ('open', 'repairing') group by class, kind order by class, kind`,
-    }),
-    db.query<{ source: string; reason: string; times: string }>({
-      text: `select source, reason, sum(times)::bigint as times from ${s}rejections
-        where last_at > now() - interval '24 hours' group by source, reason order by source, reason`,
-    }),
+  const [
+    { facts: about },
+    row,
+    orders,
+    findings,
+    rejections,
+    destinations,
+    reconciliation,
+    shadow,
+    gatherings,
+    processes,
+  ] = await Promise.all([
+    schemaFacts(db, newestMigration),
+    queryOne(db, totals, { text: countsSql(db.schema) }),
+    countOrders(db),
+    findingCounts(db),
+    refusedLately(db, null),
     destinationStatus(db),
     reconciliationStatus(db),
     shadowStatus(db),
     gatheringStatus(db),
     processesAtWork(db),
   ])
-  const [[about], [row], orders, findings, rejections, destinations, reconciliation] = all
-  const [, , , , , , , shadow, gatherings, processes] = all
-  if (about === undefined || row === undefined) throw new Error('a query of one row returned none')
-  const ready = counted(row.ready)
-  const delayed = counted(row.delayed)
-  const suspects = counted(row.suspects)
-  const gathering = counted(row.gathering)
+  const { ready, delayed, suspects, gathering } = row
   return {
     schema: db.schemaName,
     environment: about.environment,
     migration: about.migration,
     events: {
-      total: counted(row.events),
+      total: row.events,
       pending: ready + delayed + suspects + gathering,
-      deferred: counted(row.deferred),
-      processed: counted(row.processed),
-      ignored: counted(row.ignored),
-      dead: counted(row.dead),
+      deferred: row.deferred,
+      processed: row.processed,
+      ignored: row.ignored,
+      dead: row.dead,
     },
     pending: {
       ready,
       delayed,
       suspects,
       gathering,
-      oldest_age_ms: ageOf(row.oldest_pending_ms),
+      oldest_age_ms: row.oldest_pending_ms,
     },
     waiting: {
-      events: counted(row.deferred),
-      overdue: counted(row.overdue),
-      next_deadline_at: isoTime(row.next_deadline_at),
+      events: row.deferred,
+      overdue: row.overdue,
+      next_deadline_at: row.next_deadline_at,
     },
     deliveries: {
-      total: counted(row.deliveries),
-      duplicates: Math.max(0, counted(row.deliveries) - counted(row.delivered)),
-      last_new_event_at: isoTime(row.last_new_event_at),
+      total: row.deliveries,
+      duplicates: Math.max(0, row.deliveries - row.delivered),
+      last_new_event_at: row.last_new_event_at,
     },
     orders: orders.map((each) => ({ ...each, orders: counted(each.orders) })),
-    entitlements: { active: counted(row.entitled) },
-    findings: findings.map((each) => ({
-      ...each,
-      open: counted(each.open),
-      overdue: counted(each.overdue),
-    })),
+    entitlements: { active: row.entitled },
+    findings: findings.by_kind,
     destinations,
     reconciliation,
     gathering: gatherings,
     shadow,
     workers: {
-      batches: counted(row.batches),
+      batches: row.batches,
       processes,
-      oldest_batch_age_ms: ageOf(row.oldest_batch_ms),
-      decided_last_minute: counted(row.decided),
+      oldest_batch_age_ms: row.oldest_batch_ms,
+      decided_last_minute: row.decided,
     },
-    rejections: rejections.map((each) => ({ ...each, times: counted(each.times) })),
+    rejections: rejections.map(({ source, reason, times }) => ({ source, reason, times })),
     partitions_until: about.partitions_until,
   }
 }
 
-interface InstallationRow {
-  environment: string
-  migration: number
-  partitions_until: string | null
-}
-
-function installationSql(s: string): string {
-  return `select i.environment, (select max(migration_id) from ${s}migrations) as migration,
-    (select to_char(max(to_date(right(c.relname, 8), 'YYYYMMDD')), 'YYYY-MM-DD')
-     from pg_inherits h
-     join pg_class c on c.oid = h.inhrelid
-     join pg_class p on p.oid = h.inhparent
-     join pg_namespace n on n.oid = p.relnamespace
-     where n.nspname = $1 and p.relname = 'payloads' and c.relname ~ '^payloads_\\d{8}$') as partitions_until
-    from ${s}installation i`
-}
-
-type CountsRow = Record<
-  | 'events'
-  | 'delivered'
-  | 'processed'
-  | 'ready'
-  | 'delayed'
-  | 'suspects'
-  | 'gathering'
-  | 'deferred'
-  | 'overdue'
-  | 'ignored'
-  | 'dead'
-  | 'deliveries'
-  | 'entitled'
-  | 'batches'
-  | 'decided',
-  string
-> & {
-  oldest_pending_ms: string | null
-  oldest_batch_ms: string | null
-  next_deadline_at: Date | string | null
-  last_new_event_at: Date | string | null
-}
+const totals = z.strictObject({
+  events: count,
+  delivered: count,
+  processed: count,
+  ready: count,
+  delayed: count,
+  suspects: count,
+  gathering: count,
+  deferred: count,
+  overdue: count,
+  ignored: count,
+  dead: count,
+  deliveries: count,
+  entitled: count,
+  batches: count,
+  decided: count,
+  oldest_pending_ms: age.nullable(),
+  oldest_batch_ms: age.nullable(),
+  next_deadline_at: time.nullable(),
+  last_new_event_at: time.nullable(),
+})
 
 /** Who was heard of lately, by what they do. */
 async function processesAtWork(db: Database): Promise<StatusReport['workers']['processes']> {
@@ -245,8 +217,4 @@ function countsSql(s: string): string {
     (select ceil(extract(epoch from clock_timestamp() - min(e.received_at)) * 1000)::bigint from ${s}inbox_events e
      where e.event_key in (${oldest('inbox_ready')}, ${oldest('inbox_delayed')}, ${oldest('inbox_suspects')},
        (select event_key from ${s}inbox_gathers where waiting order by event_key limit 1))) as oldest_pending_ms`
-}
-
-function ageOf(milliseconds: string | null): Count | null {
-  return milliseconds === null ? null : Math.max(0, counted(milliseconds))
 }

@@ -3,30 +3,33 @@
  * events that nobody has decided, and what orders asked for and was not sent. Whatever is left open counts as
  * not served: a provider's success only means that its request was stored.
  */
+import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { findingKinds } from '../../workflow/finding-kinds.ts'
-import { counted, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
-import type { Reference } from '../shared/reference.ts'
+import { count, queryView, text, time, type View } from '../shared/columns.ts'
+import { eventReference, reference } from '../shared/reference.ts'
+import { counted } from '../shared/row-values.ts'
 
-/** Somebody who may have paid and may not have what they paid for. */
-export interface Unserved {
-  /** Where to look. */
-  readonly about: Reference
-  readonly order_id: string | null
-  readonly subject: string | null
-  readonly why: string
-  readonly since: IsoTime
-}
+/** A customer who may have paid without being served. */
+const unservedItem = z.strictObject({
+  about: reference,
+  order_id: text.nullable(),
+  subject: text.nullable(),
+  why: text,
+  since: time,
+})
+type Unserved = View<typeof unservedItem>
 
-/** All of them: counted, and the oldest. */
-export interface UnservedReport {
-  readonly count: Count
-  /** Orders that findings or unsent operations are about, and findings that name none. */
-  readonly orders: Count
-  /** Events that wait for a decision for longer than {@link patienceMs}. */
-  readonly events: Count
-  readonly items: readonly Unserved[]
-}
+export const unservedView = z.strictObject({
+  count,
+  /** Orders with findings or unsent operations, plus findings that name no order. */
+  orders: count,
+  /** Events that have waited longer than `patienceMs` for a decision. */
+  events: count,
+  /** The oldest ones. */
+  items: z.array(unservedItem),
+})
+export type UnservedReport = View<typeof unservedView>
 
 /** How long an event may wait for its decision before its customer counts as not served, in milliseconds. */
 export const patienceMs = 60_000
@@ -131,28 +134,21 @@ export function countsStatement(s: string): string {
 
 async function unservedFindings(db: Database): Promise<Unserved[]> {
   const columns = `f.finding_id::text as finding_id, f.kind, coalesce(f.order_id, f.evidence ->> 'order') as order_id,
-    o.order_id is not null as is_order, o.subject, f.first_seen_at`
-  const rows = await db.query<{
-    finding_id: string
-    kind: string
-    order_id: string | null
-    is_order: boolean
-    subject: string | null
-    first_seen_at: Date | string
-  }>({
-    text: `${withheld(db.schema, columns, '$1', '$2', '$3')} order by f.first_seen_at, f.finding_id limit ${shown}`,
-    values: [Object.keys(withholding), evenEntitled, findingKinds],
-  })
-  return rows.map((row) => ({
-    about:
-      row.is_order && row.order_id !== null
+    o.order_id is not null as is_order, o.subject, f.first_seen_at as since`
+  return queryView(
+    db,
+    unservedItem,
+    {
+      text: `${withheld(db.schema, columns, '$1', '$2', '$3')} order by f.first_seen_at, f.finding_id limit ${shown}`,
+      values: [Object.keys(withholding), evenEntitled, findingKinds],
+    },
+    (row: Record<'finding_id' | 'kind' | 'order_id', string> & { is_order: boolean }) => ({
+      about: row.is_order
         ? { kind: 'order', id: row.order_id }
         : { kind: 'finding', id: row.finding_id },
-    order_id: row.order_id,
-    subject: row.subject,
-    why: withholding[row.kind] ?? `${row.kind}: the event was rejected`,
-    since: requiredTime(row.first_seen_at),
-  }))
+      why: withholding[row.kind] ?? `${row.kind}: the event was rejected`,
+    }),
+  )
 }
 
 async function unservedEvents(db: Database): Promise<Unserved[]> {
@@ -161,48 +157,40 @@ async function unservedEvents(db: Database): Promise<Unserved[]> {
     (table) =>
       `(select t.event_key from ${pendingRows(s, table)} order by t.event_key limit ${shown})`,
   )
-  const rows = await db.query<{
-    source: string
-    event_id: string
-    event_type: string
-    received_at: Date | string
-  }>({
-    text: `with ${oldEvent(s)}
-      select concat_ws(':', n.provider, n.provider_account, n.environment) as source, e.event_id, e.event_type, e.received_at
+  return queryView(
+    db,
+    unservedItem,
+    {
+      text: `with ${oldEvent(s)}
+      select concat_ws(':', n.provider, n.provider_account, n.environment) as source, e.event_id, e.event_type, e.received_at as since
       from (${oldest.join(' union all ')}) k
       join ${s}inbox_events e on e.event_key = k.event_key
       join ${s}sources n on n.source_id = e.source_id
       where not exists (select from ${s}ledger_decisions d where d.event_key = e.event_key and d.final)
       order by e.event_key limit ${shown}`,
-  })
-  return rows.map((row) => ({
-    about: { kind: 'event', id: `${row.source}/${row.event_id}` },
-    order_id: null,
-    subject: null,
-    why: `${row.event_type} arrived, but is not processed yet`,
-    since: requiredTime(row.received_at),
-  }))
+    },
+    (row: Record<'source' | 'event_id' | 'event_type', string>) => ({
+      about: eventReference(row),
+      order_id: null,
+      subject: null,
+      why: `${row.event_type} arrived, but is not processed yet`,
+    }),
+  )
 }
 
 async function unservedOperations(db: Database): Promise<Unserved[]> {
   const s = db.schema
-  const rows = await db.query<{
-    operation_id: string
-    name: string
-    destination: string
-    order_id: string
-    subject: string | null
-    created_at: Date | string
-  }>({
-    text: `select p.operation_id::text as operation_id, p.name, p.destination, p.order_id, o.subject, p.created_at
+  return queryView(
+    db,
+    unservedItem,
+    {
+      text: `select p.operation_id::text as operation_id, p.name, p.destination, p.order_id, o.subject, p.created_at as since
       from (select * from ${unsent(s)} order by p.sequence limit ${shown}) p
       left join ${s}orders o on o.order_id = p.order_id order by p.sequence`,
-  })
-  return rows.map((row) => ({
-    about: { kind: 'operation', id: row.operation_id },
-    order_id: row.order_id,
-    subject: row.subject,
-    why: `${row.name} to ${row.destination} was not sent yet`,
-    since: requiredTime(row.created_at),
-  }))
+    },
+    (row: Record<'operation_id' | 'name' | 'destination', string>) => ({
+      about: { kind: 'operation', id: row.operation_id },
+      why: `${row.name} to ${row.destination} was not sent yet`,
+    }),
+  )
 }

@@ -1,4 +1,4 @@
-/** P1: what was answered 2xx is in the inbox, with the bytes that came. */
+/** P1: every acknowledged event is in the inbox, with the bytes that arrived. */
 import type { AuditCheck } from './check.ts'
 
 /** Every event that is not finished, with the day under which its body is kept. */
@@ -9,7 +9,6 @@ export function unfinishedSql(s: string): string {
     .join(' union all ')
 }
 
-/** The checks of P1. */
 export const acceptedChecks: readonly AuditCheck[] = [
   {
     promise: 'P1',

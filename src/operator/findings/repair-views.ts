@@ -1,15 +1,13 @@
-/** Plans of repairs and what applying them came to, as the API sends them. Amounts are texts. */
+/** Repair plans and their results, as the API returns them. */
 import { z } from 'zod'
 import type { RepairPlan, RepairReport } from '../../repair/findings/repair-plans.ts'
-import { exactNumber, moment } from '../shared/schemas.ts'
+import { amount, digits, flag, text, time, type View } from '../shared/columns.ts'
 
-const text = z.string()
-/** An amount in minor units. */
-export const amount: z.ZodObject<{ amount: z.ZodString; currency: z.ZodString }, z.core.$strict> =
-  z.strictObject({ amount: exactNumber, currency: text })
+export const moneyView = z.strictObject({ amount, currency: text })
+
 const change = z.strictObject({ from: text.nullable(), to: text.nullable() })
 
-const planShape = z.strictObject({
+export const repairPlan = z.strictObject({
   plan_id: text,
   finding_id: text,
   kind: text,
@@ -24,19 +22,19 @@ const planShape = z.strictObject({
       to: text,
       /** Where the order's decisions lead to: another state than `from` where somebody changed the row. */
       decided: text.nullable(),
-      version: exactNumber,
+      version: digits,
       subject: change.nullable(),
-      expected: z.strictObject({ from: amount.nullable(), to: amount.nullable() }).nullable(),
+      expected: z.strictObject({ from: moneyView.nullable(), to: moneyView.nullable() }).nullable(),
     })
     .nullable(),
-  payments: z.array(amount.extend({ payment_id: text, known: z.boolean() })),
+  payments: z.array(moneyView.extend({ payment_id: text, known: flag })),
   /** Payments that the provider knows nothing of: they no longer count. */
   voided: z.array(text),
   effects: z.array(
     z.strictObject({
       effect_type: text,
       effect_reference: text,
-      amount: exactNumber.nullable(),
+      amount: amount.nullable(),
       currency: text.nullable(),
       payment_id: text.nullable(),
       data: z.unknown(),
@@ -49,8 +47,8 @@ const planShape = z.strictObject({
         subject: text,
         entitlement: text,
         quantity: z.number(),
-        valid_until: moment.nullable(),
-        active: z.boolean(),
+        valid_until: time.nullable(),
+        active: flag,
       }),
     )
     .nullable(),
@@ -65,27 +63,22 @@ const planShape = z.strictObject({
       effect_reference: text.nullable(),
     }),
   ),
-  refund: amount.extend({ payment: text, account: text }).nullable(),
+  refund: moneyView.extend({ payment: text, account: text }).nullable(),
   /** The provider's records that it was made from, with what they claim. */
   records: z.array(z.strictObject({ kind: text, id: text, account: text, says: text })),
   /** For a person, a line each. */
   summary: z.array(text),
 })
 
-/** A repair plan. */
-export const repairPlan: z.ZodObject = planShape
+export const repairChoice = z.strictObject({ choice: text, does: text })
 
-/** What can be chosen. */
-export const repairChoice: z.ZodObject<{ choice: z.ZodString; does: z.ZodString }, z.core.$strict> =
-  z.strictObject({ choice: text, does: text })
-
-const reportShape = z.strictObject({
+export const repairReport = z.strictObject({
   /** `recorded`: it was applied before; `agreed`: nothing was to be done, and the finding is closed. */
   outcome: z.enum(['applied', 'recorded', 'agreed']),
   finding_id: text,
   /** `repairing` until the provider is seen to agree. */
   finding: z.enum(['repairing', 'closed', 'dismissed']),
-  verified_at: moment.nullable(),
+  verified_at: time.nullable(),
   repair_id: text.nullable(),
   choice: text.nullable(),
   order_id: text.nullable(),
@@ -94,17 +87,14 @@ const reportShape = z.strictObject({
   decision_id: text.nullable(),
   reason: text.nullable(),
   actor: text.nullable(),
-  applied_at: moment.nullable(),
+  applied_at: time.nullable(),
   operations: z.array(text),
   /** Why it is not verified yet, where that was an error. */
   problem: text.nullable(),
 })
 
-/** What applying came to. */
-export const repairReport: z.ZodObject = reportShape
-
 /** A plan as the API sends it. */
-export function planAnswer(plan: RepairPlan): object {
+export function planAnswer(plan: RepairPlan): View<typeof repairPlan> {
   const { order, refund } = plan
   return {
     plan_id: plan.id,
@@ -115,13 +105,14 @@ export function planAnswer(plan: RepairPlan): object {
     payments: plan.payments.map(({ id, known, ...of }) => ({
       payment_id: id,
       known,
-      ...amountAnswer(of),
+      amount: of.amount,
+      currency: of.currency,
     })),
     voided: plan.voided.map(({ id }) => id),
-    effects: plan.effects.map(({ type, reference, amount: of, currency, payment, data }) => ({
+    effects: plan.effects.map(({ type, reference, amount, currency, payment, data }) => ({
       effect_type: type,
       effect_reference: reference,
-      amount: of?.toString() ?? null,
+      amount,
       currency,
       payment_id: payment,
       data,
@@ -131,8 +122,8 @@ export function planAnswer(plan: RepairPlan): object {
         ...each,
         valid_until: validUntil?.toISOString() ?? null,
       })) ?? null,
-    granted: [...plan.granted],
-    revoked: [...plan.revoked],
+    granted: plan.granted,
+    revoked: plan.revoked,
     operations: plan.operations.map(({ operationId, destination, name, effect }) => ({
       operation_id: operationId,
       destination,
@@ -143,44 +134,24 @@ export function planAnswer(plan: RepairPlan): object {
     refund:
       refund === null
         ? null
-        : { payment: refund.payment, account: refund.account, ...amountAnswer(refund) },
+        : {
+            payment: refund.payment,
+            account: refund.account,
+            amount: refund.amount,
+            currency: refund.currency,
+          },
     records: plan.records.map(({ reference: { kind, id, account }, says }) => ({
       kind,
       id,
       account,
       says,
     })),
-    summary: [...plan.summary],
-  } satisfies z.input<typeof planShape>
-}
-
-function amountAnswer(of: {
-  readonly amount: bigint
-  readonly currency: string
-}): z.input<typeof amount> {
-  return { amount: of.amount.toString(), currency: of.currency }
-}
-
-function orderAnswer(
-  order: NonNullable<RepairPlan['order']>,
-): NonNullable<z.input<typeof planShape>['order']> {
-  const { id, workflow, from, to, decided, version, subject, expected } = order
-  const money = (of: Parameters<typeof amountAnswer>[0] | null): z.input<typeof amount> | null =>
-    of === null ? null : amountAnswer(of)
-  return {
-    order_id: id,
-    workflow,
-    from,
-    to,
-    decided,
-    version: version.toString(),
-    subject: subject === null ? null : { ...subject },
-    expected: expected === null ? null : { from: money(expected.from), to: money(expected.to) },
+    summary: plan.summary,
   }
 }
 
 /** What applying came to, as the API sends it. */
-export function reportAnswer(report: RepairReport): object {
+export function reportAnswer(report: RepairReport): View<typeof repairReport> {
   const { outcome, findingId, finding, repair, plan, problem } = report
   return {
     outcome,
@@ -198,5 +169,21 @@ export function reportAnswer(report: RepairReport): object {
     applied_at: repair?.appliedAt.toISOString() ?? null,
     operations: plan?.operations.map(({ operationId }) => operationId) ?? [],
     problem,
-  } satisfies z.input<typeof reportShape>
+  }
+}
+
+function orderAnswer(order: NonNullable<RepairPlan['order']>): View<typeof repairPlan>['order'] {
+  const { id, workflow, from, to, decided, version, subject, expected } = order
+  const money = (of: View<typeof moneyView> | null): typeof of =>
+    of && { amount: of.amount, currency: of.currency }
+  return {
+    order_id: id,
+    workflow,
+    from,
+    to,
+    decided,
+    version: version.toString(),
+    subject,
+    expected: expected && { from: money(expected.from), to: money(expected.to) },
+  }
 }

@@ -1,46 +1,9 @@
 /**
- * P6: one external operation. What the outbox says was committed with what asked for it (I6), nothing
- * was called before that (I7), one id means one request (I8), sent means that somebody said so (I9), and
- * an unknown outcome never led to a second call that its destination could not recognize (I10).
+ * P6: an operation has one request, is called only after its commit, and is never repeated
+ * in a way that its destination cannot deduplicate.
  */
 import type { AuditCheck } from './check.ts'
 
-/** I6, which is P3 for operations: both ways, and in one commit. */
-export const askedChecks: readonly AuditCheck[] = [
-  {
-    promise: 'P3',
-    name: 'operation_without_decision',
-    holds: 'every operation was committed with its effect and decision',
-    sql: (s) => `select o.operation_id::text as key,
-        case when d.decision_id is null then 'its decision is missing'
-          when d.order_id is distinct from o.order_id then 'its decision ' || o.decision_id || ' is about another order'
-          when d.xid <> o.xid then 'committed apart from its decision ' || o.decision_id
-          when e.order_id is null then 'its decision ' || o.decision_id || ' made no such effect'
-          else 'its decision ' || o.decision_id || ' does not name it' end as detail
-      from ${s}outbox_operations o
-      left join ${s}ledger_decisions d on d.decision_id = o.decision_id
-      left join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = o.effect_type
-        and e.effect_reference = o.effect_reference and e.decision_id = o.decision_id
-      where o.effect_type is not null and (d.decision_id is null or d.order_id is distinct from o.order_id or d.xid <> o.xid
-        or e.order_id is null or (d.evidence -> 'operations' ? o.operation_id::text) is not true)`,
-  },
-  {
-    promise: 'P3',
-    name: 'decision_without_operation',
-    holds: 'every operation that a decision created exists',
-    sql: (s) => `select 'decision:' || d.decision_id as key, 'names operation ' || n.id ||
-        case when o.operation_id is null then ', which does not exist'
-          when o.decision_id is distinct from d.decision_id then ', which another decision made'
-          else ', which is of another order' end as detail
-      from ${s}ledger_decisions d
-      cross join lateral jsonb_array_elements_text(
-        case when jsonb_typeof(d.evidence -> 'operations') = 'array' then d.evidence -> 'operations' else '[]' end) as n(id)
-      left join ${s}outbox_operations o on o.operation_id::text = n.id
-      where o.operation_id is null or o.decision_id is distinct from d.decision_id or o.order_id is distinct from d.order_id`,
-  },
-]
-
-/** I7 to I10. */
 export const operationChecks: readonly AuditCheck[] = [
   {
     promise: 'P6',

@@ -1,4 +1,4 @@
-/** P2: at most one effect; P3: what belongs together was committed together. */
+/** P2: no effect happens twice. P3: what belongs together was committed together. */
 import { promisedIndexes } from '../../postgres/schema-checks.ts'
 import type { AuditCheck } from './check.ts'
 
@@ -19,8 +19,10 @@ function twice(
   }
 }
 
-/** The checks of P2, each on the heap. */
-export const onceChecks: readonly AuditCheck[] = [
+/** Kinds of decisions that change something, and so may stand behind an effect. */
+const changing = `('fulfilled', 'moved', 'reversed', 'adopted', 'repaired', 'redecided', 'opened')`
+
+export const commitChecks: readonly AuditCheck[] = [
   twice('effect_twice', 'no effect is recorded twice', 'fulfillment_effects', [
     'order_id',
     'effect_type',
@@ -59,13 +61,6 @@ export const onceChecks: readonly AuditCheck[] = [
         or exists (select 1 from unnest(i.indcollation) as o(oid) where o.oid <> 0 and o.oid <> 'pg_catalog."C"'::regcollation)`,
     values: (_, schemaName) => [promisedIndexes.map(([, , index]) => index), schemaName],
   },
-]
-
-/** Kinds of decisions that change something, and so may stand behind an effect. */
-const changing = `('fulfilled', 'moved', 'reversed', 'adopted', 'repaired', 'redecided', 'opened')`
-
-/** The checks of P3. Transaction ids are compared within one commit only, never with others. */
-export const togetherChecks: readonly AuditCheck[] = [
   {
     promise: 'P3',
     name: 'effect_without_decision',
@@ -142,5 +137,36 @@ export const togetherChecks: readonly AuditCheck[] = [
         union all select event_key, 'waiting for a fetch' from ${s}inbox_gathers where waiting
       ) f
       where exists (select 1 from ${s}ledger_decisions d where d.event_key = f.event_key and d.final)`,
+  },
+  {
+    promise: 'P3',
+    name: 'operation_without_decision',
+    holds: 'every operation was committed with its effect and decision',
+    sql: (s) => `select o.operation_id::text as key,
+        case when d.decision_id is null then 'its decision is missing'
+          when d.order_id is distinct from o.order_id then 'its decision ' || o.decision_id || ' is about another order'
+          when d.xid <> o.xid then 'committed apart from its decision ' || o.decision_id
+          when e.order_id is null then 'its decision ' || o.decision_id || ' made no such effect'
+          else 'its decision ' || o.decision_id || ' does not name it' end as detail
+      from ${s}outbox_operations o
+      left join ${s}ledger_decisions d on d.decision_id = o.decision_id
+      left join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = o.effect_type
+        and e.effect_reference = o.effect_reference and e.decision_id = o.decision_id
+      where o.effect_type is not null and (d.decision_id is null or d.order_id is distinct from o.order_id or d.xid <> o.xid
+        or e.order_id is null or (d.evidence -> 'operations' ? o.operation_id::text) is not true)`,
+  },
+  {
+    promise: 'P3',
+    name: 'decision_without_operation',
+    holds: 'every operation that a decision created exists',
+    sql: (s) => `select 'decision:' || d.decision_id as key, 'names operation ' || n.id ||
+        case when o.operation_id is null then ', which does not exist'
+          when o.decision_id is distinct from d.decision_id then ', which another decision made'
+          else ', which is of another order' end as detail
+      from ${s}ledger_decisions d
+      cross join lateral jsonb_array_elements_text(
+        case when jsonb_typeof(d.evidence -> 'operations') = 'array' then d.evidence -> 'operations' else '[]' end) as n(id)
+      left join ${s}outbox_operations o on o.operation_id::text = n.id
+      where o.operation_id is null or o.decision_id is distinct from d.decision_id or o.order_id is distinct from d.order_id`,
   },
 ]

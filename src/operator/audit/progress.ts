@@ -1,11 +1,7 @@
-/** P5: whatever is not finished has an age, a deadline, and past it a finding with an owner. */
-import type { AuditCheck } from './check.ts'
+/** P5: unfinished work has a deadline and, after it, a finding with an owner. */
+import { milliseconds, type AuditCheck } from './check.ts'
 
-const milliseconds = (parameter: string): string =>
-  `${parameter}::bigint * interval '1 millisecond'`
-
-/** The checks of P5. */
-export const stuckChecks: readonly AuditCheck[] = [
+export const progressChecks: readonly AuditCheck[] = [
   {
     promise: 'P5',
     name: 'event_in_no_state',
@@ -126,5 +122,91 @@ export const stuckChecks: readonly AuditCheck[] = [
         f.kind || case when btrim(f.owner) = '' then ' has no owner' else ' of ' || f.owner || ' was due ' || f.due_at end as detail
       from ${s}findings f
       where f.state in ('open', 'repairing') and (f.due_at < now() or btrim(f.owner) = '')`,
+  },
+  {
+    promise: 'P5',
+    name: 'waits_for_no_request',
+    holds: 'every event that waits for a fetch has one queued',
+    sql: (
+      s,
+    ) => `select 'event:' || g.event_key as key, 'waits for response ' || g.wanted || ' about ' || g.kind || ' ' || g.object_id || ', but no fetch is queued' as detail
+      from ${s}inbox_gathers g
+      where g.waiting and not exists (
+        select 1 from ${s}fetches f where f.order_id = g.order_id and f.source_id = g.source_id and f.kind = g.kind
+          and f.object_id = g.object_id and f.wanted >= g.wanted)`,
+  },
+  {
+    promise: 'P5',
+    name: 'request_without_finding',
+    holds: 'every overdue fetch has a finding',
+    sql: (
+      s,
+    ) => `select concat_ws('/', f.order_id, f.kind, f.object_id) as key, 'open since ' || f.asked_at || ', no finding' as detail
+      from ${s}fetches f
+      where f.asked_at < now() - ${milliseconds('$1')}
+        and not exists (select 1 from ${s}findings x
+          where x.order_id = f.order_id and x.kind = 'fetch_overdue' and x.state in ('open', 'repairing', 'dismissed'))`,
+    values: (limits) => [String(limits.pendingMs)],
+  },
+  {
+    promise: 'P5',
+    name: 'operation_overdue',
+    holds: 'no operation has been due or leased for too long',
+    sql: (
+      s,
+    ) => `select o.operation_id::text as key, o.name || ' to ' || o.destination || ' is ' || o.state || ', due since ' ||
+        coalesce(o.next_attempt_at, o.leased_until) as detail
+      from ${s}outbox_operations o
+      where (o.next_attempt_at < now() - $1::bigint * interval '1 millisecond'
+          or (o.state = 'sending' and o.leased_until < now() - $1::bigint * interval '1 millisecond'))
+        and not exists (select 1 from ${s}findings f
+          where f.evidence ->> 'operation' = o.operation_id::text and f.state <> 'closed')`,
+    values: (limits) => [String(limits.pendingMs)],
+  },
+  {
+    promise: 'P5',
+    name: 'operation_unscheduled',
+    holds: 'every queued operation is scheduled',
+    sql: (s) => `select o.operation_id::text as key, 'pending, but not scheduled' as detail
+      from ${s}outbox_operations o where o.state = 'pending' and o.next_attempt_at is null`,
+  },
+  {
+    promise: 'P5',
+    name: 'operation_without_finding',
+    holds: 'every operation that needs an operator has a finding',
+    sql: (
+      s,
+    ) => `select o.operation_id::text as key, o.name || ' to ' || o.destination || ' is ' || o.state || ', no finding' as detail
+      from ${s}outbox_operations o
+      where o.state in ('dead', 'uncertain') and o.next_attempt_at is null
+        and not exists (select 1 from ${s}findings f
+          where f.evidence ->> 'operation' = o.operation_id::text and f.state <> 'closed')`,
+  },
+  {
+    promise: 'P5',
+    name: 'entitlement_end_untold',
+    holds: 'every expired entitlement is reported on time',
+    sql: (
+      s,
+    ) => `select concat_ws('/', e.order_id, e.subject, e.entitlement) as key, 'ended at ' || e.valid_until || ', but was not reported' as detail
+      from ${s}entitlements e
+      join ${s}ledger_decisions d on d.decision_id = e.changed_by and d.decided_at < e.valid_until
+      where e.active and e.valid_until < ${s}billing_time() - $1::bigint * interval '1 millisecond'
+        -- what is remembered, and what a watcher has not come to yet
+        and e.valid_until > ${s}billing_time() - interval '1 day'
+        and e.valid_until > (select m.applied_at from ${s}migrations m where m.migration_id = 12)
+        and not exists (select 1 from ${s}entitlement_ends x where x.valid_until = e.valid_until
+          and x.order_id = e.order_id and x.subject = e.subject and x.entitlement = e.entitlement)`,
+    values: (limits) => [String(limits.graceMs)],
+  },
+  {
+    promise: 'P5',
+    name: 'entitlement_change_untold',
+    holds: 'no entitlement change notification is overdue',
+    sql: (
+      s,
+    ) => `select 'change:' || c.change_id as key, c.subject || ' changed by ' || c.because || ' at ' || c.changed_at || ', but was not reported' as detail
+      from ${s}entitlement_changes c where c.changed_at < now() - $1::bigint * interval '1 millisecond'`,
+    values: (limits) => [String(limits.graceMs)],
   },
 ]

@@ -1,4 +1,4 @@
-/** P4: nobody is entitled by an order that does not entitle, and nobody goes without who is. */
+/** P4: an entitlement is active exactly when its order grants it. */
 import { promisedConstraints } from '../../postgres/schema-checks.ts'
 import type { AuditCheck } from './check.ts'
 
@@ -7,7 +7,6 @@ const namesGrant = `(jsonb_typeof(d.evidence -> 'granted') = 'array'
           and d.evidence -> 'granted' ? (t.subject || ' ' || t.entitlement))
         or position('\\' in t.subject || t.entitlement) > 0`
 
-/** The checks of P4. */
 export const entitledChecks: readonly AuditCheck[] = [
   {
     promise: 'P4',
@@ -89,5 +88,16 @@ export const entitledChecks: readonly AuditCheck[] = [
       promisedConstraints.map(([, name]) => name),
       schemaName,
     ],
+  },
+  {
+    promise: 'P4',
+    name: 'entitled_in_shadow',
+    holds: 'no order in shadow mode grants access',
+    sql: (s) => `select concat_ws('/', t.order_id, t.subject, t.entitlement) as key,
+        'active while workflow ' || o.workflow || ' is in shadow' as detail
+      from ${s}entitlements t
+      join ${s}orders o on o.order_id = t.order_id
+      join ${s}shadow_workflows h on h.workflow = o.workflow and h.ended_at is null
+      where t.active`,
   },
 ]

@@ -1,0 +1,33 @@
+/** What the operator layer reads from the configuration. */
+import type { ResolvedConfig } from '../../config/options.ts'
+import type { Signals } from '../../core/signals.ts'
+import type { HookledgerParts } from '../../parts.ts'
+import type { Database } from '../../postgres/executor.ts'
+import type { Installation } from '../../postgres/migrate.ts'
+import { grantWorkflow } from '../../workflow/grant-workflow.ts'
+import type { Workflow } from '../../workflow/workflow.ts'
+
+/** What an operator action needs of a configured Hookledger. */
+export interface AdminContext {
+  readonly config: ResolvedConfig
+  readonly signals: Signals
+  database(): Database
+  installation(): Promise<Installation>
+}
+
+/** The workflow with this name, including built-in ones, or null if it is no longer configured. */
+export function configuredWorkflow(
+  { config }: Pick<HookledgerParts, 'config'>,
+  name: string,
+): Workflow | null {
+  if (name === grantWorkflow.name) return grantWorkflow
+  return config.registry.workflows.get(name) ?? null
+}
+
+/** The destinations that send an order's operations in sequence, so that one can block another. */
+export function sequencedOf({ config }: Pick<HookledgerParts, 'config'>): ReadonlySet<string> {
+  const sequenced = [...config.destinations].filter(
+    ([, { contract }]) => contract.sequence === 'order',
+  )
+  return new Set(sequenced.map(([name]) => name))
+}

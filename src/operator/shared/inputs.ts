@@ -1,0 +1,46 @@
+/** The parameters and body fields that several routes accept. */
+import { z } from 'zod'
+import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../outbox/acts.ts'
+import type { ApiContext } from './route.ts'
+
+export const idText = z.string().min(1).max(512)
+export const reasonText = z.string().trim().min(3).max(2000)
+export const confirmText = z.string().max(512)
+export const timeInput = z.iso.datetime({ offset: true })
+
+export const textFilter = idText.optional()
+export const timeFilter = timeInput.optional()
+export const flagFilter = z
+  .enum(['true', 'false'])
+  .transform((value) => value === 'true')
+  .optional()
+
+/** `from` is inclusive and `to` is exclusive. */
+export const period = { from: timeFilter, to: timeFilter }
+
+export const eventParams = z.strictObject({ source: idText, event_id: idText })
+export const operationParams = z.strictObject({ operation_id: z.uuid() })
+export const findingParams = z.strictObject({ finding_id: z.uuid() })
+export const reasonBody = z.strictObject({ reason: reasonText })
+
+/** The audit record of an action. The actor is always the signed-in user, never a body field. */
+export function by(
+  { identity }: Pick<ApiContext, 'identity'>,
+  { reason }: { readonly reason: string },
+): ActReason {
+  return { reason, actor: identity.actor }
+}
+
+/**
+ * An action that moves money or access requires typed text, so that a stray click does nothing.
+ *
+ * @throws HookledgerError HKL_API_CONFIRM
+ */
+export function requireConfirmed(typed: string, expected: string): void {
+  if (typed === expected) return
+  throw new HookledgerError(
+    'HKL_API_CONFIRM',
+    `nothing was done: type ${JSON.stringify(expected)} to confirm, exactly`,
+  )
+}
