@@ -10,7 +10,7 @@ import {
 } from '../engine/run-once.ts'
 import type { Fence } from '../maintenance/fence.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
-import { outOfTime } from '../reconciliation/schedule/continuation.ts'
+import { outOfTime } from '../reconciliation/provider/client.ts'
 import type { ReconcileReport } from '../reconciliation/report.ts'
 import type { Reconciler, ReconcilerOptions } from '../reconciliation/reconciler.ts'
 

@@ -1,42 +1,45 @@
-/** What a pass is asked, and what it says of itself while it runs and when it has ended. */
+/** The options of a reconciliation run, its progress and its report. */
 
-/** Why a pass runs: `range` is a window given by hand, which never moves a checkpoint. */
+/** What started a run. A `range` has a window given by an operator, and never moves a checkpoint. */
 export type RunTrigger = 'scheduled' | 'deep' | 'manual' | 'range'
 
-/** What a pass is asked to do. */
 export interface RunOptions {
   readonly how: RunTrigger
-  /** Who runs it: `reconciler`, `cli:ana`. */
+  /** Recorded with the run: `reconciler` or `cli:ana`, for example. */
   readonly actor: string
-  /** Configured sources by name; all that can be asked without it. */
+  /** Names of configured sources. Default: all that have API access. */
   readonly sources?: readonly string[] | undefined
-  /** Kinds of record; all without it. What concerns no record is compared whatever is named. */
+  /** Kinds of record to list. Default: all. The database checks run either way. */
   readonly kinds?: readonly string[] | undefined
-  /** The window of a `range`; `to` is now less the lag without it. */
+  /** The start of a `range`. */
   readonly from?: Date | undefined
+  /** The end of a `range`. Default: now minus the lag. */
   readonly to?: Date | undefined
-  /** Ends the pass as soon as possible; it is `incomplete` then. */
+  /** Ends the run as soon as possible, as `incomplete`. */
   readonly signal?: AbortSignal | undefined
   /** When to stop listing and save a continuation, by `performance.now()`. */
   readonly listUntil?: number | undefined
-  readonly onProgress?: ((progress: PassProgress) => void) | undefined
+  readonly onProgress?: ((progress: RunProgress) => void) | undefined
 }
 
-/** Where a pass is. */
-export interface PassProgress {
+export interface RunProgress {
   readonly source: string
   readonly account: string
-  /** What it does: going through a kind of record, waiting for decisions, or comparing. */
+  /** `settling` is the wait until recovered events are decided. */
   readonly step: 'listing' | 'settling' | 'comparing'
   readonly kind: string | null
-  /** Everything of the window that was made before it has been gone through. */
+  /** Every record of the window that was created before this time has been read. */
   readonly reached: Date | null
   readonly to: Date | null
   readonly records: number
   readonly injected: number
 }
 
-/** What a pass went through of one kind of record, over all accounts. Times are ISO texts. */
+/** The part of the progress that a stage supplies. */
+export type StageProgress = Pick<RunProgress, 'account' | 'step'> &
+  Partial<Pick<RunProgress, 'kind' | 'reached' | 'to'>>
+
+/** What a run read of one kind of record, over all accounts. Times are ISO strings. */
 export interface KindCoverage {
   readonly from: string
   readonly to: string
@@ -44,25 +47,25 @@ export interface KindCoverage {
   readonly slices: number
   readonly pages: number
   readonly records: number
-  /** Events put into the inbox. */
+  /** Events inserted into the inbox. */
   readonly injected: number
-  /** Records that needed none: both sides say the same. */
+  /** Records that needed no event, because the ledger agrees with them. */
   readonly known: number
 }
 
-/** One pass over one source. */
+/** The result of a run for one source. */
 export interface RunReport {
   readonly runId: string
   readonly source: string
   readonly how: RunTrigger
   readonly state: 'complete' | 'incomplete' | 'failed'
-  /** Why it is not complete, and what to do. */
+  /** Why the run is not complete, and what to do. */
   readonly error: string | null
   readonly coverage: Readonly<Record<string, KindCoverage>>
-  /** Calls to the provider. */
+  /** Requests to the provider. */
   readonly calls: number
   readonly injected: number
-  /** Findings opened, or open again. */
+  /** Findings opened or reopened. */
   readonly opened: number
   readonly closed: number
   readonly repaired: number
@@ -70,9 +73,9 @@ export interface RunReport {
   readonly finishedAt: Date
 }
 
-/** What a pass came to, a run for each source. */
+/** The result of a reconciliation, with one run per source. */
 export interface ReconcileReport {
-  /** Whether every run is. */
+  /** True if every run is complete. */
   readonly complete: boolean
   readonly runs: readonly RunReport[]
 }

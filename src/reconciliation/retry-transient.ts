@@ -1,26 +1,22 @@
-/**
- * What passes by itself ends no pass: a lock in somebody's hands, a connection that is lost. A process that
- * was stopped in the middle of a transaction keeps its locks for as long as the server lets it do nothing.
- */
+/** Retries database work after a lock timeout or a lost connection, so that neither ends a run. */
 import { classify, sqlstateOf } from '../postgres/sqlstate.ts'
 import { retry, retryPause } from '../runtime/retry.ts'
 
-/** For so long, in milliseconds: longer than the server leaves a transaction alone that does nothing. */
-export const patienceMs = 30_000
-const longestPauseMs = 500
+/** Longer than the server lets a stalled process hold its locks in an idle transaction. */
+export const retryForMs = 30_000
+const maxPauseMs = 500
 
-/** Runs `step` again while it fails for what passes. It must be safe to run it twice. */
+/** `step` must be safe to run twice, because a failed COMMIT may have succeeded. */
 export async function retryTransient<T>(step: () => Promise<T>): Promise<T> {
-  return retry(step, { when: isPassing, forMs: patienceMs, maxPauseMs: longestPauseMs })
+  return retry(step, { when: isTransient, forMs: retryForMs, maxPauseMs })
 }
 
-/** Between two tries. */
-export async function pause(tries: number): Promise<void> {
-  await retryPause(tries, longestPauseMs)
+export async function pauseAfter(attempts: number): Promise<void> {
+  await retryPause(attempts, maxPauseMs)
 }
 
-/** Whether the same can be done by trying again: a lock, a lost connection, a COMMIT of unknown outcome. */
-export function isPassing(error: unknown): boolean {
+/** True for a lock timeout, a lost connection and a COMMIT of unknown outcome. */
+export function isTransient(error: unknown): boolean {
   if (sqlstateOf(error) !== undefined)
     return ['retry', 'reconnect', 'unknown'].includes(classify(error))
   // A DOMException is the reason of an abort signal, and its message may mention a timeout.

@@ -1,51 +1,42 @@
-/** One finding by its id: do both sides agree about what it compares, now? A repair asks before it is called done. */
-import type { CompareContext } from './id-set.ts'
-import { Judge } from './compare/judge.ts'
-import { checkOrders } from './checks/orders.ts'
-import { findingOf } from './findings/read.ts'
-import type { FetchRecord } from './ports.ts'
-import { readOnlySetup } from './preview/preview.ts'
+/** Checks whether one finding still holds, so that a repair can be verified. */
+import type { CheckDeps } from './checks/check.ts'
+import { checkOrders, orderKinds } from './checks/orders.ts'
+import type { CompareDeps } from './compare/judge-records.ts'
+import { Judge, type FetchRecord } from './compare/judge.ts'
 import { recheckFinding } from './compare/recheck.ts'
+import { readFinding } from './findings/read.ts'
+import { readOnlySetup } from './preview/preview.ts'
 
-const ofOrders: readonly string[] = [
-  'tampered',
-  'entitlement_without_state',
-  'effect_without_event',
-  'order_stuck',
-]
-
-/** Null: this cannot be told, or not now. Writes nothing. */
-export async function judgeFinding(
-  ctx: CompareContext,
+/** True if the finding's condition has ended, and null if that cannot be determined now. Writes nothing. */
+export async function isFindingResolved(
+  deps: CompareDeps & CheckDeps,
   id: string,
   fetch: FetchRecord,
 ): Promise<boolean | null> {
-  const found = await findingOf(ctx.db, id)
+  const found = await readFinding(deps.db, id)
   if (found === null) return null
   const { kind, orderId, sourceId } = found
-  if (ofOrders.includes(kind)) {
+  if (orderKinds.includes(kind)) {
     if (orderId === null) return null
-    const still = await ctx.db.transaction((tx) => checkOrders(ctx, tx, [orderId]), {
+    const still = await deps.db.transaction((tx) => checkOrders(deps, tx, [orderId]), {
       setup: readOnlySetup,
     })
-    return !still.some(
-      ({ draft, source }) => ctx.findings.id(draft.kind, source, draft.about) === id,
-    )
+    return !still.some((each) => deps.findings.idOf(each) === id)
   }
-  const [row] = await ctx.db.query<{ provider: string; provider_account: string }>({
-    text: `select provider, provider_account from ${ctx.db.schema}sources where source_id = $1`,
+  const [row] = await deps.db.query<{ provider: string; provider_account: string }>({
+    text: `select provider, provider_account from ${deps.db.schema}sources where source_id = $1`,
     values: [sourceId ?? 0],
   })
-  const source = ctx.sources.find(
+  const source = deps.sources.find(
     ({ source: of, account }) =>
       of.records !== undefined &&
       of.provider === row?.provider &&
       (account === row.provider_account || of.allowsAccount(row.provider_account)),
   )
   if (source === undefined) return null
-  const judge = new Judge(ctx, source, fetch, null)
+  const judge = new Judge(deps, source, fetch, null)
   const at = (await judge.accounts()).find((each) => each.sourceId === sourceId)
   if (at === undefined) return null
-  const verdict = await recheckFinding(ctx, judge, at, found)
+  const verdict = await recheckFinding(deps, judge, at, found)
   return verdict === 'unknown' ? null : verdict === 'agrees'
 }

@@ -8,7 +8,7 @@ import { fenceFileProblem } from '../../src/maintenance/fence-file.ts'
 import { Fence } from '../../src/maintenance/fence.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { identityOf } from '../../src/postgres/database-identity.ts'
-import { gapsGoneThrough } from '../../src/reconciliation/checks/restore.ts'
+import { checkRestore } from '../../src/reconciliation/checks/restore.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
 import { firstThings } from '../../src/operator/status/overview-parts.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
@@ -476,12 +476,12 @@ describe('what is said of a database that went back', () => {
       [started, Object.fromEntries(kinds.slice(0, most).map(({ kind }) => [kind, {}]))],
     )
   }
-  const context = (): Parameters<typeof gapsGoneThrough>[0] => ({
+  const context = (): Parameters<typeof checkRestore>[0] => ({
     db: bench.db,
     sources: [...partsOf(bench.hookledger).config.sources.values()],
     settings: { lagMs: 120_000, stuckAfterMs: 0 },
   })
-  const over = async (): Promise<number> => (await gapsGoneThrough(context())).length
+  const over = async (): Promise<number> => (await checkRestore(context())).resolved.length
 
   const lostNow = async (): Promise<number | undefined> =>
     (await gauges(bench.db)).find(({ name }) => name === 'database_lost_commits')?.values[0]?.value

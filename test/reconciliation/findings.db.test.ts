@@ -1,14 +1,16 @@
 import { custom } from '../../src/outbox/destinations/custom.ts'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { comparisonOf, type WiredComparison } from '../../src/reconciliation/ledger-access.ts'
+import { runChecks } from '../../src/reconciliation/checks/checks.ts'
+import type { Discrepancy } from '../../src/reconciliation/findings/discrepancy.ts'
+import { escalateOverdue } from '../../src/reconciliation/findings/escalate.ts'
+import { createSetup, type ReconcileSetup } from '../../src/reconciliation/setup.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { assignFinding, dismissFinding } from '../../src/reconciliation/findings/actions.ts'
-import type { Discrepancy, FindingCounts } from '../../src/reconciliation/ports.ts'
 import { finding } from '../../src/workflow/finding-kinds.ts'
 import { createProbe, probeWorkflow, type Probe } from '../support/probe.ts'
 
 let probe: Probe
-let wired: WiredComparison
+let wired: ReconcileSetup
 
 beforeAll(async () => {
   probe = await createProbe({
@@ -24,7 +26,7 @@ beforeAll(async () => {
   })
   const parts = partsOf(probe.hookledger)
   const installed = await parts.installation()
-  wired = comparisonOf({ db: probe.db, installed, config: parts.config, signals: parts.signals })
+  wired = createSetup({ db: probe.db, installed, config: parts.config, signals: parts.signals })
 })
 afterAll(() => probe.close())
 beforeEach(() => probe.reset())
@@ -43,7 +45,7 @@ function discrepancy(figures: Record<string, string>, about = 'payment:1:p1'): D
   }
 }
 
-const find = (there = 'unpaid', about?: string): Promise<FindingCounts> =>
+const find = (there = 'unpaid', about?: string) =>
   probe.db.transaction((tx) => wired.findings.found(tx, [discrepancy({ there }, about)]))
 
 const idOf = (about = 'payment:1:p1'): string =>
@@ -114,7 +116,7 @@ describe('a finding', () => {
   it('can be written by two at once in any order of their ids', async () => {
     const abouts = Array.from({ length: 20 }, (_, at) => `payment:1:p${at}`)
     const all = abouts.map((about) => discrepancy({ there: 'unpaid' }, about))
-    const write = (found: readonly Discrepancy[]): Promise<FindingCounts> =>
+    const write = (found: readonly Discrepancy[]) =>
       probe.db.transaction((tx) => wired.findings.found(tx, found))
     const counts = await Promise.all([write(all), write([...all].reverse()), write(all)])
     expect(counts.reduce((sum, { opened }) => sum + opened, 0)).toBe(20)
@@ -185,7 +187,7 @@ describe('dismissFinding', () => {
     )
     const now = new Date()
     const signal = new AbortController().signal
-    const report = await wired.comparison.checkLocally({ from: now, to: now, signal })
+    const report = await runChecks(wired, { from: now, to: now, signal })
     expect(report.opened).toBe(1)
     expect(await row()).toMatchObject({ state: 'open', due_in_hours: 72 })
   })
@@ -205,15 +207,15 @@ describe('a finding past its due date', () => {
       told.push(each),
     )
     await find()
-    expect(await wired.comparison.escalate()).toBe(0)
+    expect(await escalateOverdue(wired)).toBe(0)
     await probe.rows(`update findings set due_at = now() - interval '1 minute'`)
-    expect(await wired.comparison.escalate()).toBe(1)
-    expect(await wired.comparison.escalate()).toBe(0)
+    expect(await escalateOverdue(wired)).toBe(1)
+    expect(await escalateOverdue(wired)).toBe(0)
     expect(told).toMatchObject([
       { findingId: idOf(), kind: 'paid_here', owner: 'finance', orderId: '1', step: 1 },
     ])
     await probe.rows(`update findings set due_at = now() - interval '25 hours'`)
-    expect(await wired.comparison.escalate()).toBe(1)
+    expect(await escalateOverdue(wired)).toBe(1)
     expect(told).toMatchObject([{ step: 1 }, { step: 2 }])
     unhear()
     const sent = await probe.rows<{ destination: string; order_id: string; body: string }>(
@@ -229,7 +231,7 @@ describe('a finding past its due date', () => {
   it('that missed steps is told of once, with the last', async () => {
     await find()
     await probe.rows(`update findings set due_at = now() - interval '3 days'`)
-    expect(await wired.comparison.escalate()).toBe(1)
+    expect(await escalateOverdue(wired)).toBe(1)
     expect(await row()).toMatchObject({ escalations: 2 })
     expect(await probe.rows(`select 1 from outbox`)).toHaveLength(1)
   })
@@ -238,7 +240,7 @@ describe('a finding past its due date', () => {
     await find()
     await dismissFinding(probe.db, idOf(), new Date(Date.now() + month), by)
     await probe.rows(`update findings set due_at = now() - interval '3 days', escalations = 2`)
-    expect(await wired.comparison.escalate()).toBe(0)
+    expect(await escalateOverdue(wired)).toBe(0)
     await find('failed')
     expect(await row()).toMatchObject({ escalations: 0, due_in_hours: 72 })
   })

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { comparisonOf, type WiredComparison } from '../../src/reconciliation/ledger-access.ts'
+import type { PreviewOutcome } from '../../src/reconciliation/preview/preview.ts'
+import type { ConfiguredSourceLike } from '../../src/reconciliation/provider/sources.ts'
+import { createSetup, type ReconcileSetup } from '../../src/reconciliation/setup.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import type { ConfiguredSourceLike, PreviewOutcome } from '../../src/reconciliation/ports.ts'
 import { fulfill } from '../../src/workflow/decision.ts'
 import type { MadeEvent } from '../../src/workflow/records.ts'
 import {
@@ -16,7 +17,7 @@ import {
 
 const hooks: ProbeHooks = {}
 let probe: Probe
-let wired: WiredComparison
+let wired: ReconcileSetup
 let source: ConfiguredSourceLike
 
 beforeAll(async () => {
@@ -24,7 +25,7 @@ beforeAll(async () => {
   const parts = partsOf(probe.hookledger)
   const installed = await parts.installation()
   const { db } = probe
-  wired = comparisonOf({ db, installed, config: parts.config, signals: parts.signals })
+  wired = createSetup({ db, installed, config: parts.config, signals: parts.signals })
   source = parts.config.sources.get('probe') as ConfiguredSourceLike
 })
 afterAll(() => probe.close())

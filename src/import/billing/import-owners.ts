@@ -2,7 +2,7 @@
 import type { Opening } from '../../billing/openings.ts'
 import { billingOrderId, type OrderKind } from '../../billing/routing.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
-import { comparisonOf } from '../../reconciliation/ledger-access.ts'
+import { createSetup } from '../../reconciliation/setup.ts'
 import { createRegistry } from '../../workflow/registry.ts'
 import { names } from '../../workflow/resolution.ts'
 import type { BillingParts, Seller } from '../../app/billing/sellers.ts'
@@ -37,7 +37,7 @@ export async function readKnown(
     [],
   )
   const installed = await parts.installation()
-  const { preview } = comparisonOf({ db, installed, config: { ...config, registry }, signals })
+  const { preview } = createSetup({ db, installed, config: { ...config, registry }, signals })
   const claims = await preview.previewEach(
     seller,
     account,

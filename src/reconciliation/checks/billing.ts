@@ -3,9 +3,8 @@ import { mergedSubjectsSql } from '../../billing/overview.ts'
 import { memoSql } from '../../billing/subscription/memo.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { Discrepancy } from '../ports.ts'
-import { local } from './local-discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import type { CheckDeps } from './check.ts'
 
 /** The kinds of finding that these checks open. */
 export const billingKinds: readonly string[] = ['paid_twice', 'refunded_but_running']
@@ -17,7 +16,7 @@ export function isBillingFinding(kind: string, evidence: object): boolean {
 
 /** Checks those of the orders that are billing's. */
 export async function checkBillingOrders(
-  { db, registry }: CompareContext,
+  { db, registry }: CheckDeps,
   tx: Executor,
   ids: readonly string[],
 ): Promise<Discrepancy[]> {
@@ -37,9 +36,13 @@ export async function checkBillingOrders(
   const fix =
     'cancel the subscription at the provider, or dismiss this finding if the period is a gift'
   return [
-    ...twice.map((row) => local(finding('paid_twice', `order:${row.order}`, row), row.order)),
+    ...twice.map((row) =>
+      discrepancy(finding('paid_twice', `order:${row.order}`, row), { orderId: row.order }),
+    ),
     ...running.map((row) =>
-      local(finding('refunded_but_running', `order:${row.order}`, { ...row, fix }), row.order),
+      discrepancy(finding('refunded_but_running', `order:${row.order}`, { ...row, fix }), {
+        orderId: row.order,
+      }),
     ),
   ]
 }

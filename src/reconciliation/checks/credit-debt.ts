@@ -1,26 +1,12 @@
 /** Finds negative balances: credits were spent and then taken back. */
 import type { Database } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import { openFindings } from '../findings/read.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { Rechecked } from '../findings/write.ts'
-import type { Discrepancy } from '../ports.ts'
-import { local } from './local-discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import { resolveOthers, type CheckDeps, type CheckResult } from './check.ts'
 
-/** The present debts, and the open findings whose debt is gone. */
-export async function checkCreditDebt({
-  db,
-  findings,
-}: CompareContext): Promise<{ found: Discrepancy[]; settled: Rechecked['agreed'] }> {
-  const found = await debts(db)
-  const owing = new Set(
-    found.map(({ draft, source }) => findings.id(draft.kind, source, draft.about)),
-  )
-  const settled = []
-  for await (const page of openFindings(db, ['credit_debt']))
-    for (const { id } of page)
-      if (!owing.has(id)) settled.push({ id, because: 'the balance is no longer negative' })
-  return { found, settled }
+export async function checkCreditDebt(deps: CheckDeps): Promise<CheckResult> {
+  const because = 'the balance is no longer negative'
+  return resolveOthers(deps, await debts(deps.db), { kinds: ['credit_debt'], because })
 }
 
 async function debts(db: Database): Promise<Discrepancy[]> {
@@ -36,13 +22,13 @@ async function debts(db: Database): Promise<Discrepancy[]> {
       where b.balance < 0`,
   })
   return rows.map(({ account_id: account, subject, credit, order_id: orderId, balance }) =>
-    local(
+    discrepancy(
       finding('credit_debt', `credits:${account}:${credit}`, {
         subject,
         credit,
         balance: Number(balance),
       }),
-      orderId,
+      { orderId },
     ),
   )
 }

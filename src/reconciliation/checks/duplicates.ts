@@ -1,26 +1,25 @@
-/**
- * Effects and payments that are there twice. While the unique indexes stand that cannot be, and nothing is
- * read; where one is gone, the whole table is, since nothing less can tell.
- */
+/** Finds duplicate effects and payments. A table is scanned only if its unique index is missing or invalid. */
 import type { Executor } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { Discrepancy } from '../ports.ts'
-import { local } from './local-discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import { resolveOthers, type CheckDeps, type CheckResult } from './check.ts'
 
 const most = 1000
 
-/** What is there twice; null where the indexes stand, so that nothing can be. */
-export async function twofold({
-  db,
-}: Pick<CompareContext, 'db'>): Promise<readonly Discrepancy[] | null> {
+export async function checkDuplicates(deps: CheckDeps): Promise<CheckResult> {
+  const { db } = deps
   const effectsHold = await isUnique(db, db.schemaName, 'fulfillment_effects_pkey')
   const paymentsHold = await isUnique(db, db.schemaName, 'ledger_payments_pkey')
-  if (effectsHold && paymentsHold) return null
-  return [
+  const found = [
     ...(effectsHold ? [] : await effectsTwice(db, db.schema)),
     ...(paymentsHold ? [] : await paymentsTwice(db, db.schema)),
   ]
+  return resolveOthers(deps, found, {
+    kinds: ['fulfilled_twice'],
+    because: 'the duplicate is gone',
+    // Workers also report a payment that two orders claim, which leaves no duplicate row.
+    isOwn: ({ evidence }) => 'effect' in evidence,
+  })
 }
 
 async function isUnique(
@@ -45,7 +44,10 @@ async function effectsTwice(db: Pick<Executor, 'query'>, s: string): Promise<Dis
   )
   return rows.map(({ order_id: order, type, reference, times }) => {
     const figures = { order, effect: type, reference, times }
-    return local(finding('fulfilled_twice', `effect:${order}:${type}:${reference}`, figures), order)
+    return discrepancy(
+      finding('fulfilled_twice', `effect:${order}:${type}:${reference}`, figures),
+      { orderId: order },
+    )
   })
 }
 
@@ -57,6 +59,8 @@ async function paymentsTwice(db: Pick<Executor, 'query'>, s: string): Promise<Di
   return rows.map(({ source_id: sourceId, payment, orders }) => {
     const [order = null, other = null] = orders
     const figures = { order, other_order: other, payment }
-    return local(finding('fulfilled_twice', `payment:${sourceId}:${payment}`, figures), order)
+    return discrepancy(finding('fulfilled_twice', `payment:${sourceId}:${payment}`, figures), {
+      orderId: order,
+    })
   })
 }

@@ -1,36 +1,30 @@
-/**
- * Events that findings are about: those that never arrived are over once they are decided, and those that wait
- * past their deadline are told where no worker came by to tell.
- */
-import type { Database } from '../../postgres/executor.ts'
+/** Closes findings about events that are decided by now, and reports overdue waits that no worker reported. */
 import { toldAgainSql } from '../../inbox/mended-event.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { Discrepancy } from '../ports.ts'
+import { discrepancy } from '../findings/discrepancy.ts'
+import type { CheckDeps, CheckResult } from './check.ts'
 
-/** What is taken at once. */
-const atOnce = 500
+const batchSize = 500
 
-/** A worker tells of a wait within a minute of its deadline; after this many there was none. */
+/** A running worker reports a wait within a minute of its deadline. */
 const graceMinutes = 5
 
 /**
- * Closes what is decided by now of findings that an event is missing, waits too long or is dead, and tells of
- * the first kind which order it came to. A missing one that waits now, or is dead, is missing no more: its wait
- * has a deadline, its death a finding of its own. A dead one whose fact was told again, and decided, is over. Answers how many.
+ * Closes `event_missing`, `wait_overdue` and `dead_event` findings whose event, or its newer version, is decided.
+ * A missing event that now waits or is dead is closed too, because those states have findings of their own.
  */
 export async function closeDecidedEvents({
   db,
   lockTimeoutMs,
-}: Pick<CompareContext, 'db' | 'lockTimeoutMs'>): Promise<number> {
+}: Pick<CheckDeps, 'db' | 'lockTimeoutMs'>): Promise<number> {
   const setup = `set local lock_timeout = ${lockTimeoutMs}`
   for (let closed = 0; ;) {
     const rows = await db.transaction(
-      (tx) => tx.query({ text: decidedSql(db.schema), values: [atOnce] }),
+      (tx) => tx.query({ text: decidedSql(db.schema), values: [batchSize] }),
       { setup },
     )
     closed += rows.length
-    if (rows.length < atOnce) return closed
+    if (rows.length < batchSize) return closed
   }
 }
 
@@ -74,8 +68,8 @@ interface OverdueRow {
   readonly waits_for: string
 }
 
-/** Waits past their deadline that nobody told of, under the finding that a worker would have made. */
-export async function overdueWaits(db: Pick<Database, 'query' | 'schema'>): Promise<Discrepancy[]> {
+/** The finding has the id that a worker would give it. */
+export async function checkOverdueWaits({ db }: CheckDeps): Promise<CheckResult> {
   const s = db.schema
   const rows = await db.query<OverdueRow>({
     text: `select w.event_key::text as event_key, e.event_id, e.event_type, w.waits_for,
@@ -84,17 +78,12 @@ export async function overdueWaits(db: Pick<Database, 'query' | 'schema'>): Prom
       join ${s}inbox_events e on e.event_key = w.event_key
       join ${s}sources n on n.source_id = e.source_id
       where not w.overdue and w.at_deadline = 'finding' and w.deadline_at < now() - interval '${graceMinutes} minutes'
-      order by w.deadline_at limit ${atOnce}`,
+      order by w.deadline_at limit ${batchSize}`,
   })
-  return rows.map((row) => {
+  const found = rows.map((row) => {
     const figures = { event: row.event_id, type: row.event_type, waits_for: row.waits_for }
-    return {
-      draft: finding('wait_overdue', `event:${row.event_key}`, figures),
-      source: row.source,
-      orderId: null,
-      eventKey: BigInt(row.event_key),
-      sourceId: null,
-      reference: null,
-    }
+    const draft = finding('wait_overdue', `event:${row.event_key}`, figures)
+    return discrepancy(draft, { source: row.source, eventKey: BigInt(row.event_key) })
   })
+  return { found }
 }

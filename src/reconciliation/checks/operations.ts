@@ -1,22 +1,16 @@
-/**
- * Operations of which nobody can say what became of them, and that no dispatcher told of: a process that died
- * with a call in hand where no other one runs.
- */
+/** Finds operations whose dispatcher died during the call, and that no other dispatcher took over. */
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { Discrepancy } from '../ports.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import type { CheckDeps, CheckResult } from './check.ts'
 
-/** A lease is taken over within seconds of its end; after so many minutes nobody is there to take it. */
+/** A running dispatcher takes over an expired lease within seconds. */
 const graceMinutes = 15
 
-/** The source that findings about operations name. */
-const source = 'outbox'
-
-/** Those that no open finding tells of already. */
-export async function uncertainOperations({
+/** Skips operations that already have a finding, which has the dispatcher's more exact reason. */
+export async function checkOperations({
   db,
   findings,
-}: Pick<CompareContext, 'db' | 'findings'>): Promise<Discrepancy[]> {
+}: Pick<CheckDeps, 'db' | 'findings'>): Promise<CheckResult> {
   const s = db.schema
   const rows = await db.query<{
     operation_id: string
@@ -33,21 +27,13 @@ export async function uncertainOperations({
   const found = rows.map((row): Discrepancy => {
     const { operation_id: operation, destination, order_id: orderId, attempts } = row
     const figures = { operation, destination, attempts, reason: 'no dispatcher took it over' }
-    return {
-      draft: finding('operation_uncertain', `operation:${operation}`, figures),
-      source,
-      orderId,
-      eventKey: null,
-      sourceId: null,
-      reference: null,
-    }
+    const draft = finding('operation_uncertain', `operation:${operation}`, figures)
+    return discrepancy(draft, { source: 'outbox', orderId })
   })
-  const told = await db.query<{ finding_id: string }>({
+  const reported = await db.query<{ finding_id: string }>({
     text: `select finding_id::text as finding_id from ${s}findings where finding_id = any ($1::uuid[]) and state <> 'closed'`,
-    values: [found.map(({ draft, source: of }) => findings.id(draft.kind, of, draft.about))],
+    values: [found.map((each) => findings.idOf(each))],
   })
-  const known = new Set(told.map((row) => row.finding_id))
-  return found.filter(
-    ({ draft, source: of }) => !known.has(findings.id(draft.kind, of, draft.about)),
-  )
+  const known = new Set(reported.map((row) => row.finding_id))
+  return { found: found.filter((each) => !known.has(findings.idOf(each))) }
 }

@@ -1,34 +1,41 @@
 /**
- * Orders against their own decisions and effects. Many are sifted by one statement; what is left is read and
- * judged, all of it in one moment of the database.
+ * Checks orders against their own decisions and effects. One statement filters a batch, and only the
+ * suspects are read in full.
  */
 import type { Executor } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { Discrepancy } from '../ports.ts'
 import { checkBillingOrders } from './billing.ts'
 import { judgeOrder, presentName } from './judge-order.ts'
-import { local } from './local-discrepancy.ts'
 import { decisionsOf } from './order-decisions.ts'
 import { stuckOrders } from './stuck-orders.ts'
 import { suspiciousOrders } from './suspicious-orders.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import type { CheckDeps } from './check.ts'
 
-/** Judges these orders. */
+/** The kinds that {@link checkOrders} reports for the orders of any workflow. */
+export const orderKinds: readonly string[] = [
+  'tampered',
+  'entitlement_without_state',
+  'effect_without_event',
+  'order_stuck',
+]
+
+/** `tx` must be a snapshot, or an order that changes meanwhile would seem tampered with. */
 export async function checkOrders(
-  ctx: CompareContext,
+  deps: CheckDeps,
   tx: Executor,
   ids: readonly string[],
 ): Promise<Discrepancy[]> {
-  // what support gives away is an order, too, of a workflow that no configuration names
-  const workflows = new Map([...ctx.registry.workflows, [grantWorkflow.name, grantWorkflow]])
-  const { schema } = ctx.db
-  const days = Math.max(1, ctx.identityRetentionDays - 1)
-  const closer = await suspiciousOrders(schema, tx, ids, workflows, days)
-  const orders = await ctx.ledger.readOrders(tx, closer)
-  const decisions = await decisionsOf(schema, tx, closer)
+  // Manual grants are orders of a workflow that is in no configuration.
+  const workflows = new Map([...deps.registry.workflows, [grantWorkflow.name, grantWorkflow]])
+  const { schema } = deps.db
+  const days = Math.max(1, deps.identityRetentionDays - 1)
+  const suspects = await suspiciousOrders(schema, tx, ids, workflows, days)
+  const orders = await deps.ledger.readOrders(tx, suspects)
+  const decisions = await decisionsOf(schema, tx, suspects)
   const newer = await newerStates(schema, tx, orders, workflows)
   const found: Discrepancy[] = []
   for (const order of orders.values()) {
@@ -40,21 +47,25 @@ export async function checkOrders(
     if (faults.tampered.length > 0) {
       const differs = faults.tampered.join('; ')
       const decided = faults.decided === null ? {} : { decided: faults.decided }
-      found.push(local(finding('tampered', about, { order: id, state, ...decided, differs }), id))
+      found.push(
+        discrepancy(finding('tampered', about, { order: id, state, ...decided, differs }), {
+          orderId: id,
+        }),
+      )
     }
     if (faults.entitled.length > 0) {
       const entitled = faults.entitled.join(', ')
       const figures = { order: id, state, entitled }
-      found.push(local(finding('entitlement_without_state', about, figures), id))
+      found.push(discrepancy(finding('entitlement_without_state', about, figures), { orderId: id }))
     }
   }
-  found.push(...(await effectsWithoutEvent(ctx, tx, orders, days)))
-  found.push(...(await stuckOrders(ctx, tx, ids)))
-  found.push(...(await checkBillingOrders(ctx, tx, ids)))
+  found.push(...(await effectsWithoutEvent(deps, tx, orders, days)))
+  found.push(...(await stuckOrders(deps, tx, ids)))
+  found.push(...(await checkBillingOrders(deps, tx, ids)))
   return found
 }
 
-/** States that only a newer version of a workflow knows: it has registered them, and judges their orders. */
+/** Orders in a state that only a newer deployment knows are left to that deployment. */
 async function newerStates(
   s: string,
   tx: Executor,
@@ -80,7 +91,7 @@ function stateKey({ workflow, state }: Pick<OrderLedger, 'workflow' | 'state'>):
 }
 
 async function effectsWithoutEvent(
-  { db }: CompareContext,
+  { db }: CheckDeps,
   tx: Executor,
   orders: ReadonlyMap<string, OrderLedger>,
   days: number,
@@ -110,6 +121,6 @@ async function effectsWithoutEvent(
     const missing = row.kind === null ? 'its decision' : 'the event of its decision'
     const figures = { order, effect: type, reference, decision: row.decision_id, missing }
     const about = `effect:${order}:${type}:${reference}`
-    return local(finding('effect_without_event', about, figures), order)
+    return discrepancy(finding('effect_without_event', about, figures), { orderId: order })
   })
 }

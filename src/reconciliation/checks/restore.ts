@@ -3,35 +3,37 @@
  * rest, so that a pass that began afterwards looks at everything that is missing. Where some source has no records to
  * go through, only a person can say that it is over.
  */
-import type { CompareContext } from '../id-set.ts'
-import type { Rechecked } from '../findings/write.ts'
 import { openFindings } from '../findings/read.ts'
+import type { CheckDeps, CheckResult } from './check.ts'
 
 /** Open findings of a database that went back whose gap was gone through. */
-export async function gapsGoneThrough(
-  ctx: Pick<CompareContext, 'db' | 'sources' | 'settings'>,
-): Promise<Rechecked['agreed']> {
-  const sources = ctx.sources.flatMap(({ name, source: { records } }) =>
+export async function checkRestore(
+  deps: Pick<CheckDeps, 'db' | 'sources' | 'settings'>,
+): Promise<CheckResult> {
+  const sources = deps.sources.flatMap(({ name, source: { records } }) =>
     records === undefined ? [] : [{ source: name, kinds: records.kinds.map(({ kind }) => kind) }],
   )
-  const over: { id: string; because: string }[] = []
-  for await (const page of openFindings(ctx.db, ['database_went_back'])) {
+  const resolved: { id: string; because: string }[] = []
+  for await (const page of openFindings(deps.db, ['database_went_back'])) {
     for (const { id, evidence } of page) {
       const { noticed_at: noticed, sources_without_records: unasked } = evidence
       if (typeof noticed !== 'string' || unasked !== null) continue
-      if (sources.length > 0 && (await isGoneThrough(ctx, sources, noticed)))
-        over.push({ id, because: 'reconciliation has covered the lost period for every source' })
+      if (sources.length > 0 && (await isCovered(deps, sources, noticed)))
+        resolved.push({
+          id,
+          because: 'reconciliation has covered the lost period for every source',
+        })
     }
   }
-  return over
+  return { resolved }
 }
 
 /**
  * Whether a whole pass over each source began when all that was missing was older than the lag. One that a person limited
  * to some kinds of record is none.
  */
-async function isGoneThrough(
-  { db, settings }: Pick<CompareContext, 'db' | 'settings'>,
+async function isCovered(
+  { db, settings }: Pick<CheckDeps, 'db' | 'settings'>,
   sources: readonly { readonly source: string; readonly kinds: readonly string[] }[],
   noticed: string,
 ): Promise<boolean> {

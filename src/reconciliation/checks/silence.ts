@@ -1,13 +1,10 @@
-/**
- * Sources that deliver nothing for much longer than they usually do. Only one with a history of at least a day
- * has a usual; what reconciliation put in is no delivery.
- */
+/** Finds sources whose webhooks have paused for much longer than usual. Recovered events do not count. */
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { ConfiguredSourceLike, Discrepancy } from '../ports.ts'
-import { local } from './local-discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import type { ConfiguredSourceLike } from '../provider/sources.ts'
+import { resolveOthers, type CheckDeps, type CheckResult } from './check.ts'
 
-/** So many of the newest events are looked through, and so many of a source judged. */
+/** The check reads this many of the newest events, and uses 100 to 200 of them per source. */
 const mostEvents = 20_000
 const mostJudged = 200
 const leastJudged = 100
@@ -18,11 +15,8 @@ const leastSilenceMs = 6 * hourMs
 /** Silence is longer than the longest pause that there was, this many times over. */
 const times = 3
 
-/** The silent ones of the configured sources. */
-export async function silentSources({
-  db,
-  sources,
-}: Pick<CompareContext, 'db' | 'sources'>): Promise<Discrepancy[]> {
+export async function checkSilence(deps: CheckDeps): Promise<CheckResult> {
+  const { db, sources } = deps
   const found: Discrepancy[] = []
   for (const source of sources) {
     const rows = await db.query<{ received_at: Date | string; now: Date | string }>({
@@ -42,10 +36,11 @@ export async function silentSources({
     if (usualMs !== null && new Date(now).getTime() - last > allowedMs(usualMs))
       found.push(silent(source, new Date(last), usualMs))
   }
-  return found
+  const because = 'deliveries have resumed'
+  return resolveOthers(deps, found, { kinds: ['source_silent'], because })
 }
 
-/** Null: there is too little to call anything usual. Newest first. */
+/** Null if the history is too short. `received` is newest first. */
 export function longestPauseMs(received: readonly number[]): number | null {
   const [newest] = received
   const oldest = received.at(-1)
@@ -65,5 +60,5 @@ export function allowedMs(usualMs: number): number {
 function silent({ name }: ConfiguredSourceLike, last: Date, usualMs: number): Discrepancy {
   const longest = `${Math.ceil(usualMs / 60_000)} min`
   const figures = { source: name, last_delivery: last.toISOString(), longest_pause: longest }
-  return local(finding('source_silent', `source:${name}`, figures), null)
+  return discrepancy(finding('source_silent', `source:${name}`, figures))
 }

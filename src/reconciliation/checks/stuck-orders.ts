@@ -1,10 +1,9 @@
-/** Orders that were opened long ago and of which nothing ever came: no payment, no effect, no other state. */
+/** Finds orders that have stayed in their initial state for long, without a payment or an effect. */
 import type { Executor } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
-import type { CompareContext } from '../id-set.ts'
-import type { Discrepancy } from '../ports.ts'
-import { local } from './local-discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import type { CheckDeps } from './check.ts'
 
 function stuckStatement(s: string): string {
   return `select o.order_id, o.state, o.updated_at, o.workflow from unnest($1::text[]) as k(id)
@@ -16,9 +15,8 @@ function stuckStatement(s: string): string {
     order by o.order_id`
 }
 
-/** Those of these orders that are stuck. */
 export async function stuckOrders(
-  { db, registry, settings }: Pick<CompareContext, 'db' | 'registry' | 'settings'>,
+  { db, registry, settings }: Pick<CheckDeps, 'db' | 'registry' | 'settings'>,
   tx: Pick<Executor, 'query'>,
   ids: readonly string[],
 ): Promise<Discrepancy[]> {
@@ -41,11 +39,11 @@ export async function stuckOrders(
   return rows.map(({ order_id: order, state, updated_at: at, workflow }) => {
     const since = new Date(at).toISOString()
     const draft = finding('order_stuck', `order:${order}`, { order, workflow, state, since })
-    return local(draft, order)
+    return discrepancy(draft, { orderId: order })
   })
 }
 
-/** An order of a workflow whose first state is all there is waits for nothing. */
+/** An order waits for nothing if its initial state is final or already entitles. */
 function leadsOn(workflow: Workflow): boolean {
   const next = workflow.transitions.get(workflow.initial) ?? []
   return next.length > 0 && !entitles(workflow, workflow.initial)

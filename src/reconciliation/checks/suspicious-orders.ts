@@ -1,6 +1,6 @@
 /**
- * Which orders of many are worth a closer look: those whose rows are not plainly what their decisions say. One
- * statement of sums and comparisons; it may name an order that is fine, and never misses one that is not.
+ * Filters a batch of orders by sums and comparisons, in one statement. It may return an order that is
+ * correct, but never misses one whose rows differ from its decisions.
  */
 import type { Executor } from '../../postgres/executor.ts'
 import type { Workflow } from '../../workflow/workflow.ts'

@@ -1,61 +1,51 @@
 /**
- * Comparison, as passes and repairs use it. It writes findings and nothing else: what it finds, a pass that
- * comes after it finds again under the same id, and what is over it closes.
+ * Stage 4: compares the provider's records with the ledger, in both directions. It writes only findings.
+ * A listed page may be out of date, so every record is fetched again before it is reported.
  */
-import { finding } from '../../workflow/finding-kinds.ts'
-import { accountSource, type AccountSource, type CompareContext } from '../id-set.ts'
-import { compareWindow, lookAt } from './compare-window.ts'
-import { escalateOverdue } from '../findings/escalate.ts'
-import { judgeFinding } from '../verify-finding.ts'
-import { judgeFetched } from './judge.ts'
-import { LocalChecks } from '../checks/checks.ts'
-import { checkOrders } from '../checks/orders.ts'
-import type { Comparison, ConfiguredSourceLike, WindowSeen } from '../ports.ts'
-import { readOnlySetup } from '../preview/preview.ts'
-import { SeenWindow } from './seen-records.ts'
+import type { WrittenFindings } from '../findings/write.ts'
+import type { ConfiguredSourceLike } from '../provider/sources.ts'
+import { checkEndpoints } from './endpoints.ts'
+import type { CompareDeps } from './judge-records.ts'
+import { Judge, type FetchRecord } from './judge.ts'
+import { recheckEndpoints, recheckFindings, type Rechecks } from './recheck.ts'
+import type { SeenRecords } from './seen-records.ts'
 
-/** Creates the comparison of a configuration. */
-export function createComparison(ctx: CompareContext): Comparison {
-  const local = new LocalChecks(ctx)
-  const accounts = new Map<string, AccountSource>()
-  const accountOf = async (
-    source: ConfiguredSourceLike,
-    account: string,
-  ): Promise<AccountSource> => {
-    const key = `${source.name} ${account}`
-    const known = accounts.get(key) ?? (await accountSource(ctx, source, account))
-    if (known.sourceId !== -1) accounts.set(key, known)
-    return known
-  }
-  return {
-    newSeen: () => new SeenWindow(),
-    look: (source, account, records, input) =>
-      lookAt(ctx, source, account, records, { ...input, seen: own(input.seen) }),
-    async missing(source, account, event, orderId = null) {
-      const at = await accountOf(source, account)
-      const { eventId: id, eventType: type } = event
-      return {
-        draft: finding('event_missing', `event:${id}`, { event: id, type, source: source.name }),
-        source: at.text,
-        orderId,
-        eventKey: null,
-        sourceId: at.sourceId,
-        reference: { kind: 'event', id, account },
-      }
-    },
-    compareWindow: (input) => compareWindow(ctx, { ...input, seen: own(input.seen) }),
-    checkLocally: (input) => local.run(input),
-    escalate: () => escalateOverdue(ctx),
-    judgeReference: async (source, reference, fetch, settledBefore) =>
-      judgeFetched(ctx, source, reference, await fetch(source, reference), settledBefore ?? null),
-    judgeOrder: (orderId) =>
-      ctx.db.transaction((tx) => checkOrders(ctx, tx, [orderId]), { setup: readOnlySetup }),
-    judgeFinding: (id, fetch) => judgeFinding(ctx, id, fetch),
-  }
+export interface CompareWindow {
+  readonly source: ConfiguredSourceLike
+  readonly seen: SeenRecords
+  /** Local payments from this time until `settledBefore` must be confirmed by the provider. */
+  readonly localFrom: Date
+  /** A record that changed after this time is not compared yet, because its webhook may still arrive. */
+  readonly settledBefore: Date
+  readonly fetch: FetchRecord
+  readonly signal: AbortSignal
 }
 
-/** Memories are made here and nowhere else. */
-function own(seen: WindowSeen): SeenWindow {
-  if (seen instanceof SeenWindow) return seen
-  throw new TypeError('a pass compares with the memory that newSeen() made')
+/** If the provider fails halfway, this writes what was found so far, and then rejects. */
+export async function compare(deps: CompareDeps, window: CompareWindow): Promise<WrittenFindings> {
+  const { source, seen, settledBefore } = window
+  const judge = new Judge(deps, source, window.fetch, settledBefore)
+  const rechecks: Rechecks = { resolved: [], unchanged: [] }
+  const write = async (): Promise<WrittenFindings> => {
+    const written = await deps.findings.write({ found: [...judge.found.values()], ...rechecks })
+    for (const [kind, id] of judge.steps) seen.compared.add(kind, id)
+    for (const id of judge.found.keys()) seen.compared.add('finding', id)
+    return written
+  }
+  try {
+    // Provider to ledger: the records that differed during the scan.
+    for (const account of seen.accounts()) await judge.suspects(account, seen)
+    // Ledger to provider: the payments and paid orders that no listed record confirmed.
+    await judge.unconfirmed(seen, { from: window.localFrom, to: settledBefore })
+    const endpointProblems = await checkEndpoints(deps, source, window.signal)
+    judge.keep(endpointProblems ?? [])
+    // Open findings of any age, which close if both sides agree now.
+    const accounts = new Map((await judge.accounts()).map((at) => [at.sourceId, at]))
+    await recheckFindings(deps, judge, { accounts, seen }, rechecks)
+    if (endpointProblems !== null) await recheckEndpoints(deps, judge, accounts, rechecks)
+  } catch (error) {
+    await write()
+    throw error
+  }
+  return write()
 }

@@ -1,47 +1,41 @@
 /**
- * Whether the provider delivers what the workflows need: an endpoint that is switched off, lacks a type or
- * speaks another version of the API loses events without a word, and reconciliation would hide it.
+ * Checks that the provider delivers what the workflows handle. A disabled endpoint, a missing event type or
+ * another API version loses events silently, and recovery would hide that.
  */
 import { isSameRelease } from '../../core/api-release.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import { KeyRefused, RecordsError, type EndpointState } from '../../workflow/records.ts'
-import { accountSource, type CompareContext } from '../id-set.ts'
-import type { CompareInput, Discrepancy } from '../ports.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import { accountSource, type ConfiguredSourceLike } from '../provider/sources.ts'
+import type { CompareDeps } from './judge-records.ts'
 
-/** Null: the provider cannot be asked about its endpoints, or did not answer. */
-export async function endpointDiscrepancies(
-  ctx: CompareContext,
-  { source, signal }: Pick<CompareInput, 'source' | 'signal'>,
+/** Null if the provider does not list its endpoints, or did not respond. */
+export async function checkEndpoints(
+  deps: Pick<CompareDeps, 'db' | 'registry'>,
+  source: ConfiguredSourceLike,
+  signal: AbortSignal,
 ): Promise<readonly Discrepancy[] | null> {
   const { records } = source.source
   if (records?.endpoints === undefined) return null
-  const handled = [...(ctx.registry.types.get(source.name) ?? [])].sort()
+  const handled = [...(deps.registry.types.get(source.name) ?? [])].sort()
   let problem: string | null
   try {
     const endpoints = await records.endpoints(source.account, signal)
     problem = endpointProblem(endpoints, handled, records.apiVersion ?? null)
   } catch (error) {
-    // a key that may not read endpoints is no reason to give up the comparison
+    // A key that may not read endpoints must not stop the comparison.
     if (!(error instanceof RecordsError)) throw error
     if (!(error instanceof KeyRefused)) return null
     problem = `the endpoint cannot be checked: ${error.fix}`
   }
   if (problem === null) return []
-  const at = await accountSource(ctx, source, source.account)
+  const at = await accountSource(deps.db, source, source.account)
   const figures = { source: source.name, account: source.account, problem }
-  return [
-    {
-      draft: finding('endpoint_unfit', `endpoints:${source.account}`, figures),
-      source: at.text,
-      orderId: null,
-      eventKey: null,
-      sourceId: at.sourceId,
-      reference: null,
-    },
-  ]
+  const draft = finding('endpoint_unfit', `endpoints:${source.account}`, figures)
+  return [discrepancy(draft, { source: at.text, sourceId: at.sourceId })]
 }
 
-/** What is wrong, in words; null: everything that is handled is delivered. */
+/** Null if every handled type is delivered. */
 export function endpointProblem(
   endpoints: readonly EndpointState[],
   handled: readonly string[],

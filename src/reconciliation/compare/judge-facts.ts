@@ -1,7 +1,6 @@
 /**
- * One record against the ledger, pure: which discrepancies it shows, under which kind, and which payments it
- * confirms. What the workflow says of the record's own events comes first: what it would absorb, both sides
- * know. What the record claims about money is held against rows only where the workflow has nothing to say.
+ * Compares one record with the ledger, without I/O. The workflow's preview comes first: if it would absorb
+ * the record's events, both sides agree. Amounts are compared with rows only where the workflow is silent.
  */
 import { formatMoney } from '../../core/money.ts'
 import type { Figures } from '../../workflow/decision.ts'
@@ -14,8 +13,9 @@ import type {
   ProviderRecord,
   RefundFact,
 } from '../../workflow/records.ts'
-import type { AccountSource } from '../id-set.ts'
-import type { Discrepancy, PreviewOutcome } from '../ports.ts'
+import type { Discrepancy } from '../findings/discrepancy.ts'
+import type { PreviewOutcome } from '../preview/preview.ts'
+import type { AccountSource } from '../provider/sources.ts'
 
 /** A payment as the ledger has it. */
 export interface RecordedPayment {
@@ -26,7 +26,6 @@ export interface RecordedPayment {
   readonly applied: boolean
 }
 
-/** What a record is held against. */
 export interface LedgerView {
   readonly at: AccountSource
   /** Recorded payments of this source, by id. */
@@ -35,21 +34,20 @@ export interface LedgerView {
   readonly orders: ReadonlyMap<string, OrderLedger>
   /** Whether the state that an order is in entitles. */
   readonly entitles: (order: OrderLedger) => boolean
-  /** Whether any state of its workflow does: an order of another one waits for no money. */
+  /** Whether any state of its workflow entitles. If none does, the order expects no payment. */
   readonly canEntitle: (order: OrderLedger) => boolean
-  /** What the workflow would record for a payment now, whose figures differ; null: it does not say. */
+  /** What the workflow would record now for the payments whose amounts differ. Null until it is previewed. */
   readonly renamed: ReadonlyMap<
     string,
     { readonly amount: bigint; readonly currency: string }
   > | null
 }
 
-/** What one record comes to. */
 export interface JudgedRecord {
   readonly discrepancies: readonly Discrepancy[]
-  /** Ids of payments that it says were paid. */
+  /** Ids of the payments that the record confirms as paid. */
   readonly confirmed: readonly string[]
-  /** Payments whose figures differ from the row's: to be judged again with what the workflow would record. */
+  /** Payments whose amount differs from the row's. The caller judges them again with `renamed`. */
   readonly differing: readonly string[]
 }
 
@@ -81,14 +79,14 @@ class FactsJudge implements JudgedRecord {
   readonly #record: ProviderRecord
   readonly #previews: readonly PreviewOutcome[]
   readonly #view: LedgerView
-  /** Something would still change here, be contradicted anew, or throw: the inbox has it, or could not take it. */
+  /** True if an event of the record would still change the ledger, add a contradiction or throw. */
   readonly #isMissing: boolean
 
   constructor(record: ProviderRecord, previews: readonly PreviewOutcome[], view: LedgerView) {
     this.#record = record
     this.#previews = previews
     this.#view = view
-    this.#isMissing = previews.some(wouldTell)
+    this.#isMissing = previews.some(wouldChange)
   }
 
   payment(fact: PaymentFact): void {
@@ -101,7 +99,7 @@ class FactsJudge implements JudgedRecord {
     else if (fact.standing === 'paid' && fact.judgedBy === undefined) this.#unrecorded(fact, row)
   }
 
-  /** The money is here, and counts. */
+  /** Judges a payment that the ledger has applied. */
   #recorded(fact: PaymentFact, row: RecordedPayment): void {
     const figures = { order: row.orderId, payment: row.id }
     const about = this.#about('payment', row.id)
@@ -131,7 +129,7 @@ class FactsJudge implements JudgedRecord {
     })
   }
 
-  /** Money that was taken there and not given back, and does not count here. */
+  /** Judges a payment that succeeded at the provider, and that the ledger has not applied. */
   #unrecorded(fact: PaymentFact, row: RecordedPayment | undefined): void {
     const about = this.#about('payment', fact.id)
     const orderId = row?.orderId ?? this.#orderId()
@@ -143,7 +141,7 @@ class FactsJudge implements JudgedRecord {
       const said = { payment: fact.id, ...this.#there(fact), waits_for: waits }
       return this.#found('payment_without_order', about, null, said)
     }
-    const order = this.#passedOver()
+    const order = this.#skippedOrder()
     if (order === undefined || !this.#view.canEntitle(order) || this.#view.entitles(order)) return
     if (order.effects.length > 0 || order.payments.some(({ applied }) => applied)) return
     this.#found('paid_there', about, order.id, { ...figures, order: order.id, state: order.state })
@@ -193,7 +191,7 @@ class FactsJudge implements JudgedRecord {
       return false
     const effects = order.effects.filter(({ reference }) => reference === id)
     const isReversed = effects.some(({ type }) => type.endsWith(reversedSuffix))
-    return this.#isPassedOver() && effects.length > 0 && !isReversed
+    return this.#isIgnored() && effects.length > 0 && !isReversed
   }
 
   /** A closed dispute changed its outcome, and the order still follows the earlier one. */
@@ -211,28 +209,28 @@ class FactsJudge implements JudgedRecord {
     return recorded.includes('lost') || this.#stillRevokes(id, orderId)
   }
 
-  /** The order of a payment that counts and entitles, where nothing here knows of what was done to the payment. */
+  /** The payment's order, if it still entitles and has no record of this refund or dispute. */
   #entitledAnyway(id: string, row: RecordedPayment | undefined): OrderLedger | undefined {
-    if (row?.applied !== true || !this.#isPassedOver()) return undefined
+    if (row?.applied !== true || !this.#isIgnored()) return undefined
     const order = this.#view.orders.get(row.orderId)
     if (order === undefined || !this.#view.entitles(order)) return undefined
     return order.effects.some(({ reference }) => reference === id) ? undefined : order
   }
 
-  /** Nothing is recorded of the record, and the workflow wants nothing of it. */
-  #isPassedOver(): boolean {
+  /** True if the workflow skips or ignores every event of the record. */
+  #isIgnored(): boolean {
     return this.#previews.every(({ outcome }) =>
       ['skipped', 'ignored'].includes(outcome?.kind ?? ''),
     )
   }
 
-  #passedOver(): OrderLedger | undefined {
-    if (!this.#isPassedOver()) return undefined
+  #skippedOrder(): OrderLedger | undefined {
+    if (!this.#isIgnored()) return undefined
     const skipped = this.#previews.find(({ outcome }) => outcome?.kind === 'skipped')
     return this.#view.orders.get(skipped?.orderId ?? '')
   }
 
-  /** Everything that somebody handles waits for an order that does not exist here. */
+  /** True if every handled event waits for an order that does not exist. */
   #isOrderless(): boolean {
     const handled = this.#previews.filter((each) => !isForeign(each))
     return handled.length > 0 && handled.every(isOrderless)
@@ -268,18 +266,18 @@ class FactsJudge implements JudgedRecord {
   }
 }
 
-/** Whether the event, decided now, would say something that is not known here. */
-export function wouldTell(preview: PreviewOutcome): boolean {
+/** Whether deciding the event now would record something new. */
+export function wouldChange(preview: PreviewOutcome): boolean {
   const { outcome, failure, known, look, orderExists } = preview
   if (outcome === null) return failure !== null && !known
   if (outcome.kind === 'contradicted') return !known
-  // an object that is as its order would begin still has no order here
+  // A mirrored object in the workflow's initial state still needs its order.
   if (outcome.kind === 'absorbed')
     return look !== null && (look.hasNews === true || (outcome.orderId !== null && !orderExists))
   return ['fulfilled', 'moved', 'reversed'].includes(outcome.kind)
 }
 
-/** Nobody's here, or as a rule somebody else's: its handlers wait for a name only for a while. */
+/** True if the event is ignored, or will be ignored when its wait ends: it probably belongs to another app. */
 function isForeign({ outcome }: PreviewOutcome): boolean {
   if (outcome?.kind !== 'deferred') return outcome?.kind === 'ignored'
   const { wait } = outcome

@@ -1,13 +1,9 @@
-/**
- * Judges records of one account in a few queries for all of them, whatever they are: what their events would
- * come to, and what they claim about money against the rows that are there. Reads only, and asks nobody.
- */
-import type { Executor } from '../../postgres/executor.ts'
+/** Compares a batch of one account's records with the ledger, in a few read-only queries and no requests. */
+import type { Database, Executor } from '../../postgres/executor.ts'
 import { mendedEvents } from '../../inbox/mended-event.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Fact, MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { grants, type Workflow } from '../../workflow/workflow.ts'
-import type { AccountSource, CompareContext } from '../id-set.ts'
 import {
   idsOf,
   judgeFacts,
@@ -16,18 +12,28 @@ import {
   type RecordedPayment,
 } from './judge-facts.ts'
 import { mirrorDiffers } from './mirror-differs.ts'
-import type { PreviewOutcome } from '../ports.ts'
-import { readOnlySetup } from '../preview/preview.ts'
+import type { Ledger } from '../../ledger/ledger.ts'
+import type { Registry } from '../../workflow/registry.ts'
+import type { FindingsWriter } from '../findings/write.ts'
+import { readOnlySetup, type Preview, type PreviewOutcome } from '../preview/preview.ts'
+import type { AccountSource } from '../provider/sources.ts'
 
-/** A record with what was judged of it. */
+export interface CompareDeps {
+  readonly db: Database
+  readonly ledger: Ledger
+  readonly registry: Registry
+  readonly preview: Preview
+  readonly findings: FindingsWriter
+}
+
 export interface JudgedOne extends JudgedRecord {
   readonly record: ProviderRecord
   readonly previews: readonly PreviewOutcome[]
-  /** Ids of events that are told again, since what was told first under their id is dead. */
+  /** Ids of events that replace a dead event, because their object has changed since. */
   readonly mended: ReadonlySet<string>
-  /** It changed so lately, or so much of its kind waits in the inbox, that nothing can be said of it yet. */
+  /** True if the record cannot be compared yet: it changed recently, or related events are undecided. */
   readonly isYoung: boolean
-  /** It was passed over for what waits in the inbox: it is to be looked at again. */
+  /** True if the next run must read the record again, because of a backlog in the inbox. */
   readonly isHeldUp: boolean
 }
 
@@ -39,28 +45,28 @@ interface Considered {
   readonly isYoung: boolean
 }
 
-/** A time that lies further ahead than clocks differ, in milliseconds, is none of a change. */
-const clocksMs = 600_000
+/** A time further ahead than this is a scheduled one, such as a session's expiry, and not a change. */
+const maxClockSkewMs = 600_000
 
-/** In the order of the records. `settledBefore` null judges however young they are. */
+/** Returns one result per record. If `settledBefore` is null, recent records are compared too. */
 export async function judgeRecords(
-  ctx: CompareContext,
+  deps: CompareDeps,
   at: AccountSource,
   records: readonly ProviderRecord[],
   settledBefore: Date | null,
 ): Promise<readonly JudgedOne[]> {
   const considered = await mend(
-    ctx,
+    deps,
     at,
     records.map((record) => consider(at, record, settledBefore)),
   )
-  const previews = await ctx.preview.previewEach(
+  const previews = await deps.preview.previewEach(
     at.source,
     at.account,
     considered.map(({ isYoung, events }) => (isYoung ? [] : events)),
     records,
   )
-  const view = await ctx.db.transaction((tx) => readView(ctx, tx, at, considered, previews), {
+  const view = await deps.db.transaction((tx) => readView(deps, tx, at, considered, previews), {
     setup: readOnlySetup,
   })
   const judged: JudgedOne[] = []
@@ -75,7 +81,7 @@ export async function judgeRecords(
     const { discrepancies, confirmed, differing } =
       first.differing.length === 0 || events.length === 0
         ? first
-        : judgeFacts(record, facts, own, await renamed(ctx, at, events, view))
+        : judgeFacts(record, facts, own, await renamed(deps, at, events, view))
     const differs = own.flatMap((each) => mirrorDiffers(at, record, each) ?? [])
     const said = {
       discrepancies: [...discrepancies, ...differs],
@@ -102,8 +108,7 @@ function consider(
 ): Considered {
   const events = source.records?.eventsOf(record) ?? []
   const facts = source.records?.factsOf(record) ?? []
-  // what is planned for later (the end of a session) has not happened yet
-  const latestMs = Date.now() + clocksMs
+  const latestMs = Date.now() + maxClockSkewMs
   const times = events.flatMap(({ occurredAt: at }) =>
     at === null || at.getTime() > latestMs ? [] : [at],
   )
@@ -114,9 +119,9 @@ function consider(
 
 const none: ReadonlySet<string> = new Set()
 
-/** What was told before and is dead is told again where the provider says something else by now. */
+/** Gives a new id to each event whose stored version is dead and differs from the present one. */
 async function mend(
-  { db }: CompareContext,
+  { db }: CompareDeps,
   { sourceId }: AccountSource,
   considered: readonly Considered[],
 ): Promise<readonly Considered[]> {
@@ -133,7 +138,7 @@ async function mend(
 
 /** The view, with what the workflow would record of these events if the order had nothing yet. */
 async function renamed(
-  { preview }: CompareContext,
+  { preview }: CompareDeps,
   { source, account }: AccountSource,
   events: readonly MadeEvent[],
   view: LedgerView,
@@ -143,18 +148,18 @@ async function renamed(
 }
 
 async function readView(
-  ctx: CompareContext,
+  deps: CompareDeps,
   tx: Executor,
   at: AccountSource,
   considered: readonly Considered[],
   previews: readonly (readonly PreviewOutcome[])[],
 ): Promise<LedgerView> {
   const facts = considered.flatMap((each) => (each.isYoung ? [] : each.facts))
-  const payments = await readPayments(ctx.db.schema, tx, at.sourceId, facts.flatMap(paymentIds))
-  const orders = await ctx.ledger.readOrders(tx, [
+  const payments = await readPayments(deps.db.schema, tx, at.sourceId, facts.flatMap(paymentIds))
+  const orders = await deps.ledger.readOrders(tx, [
     ...considered.flatMap((each, index) => ordersToRead(each, previews[index] ?? [], payments)),
   ])
-  const { workflows } = ctx.registry
+  const { workflows } = deps.registry
   const canEntitle = ({ workflow: name }: Pick<OrderLedger, 'workflow'>): boolean => {
     const workflow = workflows.get(name)
     return (
@@ -164,20 +169,20 @@ async function readView(
   return { at, payments, orders, entitles: entitlingIn(workflows), canEntitle, renamed: null }
 }
 
-/** Orders are read where the workflow passes something over: only then does their state tell. */
+/** An order's state matters only if the workflow ignores the record's events. */
 function ordersToRead(
   { facts }: Considered,
   previews: readonly PreviewOutcome[],
   payments: ReadonlyMap<string, RecordedPayment>,
 ): string[] {
-  const isPassedOver = previews.every(({ outcome }) =>
+  const isIgnored = previews.every(({ outcome }) =>
     ['skipped', 'ignored'].includes(outcome?.kind ?? ''),
   )
   // a dispute that turned looks like a duplicate to a workflow that keys it by id
   const disputed = facts.some(({ fact }) => fact === 'dispute')
     ? previews.flatMap(({ orderId }) => orderId ?? [])
     : []
-  if (!isPassedOver || facts.length === 0) return disputed
+  if (!isIgnored || facts.length === 0) return disputed
   const skipped = previews.flatMap(({ outcome, orderId }) =>
     outcome?.kind === 'skipped' && orderId !== null ? [orderId] : [],
   )

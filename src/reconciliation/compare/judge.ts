@@ -1,56 +1,60 @@
-/**
- * Judges references of one source: asks for the record, and holds it against the ledger. Each is asked for at
- * most once a pass, and what it shows is kept until it is written.
- */
+/** Fetches the records of one source, each at most once, and collects how they differ from the ledger. */
 import {
   MalformedRecord,
   RecordsError,
   type ProviderRecord,
   type RecordReference,
 } from '../../workflow/records.ts'
-import { accountSource, type AccountSource, type CompareContext } from '../id-set.ts'
 import { inSlices } from '../in-slices.ts'
-import { judgeRecords, readPayments, type JudgedOne } from './judge-records.ts'
-import type {
-  CompareInput,
-  ConfiguredSourceLike,
-  Discrepancy,
-  FetchRecord,
-  Judgement,
-} from '../ports.ts'
+import { judgeRecords, readPayments, type CompareDeps, type JudgedOne } from './judge-records.ts'
 import {
   namedRecords,
   unconfirmedPayments,
   unpaidOrders,
   withoutPayment,
   withoutRecord,
+  type LocalWindow,
   type UnpaidOrder,
 } from './unconfirmed.ts'
-import { referenceKey, type SeenWindow } from './seen-records.ts'
+import { referenceKey, type SeenRecords } from './seen-records.ts'
+import type { Discrepancy } from '../findings/discrepancy.ts'
+import { accountSource, sourceKey } from '../provider/sources.ts'
+import type { AccountSource, ConfiguredSourceLike } from '../provider/sources.ts'
 
-/** So many records are judged at once. */
-const atOnce = 100
+/** Returns null if the provider has no such record. */
+export type FetchRecord = (
+  reference: RecordReference,
+  source: ConfiguredSourceLike,
+) => Promise<ProviderRecord | null>
 
-/** Judges references of one source, each at most once a pass. */
+export interface Judgement {
+  readonly reference: RecordReference
+  readonly record: ProviderRecord | null
+  /** `young` means that the record cannot be compared yet. */
+  readonly verdict: 'agrees' | 'differs' | 'young'
+  readonly discrepancies: readonly Discrepancy[]
+}
+
+const batchSize = 100
+
 export class Judge {
-  /** What was found, by the finding's id. */
+  /** By finding id. */
   readonly found: Map<string, Discrepancy> = new Map()
   /** The finished steps, as kind and id. They count once their findings are written. */
   readonly steps: [string, string][] = []
-  judged = 0
-  readonly #ctx: CompareContext
+  readonly #deps: CompareDeps
   readonly #source: ConfiguredSourceLike
   readonly #fetch: FetchRecord
   readonly #settledBefore: Date | null
   readonly #judgements = new Map<string, Judgement>()
 
   constructor(
-    ctx: CompareContext,
+    deps: CompareDeps,
     source: ConfiguredSourceLike,
     fetch: FetchRecord,
     settledBefore: Date | null,
   ) {
-    this.#ctx = ctx
+    this.#deps = deps
     this.#source = source
     this.#fetch = fetch
     this.#settledBefore = settledBefore
@@ -58,7 +62,7 @@ export class Judge {
 
   /** Runs a step that may cost requests, unless an earlier invocation of this run finished it. */
   async step(
-    seen: SeenWindow,
+    seen: SeenRecords,
     kind: string,
     id: string,
     run: () => Promise<unknown>,
@@ -68,42 +72,36 @@ export class Judge {
     this.steps.push([kind, id])
   }
 
-  /** Records that disagreed before what was missing was put in: those that still do are asked for again. */
-  async suspects(account: string, { seen }: { readonly seen: SeenWindow }): Promise<void> {
-    const at = await accountSource(this.#ctx, this.#source, account)
+  /** Compares the scan's suspects again after recovery, and fetches those that still differ. */
+  async suspects(account: string, seen: SeenRecords): Promise<void> {
+    const at = await accountSource(this.#deps.db, this.#source, account)
     const suspects = seen.suspectsOf(account)
     const again: RecordReference[] = suspects.flatMap(({ record, reference }) =>
       record === null ? [reference] : [],
     )
     const whole = suspects.flatMap(({ record }) => record ?? [])
-    for (const some of inSlices(whole, atOnce)) {
-      const judged = await judgeRecords(this.#ctx, at, some, this.#settledBefore)
+    for (const some of inSlices(whole, batchSize)) {
+      const judged = await judgeRecords(this.#deps, at, some, this.#settledBefore)
       for (const [index, { discrepancies }] of judged.entries()) {
         const record = some[index]
         if (discrepancies.length > 0 && record !== undefined)
           again.push({ kind: record.kind, id: record.id, account })
       }
-      this.judged += some.length
     }
     for (const reference of again)
       await this.step(seen, 'suspect', referenceKey(reference), () => this.reference(reference))
   }
 
-  /** What this database says was paid in the window, and no record confirmed. */
-  async unconfirmed({
-    seen,
-    localFrom,
-    to,
-  }: CompareInput & { readonly seen: SeenWindow }): Promise<void> {
+  /** Fetches the records of the window's payments and entitling orders that no list confirmed. */
+  async unconfirmed(seen: SeenRecords, window: LocalWindow): Promise<void> {
     const accounts = new Map<number, AccountSource>()
     for (const at of await this.accounts()) accounts.set(at.sourceId, at)
     const ids = [...accounts.keys()]
-    const window = { from: localFrom, to }
-    const payments = await unconfirmedPayments(this.#ctx.db, ids, window, ({ sourceId, id }) =>
+    const payments = await unconfirmedPayments(this.#deps.db, ids, window, ({ sourceId, id }) =>
       seen.confirms(accounts.get(sourceId)?.account ?? '', id),
     )
     const { records } = this.#source.source
-    // who lists events only may have nothing to ask for a payment, and its silence says nothing
+    // A provider that does not list a kind may not serve it either, so a missing record proves nothing.
     const listed = new Set(records?.kinds.map(({ kind }) => kind))
     for (const payment of payments) {
       const account = accounts.get(payment.sourceId)?.account ?? ''
@@ -111,7 +109,7 @@ export class Judge {
       if (reference !== null && listed.has(reference.kind))
         await this.step(seen, 'payment', referenceKey(reference), () => this.reference(reference))
     }
-    for (const order of await unpaidOrders(this.#ctx, ids, window)) {
+    for (const order of await unpaidOrders(this.#deps, ids, window)) {
       const at = accounts.get(order.sourceId)
       if (at !== undefined)
         await this.step(seen, 'order', order.orderId, async () =>
@@ -120,45 +118,44 @@ export class Judge {
     }
   }
 
-  /** An order that entitles: does anything that its names stand for pay for it? */
+  /** Reports an entitling order if none of the records that its names stand for is paid. */
   async unpaidOrder(at: AccountSource, order: UnpaidOrder): Promise<readonly Discrepancy[]> {
-    const { db } = this.#ctx
-    const said: string[] = []
-    const asked = await namedRecords(db, db.schema, at, order.orderId)
-    for (const reference of asked) {
+    const { db } = this.#deps
+    const statuses: string[] = []
+    const references = await namedRecords(db, db.schema, at, order.orderId)
+    for (const reference of references) {
       const { record, verdict } = await this.reference(reference)
       if (verdict === 'young') return []
       if (record === null) {
-        said.push(`no ${reference.kind} ${reference.id}`)
+        statuses.push(`no ${reference.kind} ${reference.id}`)
         continue
       }
       const facts = at.source.source.records?.factsOf(record) ?? []
       const payments = facts.flatMap((fact) => (fact.fact === 'payment' ? [fact] : []))
       if (payments.length === 0 || payments.some(({ standing }) => standing === 'paid')) return []
-      said.push(`${reference.kind} ${reference.id} ${payments[0]?.standing ?? ''}`)
+      statuses.push(`${reference.kind} ${reference.id} ${payments[0]?.standing ?? ''}`)
     }
-    const [first] = asked
-    return first === undefined ? [] : [withoutPayment(at, order, first, said.join('; '))]
+    const [first] = references
+    return first === undefined ? [] : [withoutPayment(at, order, first, statuses.join('; '))]
   }
 
-  /** Asks for one record, and judges it. What it shows is kept, to be written. */
+  /** Fetches and judges one record, and keeps its discrepancies. */
   async reference(reference: RecordReference): Promise<Judgement> {
     const key = referenceKey(reference)
     const known = this.#judgements.get(key)
     if (known !== undefined) return known
-    const judgement = await this.#ask(reference)
-    this.judged++
+    const judgement = await this.#fetchAndJudge(reference)
     this.#judgements.set(key, judgement)
     this.keep(judgement.discrepancies)
     return judgement
   }
 
-  async #ask(reference: RecordReference): Promise<Judgement> {
+  async #fetchAndJudge(reference: RecordReference): Promise<Judgement> {
     let record: ProviderRecord | null
     try {
-      record = await this.#fetch(this.#source, reference)
+      record = await this.#fetch(reference, this.#source)
     } catch (error) {
-      // a connected account that took back its consent is no reason to give up all others
+      // A connected account that revoked its access must not stop the comparison of the others.
       const isRefused = error instanceof RecordsError && error.trouble === 'refused'
       const isIsolated =
         error instanceof MalformedRecord ||
@@ -166,18 +163,16 @@ export class Judge {
       if (!isIsolated) throw error
       return { reference, record: null, verdict: 'young', discrepancies: [] }
     }
-    return judgeFetched(this.#ctx, this.#source, reference, record, this.#settledBefore)
+    return judgeFetched(this.#deps, this.#source, reference, record, this.#settledBefore)
   }
 
-  /** Keeps what was found, to be written. */
   keep(discrepancies: readonly Discrepancy[]): void {
-    for (const each of discrepancies)
-      this.found.set(this.#ctx.findings.id(each.draft.kind, each.source, each.draft.about), each)
+    for (const each of discrepancies) this.found.set(this.#deps.findings.idOf(each), each)
   }
 
-  /** The accounts of the source that anything is stored of. */
+  /** The source's accounts that have a row. */
   async accounts(): Promise<AccountSource[]> {
-    const { db } = this.#ctx
+    const { db } = this.#deps
     const { source, account, environment } = this.#source
     const rows = await db.query<{ provider_account: string; source_id: number }>({
       text: `select provider_account, source_id from ${db.schema}sources where provider = $1 and environment = $2`,
@@ -189,28 +184,28 @@ export class Judge {
         source: this.#source,
         account: row.provider_account,
         sourceId: row.source_id,
-        text: `${source.provider}:${row.provider_account}:${environment}`,
+        text: sourceKey(this.#source, row.provider_account),
       }))
   }
 }
 
-/** Judges a record that was asked for; null: the provider says that there is none. */
+/** Judges a fetched record. `record` is null if the provider has none. */
 export async function judgeFetched(
-  ctx: CompareContext,
+  deps: CompareDeps,
   source: ConfiguredSourceLike,
   reference: RecordReference,
   record: ProviderRecord | null,
   settledBefore: Date | null,
 ): Promise<Judgement> {
-  const at = await accountSource(ctx, source, reference.account)
+  const at = await accountSource(deps.db, source, reference.account)
   if (record !== null) {
-    const [judged] = await judgeRecords(ctx, at, [record], settledBefore)
+    const [judged] = await judgeRecords(deps, at, [record], settledBefore)
     return judgementOf(reference, record, judged)
   }
-  // what a mirror follows and is gone is for the next look to tell
-  if (await isFollowed(ctx, at, reference))
+  // The mirror's next fetch applies the deletion.
+  if (await isMirrored(deps, at, reference))
     return { reference, record: null, verdict: 'young', discrepancies: [] }
-  const payments = await readPayments(ctx.db.schema, ctx.db, at.sourceId, [reference.id])
+  const payments = await readPayments(deps.db.schema, deps.db, at.sourceId, [reference.id])
   const discrepancies = [...payments.values()]
     .filter(({ applied, amount }) => applied && amount > 0n)
     .map((payment) => withoutRecord(at, { ...payment, sourceId: at.sourceId }, reference))
@@ -218,9 +213,9 @@ export async function judgeFetched(
   return { reference, record: null, verdict, discrepancies }
 }
 
-/** Whether a mirror follows the record, and knows it still. */
-async function isFollowed(
-  { db }: CompareContext,
+/** Whether a mirror follows the record and has not yet applied its deletion. */
+async function isMirrored(
+  { db }: CompareDeps,
   { sourceId }: AccountSource,
   { kind, id }: RecordReference,
 ): Promise<boolean> {

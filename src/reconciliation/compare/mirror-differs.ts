@@ -1,14 +1,12 @@
-/** The finding of a mirrored object that is otherwise at the provider than its order has it. Pure. */
+/** The finding for a mirrored object that differs from its order. */
 import { finding } from '../../workflow/finding-kinds.ts'
 import type { ProviderRecord } from '../../workflow/records.ts'
-import type { AccountSource } from '../id-set.ts'
-import { wouldTell } from './judge-facts.ts'
-import type { Discrepancy, PreviewOutcome } from '../ports.ts'
+import { wouldChange } from './judge-facts.ts'
+import type { Discrepancy } from '../findings/discrepancy.ts'
+import type { PreviewOutcome } from '../preview/preview.ts'
+import type { AccountSource } from '../provider/sources.ts'
 
-/**
- * Null where the record fits its order, or says nothing of it. It is a lag: a look is what ends it, and what it
- * is about stays the same however often the two differ.
- */
+/** Null if they agree. The next fetch resolves the finding, and a later difference reopens the same one. */
 export function mirrorDiffers(
   at: AccountSource,
   { kind, id, account }: ProviderRecord,
@@ -16,7 +14,7 @@ export function mirrorDiffers(
 ): Discrepancy | null {
   const { look, outcome, orderId } = preview
   if (look?.isSeen !== true || outcome === null || orderId === null) return null
-  if (outcome.kind === 'contradicted' || !wouldTell(preview)) return null
+  if (outcome.kind === 'contradicted' || !wouldChange(preview)) return null
   const { object } = look
   return {
     draft: finding(
@@ -33,7 +31,6 @@ export function mirrorDiffers(
       },
     ),
     source: at.text,
-    // one that no event has opened yet is opened by the look
     orderId,
     eventKey: null,
     sourceId: at.sourceId,

@@ -1,16 +1,13 @@
-/**
- * Looks at every open finding again that a provider's records can tell about, whatever window it is from:
- * where both sides agree now, it is over.
- */
+/** Checks open findings of any age against the provider's present records. */
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { PaymentFact } from '../../workflow/records.ts'
-import type { AccountSource, CompareContext } from '../id-set.ts'
-import type { Rechecked } from '../findings/write.ts'
 import type { Judge } from './judge.ts'
 import { idsOf } from './judge-facts.ts'
-import { entitlingIn } from './judge-records.ts'
+import { entitlingIn, type CompareDeps } from './judge-records.ts'
 import { openFindings, type OpenFinding } from '../findings/read.ts'
-import type { SeenWindow } from './seen-records.ts'
+import type { SeenRecords } from './seen-records.ts'
+import type { Resolution } from '../findings/discrepancy.ts'
+import type { AccountSource } from '../provider/sources.ts'
 
 /** Kinds that name the record that they compare. */
 const byReference: readonly string[] = [
@@ -24,8 +21,8 @@ const byReference: readonly string[] = [
   'mirror_differs',
 ]
 
-/** Kinds about money that is over once it was given back. */
-const byMoneyBack: readonly string[] = [
+/** Kinds about a payment that should not have been made. */
+const resolvedByRefund: readonly string[] = [
   'paid_twice',
   'underpaid',
   'currency_differs',
@@ -33,58 +30,64 @@ const byMoneyBack: readonly string[] = [
   'overpaid',
 ]
 
-/** What one finding came to: `unknown` where nobody can tell now. */
 export type Verdict = 'agrees' | 'differs' | 'unknown'
 
-const agreed = 'both sides agree'
-const fit = 'the endpoint delivers every handled event type'
-const givenBack = 'the payment was refunded'
-
-/** What {@link recheckSource} has established so far. */
-export interface Rechecks extends Rechecked {
-  readonly agreed: { id: string; because: string }[]
-  readonly differing: string[]
+/** The caller owns these lists, so that it can write them even if a later request fails. */
+export interface Rechecks {
+  readonly resolved: Resolution[]
+  readonly unchanged: string[]
 }
 
-/** Looks again at what this source can tell of. What differs anew is kept by the judge, to be written. */
-export async function recheckSource(
-  ctx: CompareContext,
+type Accounts = ReadonlyMap<number, AccountSource>
+
+/** Checks the accounts' open findings. The judge keeps those that have new evidence. */
+export async function recheckFindings(
+  deps: CompareDeps,
   judge: Judge,
-  asked: { readonly endpoints: boolean; readonly seen: SeenWindow },
-  { agreed: over, differing }: Rechecks,
+  { accounts, seen }: { readonly accounts: Accounts; readonly seen: SeenRecords },
+  { resolved, unchanged }: Rechecks,
 ): Promise<void> {
-  const accounts = new Map((await judge.accounts()).map((at) => [at.sourceId, at]))
-  for await (const page of openFindings(ctx.db, [...byReference, ...byMoneyBack])) {
-    for (const each of page) {
-      const at = accounts.get(each.sourceId ?? 0)
-      if (at === undefined || judge.found.has(each.id)) continue
-      await judge.step(asked.seen, 'finding', each.id, async () => {
-        const verdict = await recheckFinding(ctx, judge, at, each)
-        if (verdict === 'agrees')
-          over.push({ id: each.id, because: byMoneyBack.includes(each.kind) ? givenBack : agreed })
-        // what was found anew is written with what it says now
-        else if (verdict === 'differs' && !judge.found.has(each.id)) differing.push(each.id)
+  for await (const page of openFindings(deps.db, [...byReference, ...resolvedByRefund])) {
+    for (const open of page) {
+      const { id, kind } = open
+      const at = accounts.get(open.sourceId ?? 0)
+      if (at === undefined || judge.found.has(id)) continue
+      await judge.step(seen, 'finding', id, async () => {
+        const verdict = await recheckFinding(deps, judge, at, open)
+        const because = resolvedByRefund.includes(kind)
+          ? 'the payment was refunded'
+          : 'both sides agree'
+        if (verdict === 'agrees') resolved.push({ id, because })
+        else if (verdict === 'differs' && !judge.found.has(id)) unchanged.push(id)
       })
     }
   }
-  if (!asked.endpoints) return
-  for await (const page of openFindings(ctx.db, ['endpoint_unfit']))
-    for (const { id, sourceId } of page)
-      if (accounts.has(sourceId ?? 0) && !judge.found.has(id)) over.push({ id, because: fit })
 }
 
-/** Looks at one finding again. */
+/** Call this only after the endpoints were checked. */
+export async function recheckEndpoints(
+  { db }: CompareDeps,
+  judge: Judge,
+  accounts: Accounts,
+  { resolved }: Rechecks,
+): Promise<void> {
+  const because = 'the endpoint delivers every handled event type'
+  for await (const page of openFindings(db, ['endpoint_unfit']))
+    for (const { id, sourceId } of page)
+      if (accounts.has(sourceId ?? 0) && !judge.found.has(id)) resolved.push({ id, because })
+}
+
 export async function recheckFinding(
-  ctx: CompareContext,
+  deps: CompareDeps,
   judge: Judge,
   at: AccountSource,
   found: OpenFinding,
 ): Promise<Verdict> {
-  if (byMoneyBack.includes(found.kind)) return recheckMoney(ctx, judge, at, found)
+  if (resolvedByRefund.includes(found.kind)) return recheckMoney(deps, judge, at, found)
   if (!byReference.includes(found.kind)) return 'unknown'
   if (found.kind === 'paid_here' && !('payment' in found.evidence))
-    return recheckUnpaid(ctx, judge, at, found)
-  // a refund that deciding refused is no payment that could be asked for instead
+    return recheckUnpaid(deps, judge, at, found)
+  // A refused refund also names a payment, but fetching that payment would prove nothing.
   const payment = found.kind === 'amount_differs' ? textOf(found.evidence['payment']) : null
   const reference =
     found.reference ??
@@ -95,34 +98,34 @@ export async function recheckFinding(
   const { verdict } = await judge.reference(reference)
   if (verdict === 'young') return 'unknown'
   if (judge.found.has(found.id)) return 'differs'
-  // without a record of its own it says what deciding found: only what it is about can be over
+  // A finding without a reference came from a decision, and closes only if the whole record agrees.
   return found.reference !== null || verdict === 'agrees' ? 'agrees' : 'unknown'
 }
 
-/** An order that entitled and that nobody paid for. */
+/** Checks an order that entitled without a payment. */
 async function recheckUnpaid(
-  ctx: CompareContext,
+  deps: CompareDeps,
   judge: Judge,
   at: AccountSource,
   { id, orderId }: OpenFinding,
 ): Promise<Verdict> {
-  const order = await readOrder(ctx, orderId)
+  const order = await readOrder(deps, orderId)
   if (order === undefined) return 'agrees'
   const isPaid = order.payments.some(({ applied }) => applied)
-  if (isPaid || !entitlingIn(ctx.registry.workflows)(order)) return 'agrees'
+  if (isPaid || !entitlingIn(deps.registry.workflows)(order)) return 'agrees'
   const unpaid = { sourceId: at.sourceId, orderId: order.id, state: order.state }
   judge.keep(await judge.unpaidOrder(at, unpaid))
   return judge.found.has(id) ? 'differs' : 'agrees'
 }
 
-/** Money that should not be here: is it gone again, or does it count by now? */
+/** The finding ends when the payment is refunded, or has been applied after all. */
 async function recheckMoney(
-  ctx: CompareContext,
+  deps: CompareDeps,
   judge: Judge,
   at: AccountSource,
   { kind, orderId, evidence }: OpenFinding,
 ): Promise<Verdict> {
-  const order = await readOrder(ctx, orderId)
+  const order = await readOrder(deps, orderId)
   if (kind === 'paid_twice') {
     const named = textOf(evidence['payments'])?.split(', ')
     const applied = (order?.payments ?? []).flatMap(({ id, applied: counts, sourceId }) =>
@@ -142,7 +145,7 @@ async function recheckMoney(
   return fact.amount - fact.refunded <= expected.amount ? 'agrees' : 'differs'
 }
 
-/** At most one of the payments may still be there. */
+/** At most one of the payments may remain unrefunded. */
 async function recheckTwice(
   judge: Judge,
   at: AccountSource,
@@ -173,11 +176,11 @@ async function factOf(
 }
 
 async function readOrder(
-  ctx: CompareContext,
+  deps: CompareDeps,
   orderId: string | null,
 ): Promise<OrderLedger | undefined> {
   if (orderId === null) return undefined
-  const orders = await ctx.db.transaction((tx) => ctx.ledger.readOrders(tx, [orderId]))
+  const orders = await deps.db.transaction((tx) => deps.ledger.readOrders(tx, [orderId]))
   return orders.get(orderId)
 }
 

@@ -1,20 +1,20 @@
-/** What a pass over one source remembers from its pages until it compares. */
+/** What a run remembers of its pages for the comparison. It grows by only a few bytes per matching record. */
 import type { ProviderRecord, RecordReference } from '../../workflow/records.ts'
 import { IdSet } from '../id-set.ts'
-import type { WindowSeen } from '../ports.ts'
 
-/** So many records that disagreed are kept whole: of more, only where they are. */
-const mostWhole = 500
+/** Beyond this many suspects, only their references are kept. */
+const maxWhole = 500
 
-/** A record that disagreed; null: it is to be asked for again. */
+/** A record that differed from the ledger before recovery. If `record` is null, it must be fetched. */
 export interface Suspect {
   readonly reference: RecordReference
   readonly record: ProviderRecord | null
 }
 
-/** The memory of a pass. */
-export class SeenWindow implements WindowSeen {
+export class SeenRecords {
+  /** The payments that the provider confirmed as paid. */
   readonly confirmed: IdSet = new IdSet()
+  /** The comparison's steps whose findings are written. A resumed run skips them. */
   readonly compared: IdSet = new IdSet()
   readonly #suspects = new Map<string, Suspect>()
 
@@ -32,27 +32,24 @@ export class SeenWindow implements WindowSeen {
 
   suspect(record: ProviderRecord): void {
     const reference = referenceOf(record)
-    const isKept = this.#suspects.size < mostWhole
+    const isKept = this.#suspects.size < maxWhole
     this.#suspects.set(referenceKey(reference), { reference, record: isKept ? record : null })
   }
 
-  /** Suspects of one account. */
   suspectsOf(account: string): readonly Suspect[] {
     return [...this.#suspects.values()].filter(({ reference }) => reference.account === account)
   }
 
-  /** The accounts that suspects are of. */
+  /** The accounts that have suspects. */
   accounts(): readonly string[] {
     return [...new Set([...this.#suspects.values()].map(({ reference }) => reference.account))]
   }
 }
 
-/** The record as it is asked for again. */
 export function referenceOf({ kind, id, account }: ProviderRecord): RecordReference {
   return { kind, id, account }
 }
 
-/** A reference as a key of a Map. */
 export function referenceKey({ kind, id, account }: RecordReference): string {
   return JSON.stringify([account, kind, id])
 }

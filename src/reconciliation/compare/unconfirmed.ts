@@ -1,17 +1,14 @@
-/**
- * The other way round: what this database says was paid, and no record of the pass confirmed. Found in one
- * reading through a cursor, whatever the window holds; the provider is asked about it afterwards.
- */
+/** Finds the ledger's payments and entitling orders that no listed record confirmed. */
 import { finding } from '../../workflow/finding-kinds.ts'
 import { formatMoney } from '../../core/money.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { RecordReference } from '../../workflow/records.ts'
-import type { AccountSource, CompareContext } from '../id-set.ts'
-import { entitlingIn } from './judge-records.ts'
-import { readByTime } from '../checks/read-by-time.ts'
-import type { Discrepancy } from '../ports.ts'
+import { entitlingIn, type CompareDeps } from './judge-records.ts'
+import { readByTime } from '../read-by-time.ts'
+import type { Discrepancy } from '../findings/discrepancy.ts'
+import type { AccountSource } from '../provider/sources.ts'
 
-/** A payment that counts here. */
+/** An applied payment. */
 export interface LocalPayment {
   readonly sourceId: number
   readonly id: string
@@ -20,7 +17,7 @@ export interface LocalPayment {
   readonly currency: string
 }
 
-/** An order that entitles without any payment that counts. */
+/** An order that entitles without an applied payment. */
 export interface UnpaidOrder {
   readonly sourceId: number
   readonly orderId: string
@@ -33,10 +30,10 @@ export interface LocalWindow {
   readonly to: Date
 }
 
-/** So many rows are remembered at most: the rest is looked at by the next pass that comes by. */
-const mostKept = 50_000
+/** This bounds the memory of a run. */
+const maxRows = 50_000
 
-/** By time alone: nothing but the block range index may lead to the rows, whatever statistics say. */
+/** `source_id + 0` keeps the planner on the block range index, whatever the statistics are. */
 function paymentsStatement(s: string): string {
   return `select p.source_id, p.payment_id, p.order_id, p.amount, p.currency from ${s}ledger_payments p
     where p.recorded_at >= $2::timestamptz and p.recorded_at < $3::timestamptz
@@ -55,7 +52,7 @@ function unpaidStatement(s: string): string {
       and not exists (select 1 from ${s}ledger_payments p where p.order_id = d.order_id and p.applied offset 0)`
 }
 
-/** Payments recorded in the window that `isConfirmed` does not know. What was adopted is the app's own word. */
+/** Adopted payments are exempt, because only the app vouches for them. */
 export async function unconfirmedPayments(
   db: Database,
   sourceIds: readonly number[],
@@ -78,17 +75,17 @@ export async function unconfirmedPayments(
       currency: row.currency,
     }
     if (!isConfirmed(payment)) found.push(payment)
-    return found.length < mostKept
+    return found.length < maxRows
   })
   return found
 }
 
 /**
- * Orders that were decided in the window into the entitling state that they are in, and that nobody paid for. What
- * a mirror decided is the provider's word already.
+ * Orders that entered their entitling state in the window without a payment. Mirrored orders are exempt,
+ * because their state already came from the provider.
  */
 export async function unpaidOrders(
-  { db, registry }: Pick<CompareContext, 'db' | 'registry'>,
+  { db, registry }: Pick<CompareDeps, 'db' | 'registry'>,
   sourceIds: readonly number[],
   window: LocalWindow,
 ): Promise<UnpaidOrder[]> {
@@ -101,7 +98,7 @@ export async function unpaidOrders(
     window,
     ({ source_id: sourceId, order_id: orderId, state, workflow }) => {
       if (entitlesNow({ workflow, state })) found.push({ sourceId, orderId, state })
-      return found.length < mostKept
+      return found.length < maxRows
     },
   )
   return found

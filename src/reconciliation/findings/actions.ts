@@ -1,19 +1,14 @@
-/**
- * What a person decides about a finding without repairing it: whose it is, and that it is fine as it is. Who and
- * why are recorded in the commit of what it changes.
- */
+/** Assigns and dismisses findings. The audit record commits with the change. */
 import { HookledgerError } from '../../core/errors.ts'
 import { nameFlaw, reasonFlaw } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 
-/** Who and why. */
 export interface FindingActBy {
   readonly reason: string
   readonly actor: string
 }
 
-/** What an act did. */
 export interface FindingActReport {
   readonly findingId: string
   readonly kind: string
@@ -30,7 +25,7 @@ interface Standing {
 }
 
 /**
- * Gives a finding to somebody else.
+ * Changes a finding's owner.
  *
  * @throws HookledgerError HKL_CLI_USAGE for a name or reason that cannot be recorded, HKL_FINDING_UNKNOWN, or
  * HKL_FINDING_NOT_OPEN for one that is closed
@@ -57,8 +52,7 @@ export async function assignFinding(
 }
 
 /**
- * Says that a finding is fine as it is, until a day: what it says now, and nothing else. Other figures open it
- * again, and so does the day.
+ * Dismisses a finding's present evidence until a date. Different evidence reopens it earlier.
  *
  * @throws HookledgerError HKL_FINDING_UNKNOWN, or HKL_FINDING_NOT_OPEN for one that is closed
  */
@@ -84,7 +78,7 @@ export async function dismissFinding(
   })
 }
 
-/** Opens dismissed findings whose day has come; answers how many. They are due as new ones are. */
+/** Reopens the findings whose dismissal has expired, with a new due date, and returns their number. */
 export async function reopenDismissed(
   db: Database,
   dueMs: Readonly<Record<'lag' | 'contradiction', number>>,
@@ -108,7 +102,7 @@ function requireRecordable({ reason, actor }: FindingActBy): void {
   if (ofActor !== null) throw new HookledgerError('HKL_CLI_USAGE', `the actor ${ofActor}`)
 }
 
-/** Locks the row until the act is recorded. */
+/** Locks the row until the action is recorded. */
 async function lockFinding(s: string, tx: Executor, findingId: string): Promise<Standing> {
   const [row] = await tx.query<Standing>({
     text: `select kind, state, owner from ${s}findings where finding_id = $1::uuid for update`,

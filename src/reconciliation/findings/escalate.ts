@@ -1,12 +1,21 @@
 /**
- * Tells of findings that are past their due date: a signal once a step, and one operation a step where somebody
- * is to be told. Step and operation are one commit, so that neither comes without the other, nor twice.
+ * Stage 6: escalates overdue findings. Each step emits a signal, and commits together with its
+ * notification, so that none is lost or sent twice.
  */
-import type { Executor } from '../../postgres/executor.ts'
-import type { CompareContext } from '../id-set.ts'
+import type { Signals } from '../../core/signals.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import type { AppOperation } from '../../workflow/outbox-port.ts'
 
-/** So many are told of in one transaction. */
-const atOnce = 100
+export interface EscalationDeps {
+  readonly db: Database
+  readonly signals: Signals
+  readonly lockTimeoutMs: number
+  /** The destination to notify, and the steps in ascending hours past the due date. */
+  readonly escalation: { readonly to: string; readonly afterHours: readonly number[] } | null
+  readonly addOperation: (tx: Executor, operation: AppOperation) => Promise<'added' | 'existed'>
+}
+
+const batchSize = 100
 
 interface OverdueRow {
   readonly finding_id: string
@@ -20,13 +29,13 @@ interface OverdueRow {
   readonly escalations: number
 }
 
-/** Answers how many were told of. */
-export async function escalateOverdue(ctx: CompareContext): Promise<number> {
-  const { db, signals, escalation } = ctx
+/** Returns the number of findings that were escalated. */
+export async function escalateOverdue(deps: EscalationDeps): Promise<number> {
+  const { db, signals, escalation } = deps
   const afterHours = escalation?.afterHours ?? [0]
-  for (let told = 0; ;) {
-    const rows = await db.transaction((tx) => tell(ctx, tx, afterHours), {
-      setup: `set local lock_timeout = ${ctx.lockTimeoutMs}`,
+  for (let escalated = 0; ;) {
+    const rows = await db.transaction((tx) => escalateBatch(deps, tx, afterHours), {
+      setup: `set local lock_timeout = ${deps.lockTimeoutMs}`,
     })
     for (const row of rows)
       signals.emit('findings.overdue', {
@@ -38,19 +47,19 @@ export async function escalateOverdue(ctx: CompareContext): Promise<number> {
         dueAt: new Date(row.due_at),
         step: row.escalations,
       })
-    told += rows.length
-    if (rows.length < atOnce) return told
+    escalated += rows.length
+    if (rows.length < batchSize) return escalated
   }
 }
 
-async function tell(
-  { db, escalation, addOperation }: CompareContext,
+async function escalateBatch(
+  { db, escalation, addOperation }: EscalationDeps,
   tx: Executor,
   afterHours: readonly number[],
 ): Promise<readonly OverdueRow[]> {
   const rows = await tx.query<OverdueRow>({
     text: overdueSql(db.schema),
-    values: [afterHours, atOnce],
+    values: [afterHours, batchSize],
   })
   if (escalation === null) return rows
   for (const row of rows)
@@ -73,7 +82,7 @@ async function tell(
   return rows
 }
 
-/** A finding that missed several steps is told of once, with the last of them. */
+/** A finding that missed several steps is escalated once, with the last of them. */
 function overdueSql(s: string): string {
   return `with due as materialized (
       select f.finding_id, (select count(*)::integer from unnest($1::double precision[]) as h(hours)

@@ -1,8 +1,7 @@
-/** Findings that are open, as reconciliation looks at them again. */
+/** Reads findings, so that a run can check them again. */
 import type { Database } from '../../postgres/executor.ts'
 import type { RecordReference } from '../../workflow/records.ts'
 
-/** An open finding. */
 export interface OpenFinding {
   readonly id: string
   readonly kind: string
@@ -28,7 +27,6 @@ const columns = (s: string): string => `f.finding_id::text as finding_id, f.kind
   f.event_key::text as event_key, f.reference, f.evidence, coalesce(f.source_id,
     (select e.source_id from ${s}inbox_events e where e.event_key = f.event_key)) as source_id`
 
-/** What is read at once. */
 const pageSize = 500
 
 /** Open findings of these kinds, page by page, by id. */
@@ -51,8 +49,8 @@ export async function* openFindings(
   }
 }
 
-/** One finding, whatever its state; null: there is none. */
-export async function findingOf(
+/** Reads one finding in any state. */
+export async function readFinding(
   db: Pick<Database, 'query' | 'schema'>,
   id: string,
 ): Promise<OpenFinding | null> {

@@ -1,15 +1,15 @@
 /**
- * What waits in the inbox to be decided, and keeps a record from being judged: a backlog of its type, since the
- * record's own event may be in it under another id, or an event of its order that was woken just now.
+ * Undecided events that postpone a record's comparison: a backlog of its type, which may hold the record's
+ * own event under another id, or an event of its order that was just woken.
  */
 import type { Database, Executor } from '../../postgres/executor.ts'
 
-/** What has waited on the ready list for longer than this, in milliseconds, is a backlog. */
+/** Events that have been ready for longer than this are a backlog. */
 const backlogMs = 10_000
 
 /**
- * Whether there is a backlog of type `k.event_type` of source $1. Events that came back to the ready list are
- * none, however long ago they were received: one that a decision woke would keep a whole page from being judged.
+ * Selects the backlog of type `k.event_type` in source $1. Woken events do not count, however old they are:
+ * one of them would postpone a whole page.
  */
 export function backlogSql(s: string): string {
   return `
@@ -20,13 +20,12 @@ export function backlogSql(s: string): string {
     and not exists (select 1 from ${s}inbox_gathers g where g.event_key = r.event_key offset 0)`
 }
 
-/** An order, and the type of an event that a record would put in for it. */
 export interface OrderAndType {
   readonly orderId: string | null
   readonly eventType: string
 }
 
-/** Those of whose order an event of the type was put off before, and is ready to be decided again. */
+/** The entries whose order has a deferred event of that type that is ready again. */
 export async function wokenFor<T extends OrderAndType>(
   { db, tx }: { readonly db: Database; readonly tx: Executor },
   asked: readonly T[],

@@ -1,6 +1,6 @@
 /**
- * Events on their way through a preview. Those of mirrored types are given the record as it is in the place of an
- * answer: it is only a hint, and what follows from it is decided from an answer of its own.
+ * Supplies what previewed events would otherwise fetch or read. A mirror gets the listed record in place
+ * of a response. That is only a hint: the real decision uses a fetch of its own.
  */
 import { customersFor } from '../../engine/customers-for.ts'
 import type { Executor, Database } from '../../postgres/executor.ts'
@@ -16,7 +16,7 @@ import type { Outcome } from '../../workflow/outcome.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
 import { seenAnswer } from '../../workflow/seen-answer.ts'
-import type { ConfiguredSourceLike, PreviewedLook } from '../ports.ts'
+import type { ConfiguredSourceLike } from '../provider/sources.ts'
 
 /** One event of a record. */
 export interface Previewed {
@@ -30,8 +30,10 @@ export interface Previewed {
   orderId: string | null
 }
 
-/** What a mirrored event looks at, with what is known of it. */
-export interface Look extends Omit<PreviewedLook, 'hasNews'>, LookedObject {
+/** The object that a mirrored event would fetch, and its earlier fetches. */
+export interface Look extends LookedObject {
+  readonly isSeen: boolean
+  readonly isKnown: boolean
   readonly knowledge: Knowledge
 }
 
@@ -42,32 +44,30 @@ export interface PreviewedGroup {
   names: ReadonlyMap<string, { readonly orderId: string; readonly workflow: string }>
 }
 
-/** Where it is read. */
-export interface LookContext {
+export interface InputReader {
   readonly tx: Executor
   readonly db: Database
 }
 
-/** The account whose records they are. */
 export interface RecordsOf {
   readonly source: ConfiguredSourceLike
   readonly account: string
 }
 
-/** Finds out what mirrored events look at, gives them their records, and all claims the customers that they name. */
-export async function giveLooks(
-  context: LookContext,
+/** Gives mirrored events their records, and all events the customers that they name. */
+export async function supplyInputs(
+  context: InputReader,
   of: RecordsOf,
   groups: readonly PreviewedGroup[],
 ): Promise<void> {
-  const looks: { readonly each: Previewed; readonly at: ReturnType<typeof lookOf> }[] = []
+  const looks: { readonly each: Previewed; readonly at: ReturnType<typeof objectToFetch> }[] = []
   for (const group of groups) {
     group.resolved = group.resolved.map((claim, index): Resolved => {
       const each = group.events[index]
       if (claim.kind !== 'claim' || each === undefined) return claim
       if (claim.candidate.handler.mirror === undefined) return claim
       try {
-        looks.push({ each, at: lookOf(claim, of, each.record) })
+        looks.push({ each, at: objectToFetch(claim, of, each.record) })
         return claim
       } catch (error) {
         return { kind: 'failed', event: claim.event, error }
@@ -85,12 +85,12 @@ export async function giveLooks(
     each.look = { ...at, knowledge, isKnown: knowledge.answered > 0n }
     each.made = lookEvent(each.made, at, knowledge)
   }
-  for (const group of groups) giveRecords(group)
-  await giveCustomers(context, groups)
+  for (const group of groups) supplyRecords(group)
+  await supplyCustomers(context, groups)
 }
 
-/** What the event of a claim looks at. Throws what the workflow's `object` throws. */
-function lookOf(
+/** Throws what the workflow's `object` function throws. */
+function objectToFetch(
   { candidate, body, orderId, event }: Claim,
   { source: { source }, account }: RecordsOf,
   record: ProviderRecord | null,
@@ -103,7 +103,7 @@ function lookOf(
   return { object, orderId, sourceId: event.sourceId, isSeen }
 }
 
-function giveRecords(group: PreviewedGroup): void {
+function supplyRecords(group: PreviewedGroup): void {
   group.resolved = group.resolved.map((each, index): Resolved => {
     const of = group.events[index]
     if (each.kind !== 'claim' || of?.look?.isSeen !== true || of.record === null) return each
@@ -111,9 +111,9 @@ function giveRecords(group: PreviewedGroup): void {
   })
 }
 
-/** One statement for all of them, and none where no handler names a customer. */
-async function giveCustomers(
-  { db, tx }: LookContext,
+/** Reads all customers in one statement, or in none if no handler names one. */
+async function supplyCustomers(
+  { db, tx }: InputReader,
   groups: readonly PreviewedGroup[],
 ): Promise<void> {
   const claims = groups.flatMap(({ resolved }) =>

@@ -1,6 +1,6 @@
 /**
- * What events made of a provider's records would come to if they were decided now: the same resolving and the
- * same fold as the worker's, on copies of the orders, in a transaction that cannot write.
+ * Shows what events would do if they were decided now. It uses the worker's routing and fold on copies of
+ * the orders, in a read-only transaction.
  */
 import { isBeyond } from '../../engine/batch-judgements.ts'
 import {
@@ -14,23 +14,78 @@ import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { FoldResult } from '../../workflow/fold.ts'
-import type { OrderLedger } from '../../workflow/order.ts'
-import type { PaymentOutcome } from '../../workflow/outcome.ts'
+import type { Name, OrderLedger } from '../../workflow/order.ts'
+import type { Outcome, PaymentOutcome } from '../../workflow/outcome.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { orderlessOutcome, type Orderless } from '../../workflow/orderless-outcome.ts'
-import { knownOutcomes, nothingKnown } from './recorded-outcomes.ts'
-import type { ConfiguredSourceLike, Preview, PreviewOutcome } from '../ports.ts'
-import { giveLooks, type Previewed, type PreviewedGroup } from './inputs.ts'
+import { recordedOutcomes, nothingRecorded } from './recorded-outcomes.ts'
+import { supplyInputs, type Previewed, type PreviewedGroup } from './inputs.ts'
+import { readSourceId, sourceKey, type ConfiguredSourceLike } from '../provider/sources.ts'
 
-/** What previewing needs. */
 export interface PreviewParts extends DecideContext {
   readonly db: Database
 }
 
-/** Reads see one moment, and nothing can be written. */
+export interface PreviewOutcome {
+  readonly made: MadeEvent
+  /** Null if `decide` or `order` threw. */
+  readonly outcome: Outcome | null
+  readonly failure: unknown
+  /** The order that the event routes to, which may not exist yet. */
+  readonly orderId: string | null
+  readonly orderExists: boolean
+  /**
+   * For a mirrored type, the object that the event would fetch. The outcome then assumes that the fetch
+   * returns the listed record, and `made` has the id of the next fetch.
+   */
+  readonly look: PreviewedFetch | null
+  /** True if the outcome depends on facts that the handler gathers. */
+  readonly needsFacts: boolean
+  /** Set if the inbox already has an event with this id. */
+  readonly eventKey: bigint | null
+  /** True if the same contradiction, wait, failure or fetch is already recorded under another event. */
+  readonly known: boolean
+  /** True if this event or a related one is still undecided, so the outcome may be out of date. */
+  readonly isPending: boolean
+  /** True if only related events are undecided. They may not cover this one, so it must be read again. */
+  readonly isHeldUp: boolean
+}
+
+interface PreviewedFetch {
+  readonly object: Name
+  /** True if the event was made from this very object, so that its content is known. */
+  readonly isSeen: boolean
+  /** True if the object was ever fetched. */
+  readonly isKnown: boolean
+  /** True if the fetch would open or close a finding, even if the order stays the same. */
+  readonly hasNews: boolean
+}
+
+export interface Preview {
+  /** Previews the events of one record, folded together. */
+  preview(
+    source: ConfiguredSourceLike,
+    account: string,
+    events: readonly MadeEvent[],
+  ): Promise<readonly PreviewOutcome[]>
+  /** Previews many records independently, in a few queries. Mirrors use `madeOf` as their response. */
+  previewEach(
+    source: ConfiguredSourceLike,
+    account: string,
+    records: readonly (readonly MadeEvent[])[],
+    madeOf?: readonly ProviderRecord[],
+  ): Promise<readonly (readonly PreviewOutcome[])[]>
+  /** The payments that these events would record if their orders were empty. */
+  paymentsNamed(
+    source: ConfiguredSourceLike,
+    account: string,
+    events: readonly MadeEvent[],
+  ): Promise<readonly PaymentOutcome[]>
+}
+
+/** One snapshot, read by key. */
 export const readOnlySetup: string = `set transaction isolation level repeatable read read only; ${keyedPlans}`
 
-/** Creates the preview of a configuration. */
 export function createPreview(parts: PreviewParts): Preview {
   const previewEach: Preview['previewEach'] = async (source, account, records, madeOf) => {
     if (records.every((events) => events.length === 0)) return records.map(() => [])
@@ -74,29 +129,32 @@ class PreviewRun {
     const sourceId = await this.#sourceId()
     const groups = await this.#route(sourceId, records, madeOf)
     const orders = await ledger.readOrders(this.#tx, groups.flatMap(claimedOrders))
-    await giveLooks({ tx: this.#tx, db }, { source: this.#source, account: this.#account }, groups)
+    await supplyInputs(
+      { tx: this.#tx, db },
+      { source: this.#source, account: this.#account },
+      groups,
+    )
     await this.#fold(groups, orders)
     const all = groups.flatMap(({ events }) => events)
     const findingId = ledger.findingId.bind(ledger)
-    const known = await knownOutcomes(
-      { db, tx: this.#tx, sourceId, sourceText: this.#sourceText(), findingId },
+    const known = await recordedOutcomes(
+      { db, tx: this.#tx, sourceId, sourceText: sourceKey(this.#source, this.#account), findingId },
       all,
       orders,
     )
     let at = 0
     return groups.map(({ events }) =>
       events.map((each) => {
-        const { eventKey, isKnown, isPending, isHeldUp, hasNews } = known[at++] ?? nothingKnown
+        const { eventKey, isKnown, isPending, isHeldUp, hasNews } = known[at++] ?? nothingRecorded
         const { made, outcome, failure, orderId, needsFacts } = each
         const orderExists = orderId !== null && orders.has(orderId)
         const look = each.look === null ? null : { ...each.look, hasNews }
-        const told = { made, outcome, failure, orderId, orderExists, look, needsFacts, eventKey }
-        return { ...told, known: isKnown, isPending, isHeldUp }
+        const result = { made, outcome, failure, orderId, orderExists, look, needsFacts, eventKey }
+        return { ...result, known: isKnown, isPending, isHeldUp }
       }),
     )
   }
 
-  /** What the events would record as payments if nothing of their orders were recorded yet. */
   async named(events: readonly MadeEvent[]): Promise<PaymentOutcome[]> {
     const groups = await this.#route(await this.#sourceId(), [events], [])
     const orders = await this.#parts.ledger.readOrders(this.#tx, groups.flatMap(claimedOrders))
@@ -112,20 +170,8 @@ class PreviewRun {
     return groups.flatMap((group) => group.events).flatMap(({ outcome }) => outcome?.payment ?? [])
   }
 
-  #sourceText(): string {
-    const { source, environment } = this.#source
-    return `${source.provider}:${this.#account}:${environment}`
-  }
-
-  /** A source that nothing ever came from has no number, and so no names and no payments. */
-  async #sourceId(): Promise<number> {
-    const { source, environment } = this.#source
-    const [row] = await this.#tx.query<{ source_id: number }>({
-      text: `select source_id from ${this.#parts.db.schema}sources
-        where provider = $1 and provider_account = $2 and environment = $3`,
-      values: [source.provider, this.#account, environment],
-    })
-    return row?.source_id ?? -1
+  #sourceId(): Promise<number> {
+    return readSourceId(this.#tx, this.#parts.db.schema, this.#source, this.#account)
   }
 
   #previewed(made: MadeEvent, sourceId: number, record: ProviderRecord | null): Previewed {
@@ -147,7 +193,7 @@ class PreviewRun {
     return { made, event, record, ...undecided }
   }
 
-  /** Events of one record may teach each other names, as those of one batch do. */
+  /** The events of one record are routed as a batch, so one can find its order by a name that another adds. */
   async #route(
     sourceId: number,
     records: readonly (readonly MadeEvent[])[],

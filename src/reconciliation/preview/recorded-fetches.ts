@@ -1,15 +1,12 @@
-/**
- * What is known here of a look that a record suggests: whether it was done because of that very record already,
- * and whether it would tell anything although its order stays as it is.
- */
+/** Whether a fetch that a listed record suggests could show anything new. */
 import type { Executor } from '../../postgres/executor.ts'
 import { isToldAlready } from '../../inbox/look-events.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { ProviderRecord } from '../../workflow/records.ts'
 import type { Previewed } from './inputs.ts'
 
-/** Looking again would say nothing new: it was done because of this very record, or of nothing that is seen here. */
-export function isLookKnown({ made, look }: Pick<Previewed, 'made' | 'look'>): boolean {
+/** True if this version of the record already led to a fetch, or if an unlisted object was fetched before. */
+export function isFetchRedundant({ made, look }: Pick<Previewed, 'made' | 'look'>): boolean {
   if (look === null) return false
   return look.isSeen ? isToldAlready(made, look.knowledge) : look.isKnown
 }
@@ -26,14 +23,13 @@ export function knowsRecord(
   )
 }
 
-/** Looks that leave their order as it is. */
-export function stillLooks<T extends Pick<Previewed, 'look' | 'outcome'>>(
-  asked: readonly T[],
+/** The fetches that would leave their order as it is. */
+export function unchangingFetches<T extends Pick<Previewed, 'look' | 'outcome'>>(
+  events: readonly T[],
 ): T[] {
-  return asked.filter(({ look, outcome }) => look !== null && outcome?.kind === 'absorbed')
+  return events.filter(({ look, outcome }) => look !== null && outcome?.kind === 'absorbed')
 }
 
-/** Where findings are read. */
 export interface FindingsContext {
   readonly tx: Executor
   readonly schema: string
@@ -41,12 +37,12 @@ export interface FindingsContext {
   readonly findingId: (kind: string, source: string, about: string) => string
 }
 
-/** Those of these looks that would end a finding about their order which is open. */
-export async function settlingLooks<T extends Pick<Previewed, 'orderId' | 'outcome'>>(
+/** The fetches that would close an open finding of their order. */
+export async function resolvingFetches<T extends Pick<Previewed, 'orderId' | 'outcome'>>(
   { tx, schema, sourceText, findingId }: FindingsContext,
-  looks: readonly T[],
+  fetches: readonly T[],
 ): Promise<ReadonlySet<T>> {
-  const settling = looks.flatMap((each) =>
+  const settling = fetches.flatMap((each) =>
     (each.outcome?.settles ?? []).map((kind) => ({ each, kind })),
   )
   if (settling.length === 0) return new Set()

@@ -1,18 +1,22 @@
 /**
- * Whether what a preview says is known here already, so that it need not be put into the inbox: the event is
- * there under its id, the same contradiction is recorded, or an event of the same type waits for the same.
+ * Whether a previewed outcome is already recorded, so that its event need not be inserted: the event itself
+ * is stored, the same contradiction is recorded, or an event of its type waits for the same thing.
  */
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { toJson } from '../../core/json.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
-import { isLookKnown, knowsRecord, settlingLooks, stillLooks } from './recorded-fetches.ts'
+import {
+  isFetchRedundant,
+  knowsRecord,
+  resolvingFetches,
+  unchangingFetches,
+} from './recorded-fetches.ts'
 import type { Previewed } from './inputs.ts'
 import { backlogSql, wokenFor, type OrderAndType } from './backlog.ts'
 
-/** Where to look. */
-export interface KnownContext {
+export interface OutcomeReader {
   readonly db: Database
   readonly tx: Executor
   readonly sourceId: number
@@ -20,20 +24,16 @@ export interface KnownContext {
   readonly findingId: (kind: string, source: string, about: string) => string
 }
 
-/** What is known of a previewed event. */
-export interface KnownOutcome {
+/** The fields mean the same as in `PreviewOutcome`. */
+export interface RecordedOutcome {
   readonly eventKey: bigint | null
   readonly isKnown: boolean
-  /** It, or older ones of its type, are in the inbox and not decided yet: what it comes to cannot be told now. */
   readonly isPending: boolean
-  /** So, since others of its type or order wait: whatever it says is not in the inbox by itself. */
   readonly isHeldUp: boolean
-  /** Of a look that leaves the order as it is: whether a finding would be made or closed. */
   readonly hasNews: boolean
 }
 
-/** Of what nothing is known. */
-export const nothingKnown: KnownOutcome = Object.freeze({
+export const nothingRecorded: RecordedOutcome = Object.freeze({
   eventKey: null,
   isKnown: false,
   isPending: false,
@@ -41,25 +41,25 @@ export const nothingKnown: KnownOutcome = Object.freeze({
   hasNews: false,
 })
 
-type Asked = Omit<Previewed, 'event'>
+type Candidate = Omit<Previewed, 'event'>
 
-/** In the order in which they were asked. */
-export async function knownOutcomes(
-  context: KnownContext,
-  asked: readonly Asked[],
+/** Returns one result per event, in the same order. */
+export async function recordedOutcomes(
+  context: OutcomeReader,
+  events: readonly Candidate[],
   orders: ReadonlyMap<string, OrderLedger>,
-): Promise<readonly KnownOutcome[]> {
-  const keys = await eventKeys(context, asked)
-  const contradictions = await knownContradictions(context, asked, orders)
-  const waits = await knownWaits(context, asked)
-  const failed = await typesIn(context, asked.filter(isFailure), failedSql)
-  const pending = await typesIn(context, asked.filter(isChanging), backlogSql)
-  const woken = await wokenFor(context, asked.filter(isChanging).map(claimOf))
+): Promise<readonly RecordedOutcome[]> {
+  const keys = await eventKeys(context, events)
+  const contradictions = await knownContradictions(context, events, orders)
+  const waits = await knownWaits(context, events)
+  const failed = await typesIn(context, events.filter(isFailure), failedSql)
+  const pending = await typesIn(context, events.filter(isChanging), backlogSql)
+  const woken = await wokenFor(context, events.filter(isChanging).map(claimOf))
   const wokenEvents = new Set([...woken].map(({ each }) => each))
   const undecided = await undecidedKeys(context, [...keys.values()])
   const refused = await contradictedKeys(context, [...keys.values()])
-  const news = await lookNews(context, asked)
-  return asked.map((each) => {
+  const news = await fetchesWithNews(context, events)
+  return events.map((each) => {
     const eventKey = keys.get(each.made.eventId) ?? null
     const { eventType } = each.made
     const isHeldUp = isChanging(each) && (pending.has(eventType) || wokenEvents.has(each))
@@ -69,7 +69,7 @@ export async function knownOutcomes(
         contradictions.has(each) ||
         waits.has(each) ||
         (isFailure(each) && failed.has(eventType)) ||
-        isLookKnown(each) ||
+        isFetchRedundant(each) ||
         (each.needsFacts && knowsRecord(orders.get(each.orderId ?? ''), each.record)) ||
         (each.outcome?.kind === 'contradicted' && eventKey !== null && refused.has(eventKey)),
       isPending:
@@ -82,56 +82,56 @@ export async function knownOutcomes(
   })
 }
 
-/** Looks that leave their order as it is, and yet would make a finding that is not here, or end one that is open. */
-async function lookNews(
-  context: KnownContext,
-  asked: readonly Asked[],
-): Promise<ReadonlySet<Asked>> {
-  const still = stillLooks(asked)
+/** The fetches that would leave their order as it is, but open or close a finding. */
+async function fetchesWithNews(
+  context: OutcomeReader,
+  events: readonly Candidate[],
+): Promise<ReadonlySet<Candidate>> {
+  const still = unchangingFetches(events)
   const flagging = still.filter(({ outcome }) => (outcome?.findings.length ?? 0) > 0)
   const flagged = await sameFindings(context, flagging)
-  const settling = await settlingLooks({ ...context, schema: context.db.schema }, still)
+  const settling = await resolvingFetches({ ...context, schema: context.db.schema }, still)
   return new Set([...flagging.filter((each) => !flagged.has(each)), ...settling])
 }
 
-function isFailure({ outcome, failure }: Asked): boolean {
+function isFailure({ outcome, failure }: Candidate): boolean {
   return outcome === null && failure !== null
 }
 
-function claimOf(each: Asked): OrderAndType & { readonly each: Asked } {
+function claimOf(each: Candidate): OrderAndType & { readonly each: Candidate } {
   return { each, orderId: each.orderId, eventType: each.made.eventType }
 }
 
-function isChanging({ outcome }: Asked): boolean {
+function isChanging({ outcome }: Candidate): boolean {
   return (
     outcome !== null && ['fulfilled', 'moved', 'reversed', 'contradicted'].includes(outcome.kind)
   )
 }
 
-/** What throws here threw there: the event is tried again, or dead with a finding. */
+/** An event of this type has already failed. It is being retried, or is dead with a finding. */
 const failedSql = (s: string): string => `
   select 1 from ${s}inbox_events e join (
     select event_key from ${s}inbox_dead union all select event_key from ${s}inbox_delayed
     union all select event_key from ${s}inbox_suspects) u on u.event_key = e.event_key
   where e.source_id = $1 and e.event_type = k.event_type`
 
-/** The types of which such an event is in the inbox. */
+/** The event types for which `sql` finds a row. */
 async function typesIn(
-  { db, tx, sourceId }: KnownContext,
-  asked: readonly Asked[],
+  { db, tx, sourceId }: OutcomeReader,
+  events: readonly Candidate[],
   sql: (schema: string) => string,
 ): Promise<ReadonlySet<string>> {
-  if (asked.length === 0) return new Set()
+  if (events.length === 0) return new Set()
   const rows = await tx.query<{ event_type: string }>({
     text: `select k.event_type from unnest($2::text[]) as k(event_type) where exists (${sql(db.schema)} offset 0)`,
     repeated: true,
-    values: [sourceId, [...new Set(asked.map(({ made }) => made.eventType))]],
+    values: [sourceId, [...new Set(events.map(({ made }) => made.eventType))]],
   })
   return new Set(rows.map((row) => row.event_type))
 }
 
 async function undecidedKeys(
-  { db, tx }: KnownContext,
+  { db, tx }: OutcomeReader,
   keys: readonly bigint[],
 ): Promise<ReadonlySet<bigint>> {
   if (keys.length === 0) return new Set()
@@ -149,22 +149,22 @@ async function undecidedKeys(
 }
 
 async function eventKeys(
-  { db, tx, sourceId }: KnownContext,
-  asked: readonly Asked[],
+  { db, tx, sourceId }: OutcomeReader,
+  events: readonly Candidate[],
 ): Promise<ReadonlyMap<string, bigint>> {
   const rows = await tx.query<{ event_id: string; event_key: string }>({
     text: `select e.event_id, e.event_key::text as event_key from unnest($2::text[]) as k(id)
       cross join lateral (select i.event_id, i.event_key from ${db.schema}inbox_events i
         where i.source_id = $1 and i.event_id = k.id collate "C" offset 0) e`,
     repeated: true,
-    values: [sourceId, [...new Set(asked.map(({ made }) => made.eventId))]],
+    values: [sourceId, [...new Set(events.map(({ made }) => made.eventId))]],
   })
   return new Map(rows.map((row) => [row.event_id, BigInt(row.event_key)]))
 }
 
-/** Events that ended in a contradiction, whatever it said then. */
+/** The events whose final decision is a contradiction. */
 async function contradictedKeys(
-  { db, tx }: KnownContext,
+  { db, tx }: OutcomeReader,
   keys: readonly bigint[],
 ): Promise<ReadonlySet<bigint>> {
   if (keys.length === 0) return new Set()
@@ -179,12 +179,12 @@ async function contradictedKeys(
 }
 
 async function knownContradictions(
-  context: KnownContext,
-  asked: readonly Asked[],
+  context: OutcomeReader,
+  events: readonly Candidate[],
   orders: ReadonlyMap<string, OrderLedger>,
-): Promise<ReadonlySet<Asked>> {
-  const known = new Set<Asked>()
-  const open = asked.filter((each) => {
+): Promise<ReadonlySet<Candidate>> {
+  const known = new Set<Candidate>()
+  const open = events.filter((each) => {
     const { outcome } = each
     if (outcome?.kind !== 'contradicted') return false
     if (!isPaymentKept(context, outcome, orders)) return true
@@ -200,7 +200,7 @@ async function knownContradictions(
 
 /** The payment of a contradicted decision is kept, as not applied. */
 function isPaymentKept(
-  { sourceId }: KnownContext,
+  { sourceId }: OutcomeReader,
   outcome: Outcome,
   orders: ReadonlyMap<string, OrderLedger>,
 ): boolean {
@@ -213,10 +213,10 @@ function isPaymentKept(
 }
 
 async function sameDecisions(
-  { db, tx }: KnownContext,
-  asked: readonly Asked[],
-): Promise<ReadonlySet<Asked>> {
-  const withOrder = asked.filter(({ outcome }) => outcome?.orderId != null)
+  { db, tx }: OutcomeReader,
+  events: readonly Candidate[],
+): Promise<ReadonlySet<Candidate>> {
+  const withOrder = events.filter(({ outcome }) => outcome?.orderId != null)
   if (withOrder.length === 0) return new Set()
   const rows = await tx.query<{ position: number }>({
     text: `select k.position::integer as position
@@ -232,12 +232,12 @@ async function sameDecisions(
   return new Set(rows.flatMap(({ position }) => withOrder[position - 1] ?? []))
 }
 
-/** Findings about a payment have its id; those about an event are told by what they say. */
+/** A finding about an event has that event in its id, so it is also matched by its evidence. */
 async function sameFindings(
-  { db, tx, sourceText, findingId }: KnownContext,
-  asked: readonly Asked[],
-): Promise<ReadonlySet<Asked>> {
-  const drafts = asked.flatMap((each) =>
+  { db, tx, sourceText, findingId }: OutcomeReader,
+  events: readonly Candidate[],
+): Promise<ReadonlySet<Candidate>> {
+  const drafts = events.flatMap((each) =>
     (each.outcome?.findings ?? []).map((draft) => ({ each, draft })),
   )
   if (drafts.length === 0) return new Set()
@@ -261,10 +261,10 @@ async function sameFindings(
 }
 
 async function knownWaits(
-  { db, tx, sourceId }: KnownContext,
-  asked: readonly Asked[],
-): Promise<ReadonlySet<Asked>> {
-  const waits = asked.flatMap((each) => {
+  { db, tx, sourceId }: OutcomeReader,
+  events: readonly Candidate[],
+): Promise<ReadonlySet<Candidate>> {
+  const waits = events.flatMap((each) => {
     const { outcome } = each
     if (outcome?.kind !== 'deferred' || outcome.wait === null) return []
     const names = outcome.wait.names.map(({ kind, value }) => ({ each, kind, sourceId, value }))

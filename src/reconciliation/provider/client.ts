@@ -1,58 +1,71 @@
-/**
- * Asks a provider: never faster than its rate, never more than the budget of a pass, and again after a
- * pause where it said that it is not available. What it cannot mend it lets through.
- */
+/** Calls a provider's API within a rate limit and a request budget, and retries while it is unavailable. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { backoffMs } from '../../core/backoff.ts'
-import { RecordsError } from '../../workflow/records.ts'
-import { BudgetSpent, type ApiSource, type ProviderClient } from '../pass-context.ts'
-import { OutOfTime } from '../schedule/continuation.ts'
+import {
+  RecordsError,
+  type ProviderRecord,
+  type RecordPage,
+  type RecordQuery,
+  type RecordReference,
+} from '../../workflow/records.ts'
+import type { ApiSource } from './sources.ts'
 
-/** How a source is asked. */
-export interface AskerOptions {
+/** Each method rejects with RecordsError, {@link BudgetSpent} or the reason of the abort signal. */
+export interface ProviderClient {
+  list(query: Omit<RecordQuery, 'signal'>): Promise<RecordPage>
+  fetch(reference: RecordReference): Promise<ProviderRecord | null>
+  /** Rejects with KeyRefused for a key of another environment or account. */
+  checkKey(mayRead: boolean): Promise<void>
+  accounts(): Promise<readonly string[]>
+  /** Requests so far, including retries. */
+  readonly calls: number
+}
+
+export interface ProviderClientOptions {
   readonly callsPerSecond: number
-  /** Calls of one pass. Lists may use four fifths of them: what is found must be asked for by reference. */
+  /** The most requests that this client makes. */
   readonly budget: number
-  /** Ends waiting and asking. */
   readonly signal: AbortSignal
   /** When to stop listing, by `performance.now()`. */
   readonly listUntil?: number | undefined
 }
 
-/** A call that the provider could not answer is made so many times in all. */
-const tries = 5
-/** What of the budget lists may use. */
-const listsShare = 0.8
-/** Each run can add a slice to the window, so it must read more than one page to ever finish. */
-const fewestPages = 2
-const firstPauseMs = 500
-const longestPauseMs = 30_000
-/** A provider that asks to be left alone for longer ends the pass; the next one asks again. */
-const patienceMs = 60_000
+/** The run has used up its requests or its time. The next run continues. */
+export class BudgetSpent extends Error {}
 
-/** An asker of one source for one pass. */
-export function createProviderClient(source: ApiSource, options: AskerOptions): ProviderClient {
+/** The error of a run that ended only because its time was up. */
+export const outOfTime = 'the time budget ran out: the next run continues from here'
+
+const maxAttempts = 5
+/** The rest of the budget is kept for fetching the records that the lists show to differ. */
+const listShare = 0.8
+/** Each run can add a slice to the window, so it must read more than one page to ever finish. */
+const minPages = 2
+const backoff = { firstMs: 500, maxMs: 30_000 }
+/** A longer Retry-After ends the run instead. */
+const maxRetryAfterMs = 60_000
+
+export function createProviderClient(
+  source: ApiSource,
+  { callsPerSecond, budget, signal, listUntil = Infinity }: ProviderClientOptions,
+): ProviderClient {
   const { records } = source.source
-  const { signal } = options
-  const pace = createPace(options.callsPerSecond)
+  const throttle = createThrottle(callsPerSecond, signal)
   let calls = 0
   let pages = 0
 
-  const once = async <T>(ask: () => Promise<T>, share: number): Promise<T> => {
-    if (calls >= options.budget * share) throw new BudgetSpent(spent(options.budget))
-    calls++
-    await pace.turn(signal)
-    return ask()
-  }
-  const ask = async <T>(call: () => Promise<T>, share = 1): Promise<T> => {
-    for (let failures = 1; ; failures++) {
+  async function request<T>(call: () => Promise<T>, share = 1): Promise<T> {
+    for (let attempts = 1; ; attempts++) {
       try {
-        return await once(call, share)
+        if (calls >= budget * share) throw budgetSpent(budget)
+        calls++
+        await throttle()
+        return await call()
       } catch (error) {
         signal.throwIfAborted()
-        const waitMs = pauseMs(error, failures)
-        if (waitMs === null) throw error
-        await sleep(waitMs, undefined, { signal })
+        const delayMs = retryDelayMs(error, attempts)
+        if (delayMs === null) throw error
+        await sleep(delayMs, undefined, { signal })
       }
     }
   }
@@ -61,61 +74,47 @@ export function createProviderClient(source: ApiSource, options: AskerOptions): 
       return calls
     },
     async list(query) {
-      if (pages++ >= fewestPages && performance.now() >= (options.listUntil ?? Infinity))
-        throw new OutOfTime()
-      return ask(() => records.list({ ...query, signal }), listsShare)
+      if (pages++ >= minPages && performance.now() >= listUntil) throw new BudgetSpent(outOfTime)
+      return request(() => records.list({ ...query, signal }), listShare)
     },
-    fetch: (reference) => ask(() => records.fetch(reference, signal)),
+    fetch: (reference) => request(() => records.fetch(reference, signal)),
     async checkKey(mayRead) {
-      await ask(async () =>
-        records.checkKey?.({ environment: source.environment, mayRead, signal }),
-      )
-      // at most one read in the life of a process
+      const { environment } = source
+      await request(async () => records.checkKey?.({ environment, mayRead, signal }))
+      // The check makes at most one request in the life of a process, so it is not counted.
       calls--
     },
     async accounts() {
-      const accounts = await ask(() => records.accounts(source.account, signal))
-      // a source of its own account alone knows that without asking anybody
+      const accounts = await request(() => records.accounts(source.account, signal))
+      // A source with a single account knows it without a request.
       if (accounts.length < 2) calls--
       return accounts
     },
-    async endpoints() {
-      const { endpoints } = records
-      return endpoints === undefined ? undefined : ask(() => endpoints(source.account, signal))
-    },
   }
 }
 
-/** How long to wait before the next try; null: this failure is not mended by one. */
-function pauseMs(error: unknown, failures: number): number | null {
+/** Null if the request must not be retried. */
+function retryDelayMs(error: unknown, attempts: number): number | null {
   if (!(error instanceof RecordsError) || error.trouble !== 'unavailable') return null
-  if (failures >= tries) return null
-  const ownMs = backoffMs(failures, Math.random(), {
-    firstMs: firstPauseMs,
-    maxMs: longestPauseMs,
-  })
-  const askedMs = error.retryAfterMs ?? 0
-  return askedMs > patienceMs ? null : Math.max(ownMs, askedMs)
+  const retryAfterMs = error.retryAfterMs ?? 0
+  if (attempts >= maxAttempts || retryAfterMs > maxRetryAfterMs) return null
+  return Math.max(backoffMs(attempts, Math.random(), backoff), retryAfterMs)
 }
 
-function spent(budget: number): string {
-  return `the limit of ${budget} calls was reached: the next run continues from here (reconcile.callsPerPass)`
+function budgetSpent(budget: number): BudgetSpent {
+  return new BudgetSpent(
+    `the limit of ${budget} calls was reached: the next run continues from here (reconcile.callsPerPass)`,
+  )
 }
 
-/** Keeps calls apart: each takes the next free moment, and what was not used is not saved up. */
-function createPace(perSecond: number): { turn(signal: AbortSignal): Promise<void> } {
-  const gapMs = 1000 / perSecond
+/** Spaces requests evenly. Idle time does not earn a burst. */
+function createThrottle(perSecond: number, signal: AbortSignal): () => Promise<void> {
   let freeAt = 0
-  return {
-    async turn(signal) {
-      const now = performance.now()
-      const at = Math.max(now, freeAt)
-      freeAt = at + gapMs
-      // a timer is no finer than a millisecond, and a call that comes half a gap early does no harm
-      if (at - now >= 1) await sleep(at - now, undefined, { signal })
-    },
+  return async () => {
+    const now = performance.now()
+    const at = Math.max(now, freeAt)
+    freeAt = at + 1000 / perSecond
+    // Timers cannot wait for less than a millisecond.
+    if (at - now >= 1) await sleep(at - now, undefined, { signal })
   }
 }
-
-export type { ProviderClient }
-export { BudgetSpent }

@@ -1,30 +1,32 @@
 /** Findings about a source's API key. Each closes when the step that was refused succeeds again. */
+import type { Database } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import type { KeyRefused } from '../../workflow/records.ts'
-import { writeFindings } from '../findings/write.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import { openFindings, type OpenFinding } from '../findings/read.ts'
-import type { PassContext } from '../pass-context.ts'
-import type { Discrepancy } from '../ports.ts'
+import type { FindingsWriter, WrittenFindings } from '../findings/write.ts'
 
 /** The step of a finding about the key as a whole. */
 export const everyRequest: string = 'every request'
 
 /** Collects the refusals of one run over one source. */
 export class KeyFindings {
-  readonly #context: PassContext
+  readonly #db: Database
+  readonly #findings: FindingsWriter
   readonly #source: string
   readonly #found = new Map<string, Discrepancy>()
   readonly #succeeded = new Set<unknown>()
 
-  constructor(context: PassContext, source: string) {
-    this.#context = context
+  constructor(db: Database, findings: FindingsWriter, source: string) {
+    this.#db = db
+    this.#findings = findings
     this.#source = source
   }
 
   /** The findings that earlier runs left open. */
   async open(): Promise<OpenFinding[]> {
     const open: OpenFinding[] = []
-    for await (const page of openFindings(this.#context.db, ['key_refused']))
+    for await (const page of openFindings(this.#db, ['key_refused']))
       open.push(...page.filter(({ evidence }) => evidence['source'] === this.#source))
     return open
   }
@@ -36,24 +38,16 @@ export class KeyFindings {
   /** Steps that have the same fix share a finding. */
   refused(step: string, { scope, fix }: KeyRefused): void {
     const source = this.#source
-    const id = this.#context.findings.id('key_refused', source, fix)
-    if (this.#found.has(id)) return
     const figures = { source, step: scope === 'key' ? everyRequest : step, fix }
-    const draft = finding('key_refused', fix, figures)
-    this.#found.set(id, {
-      draft,
-      source,
-      orderId: null,
-      eventKey: null,
-      sourceId: null,
-      reference: null,
-    })
+    const found = discrepancy(finding('key_refused', fix, figures), { source })
+    const id = this.#findings.idOf(found)
+    if (!this.#found.has(id)) this.#found.set(id, found)
   }
 
-  async write(): Promise<{ readonly opened: number; readonly closed: number }> {
-    const agreed = (await this.open())
+  async write(): Promise<WrittenFindings> {
+    const resolved = (await this.open())
       .filter(({ id, evidence }) => !this.#found.has(id) && this.#succeeded.has(evidence['step']))
       .map(({ id }) => ({ id, because: 'the API key works again' }))
-    return writeFindings(this.#context, [...this.#found.values()], { agreed, differing: [] })
+    return this.#findings.write({ found: [...this.#found.values()], resolved })
   }
 }

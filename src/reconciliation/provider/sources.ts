@@ -1,9 +1,73 @@
-/** The numbers under which accounts of a provider stand in the database, made where they are missing. */
+/** Configured sources, and the rows of their accounts in the `sources` table. */
 import { registerSources } from '../../inbox/source.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
-import type { ConfiguredSourceLike } from '../ports.ts'
+import type { Environment } from '../../workflow/event.ts'
+import type { Records } from '../../workflow/records.ts'
 
-/** Account → its number. */
+/** The part of a configured source that reconciliation uses. */
+export interface ConfiguredSourceLike {
+  readonly name: string
+  readonly account: string
+  readonly environment: Environment
+  readonly source: {
+    readonly provider: string
+    readonly allowsAccount: (account: string) => boolean
+    readonly records?: Records | undefined
+  }
+}
+
+/** A source with API access. */
+export interface ApiSource extends ConfiguredSourceLike {
+  readonly source: ConfiguredSourceLike['source'] & { readonly records: Records }
+}
+
+/** One account of a source. */
+export interface AccountSource {
+  readonly source: ConfiguredSourceLike
+  readonly account: string
+  /** -1 if the account has no row yet. */
+  readonly sourceId: number
+  /** The {@link sourceKey}. */
+  readonly text: string
+}
+
+/** How a finding's id names an account. */
+export function sourceKey({ source, environment }: ConfiguredSourceLike, account: string): string {
+  return `${source.provider}:${account}:${environment}`
+}
+
+const cachedIds = new WeakMap<Database, Map<string, number>>()
+
+/** Rows of `sources` are never changed or deleted, so each id is read once. */
+export async function accountSource(
+  db: Database,
+  source: ConfiguredSourceLike,
+  account: string,
+): Promise<AccountSource> {
+  const text = sourceKey(source, account)
+  const cache = cachedIds.get(db) ?? new Map<string, number>()
+  cachedIds.set(db, cache)
+  const sourceId = cache.get(text) ?? (await readSourceId(db, db.schema, source, account))
+  if (sourceId !== -1) cache.set(text, sourceId)
+  return { source, account, sourceId, text }
+}
+
+/** Returns -1, which matches no order or payment, if the account has no row yet. */
+export async function readSourceId(
+  tx: Pick<Executor, 'query'>,
+  schema: string,
+  { source, environment }: ConfiguredSourceLike,
+  account: string,
+): Promise<number> {
+  const [row] = await tx.query<{ source_id: number }>({
+    text: `select source_id from ${schema}sources
+      where provider = $1 and provider_account = $2 and environment = $3`,
+    values: [source.provider, account, environment],
+  })
+  return row?.source_id ?? -1
+}
+
+/** Maps accounts to source ids, and inserts the rows that are missing. */
 export async function sourceIds(
   db: Database,
   { source: { provider }, environment }: ConfiguredSourceLike,
@@ -33,7 +97,7 @@ async function readIds(
   return new Map(rows.map((row) => [row.account, row.source_id]))
 }
 
-/** The time by which windows are cut: the database's. */
+/** Windows follow the database's clock, which all reconcilers share. */
 export async function databaseNow(tx: Pick<Executor, 'query'>): Promise<Date> {
   const [row] = await tx.query<{ ms: string }>({
     text: `select floor(extract(epoch from clock_timestamp()) * 1000)::bigint::text as ms`,

@@ -4,54 +4,63 @@
  */
 import { readCutover } from '../../billing/context.ts'
 import { findOpening } from '../../billing/openings.ts'
-import type { BillingProvider } from '../../config/billing.ts'
+import type { BillingProvider, ResolvedBilling } from '../../config/billing.ts'
+import type { Database } from '../../postgres/executor.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
-import type { PassContext, SourceRun, WalkTarget } from '../pass-context.ts'
+import type { Preview } from '../preview/preview.ts'
+import type { ApiSource } from '../provider/sources.ts'
+import type { RunOptions } from '../report.ts'
+import type { RecordList } from '../scan/page.ts'
 
-/** Sales whose own event is already in the inbox as handled. A run lists events before objects. */
-const handledSales = new WeakMap<SourceRun, Set<string>>()
+export interface CutoverDeps {
+  readonly db: Database
+  readonly preview: Preview
+  readonly billing: ResolvedBilling | null
+}
 
 /** Returns the `missing` events that may be stored. `listed` is the page of the provider's event list. */
-export async function afterCutover(
-  context: PassContext,
-  run: SourceRun,
-  target: WalkTarget,
+export type CutoverFilter = (
+  list: RecordList,
   missing: readonly MadeEvent[],
-  listed: readonly MadeEvent[] = [],
-): Promise<readonly MadeEvent[]> {
-  const billing = context.billing?.providers.find(({ sources }) =>
-    sources.includes(run.source.name),
-  )
-  if (billing === undefined || target.account !== run.source.account) return missing
-  const saleOf = (event: MadeEvent): string | undefined => openedSale(billing, run, event)
-  const handled = handledSales.get(run) ?? new Set()
-  handledSales.set(run, handled)
-  for (const event of await handledByApp(context, target, listed.filter(saleOf)))
-    handled.add(saleOf(event) ?? '')
+  listed?: readonly MadeEvent[],
+) => Promise<readonly MadeEvent[]>
 
-  const sales = missing.filter(saleOf)
-  if (sales.length === 0) return missing
-  const cutoverMs =
-    run.how === 'range' ? -Infinity : await readCutover(context.db, billing.provider)
-  const earlier = sales.filter(
-    (event) =>
-      handled.has(saleOf(event) ?? '') || (event.occurredAt?.getTime() ?? Infinity) < cutoverMs,
-  )
-  // The app's own workflows still recover their events.
-  const previews = await context.preview.previewEach(
-    run.source,
-    target.account,
-    earlier.map((event) => [event]),
-  )
-  const dropped = earlier.filter(
-    (_, index) => previews[index]?.[0]?.orderId?.startsWith(`${billing.provider}:sale:`) ?? true,
-  )
-  return missing.filter((event) => !dropped.includes(event))
+export function createCutoverFilter(
+  { db, preview, billing: configured }: CutoverDeps,
+  { source, options }: { readonly source: ApiSource; readonly options: RunOptions },
+): CutoverFilter {
+  const billing = configured?.providers.find(({ sources }) => sources.includes(source.name))
+  /** Sales whose own event is already in the inbox as handled. A run lists events before objects. */
+  const handled = new Set<string>()
+  return async (list, missing, listed = []) => {
+    if (billing === undefined || list.account !== source.account) return missing
+    const saleOf = (event: MadeEvent): string | undefined => openedSale(billing, source, event)
+    for (const event of await handledByApp(db, list, listed.filter(saleOf)))
+      handled.add(saleOf(event) ?? '')
+
+    const sales = missing.filter(saleOf)
+    if (sales.length === 0) return missing
+    const cutoverMs = options.how === 'range' ? -Infinity : await readCutover(db, billing.provider)
+    const earlier = sales.filter(
+      (event) =>
+        handled.has(saleOf(event) ?? '') || (event.occurredAt?.getTime() ?? Infinity) < cutoverMs,
+    )
+    // The app's own workflows still recover their events.
+    const previews = await preview.previewEach(
+      source,
+      list.account,
+      earlier.map((event) => [event]),
+    )
+    const dropped = earlier.filter(
+      (_, index) => previews[index]?.[0]?.orderId?.startsWith(`${billing.provider}:sale:`) ?? true,
+    )
+    return missing.filter((event) => !dropped.includes(event))
+  }
 }
 
 function openedSale(
   { adapter, provider }: BillingProvider,
-  { source }: SourceRun,
+  source: ApiSource,
   event: MadeEvent,
 ): string | undefined {
   const { name, account, environment } = source
@@ -64,8 +73,8 @@ function openedSale(
 }
 
 async function handledByApp(
-  { db }: PassContext,
-  { sourceId }: WalkTarget,
+  db: Database,
+  { sourceId }: RecordList,
   events: readonly MadeEvent[],
 ): Promise<MadeEvent[]> {
   if (events.length === 0) return []

@@ -1,60 +1,86 @@
 /**
- * The provider's objects, which tell what events cannot: each is decided on a copy of its order, and what
- * would change something here is put into the inbox as the webhook would have carried it.
+ * Recovers from the provider's lists of objects. Each object is turned into the events that a webhook
+ * would have carried, and only those that would change the ledger are inserted.
  */
-import type { Executor } from '../../postgres/executor.ts'
-import { injectEvents, type NewEvent } from '../../inbox/inject.ts'
-import { afterCutover } from './cutover.ts'
-import { missingEvents } from './missing-events.ts'
-import type { PassContext, SourceRun, WalkTarget } from '../pass-context.ts'
-import type { WindowSeen } from '../ports.ts'
+import { wouldChange } from '../compare/judge-facts.ts'
+import { judgeRecords, type CompareDeps, type JudgedOne } from '../compare/judge-records.ts'
+import { mirrorDiffers } from '../compare/mirror-differs.ts'
+import type { SeenRecords } from '../compare/seen-records.ts'
+import type { Discrepancy } from '../findings/discrepancy.ts'
+import type { PreviewOutcome } from '../preview/preview.ts'
+import { accountSource, type ApiSource } from '../provider/sources.ts'
+import type { PreparePage, RecordList } from '../scan/page.ts'
+import type { CutoverFilter } from './cutover.ts'
+import { eventMissing, type RecoveredEvents } from './recovered-events.ts'
 import { requireStorable } from './storable-event.ts'
-import type { Injections } from './event-pages.ts'
-import type { PreparePage } from '../scan/read-list.ts'
 
-/** What is remembered of the pages until the end of the pass. */
-export interface PageMemory {
-  readonly seen: WindowSeen
+export interface ObjectPagesRun {
+  readonly source: ApiSource
+  /** Receives what the compare stage needs to know about the pages. */
+  readonly seen: SeenRecords
   readonly settledBefore: Date
-  /** A record of this time could not be judged now, and is to be looked at again. */
-  readonly heldUp: (createdAt: Date) => void
 }
 
-/** How the pages of a kind of objects are stored; `seen` remembers what is to be compared later. */
+interface ObjectTarget {
+  readonly recovered: RecoveredEvents
+  readonly afterCutover: CutoverFilter
+  readonly postpone: (createdAt: Date) => void
+}
+
 export function objectPages(
-  context: PassContext,
-  run: SourceRun,
-  target: WalkTarget,
-  injections: Injections,
-  memory: PageMemory,
+  deps: CompareDeps,
+  { source, seen, settledBefore }: ObjectPagesRun,
+  list: RecordList,
+  { recovered, afterCutover, postpone }: ObjectTarget,
 ): PreparePage {
-  const { source } = run
   return async (records) => {
-    const looked = await context.comparison.look(source, target.account, records, memory)
-    for (const { record, isHeldUp } of looked) if (isHeldUp) memory.heldUp(record.createdAt)
-    const absent = looked.flatMap(({ inject }) => inject.map(({ made }) => made))
-    const missing = await afterCutover(context, run, target, absent)
-    missing.forEach(requireStorable)
-    const differs = new Map(looked.flatMap((each) => [...each.differs]))
-    const findings = await missingEvents(context, run, target, missing, differs)
-    let stored: readonly NewEvent[] = []
-    let opened = 0
-    return {
-      async write(tx: Executor) {
-        const events = missing.map((event) => ({ sourceId: target.sourceId, event }))
-        stored = await injectEvents(tx, context.db.schema, events, 'reconciliation')
-        injections.written(stored)
-        opened = await findings.write(tx, stored)
-      },
-      stored() {
-        injections.committed(stored, opened)
-        const injecting = looked.filter(({ inject }) => inject.length > 0).length
-        return {
-          records: records.length,
-          injected: stored.length,
-          known: records.length - injecting,
-        }
-      },
+    const at = await accountSource(deps.db, source, list.account)
+    const absent: PreviewOutcome[] = []
+    const staleMirrors = new Map<string, Discrepancy>()
+    let known = 0
+    for (const judged of await judgeRecords(deps, at, records, settledBefore)) {
+      const { record } = judged
+      const needed = judged.previews.filter((preview) => isNeeded(preview, judged))
+      for (const id of judged.confirmed) seen.confirm(list.account, id)
+      if (judged.discrepancies.length > 0 || needed.length > 0) seen.suspect(record)
+      if (judged.isHeldUp) postpone(record.createdAt)
+      if (needed.length === 0) known++
+      for (const preview of needed) {
+        absent.push(preview)
+        const differs = mirrorDiffers(at, record, preview)
+        if (differs !== null) staleMirrors.set(preview.made.eventId, differs)
+      }
     }
+    const events = await afterCutover(
+      list,
+      absent.map(({ made }) => made),
+    )
+    events.forEach(requireStorable)
+    return recovered.page(list, {
+      events,
+      findingFor: (event) => staleMirrors.get(event.eventId) ?? eventMissing(source, list, event),
+      count: (injected) => ({ records: records.length, injected, known }),
+    })
   }
+}
+
+function isNeeded(preview: PreviewOutcome, { mended }: JudgedOne): boolean {
+  const { eventKey, look, outcome, known, orderExists } = preview
+  if (eventKey !== null) return false
+  if (look !== null) return needsFetch(preview, look.isSeen)
+  if (wouldChange(preview)) return true
+  if (known) return false
+  if (preview.needsFacts) return true
+  if (outcome?.kind === 'deferred') return orderExists
+  // Any decision about the new version of a dead event resolves the dead one.
+  return mended.has(preview.made.eventId) && outcome !== null && outcome.kind !== 'dead'
+}
+
+/** A listed object is only a hint to its mirror, which fetches it if the two may differ. */
+function needsFetch(preview: PreviewOutcome, isSeen: boolean): boolean {
+  const { outcome, known, orderExists } = preview
+  if (known) return false
+  if (!isSeen || wouldChange(preview)) return true
+  // Linking a customer wakes the events that wait for it, but only if they are in the inbox.
+  return outcome?.kind === 'deferred' && (orderExists || (outcome.wait?.customers ?? []).length > 0)
 }

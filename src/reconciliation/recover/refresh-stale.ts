@@ -1,24 +1,45 @@
 /**
- * Lists are cut by when records were made, so that an old object that changes is on none of them. Whatever a
- * mirror follows is looked at again once it was not for long: a few a pass, those first that waited longest.
- * The same is asked for once only, whoever else does it at the same moment, and however often.
+ * Lists are filtered by creation time, so an old object that changes is on none of them. Each run
+ * therefore queues a fetch of the mirrored objects that have gone longest without one. The event's id
+ * follows the object's last response, so concurrent runs queue the same fetch once.
  */
-import type { Executor } from '../../postgres/executor.ts'
+import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { InjectedEvent } from '../../inbox/inject.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
+import type { EventContent } from '../../workflow/event.ts'
 import type { Name } from '../../workflow/order.ts'
 import {
   MalformedRecord,
   type MadeEvent,
   type ProviderRecord,
   type RecordReference,
+  type Records,
 } from '../../workflow/records.ts'
-import { injectEvents, type InjectedEvent } from '../../inbox/inject.ts'
-import type { PassContext, SourceRun } from '../pass-context.ts'
+import type { Workflow } from '../../workflow/workflow.ts'
+import type { Preview } from '../preview/preview.ts'
+import type { ProviderClient } from '../provider/client.ts'
+import type { ApiSource } from '../provider/sources.ts'
+import type { RecoveredEvents } from './recovered-events.ts'
 import { requireStorable } from './storable-event.ts'
-import type { Injections } from './event-pages.ts'
 
-/** So many objects are looked at again in one pass over a source. */
-const mostLooks = 100
+export interface RefreshDeps {
+  readonly db: Database
+  readonly preview: Preview
+  readonly workflows: readonly Workflow[]
+  readonly settings: Pick<ReconcileSettings, 'relookMs'>
+  readonly lockTimeoutMs: number
+  /** Parses a stored response with the inbox's limits. */
+  readonly parse: (bytes: Uint8Array) => EventContent
+}
+
+export interface RefreshRun {
+  readonly source: ApiSource
+  readonly client: ProviderClient
+  readonly now: Date
+}
+
+const maxPerRun = 100
 
 interface Stale {
   readonly orderId: string
@@ -26,11 +47,11 @@ interface Stale {
   readonly account: string
   readonly object: Name
   readonly evidenceId: string | null
-  /** Its order is in a state that nothing follows, or somebody waits for an answer already. */
-  readonly isPassedOver: boolean
+  /** True if the order is in a final state, or a fetch is already pending. */
+  readonly isSkipped: boolean
 }
 
-/** The statement that finds them, exported so that its plan can be asserted. */
+/** Exported so that a test can assert its query plan. */
 export function staleStatement(s: string): string {
   return `select l.order_id, l.source_id, l.kind, l.object_id, l.evidence_id,
       exists (select 1 from unnest($3::text[], $4::text[]) as e(workflow, state)
@@ -40,37 +61,45 @@ export function staleStatement(s: string): string {
     from (select * from ${s}looked_at l
       where l.kind <> 'event' and l.source_id = any ($1::integer[])
         and greatest(l.answered_at, l.checked_at) < now() - $2::bigint * interval '1 millisecond'
-      order by greatest(l.answered_at, l.checked_at) limit ${mostLooks}) l
+      order by greatest(l.answered_at, l.checked_at) limit ${maxPerRun}) l
     left join lateral (select o.order_id, o.workflow, o.state from ${s}orders o where o.order_id = l.order_id offset 0) o on true`
 }
 
-/** Puts the looks in that are due, in one transaction; answers how many. `ids`: account → its number. */
-export async function lookAgain(
-  context: PassContext,
-  run: SourceRun,
+/** Queues the fetches that are due, in one transaction. `ids` maps accounts to source ids. */
+export async function refreshStale(
+  deps: RefreshDeps,
+  run: RefreshRun,
   ids: ReadonlyMap<string, number>,
-  injections: Injections,
-): Promise<number> {
-  const endings = context.endings.filter(({ state }) => state !== 'gone' || !mayReappear(run))
-  const stale = await findStale({ ...context, endings }, ids)
-  if (stale.length === 0) return 0
+  recovered: RecoveredEvents,
+): Promise<void> {
+  const stale = await findStale(deps, run, ids)
+  if (stale.length === 0) return
   const events: InjectedEvent[] = []
   for (const each of stale) {
-    const event = each.isPassedOver ? null : await lookOf(context, run, each)
+    const event = each.isSkipped ? null : await refreshEvent(deps, run, each)
     if (event !== null) events.push({ sourceId: each.sourceId, event })
   }
-  const { db, lockTimeoutMs } = context
-  const stored = await db.transaction(
+  const { db, lockTimeoutMs } = deps
+  const inserted = await db.transaction(
     async (tx) => {
-      await check(tx, db.schema, stale)
-      const made = await injectEvents(tx, db.schema, events, 'reconciliation')
-      injections.written(made)
-      return made
+      await markChecked(tx, db.schema, stale)
+      return recovered.insert(tx, events)
     },
     { setup: `set local lock_timeout = ${lockTimeoutMs}; ${keyedPlans}` },
   )
-  injections.committed(stored, 0)
-  return stored.length
+  recovered.announce(inserted)
+}
+
+/** A workflow that declares no transitions at all has no final states. */
+function finalStates({
+  name,
+  states,
+  transitions,
+}: Workflow): { workflow: string; state: string }[] {
+  if ([...transitions.values()].every((next) => next.length === 0)) return []
+  return [...states.keys()]
+    .filter((state) => (transitions.get(state) ?? []).length === 0)
+    .map((state) => ({ workflow: name, state }))
 }
 
 interface StaleRow {
@@ -83,9 +112,13 @@ interface StaleRow {
 }
 
 async function findStale(
-  { db, settings, endings }: PassContext,
+  { db, settings, workflows }: RefreshDeps,
+  run: RefreshRun,
   ids: ReadonlyMap<string, number>,
 ): Promise<readonly Stale[]> {
+  const endings = workflows
+    .flatMap(finalStates)
+    .filter(({ state }) => state !== 'gone' || !mayReappear(run))
   const accounts = new Map([...ids].map(([account, id]) => [id, account]))
   const read = {
     text: staleStatement(db.schema),
@@ -103,12 +136,12 @@ async function findStale(
     account: accounts.get(row.source_id) ?? '',
     object: { kind: row.kind, value: row.object_id },
     evidenceId: row.evidence_id,
-    isPassedOver: row.passed_over,
+    isSkipped: row.passed_over,
   }))
 }
 
-/** What was gone through comes last from now on; what somebody has in hand is for the next pass. */
-async function check(tx: Executor, s: string, stale: readonly Stale[]): Promise<void> {
+/** Moves the objects to the end of the queue. A locked row is left for the next run. */
+async function markChecked(tx: Executor, s: string, stale: readonly Stale[]): Promise<void> {
   await tx.query({
     text: `update ${s}looked_at set checked_at = now() where (order_id, source_id, kind, object_id) in (
         select l.order_id, l.source_id, l.kind, l.object_id
@@ -125,31 +158,31 @@ async function check(tx: Executor, s: string, stale: readonly Stale[]): Promise<
   })
 }
 
-/** The event of a look, made of the last answer, else of the record as it is; null where nobody mirrors it now. */
-async function lookOf(
-  context: PassContext,
-  run: SourceRun,
+/** Builds the event from the last response, or else from a fetch. Null if no mirror follows the object now. */
+async function refreshEvent(
+  deps: RefreshDeps,
+  run: RefreshRun,
   stale: Stale,
 ): Promise<MadeEvent | null> {
   const reference = referenceTo(run, stale)
-  const last = await lastAnswer(context, stale)
+  const last = await lastResponse(deps, stale)
   if (last === 'gone' && !mayReappear(run)) return null
   const made =
     last === null || last === 'gone'
       ? null
-      : await previewed(context, run, stale, {
+      : await eventFor(deps, run, stale, {
           ...reference,
           createdAt: run.now,
           object: last,
         })
   if (made !== null) return made
   const isListed = run.source.source.records.kinds.some(({ kind }) => kind === reference.kind)
-  const record = isListed ? await run.asker.fetch(reference).catch(skipMalformed) : null
-  return record === null ? null : previewed(context, run, stale, record)
+  const record = isListed ? await run.client.fetch(reference).catch(skipMalformed) : null
+  return record === null ? null : eventFor(deps, run, stale, record)
 }
 
 /** A wrong API key can make an object seem deleted. */
-function mayReappear({ source }: SourceRun): boolean {
+function mayReappear({ source }: RefreshRun): boolean {
   return source.source.records.checkKey !== undefined
 }
 
@@ -158,9 +191,9 @@ function skipMalformed(error: unknown): null {
   throw error
 }
 
-/** Makes failing fetches due now: an operator starts a run after fixing their cause. */
+/** Makes the fetches due now that are backing off with a finding. */
 export async function retryFailedFetches(
-  { db }: PassContext,
+  { db }: RefreshDeps,
   sourceIds: readonly number[],
 ): Promise<void> {
   const key = 'order_id, source_id, kind, object_id'
@@ -171,7 +204,7 @@ export async function retryFailedFetches(
   await db.transaction((tx) => tx.query({ text, values: [sourceIds] }), { setup: keyedPlans })
 }
 
-function referenceTo({ source }: SourceRun, { object, account }: Stale): RecordReference {
+function referenceTo({ source }: RefreshRun, { object, account }: Stale): RecordReference {
   return (
     source.source.records.namedBy(object, account) ?? {
       kind: object.kind,
@@ -181,8 +214,8 @@ function referenceTo({ source }: SourceRun, { object, account }: Stale): RecordR
   )
 }
 
-async function lastAnswer(
-  { db, parse }: PassContext,
+async function lastResponse(
+  { db, parse }: RefreshDeps,
   { evidenceId }: Stale,
 ): Promise<Readonly<Record<string, unknown>> | 'gone' | null> {
   if (evidenceId === null) return null
@@ -190,7 +223,6 @@ async function lastAnswer(
     text: `select is_found, body from ${db.schema}newest_answers(array[$1::bigint], 0)`,
     values: [evidenceId],
   })
-  // what the provider knew no more it will not know again
   if (row?.is_found === false) return 'gone'
   if (row === undefined || row.body === null) return null
   const content = parse(row.body)
@@ -200,10 +232,10 @@ async function lastAnswer(
     : null
 }
 
-/** The first event made of the record that a mirror of this order follows with this very object. */
-async function previewed(
-  { preview }: PassContext,
-  { source }: SourceRun,
+/** The record's first event that makes this order's mirror fetch this object. */
+async function eventFor(
+  { preview }: RefreshDeps,
+  { source }: RefreshRun,
   { account, orderId, object }: Stale,
   record: ProviderRecord,
 ): Promise<MadeEvent | null> {
@@ -222,11 +254,8 @@ async function previewed(
   return found.made
 }
 
-/** What an app makes of a record of its own sender may throw about one that is no longer as it was. */
-function eventsOf(
-  records: SourceRun['source']['source']['records'],
-  record: ProviderRecord,
-): readonly MadeEvent[] {
+/** A custom source's `eventsOf` may throw for an old response. */
+function eventsOf(records: Records, record: ProviderRecord): readonly MadeEvent[] {
   try {
     return records.eventsOf(record)
   } catch {

@@ -1,4 +1,4 @@
-/** What a provider's records name must fit into the inbox's keys, as what its deliveries name does. */
+/** Recovered events must fit the inbox's keys, as delivered events do. */
 import { Buffer } from 'node:buffer'
 import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
 

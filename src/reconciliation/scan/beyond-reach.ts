@@ -1,33 +1,38 @@
-/** What a provider's list does not reach: one finding for a source and kind, whatever times were asked for. */
+/** Reports a period that was never read and that the provider no longer lists. */
+import type { Database } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { Discrepancy } from '../ports.ts'
-import type { Window } from './windows.ts'
+import { discrepancy } from '../findings/discrepancy.ts'
+import { readFinding } from '../findings/read.ts'
+import type { FindingsWriter } from '../findings/write.ts'
+import { sourceKey, type ApiSource } from '../provider/sources.ts'
+import { retryTransient } from '../retry-transient.ts'
+import type { ListProgress } from './list-progress.ts'
+import type { RecordList } from './page.ts'
+import { withinReach } from './windows.ts'
 
-/** The finding, over all that was asked for in vain: `before` is what it said until now. */
-export function beyondReach(
-  of: { readonly source: string; readonly account: string; readonly kind: string },
-  beyond: Window,
-  before: Readonly<Record<string, unknown>> | undefined,
-): Discrepancy {
-  const from = furthest(beyond.from, before?.['from'], Math.min)
-  const to = furthest(beyond.to, before?.['to'], Math.max)
-  const figures = {
-    account: of.account,
-    record: of.kind,
-    from: from.toISOString(),
-    to: to.toISOString(),
-  }
-  return {
-    draft: finding('beyond_reach', of.kind, figures),
-    source: of.source,
-    orderId: null,
-    eventKey: null,
-    sourceId: null,
-    reference: null,
-  }
+/** A list has one finding, whose period grows to cover every gap. Returns 1 if it was opened. */
+export async function reportBeyondReach(
+  { db, findings }: { readonly db: Database; readonly findings: FindingsWriter },
+  run: { readonly source: ApiSource; readonly now: Date; readonly settledBefore: Date },
+  { account, kind, reachMs }: RecordList,
+  { window, newFrom }: ListProgress,
+): Promise<number> {
+  const unread = { from: newFrom, to: window?.to ?? run.settledBefore }
+  const { beyond } = withinReach(unread, newFrom, reachMs, run.now)
+  if (beyond === null) return 0
+  const source = sourceKey(run.source, account)
+  const id = findings.id('beyond_reach', source, kind)
+  const earlier = (await retryTransient(() => readFinding(db, id)))?.evidence
+  const from = widen(beyond.from, earlier?.['from'], Math.min)
+  const to = widen(beyond.to, earlier?.['to'], Math.max)
+  const draft = finding('beyond_reach', kind, { account, record: kind, from, to })
+  const { opened } = await retryTransient(() =>
+    db.transaction((tx) => findings.found(tx, [discrepancy(draft, { source })])),
+  )
+  return opened
 }
 
-function furthest(time: Date, before: unknown, choose: (a: number, b: number) => number): Date {
-  const known = typeof before === 'string' ? Date.parse(before) : Number.NaN
-  return Number.isNaN(known) ? time : new Date(choose(time.getTime(), known))
+function widen(time: Date, earlier: unknown, choose: (a: number, b: number) => number): string {
+  const earlierMs = typeof earlier === 'string' ? Date.parse(earlier) : Number.NaN
+  return new Date(Number.isNaN(earlierMs) ? time : choose(time.getTime(), earlierMs)).toISOString()
 }

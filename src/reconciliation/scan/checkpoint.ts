@@ -1,26 +1,22 @@
-/**
- * How far the records of one kind have been gone through. A checkpoint moves by compare-and-set in the
- * commit that stores what was found: whoever loses reads it again and goes on from there.
- */
+/** The stored position of one list. It moves by compare-and-set, in the transaction that stores a page. */
 import type { Executor } from '../../postgres/executor.ts'
 import type { Position } from './windows.ts'
 
-/** A checkpoint as it was read. */
 export interface Checkpoint {
   readonly sourceId: number
   readonly kind: string
-  /** Everything made before it has been gone through. */
+  /** Every record created before this time has been read. */
   readonly through: Date
   readonly version: string
-  /** The window in work; null while there is none. */
+  /** The unfinished window, if any. */
   readonly position: Position | null
-  /** Where the last window ended that went as far back as a deep pass does. */
+  /** The end of the last deep window. */
   readonly deepAt: Date | null
   /** The run that moved it last. */
   readonly runId: string | null
-  /** Whether that run ended before it had compared what it saw, or is still at it. */
+  /** True if that run has not compared what it read. */
   readonly isUncompared: boolean
-  /** Nothing earlier is gone through unless it is asked for by hand. */
+  /** Only an operator's range reads records from before this time. */
   readonly installedAt: Date
 }
 
@@ -41,7 +37,7 @@ interface CheckpointRow {
 const ms = (column: string): string =>
   `floor(extract(epoch from ${column}) * 1000)::bigint::text as ${column}`
 
-/** Reads a checkpoint, making it where there is none: it starts when Hookledger was installed. */
+/** Reads a checkpoint. A missing one is created at the time of installation. */
 export async function readCheckpoint(
   tx: Pick<Executor, 'query'>,
   schema: string,
@@ -102,9 +98,8 @@ function toCheckpoint(sourceId: number, kind: string, row: CheckpointRow): Check
   }
 }
 
-/** Where a checkpoint moves to. */
 export interface CheckpointMove {
-  /** The window in work; null closes it. */
+  /** Null closes the window. */
   readonly position: Position | null
   /** Raises `through` to this; it never moves back. */
   readonly through?: Date | undefined
@@ -112,10 +107,9 @@ export interface CheckpointMove {
 }
 
 /**
- * Moves it, unless somebody else did since it was read.
+ * Returns the moved checkpoint, or null if another run moved it since it was read.
  *
- * @param runId who moves it; null leaves it with whoever moved it last
- * @returns it as it is now, or null when lost
+ * @param runId the new owner, or null to keep the present one
  */
 export async function moveCheckpoint(
   tx: Pick<Executor, 'query'>,
@@ -170,7 +164,7 @@ function moment(text: string): Date {
   return new Date(Number(text))
 }
 
-/** When each account was last moved on, in any of its kinds: those that waited longest come first. */
+/** When each account's checkpoints last moved, in epoch milliseconds. */
 export async function lastMoves(
   tx: Pick<Executor, 'query'>,
   schema: string,

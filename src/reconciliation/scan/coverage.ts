@@ -1,15 +1,8 @@
-/** What a run has gone through so far, by kind of record: a failed run says it too. */
+/** Counts what a run has read, by kind of record. A failed run reports it too. */
 import type { KindCoverage } from '../report.ts'
 import type { Window } from './windows.ts'
+import type { PageCount } from './page.ts'
 
-/** What one page came to. */
-export interface PageCount {
-  readonly records: number
-  readonly injected: number
-  readonly known: number
-}
-
-/** Counts of one run. */
 export class Coverage {
   readonly #kinds = new Map<string, { -readonly [K in keyof KindCoverage]: KindCoverage[K] }>()
   #records = 0
@@ -23,7 +16,7 @@ export class Coverage {
     return this.#injected
   }
 
-  /** An account's records of a kind are gone through in this window. */
+  /** Adds one account's window. */
   begin(kind: string, window: Window): void {
     const from = window.from.toISOString()
     const to = window.to.toISOString()
@@ -38,7 +31,7 @@ export class Coverage {
     if (to > known.to) known.to = to
   }
 
-  /** A page was stored; `endsSlice`: it was the last of its slice. */
+  /** Adds a committed page. */
   page(kind: string, count: PageCount, endsSlice: boolean): void {
     this.#records += count.records
     this.#injected += count.injected

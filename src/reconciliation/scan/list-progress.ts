@@ -1,21 +1,18 @@
 /**
- * Where a walk through the records of one kind is, and who may move it on. A page counts as gone through
- * in the commit that stores what was found on it, or not at all.
+ * A run's position in one list, and how it shares the list's checkpoint with concurrent runs. The rules
+ * differ for events, objects and an operator's range.
  */
-import type { Executor } from '../../postgres/executor.ts'
+import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import type { RunOptions } from '../report.ts'
+import { retryTransient } from '../retry-transient.ts'
 import {
   moveCheckpoint,
   readCheckpoint,
   type Checkpoint,
   type CheckpointMove,
 } from './checkpoint.ts'
-import { retryTransient } from '../retry-transient.ts'
-import {
-  CheckpointLost,
-  type PassContext,
-  type SourceRun,
-  type WalkTarget,
-} from '../pass-context.ts'
+import type { RecordList } from './page.ts'
 import {
   extended,
   firstPosition,
@@ -26,37 +23,63 @@ import {
   type Window,
 } from './windows.ts'
 
-/** The page is stored after all, is to be stored again, or the walk goes on from elsewhere. */
-export type Recovery = 'stored' | 'again' | 'elsewhere'
+export interface ListDeps {
+  readonly db: Database
+  readonly settings: ReconcileSettings
+  readonly lockTimeoutMs: number
+}
 
-/** A walk in work. */
-export interface Track {
-  /** The page to ask for; null: nothing is left. */
+export interface ListRun {
+  readonly runId: string
+  readonly options: RunOptions
+  readonly now: Date
+  readonly settledBefore: Date
+}
+
+/** Another reconciler moved the checkpoint, so the page's transaction must roll back. */
+export class CheckpointLost extends Error {}
+
+export interface ListProgress {
+  /** The next page to request. Null at the end. */
   readonly position: Position | null
-  /** What was asked for in all. */
+  /** The period that this run reads. */
   readonly window: Window | null
-  /** What was never gone through before begins here. */
-  readonly unseenFrom: Date
-  /** A record of the page in hand, made then, was passed over: what is written down stays before it. */
-  heldUp(createdAt: Date): void
-  /** Moves on in the transaction of `tx`. @throws CheckpointLost */
+  /** The start of the period that no earlier run has read. */
+  readonly newFrom: Date
+  /** Keeps the checkpoint before a record of the current page, which could not be compared yet. */
+  postpone(createdAt: Date): void
+  /** Moves the checkpoint in the page's transaction. @throws CheckpointLost */
   advance(tx: Executor, next: Position | null): Promise<void>
-  /** That transaction has committed. */
+  /** Call this after the page's transaction has committed. */
   committed(): void
-  /** It did not, or nobody knows: finds out where to go on. */
-  recover(): Promise<Recovery>
-  /** Everything of the window was compared. */
+  /** Call this after it has failed. It may have committed nonetheless, or lost to another run. */
+  reload(): Promise<'committed' | 'retry' | 'overtaken'>
+  /** Call this after the window was compared. */
   close(): Promise<void>
 }
 
-/** A window given by hand: nothing of it is kept, and no checkpoint moves. */
-export function rangeTrack(
-  asked: Window | null,
-  reachMs: number | null,
-  now: Date,
+/** Plans the list's window, and records it in the checkpoint. */
+export async function openList(
+  deps: ListDeps,
+  run: ListRun,
+  list: RecordList,
+): Promise<ListProgress> {
+  // In a list without a time filter, each slice would page through all newer records again.
+  const settings = { ...deps.settings, ...(list.isNewestFirst && { sliceMs: Infinity }) }
+  if (run.options.how === 'range') return rangeProgress(run, list, settings.sliceMs)
+  const open = list.holds === 'events' ? eventProgress : objectProgress
+  return open({ ...deps, settings }, run, list)
+}
+
+/** A range is kept in memory only, and moves no checkpoint. */
+function rangeProgress(
+  { options: { from, to }, now, settledBefore }: ListRun,
+  { reachMs }: RecordList,
   sliceMs: number,
-): Track {
-  const window = asked === null ? null : withinReach(asked, asked.from, reachMs, now).rest
+): ListProgress {
+  const until = to !== undefined && to < settledBefore ? to : settledBefore
+  const range = from === undefined || from >= until ? null : { from, to: until }
+  const window = range === null ? null : withinReach(range, range.from, reachMs, now).rest
   let position = window === null ? null : firstPosition(window, sliceMs)
   let pending = position
   return {
@@ -64,156 +87,138 @@ export function rangeTrack(
       return position
     },
     window,
-    unseenFrom: asked?.from ?? now,
-    heldUp: () => {},
+    newFrom: range?.from ?? now,
+    postpone: () => {},
     advance: async (_, next) => void (pending = next),
     committed: () => void (position = pending),
-    recover: async () => 'again',
+    reload: async () => 'retry',
     close: async () => {},
   }
 }
 
 /**
- * The walk through a kind of events: whoever loses its checkpoint goes on from where the winner is.
- * Their decisions need no comparison, so that the last page closes the window.
+ * Events need no comparison, so the last page closes the window. A run that loses the checkpoint
+ * continues from the winner's position.
  */
-export async function eventTrack(
-  context: PassContext,
-  run: SourceRun,
-  target: WalkTarget,
-): Promise<Track> {
-  const { schema } = context.db
-  const read = (): Promise<Checkpoint> =>
-    retryTransient(() => readCheckpoint(context.db, schema, target.sourceId, target.kind))
-  let checkpoint = await read()
-  const unseenFrom = checkpoint.through
-  const begun = await begin(context, run, target, checkpoint, checkpoint.position)
-  checkpoint = begun ?? (await read())
+async function eventProgress(
+  deps: ListDeps,
+  run: ListRun,
+  list: RecordList,
+): Promise<ListProgress> {
+  const { schema } = deps.db
+  let checkpoint = await read(deps, list)
+  const newFrom = checkpoint.through
+  const begun = await begin(deps, run, list, checkpoint, checkpoint.position)
+  checkpoint = begun ?? (await read(deps, list))
   let pending = checkpoint
-  const window = checkpoint.position
   return {
     get position() {
       return checkpoint.position
     },
-    window,
-    unseenFrom,
-    heldUp: () => {},
+    window: checkpoint.position,
+    newFrom,
+    postpone: () => {},
     async advance(tx, next) {
       const at = checkpoint.position
-      const closes =
-        at === null || next !== null
-          ? {}
-          : { through: at.to, ...deepMark(at, checkpoint, context.settings) }
-      pending = required(
-        await moveCheckpoint(tx, schema, checkpoint, run.runId, { position: next, ...closes }),
-      )
+      const isLast = at !== null && next === null
+      const move = { position: next, ...(isLast && closingMove(at, null, checkpoint, deps)) }
+      pending = requireMoved(await moveCheckpoint(tx, schema, checkpoint, run.runId, move))
     },
     committed: () => void (checkpoint = pending),
-    async recover() {
-      const now = await read()
-      const isStored = pending !== checkpoint && now.version === pending.version
-      const isUnmoved = now.version === checkpoint.version
-      checkpoint = now
-      pending = now
-      if (isStored && now.runId === run.runId) return 'stored'
-      return isUnmoved ? 'again' : 'elsewhere'
+    async reload() {
+      const stored = await read(deps, list)
+      const hasPendingVersion = pending !== checkpoint && stored.version === pending.version
+      const isUnmoved = stored.version === checkpoint.version
+      checkpoint = pending = stored
+      if (hasPendingVersion && stored.runId === run.runId) return 'committed'
+      return isUnmoved ? 'retry' : 'overtaken'
     },
     close: async () => {},
   }
 }
 
-/** The oldest record that was passed over, and the page where the next run goes on for it. */
-interface HeldUp {
-  readonly createdAt: Date
-  readonly page: Position | null
-}
-
 /**
- * The walk through a kind of objects. What was seen of them is compared at the end, and the window is
- * closed only then: what a run had seen that died before is gone through again. Of two runs at once one
- * keeps the checkpoint; the other goes through its window without it, and both compare.
+ * Objects are compared from memory at the end of the run, so only then is the window closed: after a
+ * crash it is read again. Of two concurrent runs, one owns the checkpoint and both read and compare.
  */
-export async function objectTrack(
-  context: PassContext,
-  run: SourceRun,
-  target: WalkTarget,
-): Promise<Track> {
-  const { schema } = context.db
-  const read = (): Promise<Checkpoint> =>
-    retryTransient(() => readCheckpoint(context.db, schema, target.sourceId, target.kind))
-  let checkpoint = await read()
-  const unseenFrom = checkpoint.through
+async function objectProgress(
+  deps: ListDeps,
+  run: ListRun,
+  list: RecordList,
+): Promise<ListProgress> {
+  const { schema } = deps.db
+  let checkpoint = await read(deps, list)
+  const newFrom = checkpoint.through
   const resumed = checkpoint.isUncompared ? null : checkpoint.position
-  const began = await begin(context, run, target, checkpoint, resumed)
-  let isOwner = began !== null
-  checkpoint = began ?? checkpoint
-  // a run that lost the first move plans for itself what it would have written
-  let position = began === null ? plan(context, run, target, checkpoint, null) : began.position
-  const window = position
-  if (position !== null && position.sliceFrom >= position.to) position = null
+  const begun = await begin(deps, run, list, checkpoint, resumed)
+  let isOwner = begun !== null
+  checkpoint = begun ?? checkpoint
+  const window = begun === null ? startPosition(deps, run, list, checkpoint, null) : begun.position
+  let position = window !== null && window.sliceFrom < window.to ? window : null
   let pending = { checkpoint, position }
-  let held: HeldUp | null = null
+  /** The oldest postponed record, and the first page that had one. */
+  let postponed: { readonly createdAt: Date; readonly page: Position | null } | null = null
   return {
     get position() {
       return position
     },
     window,
-    unseenFrom,
-    heldUp(createdAt) {
-      const page = held === null ? position : held.page
-      held = {
-        createdAt: held !== null && held.createdAt < createdAt ? held.createdAt : createdAt,
-        page,
-      }
+    newFrom,
+    postpone(createdAt) {
+      if (postponed === null) postponed = { createdAt, page: position }
+      else if (createdAt < postponed.createdAt) postponed = { ...postponed, createdAt }
     },
     async advance(tx, next) {
       pending = { checkpoint, position: next }
       if (!isOwner || position === null) return
-      const kept = held?.page ?? next ?? endOf(position)
-      const moved = await moveCheckpoint(tx, schema, checkpoint, run.runId, { position: kept })
-      pending = { checkpoint: required(moved), position: next }
+      const move = { position: postponed?.page ?? next ?? endOf(position) }
+      const moved = await moveCheckpoint(tx, schema, checkpoint, run.runId, move)
+      pending = { checkpoint: requireMoved(moved), position: next }
     },
     committed: () => void ({ checkpoint, position } = pending),
-    async recover() {
-      const now = await read()
-      if (isOwner && now.version === pending.checkpoint.version && now.runId === run.runId) {
-        ;({ checkpoint, position } = pending)
-        return 'stored'
+    async reload() {
+      const stored = await read(deps, list)
+      if (isOwner && stored.version === pending.checkpoint.version && stored.runId === run.runId) {
+        checkpoint = pending.checkpoint
+        position = pending.position
+        return 'committed'
       }
-      isOwner = isOwner && now.version === checkpoint.version
-      return 'again'
+      isOwner &&= stored.version === checkpoint.version
+      return 'retry'
     },
     async close() {
       if (window === null) return
-      const done = closing(window, held?.createdAt ?? null, checkpoint, context.settings)
-      for (let tries = 0; tries < 10; tries++) {
-        if (tries > 0 || !isOwner) checkpoint = await read()
-        const mine = checkpoint.runId === run.runId
-        const left = mine ? null : checkpoint.position
-        const owner = mine ? run.runId : null
-        const move = { position: left, ...done }
-        if ((await moveAlone(context, checkpoint, owner, move)) !== null) return
+      const closing = closingMove(window, postponed?.createdAt ?? null, checkpoint, deps)
+      for (let attempts = 0; attempts < 10; attempts++) {
+        if (attempts > 0 || !isOwner) checkpoint = await read(deps, list)
+        // Another run's position stays, so that it can continue.
+        const isOwn = checkpoint.runId === run.runId
+        const move = { position: isOwn ? null : checkpoint.position, ...closing }
+        if ((await commitMove(deps, checkpoint, isOwn ? run.runId : null, move)) !== null) return
       }
     },
   }
 }
 
-/** Writes down the window in work. Null: somebody else was first. */
+function read({ db }: ListDeps, { sourceId, kind }: RecordList): Promise<Checkpoint> {
+  return retryTransient(() => readCheckpoint(db, db.schema, sourceId, kind))
+}
+
+/** Null if another run moved the checkpoint first. */
 async function begin(
-  context: PassContext,
-  run: SourceRun,
-  target: WalkTarget,
+  deps: ListDeps,
+  run: ListRun,
+  list: RecordList,
   checkpoint: Checkpoint,
   resumed: Position | null,
 ): Promise<Checkpoint | null> {
-  const position = plan(context, run, target, checkpoint, resumed)
+  const position = startPosition(deps, run, list, checkpoint, resumed)
   if (position === null && checkpoint.position === null) return checkpoint
-  return moveAlone(context, checkpoint, run.runId, { position })
+  return commitMove(deps, checkpoint, run.runId, { position })
 }
 
-/** Moves a checkpoint in a transaction of its own, whoever has it at the moment. */
-function moveAlone(
-  { db, lockTimeoutMs }: PassContext,
+function commitMove(
+  { db, lockTimeoutMs }: ListDeps,
   ...move: [Checkpoint, string | null, CheckpointMove]
 ): Promise<Checkpoint | null> {
   const setup = `set local lock_timeout = ${lockTimeoutMs}`
@@ -222,15 +227,15 @@ function moveAlone(
   )
 }
 
-/** A window in work goes on, up to what is old enough by now; else a new one begins. */
-function plan(
-  { settings }: PassContext,
-  { how, now }: SourceRun,
-  { reachMs }: WalkTarget,
+/** An unfinished window is extended to the present, unless this run has to start earlier. */
+function startPosition(
+  { settings }: ListDeps,
+  { options, now }: ListRun,
+  { reachMs }: RecordList,
   { through, installedAt }: Checkpoint,
   resumed: Position | null,
 ): Position | null {
-  const planned = planWindow({ through, installedAt, now, deep: how === 'deep', settings })
+  const planned = planWindow({ through, installedAt, now, deep: options.how === 'deep', settings })
   if (resumed !== null && (planned === null || resumed.from <= planned.from))
     return planned === null ? resumed : extended(resumed, planned.to, settings.sliceMs)
   const window = planned === null ? null : withinReach(planned, through, reachMs, now).rest
@@ -238,36 +243,28 @@ function plan(
 }
 
 /**
- * How far a window was gone through: not so far that the next one would begin behind a record that was passed over.
- * One that lies before any plain window keeps the next pass a deep one.
+ * Stops early enough that the next window's overlap includes a postponed record. If only a deep window
+ * can include it, this one is not marked as deep.
  */
-function closing(
+function closingMove(
   window: Window,
-  heldUp: Date | null,
-  checkpoint: Checkpoint,
-  settings: PassContext['settings'],
+  postponedAt: Date | null,
+  { installedAt, through }: Checkpoint,
+  { settings }: ListDeps,
 ): Omit<CheckpointMove, 'position'> {
-  const deep = deepMark(window, checkpoint, settings)
-  if (heldUp === null) return { through: window.to, ...deep }
-  const atMost = new Date(heldUp.getTime() + settings.overlapMs)
-  if (atMost < checkpoint.through) return { through: atMost }
-  return { through: atMost < window.to ? atMost : window.to, ...deep }
+  const deep = isDeep(window, installedAt, settings) ? { deepAt: window.to } : {}
+  if (postponedAt === null) return { through: window.to, ...deep }
+  const latest = new Date(postponedAt.getTime() + settings.overlapMs)
+  if (latest < through) return { through: latest }
+  return { through: latest < window.to ? latest : window.to, ...deep }
 }
 
-/** The window was gone through, and is not compared yet. */
+/** The position of a window that was read, but is not compared yet. */
 function endOf(position: Position): Position {
   return { ...position, sliceFrom: position.to, sliceTo: position.to, cursor: null }
 }
 
-function deepMark(
-  window: Window,
-  { installedAt }: Checkpoint,
-  settings: PassContext['settings'],
-): { readonly deepAt?: Date } {
-  return isDeep(window, installedAt, settings) ? { deepAt: window.to } : {}
-}
-
-function required(moved: Checkpoint | null): Checkpoint {
+function requireMoved(moved: Checkpoint | null): Checkpoint {
   if (moved === null) throw new CheckpointLost('another reconciler moved the checkpoint')
   return moved
 }

@@ -1,6 +1,6 @@
 /**
- * Which window a pass goes through, and how it is cut. Pure. A window reaches back over what was gone
- * through already, since lists show some records late, and ends a lag before now for the same reason.
+ * Plans the period that a run reads, and cuts it into slices. Providers list some records late, so a
+ * window overlaps the previous one and ends a lag before now.
  */
 import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
 
@@ -10,15 +10,14 @@ export interface Window {
   readonly to: Date
 }
 
-/** Where a walk through a window is: the slice in work and its cursor. */
+/** A position in a window: the current slice and its cursor. */
 export interface Position extends Window {
   readonly sliceFrom: Date
   readonly sliceTo: Date
-  /** What the page before gave as its next; null at the start of the slice. */
+  /** The provider's cursor. Null at the start of a slice. */
   readonly cursor: string | null
 }
 
-/** What a window is planned from. */
 export interface WindowRequest {
   readonly through: Date
   readonly installedAt: Date
@@ -27,7 +26,7 @@ export interface WindowRequest {
   readonly settings: Pick<ReconcileSettings, 'lagMs' | 'overlapMs' | 'deepMs'>
 }
 
-/** The window of a scheduled, deep or manual pass; null while everything is too recent. */
+/** The window of a scheduled, deep or manual run. Null while everything is too recent. */
 export function planWindow({
   through,
   installedAt,
@@ -38,19 +37,19 @@ export function planWindow({
   const { lagMs, overlapMs, deepMs } = settings
   const to = now.getTime() - lagMs
   const back = through.getTime() - overlapMs
-  // a deep pass never begins later than a plain one would: that would leave a gap
+  // A deep window must not start later than a plain one, or it would leave a gap.
   const from = deep ? Math.min(back, now.getTime() - deepMs) : back
   const clamped = Math.max(from, installedAt.getTime())
   const window = { from: wholeSecond(clamped), to: wholeSecond(to) }
   return window.from < window.to ? window : null
 }
 
-/** Providers tell times by the second: a bound inside of one would cut records of it off. */
+/** Providers filter by whole seconds, so a bound inside a second would lose its records. */
 function wholeSecond(ms: number): Date {
   return new Date(Math.floor(ms / 1000) * 1000)
 }
 
-/** Whether a window goes as far back as a deep pass does. */
+/** Whether a window reaches as far back as a deep run does. */
 export function isDeep(
   { from, to }: Window,
   installedAt: Date,
@@ -59,19 +58,18 @@ export function isDeep(
   return from <= installedAt || to.getTime() + lagMs - from.getTime() >= deepMs
 }
 
-/** A slice may become so many times longer than configured where next to nothing is in it. */
-const longest = 168
+/** In a sparse list, a slice grows to at most this multiple of the configured length. */
+const maxGrowth = 168
 
-/** The first position of a window. */
 export function firstPosition(window: Window, sliceMs: number): Position {
   return slice(window, window.from, sliceMs)
 }
 
 /**
- * The position after a page; null at the end of the window.
+ * The position after a page. Null at the end of the window.
  *
- * @param pages how many pages the slice had, this one included: one that had a single page is followed by
- * one of twice its length, so that an empty week does not take a call an hour
+ * @param pages the slice's pages so far. After a single page the next slice is twice as long, so that an
+ * empty week does not cost a request per slice.
  */
 export function nextPosition(
   at: Position,
@@ -82,11 +80,11 @@ export function nextPosition(
   if (next !== null) return { ...at, cursor: next }
   if (at.sliceTo >= at.to) return null
   const lengthMs = at.sliceTo.getTime() - at.sliceFrom.getTime()
-  const longerMs = pages <= 1 ? Math.min(lengthMs * 2, sliceMs * longest) : sliceMs
+  const longerMs = pages <= 1 ? Math.min(lengthMs * 2, sliceMs * maxGrowth) : sliceMs
   return slice(at, at.sliceTo, Math.max(sliceMs, longerMs))
 }
 
-/** A window that goes on, up to what is old enough by now. One that had come to its end begins a slice there. */
+/** Extends an unfinished window to `to`. If it was read to its end, a new slice starts there. */
 export function extended(at: Position, to: Date, sliceMs: number): Position {
   if (to <= at.to) return at
   const longer = { ...at, to }
@@ -100,13 +98,13 @@ function slice({ from, to }: Window, sliceFrom: Date, lengthMs: number): Positio
 }
 
 /**
- * What of a window is left within a provider's reach, and what was never looked at and lies beyond it.
+ * Splits a window into what the provider still lists, and what expired before it was ever read.
  *
- * @param unseenFrom everything before it was gone through while it could be
+ * @param newFrom the start of the period that no run has read
  */
 export function withinReach(
   window: Window,
-  unseenFrom: Date,
+  newFrom: Date,
   reachMs: number | null,
   now: Date,
 ): { readonly beyond: Window | null; readonly rest: Window | null } {
@@ -114,7 +112,7 @@ export function withinReach(
   if (edge <= window.from) return { beyond: null, rest: window }
   const cut = edge < window.to ? edge : window.to
   return {
-    beyond: unseenFrom < cut ? { from: unseenFrom, to: cut } : null,
+    beyond: newFrom < cut ? { from: newFrom, to: cut } : null,
     rest: cut < window.to ? { from: cut, to: window.to } : null,
   }
 }

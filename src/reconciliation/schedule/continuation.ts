@@ -4,7 +4,6 @@
  * are compared once, against everything that the invocations saw together.
  */
 import type { Database } from '../../postgres/executor.ts'
-import { BudgetSpent } from '../pass-context.ts'
 import type { RunTrigger } from '../report.ts'
 
 /** The progress of an unfinished run. */
@@ -18,16 +17,6 @@ export interface Continuation {
   readonly compared: readonly number[]
   /** Local payments from this time on are not compared yet, in epoch milliseconds. */
   readonly localFromMs: number
-}
-
-/** The error of a run that ended only because its time was up. */
-export const outOfTime = 'the time budget ran out: the next run continues from here'
-
-/** No time is left to read another page. */
-export class OutOfTime extends BudgetSpent {
-  constructor() {
-    super(outOfTime)
-  }
 }
 
 /** The saved progress for a source, if there is any. */

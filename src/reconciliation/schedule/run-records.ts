@@ -1,32 +1,26 @@
-/**
- * The record of passes: what each went through, how far it came and why it ended. A run whose process is
- * gone does not stay `running`: whoever comes next says so.
- */
+/** The rows of `reconciliation_runs`. A run whose process died is marked as failed by the next one. */
 import { randomUUID } from 'node:crypto'
 import type { Database } from '../../postgres/executor.ts'
 import type { Coverage } from '../scan/coverage.ts'
 import type { RunTrigger, RunReport } from '../report.ts'
 import { literal } from '../../postgres/literal.ts'
 
-/** A run says so often that it is alive, in milliseconds. */
 export const heartbeatMs = 5000
-/** A run that has not said so for this long is over; where it was not, two are at it, which costs calls and nothing else. */
+/** A run without a heartbeat for this long counts as dead. A mistake only costs duplicate requests. */
 const silentMs = 4 * heartbeatMs
 
-/** A run to be written down. */
 export interface NewRun {
   readonly source: string
   readonly how: RunTrigger
   readonly actor: string
 }
 
-/** A run that was written down. */
 export interface OpenedRun {
   readonly runId: string
   readonly startedAt: Date
 }
 
-/** Begins a run, whoever else is at it. */
+/** Inserts a run, even if another one is active. */
 export async function openRun(db: Database, run: NewRun): Promise<OpenedRun> {
   await endSilentRuns(db, run.source)
   const opened = await insertRun(db, run, null)
@@ -35,8 +29,8 @@ export async function openRun(db: Database, run: NewRun): Promise<OpenedRun> {
 }
 
 /**
- * Begins a scheduled run where one is due: none began within `everyMs`, and none is under way. Null where
- * none is. Two that look at the same moment may both begin: that costs calls and nothing else.
+ * Inserts a run unless one is active or began within `everyMs`. Two reconcilers may both insert one at
+ * the same moment, which only costs duplicate requests.
  */
 export async function openDueRun(
   db: Database,
@@ -102,10 +96,9 @@ async function endSilentRuns(db: Database, source: string): Promise<void> {
   })
 }
 
-/** Runs are kept for so many days. */
 const keptDays = 90
 
-/** Nobody asks for old ones; what a checkpoint names is kept, since it says how far that can be trusted. */
+/** A run that a checkpoint names is kept, because it shows whether that position was compared. */
 async function dropOldRuns(db: Database, source: string): Promise<void> {
   await db.query({
     text: `delete from ${db.schema}reconciliation_runs r
@@ -115,7 +108,6 @@ async function dropOldRuns(db: Database, source: string): Promise<void> {
   })
 }
 
-/** What a run has come to so far. */
 export interface RunCounts {
   readonly coverage: Coverage
   readonly calls: number
@@ -124,7 +116,7 @@ export interface RunCounts {
   readonly repaired: number
 }
 
-/** Says that the run is alive and how far it is. */
+/** Records the heartbeat and the counts so far. */
 export async function touchRun(db: Database, runId: string, counts: RunCounts): Promise<void> {
   await db.query({
     text: `update ${db.schema}reconciliation_runs set seen_at = now(), ${countsSql}
@@ -133,7 +125,7 @@ export async function touchRun(db: Database, runId: string, counts: RunCounts): 
   })
 }
 
-/** Says that both sides were compared as far as the run had come: what it had seen need not be seen again. */
+/** Records that the objects read so far were compared, so the next run can resume after them. */
 export async function markCompared(db: Database, runId: string): Promise<void> {
   await db.query({
     text: `update ${db.schema}reconciliation_runs set compared_at = now() where run_id = $1::uuid`,
@@ -141,7 +133,6 @@ export async function markCompared(db: Database, runId: string): Promise<void> {
   })
 }
 
-/** Ends a run. */
 export async function closeRun(
   db: Database,
   runId: string,

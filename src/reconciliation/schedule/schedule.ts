@@ -1,31 +1,96 @@
 /**
- * Which passes are due. Any number of reconcilers look at the same rows: a run that is under way, or that
- * began a moment ago anywhere, is not begun again.
+ * Stage 1: decides which sources are due, and keeps a row for each while the other stages work on it.
+ * All reconcilers read the same rows, so a run that is active or recent is not started again.
  */
-import type { PassContext } from '../pass-context.ts'
-import type { RunOptions, ReconcileReport } from '../report.ts'
-import { runPass, type BegunRun } from '../run.ts'
-import { openDueRun } from './run-records.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import { nearest } from '../../core/nearest.ts'
+import { databaseNow, type ApiSource } from '../provider/sources.ts'
+import type { RunOptions, RunReport, RunTrigger } from '../report.ts'
+import { retryTransient } from '../retry-transient.ts'
 import { readContinuation } from './continuation.ts'
+import { openDueRun, openRun, type OpenedRun } from './run-records.ts'
+import { SourceRun, type SourceRunDeps } from './source-run.ts'
 
-/** Runs what is due. Null: nothing is. */
-export async function runDuePasses(
-  context: PassContext,
-  options: Pick<RunOptions, 'actor' | 'signal' | 'listUntil'>,
-): Promise<ReconcileReport | null> {
-  const begun: BegunRun[] = []
-  for (const { name } of context.sources) {
-    const continues =
-      options.listUntil !== undefined && (await readContinuation(context.db, name)) !== undefined
-    const opened = await openDueRun(
-      context.db,
-      { source: name, actor: options.actor },
-      continues ? { ...context.settings, everyMs: 0 } : context.settings,
-    )
-    if (opened !== null) begun.push({ ...opened, source: name })
+export interface ScheduleDeps extends SourceRunDeps {
+  readonly apiSources: readonly ApiSource[]
+}
+
+/** A run whose row {@link openDueRuns} has inserted. */
+export interface ScheduledRun extends OpenedRun {
+  readonly source: string
+  readonly how: RunTrigger
+}
+
+/** Inserts a run for each source that is due. Under a time budget, an unfinished run is always due. */
+export async function openDueRuns(
+  { db, settings, apiSources }: ScheduleDeps,
+  { actor, listUntil }: Pick<RunOptions, 'actor' | 'listUntil'>,
+): Promise<ScheduledRun[]> {
+  const due: ScheduledRun[] = []
+  for (const { name: source } of apiSources) {
+    const continues = listUntil !== undefined && (await readContinuation(db, source)) !== undefined
+    const intervals = continues ? { ...settings, everyMs: 0 } : settings
+    const opened = await openDueRun(db, { source, actor }, intervals)
+    if (opened !== null) due.push({ ...opened, source })
   }
-  const [first] = begun
-  if (first === undefined) return null
-  const sources = begun.map(({ source }) => source)
-  return runPass(context, { ...options, how: first.how, sources }, begun)
+  return due
+}
+
+/** Opens a run for each selected source, calls `stages` with them, and then records their reports. */
+export async function withSourceRuns(
+  deps: ScheduleDeps,
+  options: RunOptions,
+  scheduled: readonly ScheduledRun[],
+  stages: (runs: readonly SourceRun[]) => Promise<void>,
+): Promise<RunReport[]> {
+  const { db } = deps
+  const sources = selectSources(deps.apiSources, options)
+  const ending = new AbortController()
+  const signal = options.signal ? AbortSignal.any([options.signal, ending.signal]) : ending.signal
+  const runs: SourceRun[] = []
+  try {
+    for (const source of sources) {
+      const due = scheduled.find((run) => run.source === source.name)
+      const row = { source: source.name, how: due?.how ?? options.how, actor: options.actor }
+      const opened = due ?? (await retryTransient(() => openRun(db, row)))
+      const now = await retryTransient(() => databaseNow(db))
+      runs.push(new SourceRun(deps, source, { ...options, how: row.how, signal }, opened, now))
+    }
+    await stages(runs)
+  } finally {
+    ending.abort()
+    for (const run of runs) run.stopHeartbeat()
+  }
+  const reports: RunReport[] = []
+  for (const run of runs) reports.push(await run.close())
+  return reports
+}
+
+function selectSources(
+  sources: readonly ApiSource[],
+  { sources: names, kinds }: RunOptions,
+): readonly ApiSource[] {
+  const knownSources = sources.map(({ name }) => name)
+  requireKnown('source', names ?? [], knownSources)
+  const selected = sources.filter(({ name }) => names === undefined || names.includes(name))
+  if (selected.length === 0) {
+    throw new HookledgerError(
+      'HKL_RECONCILE_NO_RECORDS',
+      "no source has API access: set a source's apiKey or `records` option",
+    )
+  }
+  const knownKinds = selected.flatMap(({ source }) => source.records.kinds.map(({ kind }) => kind))
+  requireKnown('kind of record', kinds ?? [], knownKinds)
+  return selected
+}
+
+function requireKnown(what: string, names: readonly string[], known: readonly string[]): void {
+  for (const name of names) {
+    if (known.includes(name)) continue
+    const near = nearest(name, known)
+    throw new HookledgerError(
+      'HKL_CONFIG_UNKNOWN_NAME',
+      `unknown ${what} "${name.slice(0, 80)}" for reconciliation${near === null ? '' : `, did you mean "${near}"?`}; expected one of:  ${[...new Set(known)].join(', ') || 'none'}`,
+    )
+  }
 }

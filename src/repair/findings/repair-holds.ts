@@ -4,20 +4,25 @@
  */
 import { fetchRecord } from './ask.ts'
 import type { RepairContext } from './ports.ts'
-import type { Comparison, FetchRecord } from '../../reconciliation/ports.ts'
-import { comparisonOf, type ComparisonParts } from '../../reconciliation/ledger-access.ts'
+import type { FetchRecord } from '../../reconciliation/compare/judge.ts'
+import {
+  createSetup,
+  type ReconcileParts,
+  type ReconcileSetup,
+} from '../../reconciliation/setup.ts'
+import { isFindingResolved } from '../../reconciliation/verify-finding.ts'
 
 /** Wires it; what it compares by is made when it is first asked. */
 export function repairHolds(
-  parts: ComparisonParts,
+  parts: ReconcileParts,
   { callMs }: Pick<RepairContext, 'callMs'>,
 ): (finding: { readonly id: string }) => Promise<boolean | null> {
-  let comparison: Comparison | undefined
-  const fetch: FetchRecord = ({ name, account, source: { provider, records } }, reference) =>
+  let setup: ReconcileSetup | undefined
+  const fetch: FetchRecord = (reference, { name, account, source: { provider, records } }) =>
     fetchRecord({ callMs }, { name, account, provider, records: records ?? null }, reference)
   return async ({ id }) => {
-    comparison ??= comparisonOf(parts).comparison
-    const agrees = await comparison.judgeFinding(id, fetch)
+    setup ??= createSetup(parts)
+    const agrees = await isFindingResolved(setup, id, fetch)
     return agrees === null ? null : !agrees
   }
 }

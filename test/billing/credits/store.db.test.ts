@@ -5,7 +5,8 @@ import { creditBalances, creditHistory, creditLots } from '../../../src/billing/
 import { partsOf } from '../../../src/hookledger.ts'
 import { writeMerge } from '../../../src/ledger/merge-subjects.ts'
 import type { Database, Executor } from '../../../src/postgres/executor.ts'
-import { comparisonOf } from '../../../src/reconciliation/ledger-access.ts'
+import { runChecks } from '../../../src/reconciliation/checks/checks.ts'
+import { createSetup } from '../../../src/reconciliation/setup.ts'
 import {
   createProbe,
   probe,
@@ -279,14 +280,14 @@ describe('debt', () => {
   it('raises credit_debt until the balance recovers', async () => {
     const a = await owing(30)
     const parts = partsOf(bench.hookledger)
-    const { comparison } = comparisonOf({
+    const setup = createSetup({
       db,
       installed: await parts.installation(),
       config: parts.config,
       signals: parts.signals,
     })
     const check = async () => {
-      await comparison.checkLocally({
+      await runChecks(setup, {
         from: new Date(),
         to: new Date(),
         signal: new AbortController().signal,

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { comparisonOf } from '../../../src/reconciliation/ledger-access.ts'
+import { runChecks } from '../../../src/reconciliation/checks/checks.ts'
+import { createSetup, type ReconcileSetup } from '../../../src/reconciliation/setup.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import type { CompareReport, Comparison } from '../../../src/reconciliation/ports.ts'
 import { createProbe, probe as body, probeWorkflow, type Probe } from '../../support/probe.ts'
 
 let probe: Probe
-let comparison: Comparison
+let setup: ReconcileSetup
 
 beforeAll(async () => {
   probe = await createProbe({
@@ -15,21 +15,21 @@ beforeAll(async () => {
   const parts = partsOf(probe.hookledger)
   const installed = await parts.installation()
   const { db } = probe
-  comparison = comparisonOf({
+  setup = createSetup({
     db,
     installed,
     config: parts.config,
     signals: parts.signals,
-  }).comparison
+  })
 })
 afterAll(() => probe.close())
 beforeEach(() => probe.reset())
 
-const check = (): Promise<CompareReport> => {
+const check = () => {
   const now = Date.now()
   const signal = new AbortController().signal
   const [from, to] = [new Date(now - 600_000), new Date(now + 600_000)]
-  return comparison.checkLocally({ from, to, signal })
+  return runChecks(setup, { from, to, signal })
 }
 
 const findings = (): Promise<object[]> =>
@@ -44,7 +44,7 @@ async function paid(...ids: readonly string[]): Promise<void> {
   await probe.work()
 }
 
-describe('checkLocally', () => {
+describe('runChecks', () => {
   it('finds nothing in what the engine did, whatever it was, and changes nothing', async () => {
     await paid('1', '2', '3')
     await probe.deliver(body('refund', { order: '2', payment: 'p2' }))
@@ -112,7 +112,7 @@ describe('checkLocally', () => {
     await probe.rows(`update orders set state = 'pending' where order_id = '2'`)
     const long = new Date(Date.now() - 86_400_000)
     const signal = new AbortController().signal
-    expect(await comparison.checkLocally({ from: long, to: long, signal })).toMatchObject({
+    expect(await runChecks(setup, { from: long, to: long, signal })).toMatchObject({
       opened: 2,
     })
     expect(await findings()).toMatchObject([{ order_id: '0' }, { order_id: '2' }])

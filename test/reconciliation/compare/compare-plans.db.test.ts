@@ -1,7 +1,10 @@
 /** Comparison of a window that holds all of a grown database: by time and by key, and through no big table. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, stripe, type Hookledger } from 'hookledger'
-import { comparisonOf } from '../../../src/reconciliation/ledger-access.ts'
+import { runChecks } from '../../../src/reconciliation/checks/checks.ts'
+import { compare } from '../../../src/reconciliation/compare/compare.ts'
+import { SeenRecords } from '../../../src/reconciliation/compare/seen-records.ts'
+import { createSetup } from '../../../src/reconciliation/setup.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'
 import { createExplainingPool, type CapturedPlan } from '../../support/captured-plans.ts'
@@ -83,7 +86,7 @@ describe('a comparison of everything that there is', () => {
     const parts = partsOf(hookledger)
     const installed = await parts.installation()
     const db = createDatabase(pool, 'hookledger')
-    const { comparison } = comparisonOf({
+    const setup = createSetup({
       db,
       installed,
       config: parts.config,
@@ -94,21 +97,20 @@ describe('a comparison of everything that there is', () => {
     plans.length = 0
     const [from, to] = [new Date(Date.now() - hour), new Date(Date.now() + hour)]
     const signal = new AbortController().signal
-    expect(await comparison.checkLocally({ from, to, signal })).toMatchObject({
+    expect(await runChecks(setup, { from, to, signal })).toMatchObject({
       compared: many,
       opened: 0,
       closed: 0,
     })
-    const seen = comparison.newSeen()
+    const seen = new SeenRecords()
     let asked = 0
-    const compared = await comparison.compareWindow({
+    const compared = await compare(setup, {
       source,
       seen,
       localFrom: from,
-      to,
       settledBefore: to,
       signal,
-      fetch: async (_, { kind, id, account }) => {
+      fetch: async ({ kind, id, account }) => {
         asked++
         return { kind, id, account, createdAt: from, object: {} }
       },

@@ -4,7 +4,8 @@ import {
   type LedgerView,
   type RecordedPayment,
 } from '../../../src/reconciliation/compare/judge-facts.ts'
-import type { ConfiguredSourceLike, PreviewOutcome } from '../../../src/reconciliation/ports.ts'
+import type { PreviewOutcome } from '../../../src/reconciliation/preview/preview.ts'
+import type { ConfiguredSourceLike } from '../../../src/reconciliation/provider/sources.ts'
 import type { OrderLedger } from '../../../src/workflow/order.ts'
 import { emptyOutcome, type Outcome, type OutcomeKind } from '../../../src/workflow/outcome.ts'
 import type {

@@ -1,11 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { comparisonOf } from '../../../src/reconciliation/ledger-access.ts'
+import { checkOrders } from '../../../src/reconciliation/checks/orders.ts'
+import { judgeFetched, type FetchRecord } from '../../../src/reconciliation/compare/judge.ts'
+import type { ConfiguredSourceLike } from '../../../src/reconciliation/provider/sources.ts'
+import { isFindingResolved } from '../../../src/reconciliation/verify-finding.ts'
+import { createSetup, type ReconcileSetup } from '../../../src/reconciliation/setup.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import type {
-  Comparison,
-  ConfiguredSourceLike,
-  FetchRecord,
-} from '../../../src/reconciliation/ports.ts'
 import { RecordsError } from '../../../src/workflow/records.ts'
 import { createCompareProbe, type CompareProbe } from '../../support/compare-probe.ts'
 import { probe } from '../../support/probe.ts'
@@ -18,7 +17,7 @@ afterEach(async () => {
 
 interface Judging {
   readonly made: CompareProbe
-  readonly comparison: Comparison
+  readonly setup: ReconcileSetup
   readonly source: ConfiguredSourceLike
   readonly fetch: FetchRecord
 }
@@ -29,14 +28,14 @@ async function create(options: Parameters<typeof createCompareProbe>[0] = {}): P
   const parts = partsOf(made.hookledger)
   const installed = await parts.installation()
   const { config, signals } = parts
-  const { comparison } = comparisonOf({ db: made.db, installed, config, signals })
+  const setup = createSetup({ db: made.db, installed, config, signals })
   const source = config.sources.get('probe') as ConfiguredSourceLike
   const signal = new AbortController().signal
   return {
     made,
-    comparison,
+    setup,
     source,
-    fetch: (_, reference) => made.records.fetch(reference, signal),
+    fetch: (reference) => made.records.fetch(reference, signal),
   }
 }
 
@@ -50,14 +49,14 @@ async function idOf({ rows }: CompareProbe, kind: string): Promise<string> {
   return row?.id ?? ''
 }
 
-describe('judgeReference', () => {
+describe('judgeFetched', () => {
   it('agrees, differs, or says that a record is too young to tell, and writes nothing', async () => {
-    const { made, comparison, source, fetch } = await create()
+    const { made, setup, source, fetch } = await create()
     await made.deliver(probe('pay', { order: '1', payment: 'p1' }))
     await made.work()
     const payment = made.pays('p1', { order: '1' })
-    const judge = (settledBefore?: Date): ReturnType<Comparison['judgeReference']> =>
-      comparison.judgeReference(source, p1, fetch, settledBefore)
+    const judge = async (settledBefore: Date | null = null) =>
+      judgeFetched(setup, source, p1, await fetch(p1, source), settledBefore)
     expect(await judge()).toMatchObject({ verdict: 'agrees', discrepancies: [], reference: p1 })
     payment.standing = 'failed'
     expect(await judge()).toMatchObject({
@@ -77,45 +76,49 @@ describe('judgeReference', () => {
   })
 })
 
-describe('judgeFinding', () => {
+describe('isFindingResolved', () => {
   it('says whether both sides agree about what the finding compares, and closes nothing', async () => {
-    const { made, comparison, fetch } = await create()
+    const { made, setup, fetch } = await create()
     await made.deliver(probe('pay', { order: '1', payment: 'p1' }))
     await made.work()
     const payment = made.pays('p1', { order: '1', standing: 'unpaid' })
     await made.pass()
     const id = await idOf(made, 'paid_here')
-    expect(await comparison.judgeFinding(id, fetch)).toBe(false)
+    expect(await isFindingResolved(setup, id, fetch)).toBe(false)
     payment.standing = 'paid'
-    expect(await comparison.judgeFinding(id, fetch)).toBe(true)
+    expect(await isFindingResolved(setup, id, fetch)).toBe(true)
     expect(await made.findings()).toMatchObject([{ kind: 'paid_here', state: 'open', times: 1 }])
   })
 
   it('asks this database about what only it can tell', async () => {
-    const { made, comparison, fetch } = await create()
+    const { made, setup, fetch } = await create()
     await made.deliver(probe('pay', { order: '1', payment: 'p1' }))
     await made.work()
     made.pays('p1', { order: '1' })
     await made.rows(`update orders set state = 'refunded'`)
     await made.pass()
     const id = await idOf(made, 'tampered')
-    expect(await comparison.judgeFinding(id, fetch)).toBe(false)
-    expect(await comparison.judgeOrder('1')).toMatchObject([{ draft: { kind: 'tampered' } }])
+    expect(await isFindingResolved(setup, id, fetch)).toBe(false)
+    expect(await checkOrders(setup, made.db, ['1'])).toMatchObject([
+      { draft: { kind: 'tampered' } },
+    ])
     await made.rows(`update orders set state = 'paid'`)
-    expect(await comparison.judgeFinding(id, fetch)).toBe(true)
-    expect(await comparison.judgeOrder('1')).toEqual([])
+    expect(await isFindingResolved(setup, id, fetch)).toBe(true)
+    expect(await checkOrders(setup, made.db, ['1'])).toEqual([])
   })
 
   it('cannot tell of what only a decision found, nor of a finding that there is not', async () => {
-    const { made, comparison, fetch } = await create()
+    const { made, setup, fetch } = await create()
     await made.deliver(probe('pay', { order: '1', payment: 'p1' }))
     await made.deliver(probe('note', { order: '1', learns: 'x' }))
     await made.work()
     await made.deliver(probe('note', { order: '2', learns: 'x' }))
     await made.work()
-    expect(await comparison.judgeFinding(await idOf(made, 'name_of_other_order'), fetch)).toBeNull()
+    expect(
+      await isFindingResolved(setup, await idOf(made, 'name_of_other_order'), fetch),
+    ).toBeNull()
     const nobody = '00000000-0000-4000-8000-000000000000'
-    expect(await comparison.judgeFinding(nobody, fetch)).toBeNull()
+    expect(await isFindingResolved(setup, nobody, fetch)).toBeNull()
   })
 })
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { IdSet } from '../../../src/reconciliation/id-set.ts'
-import { SeenWindow } from '../../../src/reconciliation/compare/seen-records.ts'
+import { SeenRecords } from '../../../src/reconciliation/compare/seen-records.ts'
 import type { ProviderRecord } from '../../../src/workflow/records.ts'
 
 const record = (id: string, account = 'acct_1'): ProviderRecord => ({
@@ -23,16 +23,16 @@ describe('IdSet', () => {
   })
 })
 
-describe('SeenWindow', () => {
+describe('SeenRecords', () => {
   it('knows which payments were confirmed, by account', () => {
-    const seen = new SeenWindow()
+    const seen = new SeenRecords()
     seen.confirm('acct_1', 'p1')
     expect(seen.confirms('acct_1', 'p1')).toBe(true)
     expect(seen.confirms('acct_2', 'p1')).toBe(false)
   })
 
   it('keeps a suspect once, whole while there are few, and by account', () => {
-    const seen = new SeenWindow()
+    const seen = new SeenRecords()
     for (let at = 0; at < 600; at++) seen.suspect(record(`p${at}`))
     seen.suspect(record('p1'))
     seen.suspect(record('p1', 'acct_2'))

@@ -1,20 +1,18 @@
 /**
- * Reads rows of a span of time from tables that grow in the order of time: through their block range index,
- * whose pages come as a bitmap, and never the whole table. Everything else is looked up by its key.
+ * Reads a period from a table that grows in time order. The settings force its block range index, so
+ * that the whole table is never scanned.
  */
-import type { Database, Executor, Value } from '../../postgres/executor.ts'
+import type { Database, Executor, Value } from '../postgres/executor.ts'
 
-/** Settings of a transaction that reads so: one moment, nothing written. */
 export const byTimeSetup: string = [
   'set transaction isolation level repeatable read read only',
   'set local enable_seqscan = off; set local enable_bitmapscan = on; set local enable_hashjoin = off',
   'set local enable_mergejoin = off; set local jit = off; set local max_parallel_workers_per_gather = 0',
 ].join('; ')
 
-/** What is read with one fetch of the cursor. */
 const fetchRows = 1000
 
-/** Goes through the rows with a cursor, some at a time; `take` answers whether to go on. */
+/** Reads the rows from one snapshot, in batches, until `take` returns false. */
 export async function readByTime<R extends object>(
   db: Database,
   text: string,

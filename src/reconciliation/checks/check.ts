@@ -1,0 +1,56 @@
+/** What a check receives and returns. */
+import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { Ledger } from '../../ledger/ledger.ts'
+import type { Database } from '../../postgres/executor.ts'
+import type { Registry } from '../../workflow/registry.ts'
+import type { Discrepancy, Resolution } from '../findings/discrepancy.ts'
+import { openFindings, type OpenFinding } from '../findings/read.ts'
+import type { FindingsWriter } from '../findings/write.ts'
+import type { ConfiguredSourceLike } from '../provider/sources.ts'
+
+export interface CheckDeps {
+  readonly db: Database
+  readonly ledger: Ledger
+  readonly registry: Registry
+  readonly findings: FindingsWriter
+  readonly sources: readonly ConfiguredSourceLike[]
+  readonly settings: Pick<ReconcileSettings, 'lagMs' | 'stuckAfterMs'>
+  readonly identityRetentionDays: number
+  readonly lockTimeoutMs: number
+  /** How long a finding of each class may stay open. */
+  readonly dueMs: Readonly<Record<'lag' | 'contradiction', number>>
+  /** The last order id that this process checked in rotation. */
+  readonly rotation: { after: string }
+}
+
+/** The period that is new to the run, by the database's clock. */
+export interface CheckWindow {
+  readonly from: Date
+  readonly to: Date
+  readonly signal: AbortSignal
+}
+
+export interface CheckResult {
+  readonly found?: readonly Discrepancy[]
+  readonly resolved?: readonly Resolution[]
+  /** The number of orders that were checked. */
+  readonly compared?: number
+}
+
+/** A check only reads. It reports all that holds now, and the same discrepancy keeps the same finding. */
+export type Check = (deps: CheckDeps, window: CheckWindow) => Promise<CheckResult>
+
+/** For a check that sees everything at once: resolves its open findings that are not among `found`. */
+export async function resolveOthers(
+  { db, findings }: Pick<CheckDeps, 'db' | 'findings'>,
+  found: readonly Discrepancy[],
+  own: { kinds: readonly string[]; because: string; isOwn?: (open: OpenFinding) => boolean },
+): Promise<CheckResult> {
+  const ids = new Set(found.map((each) => findings.idOf(each)))
+  const resolved: Resolution[] = []
+  for await (const page of openFindings(db, own.kinds))
+    for (const open of page)
+      if (!ids.has(open.id) && (own.isOwn?.(open) ?? true))
+        resolved.push({ id: open.id, because: own.because })
+  return { found, resolved }
+}

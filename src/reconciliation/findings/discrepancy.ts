@@ -1,0 +1,29 @@
+/** What the stages report. A discrepancy becomes a finding when it is written. */
+import type { FindingDraft } from '../../workflow/outcome.ts'
+import type { RecordReference } from '../../workflow/records.ts'
+
+export interface Discrepancy {
+  readonly draft: FindingDraft
+  /** `provider:account:environment`, `app` or `outbox`. It is part of the finding's id. */
+  readonly source: string
+  readonly orderId: string | null
+  readonly eventKey: bigint | null
+  readonly sourceId: number | null
+  /** The provider's record, which later runs fetch to check the finding again. */
+  readonly reference: RecordReference | null
+}
+
+/** An open finding whose condition has ended. */
+export interface Resolution {
+  readonly id: string
+  readonly because: string
+}
+
+/** The source defaults to `app`, for what the database alone shows. */
+export function discrepancy(
+  draft: FindingDraft,
+  links: Partial<Omit<Discrepancy, 'draft'>> = {},
+): Discrepancy {
+  const unlinked = { orderId: null, eventKey: null, sourceId: null, reference: null }
+  return { draft, source: 'app', ...unlinked, ...links }
+}

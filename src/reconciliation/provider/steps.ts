@@ -1,0 +1,74 @@
+/** Runs the steps that call a provider. A provider's failure makes the run incomplete, but does not fail it. */
+import { KeyRefused, RecordsError } from '../../workflow/records.ts'
+import { BudgetSpent, outOfTime } from './client.ts'
+import type { KeyFindings } from './key-findings.ts'
+
+const interrupted = 'it was interrupted: the next run continues from here'
+
+export class Steps {
+  /** Why the run is incomplete. */
+  readonly problems: string[] = []
+  readonly key: KeyFindings
+  readonly #signal: AbortSignal
+  #isStopped = false
+  #isBudgetSpent = false
+
+  constructor(signal: AbortSignal, key: KeyFindings) {
+    this.#signal = signal
+    this.key = key
+  }
+
+  /** True if the run was aborted, the provider is down or the key is invalid. */
+  get isStopped(): boolean {
+    return this.#isStopped
+  }
+
+  /** Lists stop at a part of the budget, so that the comparison can still fetch. */
+  get mayList(): boolean {
+    return !this.#isStopped && !this.#isBudgetSpent
+  }
+
+  get isOutOfTime(): boolean {
+    return this.problems.includes(outOfTime)
+  }
+
+  /** `name` is stored in `key_refused` findings, which close when a step of that name succeeds. */
+  async attempt(name: string, step: () => Promise<void>): Promise<void> {
+    try {
+      await step()
+      this.key.succeeded(name)
+    } catch (error) {
+      if (this.#signal.aborted) {
+        this.interrupt()
+      } else if (error instanceof BudgetSpent) {
+        this.#isBudgetSpent = true
+        this.#reportOnce(error.message)
+      } else if (error instanceof KeyRefused) {
+        this.#isStopped = error.scope === 'key'
+        this.key.refused(name, error)
+        this.problems.push(`${name}: ${error.message}`)
+      } else if (error instanceof RecordsError) {
+        this.#isStopped = error.trouble === 'unavailable'
+        this.problems.push(`${name}: ${error.message}`)
+      } else {
+        throw error
+      }
+    }
+  }
+
+  interrupt(): void {
+    this.#isStopped = true
+    this.#reportOnce(interrupted)
+  }
+
+  /** An aborted run that made progress counts as out of time, which callers treat as normal. */
+  reportAsOutOfTime(): void {
+    if (!this.problems.includes(interrupted)) return
+    const others = this.problems.filter((each) => each !== interrupted && each !== outOfTime)
+    this.problems.splice(0, Infinity, ...others, outOfTime)
+  }
+
+  #reportOnce(problem: string): void {
+    if (!this.problems.includes(problem)) this.problems.push(problem)
+  }
+}

@@ -1,0 +1,145 @@
+/** Inserts the events that one run recovers, and tracks them until they are decided. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Signals } from '../../core/signals.ts'
+import { injectEvents, type InjectedEvent, type NewEvent } from '../../inbox/inject.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { finding } from '../../workflow/finding-kinds.ts'
+import type { MadeEvent } from '../../workflow/records.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import type { FindingsWriter } from '../findings/write.ts'
+import { sourceKey, type ApiSource } from '../provider/sources.ts'
+import type { PageCount, PreparedPage, RecordList } from '../scan/page.ts'
+
+export interface RecoveredDeps {
+  readonly db: Database
+  readonly findings: FindingsWriter
+  readonly signals: Signals
+  /** Decides ready events in this process. Default: the workers do. */
+  readonly decide?: (() => Promise<unknown>) | undefined
+}
+
+export interface RecoveredRun {
+  readonly source: ApiSource
+  readonly signal: AbortSignal
+  count(findings: { readonly opened: number }): void
+}
+
+/** What one page shows to be missing. */
+interface MissingEvents {
+  readonly events: readonly MadeEvent[]
+  /** The finding that is opened with an event, if any. */
+  findingFor(event: MadeEvent): Discrepancy | null
+  count(injected: number): PageCount
+}
+
+interface KeyRange {
+  readonly first: bigint
+  readonly last: bigint
+}
+
+const firstPauseMs = 20
+const maxPauseMs = 250
+
+export class RecoveredEvents {
+  readonly #deps: RecoveredDeps
+  readonly #run: RecoveredRun
+  #undecided: KeyRange | null = null
+
+  constructor(deps: RecoveredDeps, run: RecoveredRun) {
+    this.#deps = deps
+    this.#run = run
+  }
+
+  get hasUndecided(): boolean {
+    return this.#undecided !== null
+  }
+
+  /** Returns the events that were new. They are tracked at once, because a failed COMMIT may have succeeded. */
+  async insert(tx: Executor, events: readonly InjectedEvent[]): Promise<readonly NewEvent[]> {
+    const inserted = await injectEvents(tx, this.#deps.db.schema, events, 'reconciliation')
+    for (const { eventKey: key } of inserted) {
+      const { first, last } = this.#undecided ?? { first: key, last: key }
+      this.#undecided = { first: key < first ? key : first, last: key > last ? key : last }
+    }
+    return inserted
+  }
+
+  /** Call this after the commit. It wakes the workers of this process. */
+  announce({ length: events }: readonly NewEvent[]): void {
+    const source = this.#run.source.name
+    if (events > 0) this.#deps.signals.emit('reconcile.events.injected', { source, events })
+  }
+
+  /** Prepares the write of a page's missing events and their findings. */
+  page({ sourceId }: RecordList, missing: MissingEvents): PreparedPage {
+    const events = missing.events.map((event) => ({ sourceId, event }))
+    const drafts = new Map(missing.events.map((each) => [each.eventId, missing.findingFor(each)]))
+    let inserted: readonly NewEvent[] = []
+    let opened = 0
+    return {
+      write: async (tx) => {
+        inserted = await this.insert(tx, events)
+        // An event whose webhook arrived in the meantime is not inserted, and gets no finding.
+        const found = inserted.flatMap(({ eventId, eventKey }) => {
+          const draft = drafts.get(eventId)
+          return draft ? [{ ...draft, eventKey }] : []
+        })
+        opened = (await this.#deps.findings.found(tx, found)).opened
+      },
+      committed: () => {
+        this.#run.count({ opened })
+        this.announce(inserted)
+        return missing.count(inserted.length)
+      },
+    }
+  }
+
+  /** Returns after `withinMs` at the latest. {@link hasUndecided} then has the result. */
+  async waitUntilDecided(withinMs: number): Promise<void> {
+    const { db, decide } = this.#deps
+    const deadline = performance.now() + withinMs
+    for (let pauseMs = firstPauseMs; this.#undecided !== null;) {
+      await decide?.()
+      if (!(await isAnyUndecided(db, db.schema, this.#undecided))) this.#undecided = null
+      else if (performance.now() >= deadline) return
+      else await sleep(pauseMs, undefined, { signal: this.#run.signal })
+      pauseMs = Math.min(maxPauseMs, pauseMs * 2)
+    }
+  }
+}
+
+export function eventMissing(
+  source: ApiSource,
+  { account, sourceId }: RecordList,
+  { eventId: id, eventType: type }: MadeEvent,
+): Discrepancy {
+  const draft = finding('event_missing', `event:${id}`, { event: id, type, source: source.name })
+  const reference = { kind: 'event', id, account }
+  return discrepancy(draft, { source: sourceKey(source, account), sourceId, reference })
+}
+
+/** Deferred, ignored and dead events count as decided. */
+async function isAnyUndecided(
+  tx: Pick<Executor, 'query'>,
+  schema: string,
+  { first, last }: KeyRange,
+): Promise<boolean> {
+  const between = 'where event_key between $1::bigint and $2::bigint'
+  const [row] = await tx.query<{ open: boolean }>({
+    text: `select exists (
+        select from (
+          select event_key from ${schema}inbox_ready ${between}
+          union all select event_key from ${schema}inbox_delayed ${between}
+          union all select event_key from ${schema}inbox_suspects ${between}
+          union all select event_key from ${schema}inbox_gathers g ${between} and waiting
+            -- a fetch that has a finding and is backing off will not succeed during this run
+            and not exists (select from ${schema}fetches f
+              where f.order_id = g.order_id and f.source_id = g.source_id and f.kind = g.kind and f.object_id = g.object_id
+                and f.told and f.leased_until is null and f.due_at > now() offset 0)) u
+        cross join lateral (
+          select i.via from ${schema}inbox_events i where i.event_key = u.event_key offset 0) e
+        where e.via = 'reconciliation') as open`,
+    values: [first.toString(), last.toString()],
+  })
+  return row?.open ?? false
+}

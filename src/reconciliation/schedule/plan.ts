@@ -1,0 +1,150 @@
+/** What a run over one source still has to read and compare, given what its earlier invocations did. */
+import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { Database } from '../../postgres/executor.ts'
+import type { SeenRecords } from '../compare/seen-records.ts'
+import { openFindings } from '../findings/read.ts'
+import type { ApiSource } from '../provider/sources.ts'
+import type { Steps } from '../provider/steps.ts'
+import type { RunOptions } from '../report.ts'
+import { retryTransient } from '../retry-transient.ts'
+import type { ListProgress } from '../scan/list-progress.ts'
+import type { RecordList } from '../scan/page.ts'
+import type { ScanPlan } from '../scan/scan.ts'
+import { readContinuation, saveContinuation, type Continuation } from './continuation.ts'
+import { markCompared } from './run-records.ts'
+
+interface PlanDeps {
+  readonly db: Database
+  readonly settings: Pick<ReconcileSettings, 'objects'>
+}
+
+interface PlannedRun {
+  readonly runId: string
+  readonly source: ApiSource
+  readonly options: RunOptions
+  readonly settledBefore: Date
+  readonly seen: SeenRecords
+  readonly steps: Steps
+}
+
+export class RunPlan implements ScanPlan {
+  /** True if the run saves metered reads by listing no objects. */
+  isEventsOnly = false
+  readonly #deps: PlanDeps
+  readonly #run: PlannedRun
+  /** The lists that this invocation read to their end. Only their windows may be closed. */
+  readonly #read: { readonly list: RecordList; readonly progress: ListProgress }[] = []
+  #finished: string[] = []
+  #resumed: Continuation | undefined
+  #isSaved = false
+
+  constructor(deps: PlanDeps, run: PlannedRun) {
+    this.#deps = deps
+    this.#run = run
+  }
+
+  /** Loads the saved continuation, unless the run covers only a range or some kinds. */
+  async resume(): Promise<void> {
+    const { source, options, seen } = this.#run
+    const { how } = options
+    this.isEventsOnly = await retryTransient(() => this.#maySkipObjects())
+    if (how === 'range' || options.kinds !== undefined) return
+    const saved = await retryTransient(() => readContinuation(this.#deps.db, source.name))
+    if (saved === undefined) return
+    this.#resumed = saved
+    for (const hash of saved.confirmed) seen.confirmed.addHash(hash)
+    if (saved.how !== how) this.isEventsOnly = false
+    if (saved.how !== how || options.listUntil === undefined) return
+    this.#finished = [...saved.finished]
+    for (const hash of saved.compared) seen.compared.addHash(hash)
+  }
+
+  isFinished({ kind, account }: RecordList): boolean {
+    return this.#finished.includes(`${kind} ${account}`)
+  }
+
+  finish(list: RecordList, progress: ListProgress): void {
+    this.#read.push({ list, progress })
+    this.#finished.push(`${list.kind} ${list.account}`)
+  }
+
+  /** The start of the period that no earlier run covered. */
+  get newFrom(): Date {
+    return new Date(this.#newFromMs(['events', 'objects']))
+  }
+
+  /** Local payments from this time on are compared with the provider now. */
+  get compareFrom(): Date {
+    // Until every list is read, each unconfirmed payment would cost a request of its own.
+    return this.#run.steps.isOutOfTime ? this.#run.settledBefore : new Date(this.#uncomparedMs())
+  }
+
+  /** Saves a continuation if the time ran out, and otherwise removes the resumed one. */
+  async save(): Promise<void> {
+    const { steps, options, seen } = this.#run
+    this.#isSaved = true
+    if (steps.isOutOfTime) {
+      await this.#write({
+        how: options.how,
+        finished: this.#finished,
+        confirmed: seen.confirmed.hashes(),
+        compared: seen.compared.hashes(),
+        localFromMs: this.#uncomparedMs(),
+      })
+    } else if (this.#resumed !== undefined) await this.#write(null)
+  }
+
+  /** Closes the windows that were read. Until then, the next run would read their objects again. */
+  async markCompared(): Promise<void> {
+    await this.save()
+    await retryTransient(() => markCompared(this.#deps.db, this.#run.runId))
+    for (const { progress } of this.#read) await progress.close()
+  }
+
+  /** The next invocation repeats this one's listing, and skips what this one compared. */
+  async saveAfterAbort(): Promise<void> {
+    if (this.#isSaved && this.#resumed !== undefined) return
+    const { options, seen, steps } = this.#run
+    const before = this.#resumed?.how === options.how ? this.#resumed : undefined
+    const compared = seen.compared.hashes()
+    await this.#write({
+      how: options.how,
+      finished: before?.finished ?? [],
+      confirmed: this.#resumed?.confirmed ?? [],
+      compared,
+      localFromMs: this.#uncomparedMs(),
+    })
+    if (compared.length > (before?.compared.length ?? 0)) steps.reportAsOutOfTime()
+  }
+
+  /**
+   * Only objects confirm a payment. A run over some kinds compares no local payments, because it
+   * would have to fetch, one by one, all that the other kinds confirm.
+   */
+  #uncomparedMs(): number {
+    if (this.#run.options.kinds !== undefined) return this.#run.settledBefore.getTime()
+    return Math.min(this.#newFromMs(['objects']), this.#resumed?.localFromMs ?? Infinity)
+  }
+
+  #newFromMs(holds: readonly RecordList['holds'][]): number {
+    const read = this.#read.filter(({ list }) => holds.includes(list.holds))
+    const starts = read.map(({ progress }) => progress.newFrom.getTime())
+    return Math.min(this.#run.settledBefore.getTime(), ...starts)
+  }
+
+  /** After a restore, objects are needed too. */
+  async #maySkipObjects(): Promise<boolean> {
+    const { db, settings } = this.#deps
+    const { source, options } = this.#run
+    const { isMetered = false } = source.source.records
+    if (options.how !== 'scheduled' || settings.objects !== 'deep' || !isMetered) return false
+    for await (const page of openFindings(db, ['database_went_back']))
+      if (page.some(({ evidence }) => evidence['sources_without_records'] === null)) return false
+    return true
+  }
+
+  #write(continuation: Continuation | null): Promise<void> {
+    const { name } = this.#run.source
+    return retryTransient(() => saveContinuation(this.#deps.db, name, continuation))
+  }
+}

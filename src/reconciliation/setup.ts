@@ -1,0 +1,74 @@
+/**
+ * Builds what reconciliation needs from one configuration. No stage imports this file: each declares
+ * the part that it uses, and `run.ts` passes it in.
+ */
+import type { ConfiguredSource, ResolvedConfig } from '../config/options.ts'
+import type { Signals } from '../core/signals.ts'
+import { contentOf } from '../engine/content.ts'
+import { Ledger } from '../ledger/ledger.ts'
+import { operationAdder } from '../outbox/add.ts'
+import { createOutboxPort } from '../outbox/outbox-port.ts'
+import type { Database } from '../postgres/executor.ts'
+import type { Installation } from '../postgres/migrate.ts'
+import type { CheckDeps } from './checks/check.ts'
+import type { CompareDeps } from './compare/judge-records.ts'
+import type { EscalationDeps } from './findings/escalate.ts'
+import { FindingsWriter } from './findings/write.ts'
+import { createPreview } from './preview/preview.ts'
+import type { ApiSource } from './provider/sources.ts'
+import type { RecoverDeps } from './recover/recover.ts'
+import type { ScanDeps } from './scan/scan.ts'
+import type { ScheduleDeps } from './schedule/schedule.ts'
+
+export interface ReconcileParts {
+  readonly db: Database
+  readonly installed: Installation
+  readonly config: ResolvedConfig
+  readonly signals: Signals
+  /** Decides ready events in this process while a run waits. Default: the workers do. */
+  readonly decide?: (() => Promise<unknown>) | undefined
+  /** Applies the configured automatic repairs, verifies earlier ones, and returns how many it applied. */
+  readonly autoRepair?: ((signal: AbortSignal) => Promise<number>) | undefined
+}
+
+export type ReconcileSetup = ScheduleDeps &
+  ScanDeps &
+  RecoverDeps &
+  CompareDeps &
+  CheckDeps &
+  EscalationDeps &
+  Pick<ReconcileParts, 'autoRepair'>
+
+export function createSetup(parts: ReconcileParts): ReconcileSetup {
+  const { db, installed, config, signals, decide, autoRepair } = parts
+  const { registry, environment, limits, destinations } = config
+  const ledger = new Ledger(db, installed, config.findings)
+  const outbox = createOutboxPort(installed.id, destinations)
+  const sources = [...config.sources.values()]
+  return {
+    db,
+    ledger,
+    registry,
+    signals,
+    sources,
+    decide,
+    autoRepair,
+    apiSources: sources.filter(hasApiAccess),
+    billing: config.billing,
+    workflows: config.workflows,
+    settings: config.reconcileByHand,
+    lockTimeoutMs: limits.lockTimeoutMs,
+    identityRetentionDays: limits.identityRetentionDays,
+    dueMs: config.findings.dueMs,
+    escalation: config.escalation,
+    findings: new FindingsWriter(db, ledger, limits.lockTimeoutMs),
+    preview: createPreview({ db, ledger, registry, environment, outbox }),
+    addOperation: operationAdder(db.schema, installed.id, destinations),
+    parse: (bytes) => contentOf(bytes, limits),
+    rotation: { after: '' },
+  }
+}
+
+function hasApiAccess(source: ConfiguredSource): source is ConfiguredSource & ApiSource {
+  return source.source.records !== undefined && source.source.problem === undefined
+}
