@@ -23,6 +23,12 @@ export interface SellerActions {
   dispute?(sale: string, outcome: 'lost' | 'won'): void
   /** Starts the next period now. */
   renew(subscription: string, paid: boolean): void
+  /** Changes the quantity now. The difference is billed at once, and the payment fails unless `paid`. */
+  changeQuantity?(subscription: string, quantity: number, paid: boolean): void
+  /** Stops billing now, without returning the unused time. */
+  pause?(subscription: string): void
+  /** Deletes or archives a customer. */
+  removeCustomer?(customer: string): void
   /** Schedules the cancellation for the end of the period. */
   cancel?(subscription: string): void
   end(subscription: string): void

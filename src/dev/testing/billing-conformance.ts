@@ -47,6 +47,7 @@ export async function checkBilling(
     await checkPurchases(seller, shop)
     await checkSubscription(seller, shop)
     await checkTrial(seller, shop)
+    await checkPaidTime(seller, shop)
     await checkLookups(seller, shop)
     await shop.reconcile()
     deepEqual(await shop.problems(), [], 'no finding is open and no event is unfinished')
@@ -125,6 +126,25 @@ async function checkTrial(seller: MockSeller, shop: Shop): Promise<void> {
   await shop.expect('reconciliation recovers a lost cancellation', 0, 100)
 }
 
+async function checkPaidTime(seller: MockSeller, shop: Shop): Promise<void> {
+  if (!seller.pause) return
+  const { subscription } = await shop.buy('monthly', 2)
+  await shop.expect('the first period grants', 2, 200)
+  const seats = seller.changeQuantity ? 5 : 2
+  seller.changeQuantity?.(subscription, seats, true)
+  await shop.expect('added seats grant the rest of the period', seats, seats * 100, 2)
+  seller.changeQuantity?.(subscription, 9, false)
+  seller.pause(subscription)
+  const end = await shop.expect(
+    'a pause keeps what was paid for, and no more',
+    seats,
+    seats * 100,
+    2,
+  )
+  const days = (Number(end) - Date.now()) / 86_400_000
+  ok(days > 27 && days < 32, 'paid time ends with the period')
+}
+
 async function checkLookups(seller: MockSeller, shop: Shop): Promise<void> {
   const { billing: adapter, calls } = seller.source
   ok(adapter && calls, 'the source has a billing adapter and an API')
@@ -170,8 +190,13 @@ class Shop {
     return this.#seller.pay(await this.checkout(product, quantity), free)
   }
 
-  /** Returns when the access ends. */
-  async expect(rule: string, seats: number, tokens: number): Promise<Date | null | undefined> {
+  /** Returns when the access ends. A proration may miss the credits by `margin`. */
+  async expect(
+    rule: string,
+    seats: number,
+    tokens: number,
+    margin = 0,
+  ): Promise<Date | null | undefined> {
     for (const { headers, body } of this.#seller.takeDeliveries().reverse()) {
       const request = { source: 'seller', headers, rawBody: Buffer.from(body) }
       for (const each of [request, request])
@@ -186,7 +211,7 @@ class Shop {
     }
     deepEqual(
       actual,
-      { seats, tokens },
+      { seats, tokens: Math.abs(actual.tokens - tokens) <= margin ? actual.tokens : tokens },
       `${rule}: got ${JSON.stringify([actual, ...(await this.problems())])}`,
     )
     return access?.validUntil

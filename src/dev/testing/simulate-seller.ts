@@ -6,6 +6,7 @@ import { json } from 'node:stream/consumers'
 import type { SellerSimulator } from '../../billing/simulator.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
+import { Rejection } from '../../providers/seller/simulated-account.ts'
 import type { MockSeller } from './billing-conformance.ts'
 
 /** A running simulator. Its `source` is the given one, pointed at it. */
@@ -48,7 +49,11 @@ export async function simulateSeller({
     response.setHeader('content-type', 'application/json')
     respond(request).then(
       (body) => response.writeHead(body ? 200 : 404).end(JSON.stringify(body ?? {})),
-      (error: Error) => response.writeHead(400).end(JSON.stringify({ message: error.message })),
+      (error: Error) => {
+        const { status, body } =
+          error instanceof Rejection ? error : new Rejection(400, { message: error.message })
+        response.writeHead(status).end(JSON.stringify(body))
+      },
     )
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -6,8 +6,16 @@ import { path, type RestApi } from '../seller/rest-api.ts'
 /** A JSON:API object. */
 export type Resource = { readonly id: string; readonly attributes: Json }
 
-/** The statuses of an order or invoice that was paid. */
-export const paidStatuses: readonly unknown[] = ['paid', 'refunded', 'partial_refund']
+/** The statuses of an order or invoice that has not been paid. */
+export const unpaidStatuses: readonly unknown[] = ['pending', 'failed', 'void']
+
+/** What has become of the money, by the status of an order or invoice that was paid. */
+export const paymentStatuses: Readonly<Record<string, 'kept' | 'refunded' | 'fraudulent'>> = {
+  paid: 'kept',
+  partial_refund: 'kept',
+  refunded: 'refunded',
+  fraudulent: 'fraudulent',
+}
 
 /** Fetches one object. */
 export async function get(api: RestApi, kind: string, id: string): Promise<Resource> {
@@ -37,11 +45,13 @@ const eventOf = (type: string, data: Json): CustomEvent => ({
 function saleEvents(paid: string, refunded: string): Listing['events'] {
   return (data) => {
     const { status, created_at, refunded_amount } = (data as Resource).attributes
-    if (!paidStatuses.includes(status)) return []
+    if (unpaidStatuses.includes(status)) return []
     const sale = { ...eventOf(paid, data), occurredAt: new Date(String(created_at)) }
-    return status === 'paid' && !refunded_amount
-      ? [sale]
-      : [sale, { ...eventOf(refunded, data), fact: String(refunded_amount ?? status) }]
+    if (status === 'paid' && !refunded_amount) return [sale]
+    // No webhook reports fraud or an unknown status. Each gets an event of its own here.
+    const isRefund = ['paid', 'partial_refund', 'refunded'].includes(String(status))
+    const fact = String((isRefund ? refunded_amount : undefined) ?? status)
+    return [sale, { ...eventOf(refunded, data), fact }]
   }
 }
 

@@ -1,7 +1,13 @@
 /** Lemon Squeezy in memory, with the fields that the adapter reads. */
 import type { SellerSimulator, SimulatedRequest, SimulatedSale } from '../../billing/simulator.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { now, partsOfRequest, SimulatedAccount, type Row } from '../seller/simulated-account.ts'
+import {
+  now,
+  partsOfRequest,
+  shareLeft,
+  SimulatedAccount,
+  type Row,
+} from '../seller/simulated-account.ts'
 
 interface Checkout {
   variant_id: string
@@ -27,7 +33,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
         : { category: 'subscription', renewal_interval_unit: interval }
     this.add('products', { id, store_id: 9 })
     this.add('variants', { id, product_id: id })
-    this.add('prices', { id, variant_id: id, ...terms })
+    this.add('prices', { id, variant_id: id, scheme: 'standard', unit_price: 1000, ...terms })
   }
 
   respond(request: SimulatedRequest): object | undefined {
@@ -54,11 +60,13 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     const item = { ...plan, price_id: variant_id, quantity }
     const buyer = { custom: data.custom, customer_id: Number(id), user_email: 'buyer@example.com' }
     const total = free ? 0 : 1000 * quantity
+    const subtotal = trial_ends_at ? 0 : 1000 * quantity
+    const amounts = { subtotal, discount_total: subtotal - total, total }
     const sale = this.#emit('order_created', 'orders', null, {
       ...buyer,
       status: 'paid',
       currency: 'USD',
-      total,
+      ...amounts,
       refunded_amount: 0,
       first_order_item: item,
     })
@@ -70,9 +78,9 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       status: trial_ends_at ? 'on_trial' : 'active',
       trial_ends_at,
       renews_at: now(30),
-      first_subscription_item: item,
+      first_subscription_item: trial_ends_at ? null : item,
     })
-    this.#bill(subscription, { billing_reason: 'initial', status: 'paid', total })
+    this.#bill(subscription, { billing_reason: 'initial', status: 'paid', ...amounts })
     return { sale, subscription }
   }
 
@@ -87,10 +95,49 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     return this.#emit('order_refunded', 'orders', id, { refunded_amount, status })
   }
 
+  /** It sends no webhook. */
+  markFraudulent(id: string): void {
+    Object.assign(this.get('orders', id), { status: 'fraudulent', updated_at: now() })
+  }
+
+  removeCustomer(id: string): void {
+    this.remove('customers', id)
+  }
+
   renew(id: string, paid: boolean): void {
+    const item = this.#item(id)
     this.#bill(id, { billing_reason: 'renewal', status: paid ? 'paid' : 'pending' })
-    const status = paid ? 'active' : 'past_due'
-    this.#emit('subscription_updated', 'subscriptions', id, { status, renews_at: now(30) })
+    this.#update(id, paid, {
+      first_subscription_item: item,
+      trial_ends_at: null,
+      renews_at: now(30),
+    })
+  }
+
+  /** The change applies even if its payment fails. */
+  changeQuantity(id: string, quantity: number, paid: boolean): void {
+    const item = this.#item(id)
+    const end = Date.parse(String(this.get('subscriptions', id)['renews_at']))
+    const left = shareLeft(
+      new Date(end - 30 * 86_400_000).toISOString(),
+      new Date(end).toISOString(),
+    )
+    const total = Math.round(1000 * (quantity - item.quantity) * left)
+    const status = paid ? 'paid' : 'pending'
+    this.#bill(id, {
+      billing_reason: 'updated',
+      status,
+      subtotal: total,
+      total: Math.max(0, total),
+    })
+    this.#update(id, paid, { first_subscription_item: { ...item, quantity } })
+  }
+
+  pause(id: string): void {
+    this.#emit('subscription_paused', 'subscriptions', id, {
+      status: 'paused',
+      pause: { mode: 'void' },
+    })
   }
 
   cancel(id: string): void {
@@ -102,16 +149,29 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     this.#emit('subscription_expired', 'subscriptions', id, { status: 'expired', ends_at: now() })
   }
 
+  /** While a payment is retried, `renews_at` is the next attempt. */
+  #update(id: string, paid: boolean, changes: Json): void {
+    const status = paid ? { status: 'active' } : { status: 'past_due', renews_at: now(3) }
+    this.#emit('subscription_updated', 'subscriptions', id, { ...changes, ...status })
+  }
+
+  #item(id: string): { quantity: number } {
+    const { first_subscription_item: item, order_id } = this.get('subscriptions', id)
+    return (item ?? this.get('orders', String(order_id))['first_order_item']) as {
+      quantity: number
+    }
+  }
+
   #bill(subscription_id: string, fields: Json): void {
-    const { customer_id, first_subscription_item: item } = this.get<{
-      first_subscription_item: { quantity: number }
-    }>('subscriptions', subscription_id)
+    const { customer_id } = this.get('subscriptions', subscription_id)
+    const total = 1000 * this.#item(subscription_id).quantity
     const type = `subscription_payment_${fields['status'] === 'paid' ? 'success' : 'failed'}`
     this.#emit(type, 'subscription-invoices', null, {
       subscription_id: Number(subscription_id),
       customer_id,
       currency: 'USD',
-      total: 1000 * item.quantity,
+      subtotal: total,
+      total,
       ...fields,
     })
   }

@@ -1,17 +1,25 @@
 /** Paddle in memory, with the fields that the adapter and Paddle's SDK read. */
 import type { SellerSimulator, SimulatedRequest, SimulatedSale } from '../../billing/simulator.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { now, pageSize, partsOfRequest } from '../seller/simulated-account.ts'
+import { now, pageSize, partsOfRequest, Rejection, shareLeft } from '../seller/simulated-account.ts'
 import { SimulatedAccount, type Row } from '../seller/simulated-account.ts'
 
 interface Order {
-  items: { price_id: string; quantity: number; price?: Json }[]
+  items: { price_id: string; quantity: number; price?: Json; proration?: Json }[]
   custom_data?: Json
   customer_id?: string
 }
 
+type Billed = { details: { totals: { total: string }; line_items: Row<{ totals: Json }>[] } }
+
 const monthly = { interval: 'month', frequency: 1 }
 const period = (): Json => ({ starts_at: now(), ends_at: now(30) })
+
+/** Prices include tax, which is a fifth of the total here. */
+function totalsOf(total: number): Json {
+  const tax = Math.trunc(total / 5)
+  return { subtotal: String(total - tax), discount: '0', tax: String(tax), total: String(total) }
+}
 
 /** An empty Paddle account. */
 export class PaddleSimulator extends SimulatedAccount implements SellerSimulator {
@@ -21,6 +29,8 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
       product_id: `pro_${id}`,
       billing_cycle: interval === 'once' ? null : monthly,
       trial_period: null,
+      status: 'active',
+      tax_mode: 'internal',
       unit_price: { amount: '1000', currency_code: 'USD' },
       quantity: { minimum: 1, maximum: 100 },
     })
@@ -31,6 +41,8 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     const body = request.body as Order | undefined
     const general = { overview: `https://portal.example/${id}` }
     if (body && id) return { data: { urls: { general, subscriptions: [] } } }
+    if (this.find('customers', body?.customer_id ?? '')?.['status'] === 'archived')
+      throw new Rejection(400, { error: { type: 'request_error', code: 'entity_archived' } })
     if (body) return { data: this.add(list, list === 'transactions' ? this.#draft(body) : body) }
     if (id) return this.find(list, id) && { data: this.find(list, id) }
     const { after, order_by: _, per_page: __, ...filters } = query
@@ -69,6 +81,10 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     return this.pay(id, true, monthly)
   }
 
+  removeCustomer(id: string): void {
+    this.get('customers', id)['status'] = 'archived'
+  }
+
   requestRefund(sale: string, amount: number): Row {
     return this.#adjust(sale, 'refund', amount, 'pending_approval')
   }
@@ -92,12 +108,36 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     this.bill(id, { origin: 'subscription_recurring', status: paid ? 'completed' : 'past_due' })
   }
 
+  /** The old items are returned on the same transaction, with negative quantities. */
+  changeQuantity(id: string, quantity: number, paid: boolean): void {
+    const { items, current_billing_period: current } = this.get<
+      Order & { current_billing_period: Json }
+    >('subscriptions', id)
+    const rate = shareLeft(current['starts_at'], current['ends_at']).toFixed(5)
+    const proration = { rate, billing_period: { ...current, starts_at: now() } }
+    const lines = items.flatMap(({ price_id, quantity: before }) =>
+      [quantity, -before].map((quantity) => ({ price_id, quantity, proration })),
+    )
+    const status = paid ? 'active' : 'past_due'
+    this.#change('updated', id, { status, items: items.map((item) => ({ ...item, quantity })) })
+    this.bill(id, { origin: 'subscription_update', status: paid ? 'completed' : 'past_due' }, lines)
+  }
+
+  pause(id: string): void {
+    this.#change('paused', id, { status: 'paused', paused_at: now(), current_billing_period: null })
+  }
+
   cancel(id: string): void {
     this.#change('updated', id, { scheduled_change: { action: 'cancel', effective_at: now(30) } })
   }
 
   end(id: string): void {
-    const ended = { status: 'canceled', current_billing_period: null, scheduled_change: null }
+    const ended = {
+      status: 'canceled',
+      canceled_at: now(),
+      current_billing_period: null,
+      scheduled_change: null,
+    }
     this.#change('canceled', id, ended)
   }
 
@@ -121,12 +161,23 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
 
   #draft({ items, custom_data, customer_id }: Order, unitAmount = 1000): Json {
     const priced = items.map((item) => ({ ...item, price: this.get('prices', item.price_id) }))
+    const amounts = items.map(({ quantity, proration }) =>
+      Math.round(unitAmount * quantity * Number(proration?.['rate'] ?? 1)),
+    )
     const line_items = priced.map(({ price, ...item }, n) => ({
       ...item,
       id: `txnitm_${n}`,
       product: { id: price['product_id'] },
+      totals: totalsOf(amounts[n] ?? 0),
+      unit_totals: totalsOf(unitAmount),
     }))
-    const totals = { grand_total: String(unitAmount * (items[0]?.quantity ?? 1)) }
+    const total = amounts.reduce((sum, each) => sum + each, 0)
+    const totals = {
+      ...totalsOf(total),
+      credit: '0',
+      credit_to_balance: String(Math.max(0, -total)),
+      grand_total: String(Math.max(0, total)),
+    }
     return {
       status: 'ready',
       origin: 'api',
@@ -141,7 +192,11 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
   }
 
   #adjust(transaction_id: string, action: string, total: number, status: string): Row {
-    const money = { currency_code: 'USD', totals: { total: String(total) }, items: [] }
+    const { details } = this.get<Billed>('transactions', transaction_id)
+    const totals = totalsOf(total)
+    const type = String(total) === details.totals.total ? 'full' : 'partial'
+    const items = [{ item_id: details.line_items[0]?.id, type, amount: String(total), totals }]
+    const money = { currency_code: 'USD', type, totals, items }
     const adjustment = this.add('adjustments', { transaction_id, action, status, ...money })
     this.#emit('adjustment.created', adjustment)
     return adjustment

@@ -1,12 +1,15 @@
 /** Polar in memory, with the fields that the adapter reads. */
 import type { SellerSimulator, SimulatedRequest, SimulatedSale } from '../../billing/simulator.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { now, partsOfRequest, SimulatedAccount, type Row } from '../seller/simulated-account.ts'
+import {
+  now,
+  partsOfRequest,
+  Rejection,
+  shareLeft,
+  SimulatedAccount,
+  type Row,
+} from '../seller/simulated-account.ts'
 
-const prices = [
-  { id: 'seat', amount_type: 'seat_based' },
-  { id: 'usage', amount_type: 'metered_unit' },
-]
 const period = (): Json => ({ current_period_start: now(), current_period_end: now(30) })
 
 /** Amounts exclude tax, which is a fifth of the total here. */
@@ -15,22 +18,53 @@ function returned(order_id: string, total: number): Json {
   return { order_id, amount: total - tax_amount, tax_amount, currency: 'usd' }
 }
 
+function rejection(field: string, msg: string): Rejection {
+  return new Rejection(422, { detail: [{ loc: ['body', field], msg, type: 'value_error' }] })
+}
+
 /** An empty Polar organization. */
 export class PolarSimulator extends SimulatedAccount implements SellerSimulator {
   addPrice(id: string, interval: string): void {
-    this.add('products', { id, is_recurring: interval !== 'once', prices })
+    const is_recurring = interval !== 'once'
+    // The first plan has the short price ids, which tests pass to `bill`.
+    const suffix =
+      is_recurring && this.filter('products', { is_recurring }).length === 0 ? '' : `_${id}`
+    const seat_tiers = { tiers: [{ min_seats: 1, price_per_seat: 800 }] }
+    const prices = [
+      { id: `seat${suffix}`, product_id: id, amount_type: 'seat_based', seat_tiers },
+      { id: `usage${suffix}`, product_id: id, amount_type: 'metered_unit' },
+    ]
+    const recurring_interval = is_recurring ? interval : null
+    this.add('products', { id, is_recurring, recurring_interval, is_archived: false, prices })
   }
 
   respond(request: SimulatedRequest): object | undefined {
     const { list, id, query } = partsOfRequest(request)
-    const body = request.body as Json | undefined
-    if (list === 'customer-sessions')
-      return { customer_portal_url: `https://portal.example/${String(body?.['customer_id'])}` }
-    if (body) return this.add(list, { ...body, url: 'https://polar.example/checkout' })
+    if (request.body) return this.#create(list, request.body as Json)
+    if (request.url.pathname.endsWith('/members'))
+      return { items: this.filter('members', { customer_id: id, role: query['role'] }) }
     if (id) return this.find(list, id)
     const { page, limit: _, sorting: __, ...filters } = query
     const [items, max_page] = this.page(list, filters, page)
     return { items, pagination: { max_page } }
+  }
+
+  #create(list: string, body: Json): object {
+    const { customer_id, member_id, success_url } = body
+    const customer = this.find('customers', String(customer_id))
+    if (customer?.['deleted_at']) throw rejection('customer_id', 'Customer does not exist.')
+    if (list === 'customer-sessions') {
+      if (customer?.['type'] === 'team' && !member_id)
+        throw rejection('member_id', 'member_id is required for team customers.')
+      return { customer_portal_url: `https://portal.example/${String(member_id ?? customer_id)}` }
+    }
+    const made = this.add(list, { ...body, url: 'https://polar.example/checkout' })
+    if (typeof success_url !== 'string') return made
+    return Object.assign(made, { success_url: success_url.replaceAll('{CHECKOUT_ID}', made.id) })
+  }
+
+  removeCustomer(id: string): void {
+    this.get('customers', id)['deleted_at'] = now()
   }
 
   pay(checkout_id: string, free: boolean, trial_end: string | null = null): SimulatedSale {
@@ -38,19 +72,34 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     const { products, seats, metadata, customer_id = `c${checkout_id}` } = checkout
     const customer = { email: 'buyer@example.com' }
     const bought = { product_id: products[0], seats, metadata, customer_id, customer }
-    const subscription = this.get('products', products[0])['is_recurring']
+    const buyer = seats ? this.find('customers', String(customer_id)) : undefined
+    if (buyer && buyer['type'] !== 'team') {
+      buyer['type'] = 'team'
+      this.add('members', { customer_id, role: 'owner' })
+    }
+    const { is_recurring, prices } = this.get('products', products[0])
+    const subscription = is_recurring
       ? this.add('subscriptions', {
           ...bought,
           ...period(),
           status: trial_end ? 'trialing' : 'active',
           trial_end,
+          checkout_id,
           started_at: now(),
           recurring_interval: 'month',
           prices,
         })
       : null
     const billing_reason = subscription ? 'subscription_create' : 'purchase'
-    const order = { checkout_id, subscription, billing_reason, ...(free && { total_amount: 0 }) }
+    const trial = trial_end && { items: [{ proration: false, product_price_id: null, amount: 0 }] }
+    const order = {
+      checkout_id,
+      seats,
+      subscription,
+      billing_reason,
+      ...(free && { total_amount: 0 }),
+      ...trial,
+    }
     return {
       subscription: subscription ? this.#emit('subscription.active', subscription) : '',
       sale: this.bill(bought, order),
@@ -87,7 +136,34 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     const subscription = this.get('subscriptions', id)
     const status = paid ? { status: 'active' } : { status: 'past_due', past_due_at: now() }
     this.#emit('subscription.updated', subscription, { ...period(), ...status })
-    if (paid) this.bill(subscription, { subscription, billing_reason: 'subscription_cycle' })
+    const pending = !paid && { status: 'pending', paid: false, next_payment_attempt_at: now(2) }
+    this.bill(subscription, { subscription, billing_reason: 'subscription_cycle', ...pending })
+  }
+
+  /** One item bills the difference, and only its label has the counts. A failed payment changes nothing. */
+  changeQuantity(id: string, seats: number, paid: boolean): void {
+    if (!paid) return
+    const subscription = this.get('subscriptions', id)
+    const before = Number(subscription['seats'] ?? 1)
+    const left = shareLeft(subscription['current_period_start'], subscription['current_period_end'])
+    const amount = Math.trunc(800 * (seats - before) * left)
+    const item = this.#item(subscription['product_id'], subscription, `${before} → ${seats}`)
+    const items = [{ ...item, proration: true, start_timestamp: now(), amount }]
+    this.#emit('subscription.updated', subscription, { seats })
+    const total_amount = Math.round(amount * 1.25)
+    this.bill(subscription, {
+      subscription,
+      billing_reason: 'subscription_update',
+      items,
+      total_amount,
+    })
+  }
+
+  pause(id: string): void {
+    this.#emit('subscription.paused', this.get('subscriptions', id), {
+      status: 'paused',
+      paused_at: now(),
+    })
   }
 
   cancel(id: string): void {
@@ -98,23 +174,41 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
   /** The closing order bills only usage. */
   end(id: string): void {
     const subscription = this.get('subscriptions', id)
-    this.#emit('subscription.revoked', subscription, { status: 'canceled' })
-    const items = [{ proration: false, product_price_id: 'usage' }]
+    this.#emit('subscription.revoked', subscription, { status: 'canceled', ended_at: now() })
+    const [, usage] = subscription['prices'] as Row[]
+    const items = [{ proration: false, product_price_id: usage?.id }]
     this.bill(subscription, { subscription, billing_reason: 'subscription_cycle', items })
   }
 
-  /** Adds a paid order for what was bought. */
+  /** Adds an order for what was bought. Only the order of a checkout has `seats`. */
   bill({ metadata, customer, customer_id, product_id, seats }: Json, fields: Json): string {
-    const bought = { metadata, customer, customer_id, product_id, seats }
+    const count = Number(seats ?? 1)
+    const item = this.#item(product_id, fields['subscription'] as Json | null, String(count))
     const order = this.add('orders', {
-      ...bought,
+      metadata,
+      customer,
+      customer_id,
+      product_id,
+      subscription_id: (fields['subscription'] as Json | null)?.['id'],
+      status: 'paid',
       paid: true,
       currency: 'usd',
-      total_amount: 1000 * Number(seats ?? 1),
-      items: [{ proration: false, product_price_id: 'seat' }],
+      total_amount: 1000 * count,
+      items: [{ ...item, amount: 800 * count }],
       ...fields,
     })
-    return this.#emit('order.paid', order)
+    return this.#emit(order.paid ? 'order.paid' : 'order.created', order)
+  }
+
+  #item(product: unknown, subscription: Json | null | undefined, seats: string): Json {
+    const [price] = this.get<{ prices: Row[] }>('products', String(product)).prices
+    return {
+      label: `Plan (${seats} seats)`,
+      proration: false,
+      product_price_id: price?.id,
+      start_timestamp: subscription?.['current_period_start'],
+      end_timestamp: subscription?.['current_period_end'],
+    }
   }
 
   #emit(type: string, object: Row, changes: Json = {}): string {

@@ -91,11 +91,15 @@ async function listWindow(
   return { records, next: isPast ? null : next }
 }
 
-/** Every item of a short list, such as one order's refunds. Throws if an item's `field` is another id. */
+/**
+ * Every item of a short list, such as one order's refunds. Throws if an item's `field` is another id.
+ * It stops after the page that contains an item for which `isLast` is true.
+ */
 export async function allPages(
   api: RestApi,
   page: Listing['page'],
   [field, id]: readonly [field: string, id: string],
+  isLast: (item: Json) => boolean = () => false,
 ): Promise<Json[]> {
   const all: Json[] = []
   for (let cursor: string | null | undefined; cursor !== null;) {
@@ -103,7 +107,7 @@ export async function allPages(
     if (items.some((item) => String(fieldOf(item, field) ?? id) !== id))
       throw new Error(`the provider listed an object with another ${field}`)
     all.push(...items)
-    cursor = next
+    cursor = items.some(isLast) ? null : next
   }
   return all
 }

@@ -7,6 +7,8 @@ import { fieldOf, parseJson } from '../define-source.ts'
 /** The client that adapters get. Responses are not validated here. */
 export interface RestApi {
   get<T = unknown>(path: string, query?: Readonly<Record<string, string | undefined>>): Promise<T>
+  /** For an object that never changes. The process remembers the response. */
+  getOnce<T = unknown>(path: string): Promise<T>
   post<T = unknown>(path: string, body: object): Promise<T>
 }
 
@@ -21,15 +23,19 @@ export interface RestSettings {
 export class RestError extends Error {
   readonly status: number
   readonly retryAfterMs: number | null
+  /** The provider's error code or the rejected field, or empty. */
+  readonly reason: string
 
   constructor(request: string, response?: Response, text = '') {
     const status = response?.status ?? 0
     const fix = [401, 403, 404].includes(status)
       ? ": check the API key's account, environment and permissions"
       : ''
+    const reason = reasonOf(text)
     super(
-      `${request} ${response ? `returned ${status}${reasonOf(text)}` : 'got no response'}${fix}`,
+      `${request} ${response ? `returned ${status}${reason && ` (${reason})`}` : 'got no response'}${fix}`,
     )
+    this.reason = reason
     this.status = status
     this.retryAfterMs = Number(response?.headers.get('retry-after')) * 1000 || null
   }
@@ -41,7 +47,7 @@ function reasonOf(text: string): string {
   const reason = ['errors.0.source.pointer', 'detail.0.loc', 'error.code', 'error']
     .map((path) => [fieldOf(body, path)].flat().join('.'))
     .find((each) => /^[\w./-]{1,100}$/.test(each))
-  return reason ? ` (${reason})` : ''
+  return reason ?? ''
 }
 
 /** Null if the provider has no such object, or rejects the id's format. */
@@ -60,6 +66,8 @@ export function path(texts: TemplateStringsArray, ...values: readonly string[]):
   )
 }
 
+const mostRemembered = 1000
+
 /** Fetches, reconciliation and checkouts of one source share one budget in each process. */
 export function restCalls(
   apiKey: string,
@@ -68,6 +76,7 @@ export function restCalls(
   // Half of the limit as a burst and half spread evenly: no minute can exceed it.
   const gapMs = 120_000 / callsPerMinute
   let next = -Infinity
+  const remembered = new Map<string, unknown>()
   const urlOf = (to: string): URL => new URL(base.replace(/\/$/, '') + to)
   const send = async <T>(
     url: URL,
@@ -105,6 +114,12 @@ export function restCalls(
         for (const [name, value] of Object.entries(query))
           if (value !== undefined) url.searchParams.set(name, value)
         return send(url, { method: 'GET', signal }, rank)
+      },
+      async getOnce<T>(to: string) {
+        const found = remembered.get(to) ?? (await send(urlOf(to), { method: 'GET', signal }, rank))
+        if (remembered.size >= mostRemembered) remembered.clear()
+        remembered.set(to, found)
+        return found as T
       },
       post: (to, body) =>
         send(urlOf(to), { method: 'POST', body: JSON.stringify(body), signal }, rank),

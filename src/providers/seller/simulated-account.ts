@@ -12,6 +12,24 @@ export const pageSize: number = 3
 export const now = (days = 0): string =>
   new Date(Date.now() - 5000 + days * 86_400_000).toISOString()
 
+/** The share of a period that is left. */
+export function shareLeft(start: unknown, end: unknown): number {
+  const endMs = Date.parse(String(end))
+  return (endMs - Date.parse(now())) / (endMs - Date.parse(String(start)))
+}
+
+/** A request that the provider rejects, with its response. */
+export class Rejection extends Error {
+  readonly status: number
+  readonly body: object
+
+  constructor(status: number, body: object) {
+    super(`the simulator rejects the request with ${status}`)
+    this.status = status
+    this.body = body
+  }
+}
+
 /** The objects of one account, newest first. */
 export class SimulatedAccount {
   readonly #lists = new Map<string, Row[]>()
@@ -37,6 +55,10 @@ export class SimulatedAccount {
     const row = { id: String(++this.#count), created_at: now(), ...fields }
     this.all(list).unshift(row)
     return row as Row<T>
+  }
+
+  remove(list: string, id: string): void {
+    this.all(list).splice(this.all(list).indexOf(this.get(list, id)), 1)
   }
 
   /** A filter's value is a comma-separated list. */

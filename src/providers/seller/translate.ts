@@ -1,9 +1,7 @@
-/** Shapes and steps that billing adapters share. */
+/** Shapes and calculations that billing adapters share. */
 import * as z from 'zod'
-import type { CheckoutInput } from '../../billing/adapter.ts'
-import type { Buyer, Line } from '../../billing/facts.ts'
+import type { Buyer, Interval, Line, UnknownValue } from '../../billing/facts.ts'
 import { PermanentError } from '../../core/errors.ts'
-import { RestError } from './rest-api.ts'
 
 /** Results by value and shape. An event's body is frozen, and several steps read it. */
 const parsed = new WeakMap<object, Map<z.ZodType, unknown>>()
@@ -51,12 +49,14 @@ export const metadata: z.ZodType<Buyer['metadata']> = z
     ),
   )
 
+/** The unit of a billing interval. */
+export const intervalUnit: z.ZodType<Interval['unit']> = z.enum(['day', 'week', 'month', 'year'])
+
+/** The time that a line bills. */
+export type Period = NonNullable<Line['period']>
+
 /** The billing period that starts at a time. A month from January 31 ends on the last day of February. */
-export function periodFrom(
-  start: string,
-  unit: string,
-  count: number,
-): NonNullable<Line['period']> {
+export function periodFrom(start: string, { unit, count }: Interval): Period {
   const end = new Date(start)
   const day = end.getUTCDate()
   if (unit === 'day' || unit === 'week') end.setUTCDate(day + count * (unit === 'week' ? 7 : 1))
@@ -67,20 +67,24 @@ export function periodFrom(
   return { start, end: end.toISOString() }
 }
 
-/**
- * The subject's customer, created and linked if `params.customer_email` is given. An existing customer
- * with that address is never linked: it could be another person's.
- */
-export async function customerFor(
-  { customer, params, link }: CheckoutInput,
-  create: (email: string) => Promise<string>,
-): Promise<string | undefined> {
-  const email = params['customer_email']
-  if (customer !== undefined || typeof email !== 'string') return customer
-  const created = await create(email).catch((error: unknown) => {
-    if (error instanceof RestError && [409, 422].includes(error.status)) return undefined
-    throw error
-  })
-  if (created !== undefined) await link(created)
-  return created
+/** The length of a period in milliseconds. */
+export function lengthOf({ start, end }: Period): number {
+  return Date.parse(end) - Date.parse(start)
+}
+
+/** Translates a provider's values, and collects those that the adapter does not list. */
+export class Vocabulary {
+  readonly unknown: UnknownValue[] = []
+
+  /** Undefined for a value that is not listed. */
+  meaning<const T>(
+    field: string,
+    value: string,
+    meanings: Readonly<Record<string, T>>,
+  ): T | undefined {
+    if (Object.hasOwn(meanings, value)) return meanings[value]
+    if (!this.unknown.some((each) => each.field === field && each.value === value))
+      this.unknown.push({ field, value })
+    return undefined
+  }
 }

@@ -1,0 +1,205 @@
+/** Paddle's events about sales and subscriptions, and what is fetched for them. */
+import * as z from 'zod'
+import type { BuyerSearch, Route, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
+import type { Buyer } from '../../billing/facts.ts'
+import { money } from '../../core/money.ts'
+import { name } from '../../workflow/resolution.ts'
+import type { AnyEvent } from '../../workflow/workflow.ts'
+import { allPages, type Json } from '../seller/newest-first.ts'
+import { path, type RestApi } from '../seller/rest-api.ts'
+import { id, metadata, optional, read, time, Vocabulary } from '../seller/translate.ts'
+import { returnsOf } from './adjustments.ts'
+import { pages } from './lists.ts'
+import { billsOf, cycle, paidTransaction, period } from './transactions.ts'
+
+const owned = z.object({ id, customer_id: optional(id), custom_data: metadata })
+const routed = owned.extend({ origin: z.string(), subscription_id: optional(id) })
+const adjustment = z.object({ transaction_id: id })
+const subscription = owned.extend({
+  status: z.string(),
+  created_at: time,
+  canceled_at: optional(time),
+  items: z.array(
+    z.object({
+      price: z.object({ id, product_id: id, billing_cycle: cycle }),
+      quantity: z.int(),
+      trial_dates: period,
+    }),
+  ),
+  current_billing_period: period,
+  scheduled_change: optional(z.object({ action: z.string(), effective_at: time })),
+  fetched: optional(z.object({ email: optional(z.string()), transactions: z.array(z.unknown()) })),
+})
+
+function opening(
+  kind: string,
+  { id, customer_id: customer, custom_data }: z.infer<typeof owned>,
+): Route {
+  return { opens: id, names: [name(kind, id)], customer, tag: custom_data['hookledger'] }
+}
+
+/** The customer whose email address is needed to find the subject. */
+function customerToFetch(search: BuyerSearch, object: unknown): string | undefined {
+  const { customer_id: customer, custom_data } = read(owned, object)
+  const isNeeded = customer && search.needsBuyer && search.needsEmail({ metadata: custom_data })
+  return isNeeded ? customer : undefined
+}
+
+async function emailOf(
+  api: RestApi,
+  search: BuyerSearch,
+  object: unknown,
+): Promise<Buyer['email']> {
+  const customer = customerToFetch(search, object)
+  if (customer === undefined) return undefined
+  return (await api.get<{ data: { email: string } }>(path`/customers/${customer}`)).data.email
+}
+
+const adjustmentsOf = (api: RestApi, transaction_id: string): Promise<Json[]> =>
+  allPages(api, pages('adjustments', { transaction_id }), ['transaction_id', transaction_id])
+
+/** Only its adjustments tell whether an invoice's credit came from the seller or from the balance. */
+function isCreditedInvoice(event: AnyEvent): boolean {
+  const sale = paidTransaction(event['data'], new Vocabulary())
+  return sale !== undefined && sale.isInvoice && sale.credit > 0
+}
+
+const completed: SaleEvents<RestApi> = {
+  // `transaction.paid` comes earlier, but lacks the subscription's id.
+  types: ['transaction.completed'],
+  route(event) {
+    const sale = read(routed, event['data'])
+    if (sale.origin === 'subscription_payment_method_change')
+      return { names: [], ignore: 'it only changes the payment method' }
+    return { ...opening('transaction', sale), subscription: sale.subscription_id }
+  },
+  gather: async ({ api, event, withHistory, ...search }) => ({
+    email: await emailOf(api, search, event['data']),
+    adjustments:
+      withHistory || isCreditedInvoice(event)
+        ? await adjustmentsOf(api, read(owned, event['data']).id)
+        : [],
+  }),
+  isComplete: (event, search) =>
+    !isCreditedInvoice(event) && customerToFetch(search, event['data']) === undefined,
+  facts(event, fetched = { adjustments: [] }) {
+    const words = new Vocabulary()
+    const paid = paidTransaction(event['data'], words)
+    if (paid === undefined) return { unknown: words.unknown }
+    const { id, subscription, paidAt, lines, reason, currency } = paid
+    const returned = returnsOf(fetched, words)
+    const credited = returned.refunds
+      .filter(({ via, status }) => via === 'out_of_band' && status === 'succeeded')
+      .reduce((sum, each) => sum + Number(each.money.amount), 0)
+    return {
+      ...returned,
+      payment: { id, money: money(Math.max(0, paid.charged), currency) },
+      sale: {
+        id,
+        record: 'transaction',
+        buyer: {
+          metadata: read(owned, event['data']).custom_data,
+          email: (fetched as Buyer).email,
+        },
+        subscription,
+        total: money(Math.max(0, paid.total), currency),
+        balance: paid.addedToBalance - Math.max(0, paid.credit - credited),
+        paidAt,
+        lines,
+        reason,
+      },
+      unknown: words.unknown,
+    }
+  },
+}
+
+const adjusted: SaleEvents<RestApi> = {
+  types: ['adjustment.created', 'adjustment.updated'],
+  route: (event) => ({
+    names: [name('transaction', read(adjustment, event['data']).transaction_id)],
+  }),
+  mirror: {
+    object: (event) => name('adjustments', read(adjustment, event['data']).transaction_id),
+    fetch: async ({ api, object }) => ({ adjustments: await adjustmentsOf(api, object.value) }),
+  },
+  facts(_, fetched) {
+    const words = new Vocabulary()
+    return { ...returnsOf(fetched, words), unknown: words.unknown }
+  },
+}
+
+/** The events about transactions and their adjustments. */
+export const sales: readonly SaleEvents<RestApi>[] = [completed, adjusted]
+
+const statuses = {
+  trialing: 'trialing',
+  active: 'active',
+  past_due: 'past_due',
+  paused: 'paused',
+  canceled: 'ended',
+} as const
+
+/** Back to the last paid renewal. Earlier transactions bill time that is over. */
+const recentTransactions = (api: RestApi, subscription_id: string): Promise<Json[]> =>
+  allPages(
+    api,
+    pages('transactions', { subscription_id }),
+    ['subscription_id', subscription_id],
+    ({ status, origin }) => status === 'completed' && origin === 'subscription_recurring',
+  )
+
+/** The events about subscriptions. */
+export const subscriptions: SubscriptionEvents<RestApi> = {
+  types: [
+    'created',
+    'updated',
+    'activated',
+    'trialing',
+    'past_due',
+    'paused',
+    'resumed',
+    'canceled',
+    'imported',
+  ].map((each) => `subscription.${each}`),
+  route: (event) => opening('subscription', read(owned, event['data'])),
+  async fetch({ api, object, withBills, ...search }) {
+    const { data } = await api.get<{ data: Json }>(path`/subscriptions/${object.value}`)
+    const needsBills = withBills || data['status'] === 'past_due' || data['status'] === 'paused'
+    const transactions = needsBills ? await recentTransactions(api, object.value) : []
+    return { ...data, fetched: { email: await emailOf(api, search, data), transactions } }
+  },
+  read(object) {
+    const { id, fetched, items, scheduled_change: change, ...current } = read(subscription, object)
+    const words = new Vocabulary()
+    const status = new Vocabulary().meaning('status', current.status, statuses)
+    const ends =
+      change &&
+      words.meaning('scheduled_change', change.action, {
+        cancel: true,
+        pause: false,
+        resume: false,
+      })
+    const bills = fetched?.transactions.flatMap((each) => billsOf(each, words)) ?? []
+    const hasBills = fetched && (bills.length > 0 || status === 'past_due' || status === 'paused')
+    return {
+      id,
+      buyer: { metadata: current.custom_data, email: fetched?.email },
+      createdAt: current.created_at,
+      status: status ?? { unknown: current.status },
+      items: items.map(({ price, quantity }) => ({
+        ids: [price.id, price.product_id],
+        quantity,
+        interval: price.billing_cycle,
+      })),
+      periodStart: current.current_billing_period?.start,
+      periodEnd: current.current_billing_period?.end,
+      trialEnd: items.find((item) => item.trial_dates)?.trial_dates?.end,
+      endsAt: ends ? change?.effective_at : undefined,
+      endedAt: current.canceled_at,
+      unpaidSince: bills.flatMap((bill) => bill.overdueSince ?? []).sort()[0],
+      bills: hasBills ? bills.map(({ overdueSince: _, ...bill }) => bill) : undefined,
+      isSummary: !fetched,
+      unknown: words.unknown,
+    }
+  },
+}

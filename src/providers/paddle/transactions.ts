@@ -1,0 +1,209 @@
+/** Paddle's transactions, which are both the sales and a subscription's bills. */
+import * as z from 'zod'
+import type { Bill, Interval, Line, Sale } from '../../billing/facts.ts'
+import {
+  id,
+  intervalUnit,
+  metadata,
+  optional,
+  periodFrom,
+  read,
+  time,
+  type Period,
+  type Vocabulary,
+} from '../seller/translate.ts'
+
+/** Minor units, which Paddle sends as text. */
+export const amount: z.ZodType<number> = z
+  .string()
+  .regex(/^-?\d+$/)
+  .transform(Number)
+
+/** A billing period. */
+export const period: z.ZodType<Period | undefined> = optional(
+  z
+    .object({ starts_at: time, ends_at: time })
+    .transform((each) => ({ start: each.starts_at, end: each.ends_at })),
+)
+
+/** A billing cycle or payment terms. */
+export const cycle: z.ZodType<Interval | undefined> = optional(
+  z
+    .object({ interval: intervalUnit, frequency: z.int() })
+    .transform((each) => ({ unit: each.interval, count: each.frequency })),
+)
+
+const unitPrice = optional(z.object({ amount, currency_code: z.string() }))
+const price = z.object({
+  id,
+  product_id: id,
+  billing_cycle: cycle,
+  trial_period: optional(z.object({ unit_price: unitPrice })),
+  tax_mode: optional(z.string()),
+  unit_price: unitPrice,
+  unit_price_overrides: optional(z.array(z.unknown())),
+})
+const totals = optional(z.object({ subtotal: amount, tax: amount, total: amount }))
+const lineItem = z.object({
+  id,
+  price_id: id,
+  quantity: z.int(),
+  product: optional(z.object({ id })),
+  proration: optional(z.object({ rate: z.coerce.number(), billing_period: period })),
+  totals,
+  unit_totals: totals,
+})
+const shape = z.object({
+  id,
+  customer_id: optional(id),
+  custom_data: metadata,
+  status: z.string(),
+  origin: z.string(),
+  collection_mode: optional(z.string()),
+  subscription_id: optional(id),
+  currency_code: z.string(),
+  created_at: time,
+  billed_at: optional(time),
+  billing_period: period,
+  billing_details: optional(z.object({ payment_terms: cycle })),
+  items: z.array(z.object({ price: optional(price) })),
+  payments: optional(z.array(z.object({ status: z.string() }))),
+  details: z.object({
+    totals: z.object({
+      total: optional(amount),
+      grand_total: amount,
+      credit: optional(amount),
+      credit_to_balance: optional(amount),
+    }),
+    adjusted_totals: optional(z.object({ total: amount })),
+    line_items: z.array(lineItem),
+  }),
+})
+type Transaction = z.infer<typeof shape>
+type LineItem = z.infer<typeof lineItem>
+type Price = z.infer<typeof price>
+
+const origins = {
+  web: 'start',
+  api: 'start',
+  subscription_recurring: 'period',
+  subscription_update: 'change',
+  subscription_charge: 'charge',
+  subscription_payment_method_change: 'method',
+} as const
+type Origin = (typeof origins)[keyof typeof origins]
+
+/** A prorated line's own unit totals may be prorated too, so only its price can serve. */
+function unitAmountOf(
+  item: LineItem,
+  listed: Price | undefined,
+  currency: string,
+): number | undefined {
+  if (!item.proration && item.unit_totals) return Math.abs(item.unit_totals.subtotal)
+  const isComparable =
+    listed?.unit_price?.currency_code === currency &&
+    !listed.unit_price_overrides?.length &&
+    (listed.tax_mode === 'external' || item.totals?.tax === 0)
+  return isComparable ? listed.unit_price?.amount : undefined
+}
+
+function linesOf(transaction: Transaction, origin: Origin | undefined): Line[] {
+  const { items, details, billing_period, currency_code } = transaction
+  return details.line_items.map((item) => {
+    const { id, price_id, product, quantity, proration, totals } = item
+    const listed = items.find((each) => each.price?.id === price_id)?.price
+    const recurring = !!(proration ?? listed?.billing_cycle)
+    // A price keeps its trial period after the trial, and a trial can have a price of its own.
+    const offer = recurring && origin === 'start' ? listed?.trial_period : undefined
+    const trial = offer !== undefined && (!totals?.total || offer.unit_price !== undefined)
+    return {
+      id,
+      ids: [price_id, product?.id ?? listed?.product_id ?? []].flat(),
+      quantity: Math.abs(quantity),
+      recurring,
+      period: recurring ? (proration?.billing_period ?? billing_period) : undefined,
+      share: origin === undefined ? null : (quantity < 0 ? -1 : 1) * (proration?.rate ?? 1),
+      trial,
+      amount: totals?.subtotal,
+      unitAmount: (!trial && unitAmountOf(item, listed, currency_code)) || undefined,
+      total: totals?.total,
+    }
+  })
+}
+
+/** A completed transaction, before its adjustments. */
+export interface PaidTransaction extends Pick<
+  Sale,
+  'id' | 'subscription' | 'paidAt' | 'lines' | 'reason'
+> {
+  readonly currency: string
+  /** Before credits. It is negative if a change returns more than it bills. */
+  readonly total: number
+  readonly charged: number
+  /** Paid from the customer's balance, or credited to an invoice before its payment. */
+  readonly credit: number
+  readonly addedToBalance: number
+  /** True for an invoice, which the seller can credit before it is paid. */
+  readonly isInvoice: boolean
+}
+
+/** Undefined if its status is not listed. */
+export function paidTransaction(object: unknown, words: Vocabulary): PaidTransaction | undefined {
+  const transaction = read(shape, object)
+  const { id, subscription_id: subscription, details } = transaction
+  if (!words.meaning('status', transaction.status, { completed: true })) return undefined
+  const origin = words.meaning('origin', transaction.origin, origins)
+  const lines = linesOf(transaction, origin)
+  const isTrial =
+    lines.some(({ trial }) => trial) && lines.every((line) => line.trial || !line.recurring)
+  const recurs = origin === 'change' ? 'change' : isTrial ? 'trial' : 'period'
+  return {
+    id,
+    subscription,
+    paidAt: transaction.billed_at ?? transaction.created_at,
+    lines,
+    reason: !subscription || origin === 'charge' ? 'purchase' : recurs,
+    currency: transaction.currency_code,
+    total: details.totals.total ?? details.totals.grand_total,
+    charged: details.totals.grand_total,
+    credit: details.totals.credit ?? 0,
+    addedToBalance: details.totals.credit_to_balance ?? 0,
+    isInvoice: transaction.collection_mode === 'manual',
+  }
+}
+
+/** The transaction as a bill. Drafts, one-time charges and changes of the payment method are none. */
+export function billsOf(
+  object: unknown,
+  words: Vocabulary,
+): (Bill & { readonly overdueSince?: string })[] {
+  const transaction = read(shape, object)
+  const { id, billed_at, created_at, billing_details, payments = [], details } = transaction
+  const hasFailed = payments.some(({ status }) => status === 'error')
+  const status = words.meaning<Bill['status'] | null>('status', transaction.status, {
+    draft: null,
+    ready: null,
+    billed: 'pending',
+    paid: 'paid',
+    completed: 'paid',
+    // An invoice is past due as soon as its terms have passed, without any attempt.
+    past_due: hasFailed || transaction.collection_mode !== 'manual' ? 'failed' : 'pending',
+    canceled: hasFailed ? 'failed' : 'waived',
+  })
+  const reason = words.meaning('origin', transaction.origin, origins)
+  if (!status || reason === undefined || reason === 'charge' || reason === 'method') return []
+  const terms = billing_details?.payment_terms ?? { unit: 'day', count: 0 }
+  return [
+    {
+      id,
+      status,
+      reason,
+      createdAt: created_at,
+      lines: linesOf(transaction, reason),
+      isReturned: (details.totals.total ?? 0) > 0 && details.adjusted_totals?.total === 0,
+      ...(transaction.status === 'past_due' && {
+        overdueSince: periodFrom(billed_at ?? created_at, terms).end,
+      }),
+    },
+  ]
+}

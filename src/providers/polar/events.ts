@@ -1,0 +1,285 @@
+/** Polar's events about sales and subscriptions, and what is fetched for them. */
+import * as z from 'zod'
+import type { Route, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
+import type { Buyer, Dispute, Line, Refund, SaleFacts } from '../../billing/facts.ts'
+import { money } from '../../core/money.ts'
+import { name } from '../../workflow/resolution.ts'
+import type { AnyEvent } from '../../workflow/workflow.ts'
+import { allPages, type Json } from '../seller/newest-first.ts'
+import { path, type RestApi } from '../seller/rest-api.ts'
+import {
+  id,
+  intervalUnit,
+  metadata,
+  optional,
+  read,
+  time,
+  Vocabulary,
+} from '../seller/translate.ts'
+import { pages } from './lists.ts'
+import { billsOf, needsLookup, saleOf } from './orders.ts'
+
+const bought = z.object({
+  id,
+  metadata,
+  created_at: time,
+  customer_id: id,
+  customer: z.object({ email: optional(z.string()), external_id: optional(z.string()) }),
+})
+const order = bought.extend({
+  total_amount: z.int(),
+  currency: z.string(),
+  subscription: optional(z.object({ id })),
+  items: z.array(z.object({ proration: z.boolean() })),
+})
+const subscription = bought.extend({
+  status: z.string(),
+  product_id: id,
+  seats: optional(z.int()),
+  units: optional(z.int()),
+  amount: optional(z.int()),
+  checkout_id: id.nullish(),
+  prices: optional(z.array(z.object({ amount_type: z.string() }))),
+  recurring_interval: intervalUnit,
+  recurring_interval_count: optional(z.int()),
+  started_at: optional(time),
+  current_period_start: time,
+  current_period_end: optional(time),
+  trial_end: optional(time),
+  ends_at: optional(time),
+  ended_at: optional(time),
+  past_due_at: optional(time),
+})
+const returned = z.object({
+  id,
+  order_id: id,
+  status: z.string(),
+  amount: z.int(),
+  tax_amount: z.int(),
+  currency: z.string(),
+})
+const returns = z.object({ refunds: z.array(returned), disputes: z.array(returned) })
+
+const refundStatuses = {
+  pending: 'pending',
+  succeeded: 'succeeded',
+  failed: 'failed',
+  canceled: 'failed',
+} as const
+/** A prevented dispute comes with a refund, which is what takes the access. */
+const disputeStatuses = {
+  early_warning: 'inquiry',
+  needs_response: 'open',
+  under_review: 'open',
+  lost: 'lost',
+  won: 'won',
+  prevented: 'won',
+} as const
+
+function returnsOf(fetched: unknown, words = new Vocabulary()): SaleFacts {
+  const { refunds, disputes } = read(returns, fetched)
+  // The amount excludes tax, and the order's total includes it.
+  const common = (each: z.infer<typeof returned>): Omit<Refund, 'status'> => ({
+    id: each.id,
+    payment: each.order_id,
+    money: money(each.amount + each.tax_amount, each.currency),
+  })
+  return {
+    refunds: refunds.flatMap((each): Refund[] => {
+      const status = words.meaning('refund status', each.status, refundStatuses)
+      const isTax = each.amount === 0 && each.tax_amount > 0
+      return status ? [{ ...common(each), status, ...(isTax && { tax: each.tax_amount }) }] : []
+    }),
+    disputes: disputes.flatMap((each): Dispute[] => {
+      const status = words.meaning('dispute status', each.status, disputeStatuses)
+      return status ? [{ ...common(each), status }] : []
+    }),
+    unknown: words.unknown,
+  }
+}
+
+function buyerOf({ metadata, customer }: z.infer<typeof bought>): Buyer {
+  return { metadata, email: customer.email, reference: customer.external_id }
+}
+
+function opening(
+  kind: string,
+  { id, customer_id: customer, metadata }: z.infer<typeof bought>,
+): Route {
+  return { opens: id, names: [name(kind, id)], customer, tag: metadata['hookledger'] }
+}
+
+/** The latest 100 orders of a subscription, and the products if one of the orders has a proration. */
+async function historyOf(api: RestApi, subscription_id: string): Promise<Json> {
+  let count = 0
+  const isHundredth = (): boolean => ++count % 100 === 0
+  const listed = pages('order', { subscription_id, sorting: '-created_at' })
+  const orders = await allPages(api, listed, ['subscription_id', subscription_id], isHundredth)
+  const isProrated = orders.some(({ items }) =>
+    [items].flat().some((each) => (each as Json | undefined)?.['proration']),
+  )
+  count = 0
+  const products = isProrated
+    ? await allPages(api, pages('product', {}), ['', ''], isHundredth)
+    : []
+  return {
+    orders: orders.map(({ customer: _, billing_address: __, ...rest }) => rest),
+    products: products.map(({ id, prices, recurring_interval, recurring_interval_count }) => ({
+      id,
+      prices,
+      recurring_interval,
+      recurring_interval_count,
+    })),
+  }
+}
+
+const isProrated = (event: AnyEvent): boolean =>
+  read(order, event['data']).items.some(({ proration }) => proration)
+
+/** The current prices explain most renewals. A change also bills prices that the subscription has lost. */
+async function lookUp(api: RestApi, event: AnyEvent): Promise<Json> {
+  const plan = read(order, event['data']).subscription?.id
+  if (plan === undefined || !(isProrated(event) || needsLookup(event['data'])))
+    return { prices: [] }
+  const { prices } = await api.get<Json>(path`/v1/subscriptions/${plan}`)
+  const needsMore = isProrated(event) || needsLookup(event['data'], { prices })
+  return { prices, ...(needsMore && (await historyOf(api, plan))) }
+}
+
+const toOrder = (event: AnyEvent): Route => ({
+  names: [name('polar_order', read(returned, event['data']).order_id)],
+})
+
+/** The events about orders, refunds and disputes. */
+export const sales: readonly SaleEvents<RestApi>[] = [
+  {
+    types: ['order.paid'],
+    route(event) {
+      const sale = read(order, event['data'])
+      return { ...opening('polar_order', sale), subscription: sale.subscription?.id }
+    },
+    async gather({ api, event, withHistory }) {
+      const { id } = read(order, event['data'])
+      const history = async (kind: string): Promise<Json[]> =>
+        withHistory ? allPages(api, pages(kind, { order_id: id }), ['order_id', id]) : []
+      return {
+        ...(await lookUp(api, event)),
+        refunds: await history('refund'),
+        disputes: await history('dispute'),
+      }
+    },
+    isComplete: (event) => !isProrated(event) && !needsLookup(event['data']),
+    facts(event, fetched = { refunds: [], disputes: [] }) {
+      const sale = read(order, event['data'])
+      const words = new Vocabulary()
+      const total = money(Math.max(0, sale.total_amount), sale.currency)
+      return {
+        payment: { id: sale.id, money: total },
+        sale: {
+          id: sale.id,
+          record: 'order',
+          buyer: buyerOf(sale),
+          subscription: sale.subscription?.id,
+          total,
+          paidAt: sale.created_at,
+          ...saleOf(event['data'], fetched, words),
+        },
+        ...returnsOf(fetched, words),
+      }
+    },
+  },
+  {
+    types: ['refund.created', 'refund.updated'],
+    route: toOrder,
+    facts: (event) => returnsOf({ refunds: [event['data']], disputes: [] }),
+  },
+  {
+    // Polar sends no such webhook. Reconciliation makes it from the list of disputes.
+    types: ['dispute.updated'],
+    route: toOrder,
+    mirror: {
+      object: (event) => name('dispute', read(returned, event['data']).id),
+      fetch: ({ api, object }) => api.get(path`/v1/disputes/${object.value}`),
+    },
+    facts: (_, current) => returnsOf({ refunds: [], disputes: [current] }),
+  },
+]
+
+const statuses = {
+  incomplete: 'pending',
+  incomplete_expired: 'expired',
+  trialing: 'trialing',
+  active: 'active',
+  past_due: 'past_due',
+  paused: 'paused',
+  unpaid: 'unpaid',
+  canceled: 'ended',
+} as const
+const isStopped = (status: unknown): boolean =>
+  status === 'past_due' || status === 'paused' || status === 'unpaid'
+
+/** The API subscribes a customer to a free product without a checkout, and creates no order for it. */
+function unbilledPeriod(current: z.infer<typeof subscription>): Line['period'] {
+  const { current_period_start: start, current_period_end: end } = current
+  const isFree = current.status === 'active' && current.checkout_id === null && current.amount === 0
+  return isFree && end && start === current.started_at ? { start, end } : undefined
+}
+
+/** The events about subscriptions. */
+export const subscriptions: SubscriptionEvents<RestApi> = {
+  types: [
+    'created',
+    'updated',
+    'active',
+    'canceled',
+    'uncanceled',
+    'past_due',
+    'paused',
+    'resumed',
+    'cycled',
+    'revoked',
+  ].map((each) => `subscription.${each}`),
+  route: (event) => opening('subscription', read(bought, event['data'])),
+  async fetch({ api, object, withBills }) {
+    const current = await api.get<Json>(path`/v1/subscriptions/${object.value}`)
+    return withBills || isStopped(current['status'])
+      ? { ...current, ...(await historyOf(api, object.value)) }
+      : current
+  },
+  read(object) {
+    const current = read(subscription, object)
+    const { id, status, product_id: product, prices = [] } = current
+    const words = new Vocabulary()
+    const bills = billsOf(object, status === 'past_due' || status === 'unpaid', words)
+    const isUsage =
+      prices.length > 0 && prices.every((each) => each.amount_type.startsWith('metered_'))
+    const item = {
+      ids: [product],
+      ...(isUsage ? { isUsage, quantity: 0 } : { quantity: current.seats ?? current.units ?? 1 }),
+    }
+    const period = unbilledPeriod(current)
+    const interval = {
+      unit: current.recurring_interval,
+      count: current.recurring_interval_count ?? 1,
+    }
+    return {
+      id,
+      buyer: buyerOf(current),
+      createdAt: current.created_at,
+      status: new Vocabulary().meaning('status', status, statuses) ?? { unknown: status },
+      items: [{ ...item, interval }],
+      periodStart: current.current_period_start,
+      periodEnd: current.current_period_end,
+      trialEnd: current.trial_end,
+      endsAt: current.ends_at,
+      endedAt: current.ended_at,
+      unpaidSince: current.past_due_at,
+      bills,
+      unbilled: period && [
+        { ...item, id: product, recurring: true, trial: false, share: 1, period },
+      ],
+      isSummary: isStopped(status) && bills === undefined,
+      unknown: words.unknown,
+    }
+  },
+}

@@ -1,0 +1,359 @@
+/**
+ * Polar's orders, which are both the sales and a subscription's bills. An item names only its price,
+ * and no request leads from a price to its product. The subscription, its other orders and the list
+ * of products supply that, also for archived prices.
+ */
+import * as z from 'zod'
+import type { Bill, Interval, Line, Sale } from '../../billing/facts.ts'
+import {
+  id,
+  intervalUnit,
+  lengthOf,
+  optional,
+  periodFrom,
+  read,
+  time,
+  Vocabulary,
+  type Period,
+} from '../seller/translate.ts'
+import { quantityOf } from './seats.ts'
+
+const recurrence = z.object({
+  recurring_interval: optional(intervalUnit),
+  recurring_interval_count: optional(z.int()),
+})
+const counted = { seats: optional(z.int()), units: optional(z.int()) }
+const item = z.object({
+  id: optional(id),
+  label: optional(z.string()),
+  amount: optional(z.int()),
+  proration: z.boolean(),
+  product_price_id: optional(id),
+  start_timestamp: optional(time),
+  end_timestamp: optional(time),
+})
+const shape = z.object({
+  ...counted,
+  id,
+  created_at: time,
+  status: optional(z.string()),
+  billing_reason: z.string(),
+  product_id: optional(id),
+  product: optional(recurrence),
+  discount_id: optional(id),
+  total_amount: z.int(),
+  applied_balance_amount: optional(z.int()),
+  next_payment_attempt_at: optional(time),
+  items: z.array(item),
+  subscription: optional(
+    recurrence.extend({
+      ...counted,
+      id,
+      product_id: id,
+      status: optional(z.string()),
+      current_period_start: time,
+      current_period_end: optional(time),
+      trial_start: optional(time),
+      trial_end: optional(time),
+    }),
+  ),
+})
+const price = z.object({
+  id,
+  product_id: optional(id),
+  amount_type: z.string(),
+  price_amount: optional(z.int()),
+  seat_tiers: optional(z.object({ tiers: z.array(z.object({ price_per_seat: z.int() })) })),
+})
+const lookup = z.object({
+  prices: optional(z.array(price)),
+  products: optional(z.array(recurrence.extend({ id, prices: z.array(price) }))),
+  orders: optional(z.array(shape)),
+})
+type Order = z.infer<typeof shape>
+type Plan = NonNullable<Order['subscription']>
+type OrderItem = z.infer<typeof item>
+type Lookup = z.infer<typeof lookup>
+
+const reasons = {
+  purchase: 'start',
+  subscription_create: 'start',
+  subscription_cycle: 'period',
+  subscription_update: 'change',
+  subscription_meter_cycle: 'usage',
+} as const
+const priceTypes = {
+  fixed: 'flat',
+  free: 'flat',
+  custom: 'flat',
+  seat_based: 'counted',
+  unit_based: 'counted',
+  metered_unit: 'usage',
+  metered_tiers: 'usage',
+} as const
+
+/** An order of a subscription, with what was fetched for it. */
+interface Context {
+  readonly order: Order
+  readonly plan: Plan
+  readonly reason: (typeof reasons)[keyof typeof reasons] | undefined
+  readonly known: Lookup
+  readonly words: Vocabulary
+}
+
+/** An item with what is known of its price. `plan` is flat or counted. */
+interface Charge {
+  readonly item: OrderItem
+  readonly kind: 'flat' | 'counted' | 'plan' | 'usage' | undefined
+  readonly product: string | undefined
+  readonly unitAmount: number | undefined
+}
+
+function periodOfItem({
+  start_timestamp: start,
+  end_timestamp: end,
+}: OrderItem): Period | undefined {
+  return start && end ? { start, end } : undefined
+}
+
+/** Only a running subscription is billed in advance. Its closing order is also called a cycle. */
+function isRenewal(
+  { order, plan }: Context,
+  { start_timestamp, end_timestamp }: OrderItem,
+): boolean {
+  return (
+    (plan.status === 'active' || plan.status === 'past_due') &&
+    start_timestamp === plan.current_period_start &&
+    end_timestamp === plan.current_period_end &&
+    order.created_at < (end_timestamp ?? '')
+  )
+}
+
+function kindWithoutPrice(context: Context, item: OrderItem): Charge['kind'] {
+  const { order, reason, known } = context
+  // Usage is never prorated, and only the two kinds of cycle bill it.
+  if (reason !== 'period' || item.proration || isRenewal(context, item)) return 'plan'
+  const isSame = (other: OrderItem): boolean => other.product_price_id === item.product_price_id
+  const wasBought = known.orders?.some(
+    (each) => !each.billing_reason.endsWith('cycle') && each.items.some(isSame),
+  )
+  const renewed = order.items.filter((other) => !other.proration && isRenewal(context, other))
+  if (wasBought || renewed.some(isSame)) return 'plan'
+  const isOver = item.end_timestamp !== undefined && item.end_timestamp <= order.created_at
+  return renewed.length > 0 && isOver ? 'usage' : undefined
+}
+
+/** An order's product is that of its whole periods, and of the last charge of a change. */
+function ownsPrice({ items, billing_reason }: Order, priceId: string | undefined): boolean {
+  const starts = items.map((each) => each.start_timestamp ?? '').sort()
+  return items.some(
+    ({ product_price_id, proration, amount = 0, start_timestamp }) =>
+      product_price_id === priceId &&
+      (!proration ||
+        (billing_reason === 'subscription_update' &&
+          amount > 0 &&
+          start_timestamp === starts.at(-1))),
+  )
+}
+
+function chargeOf(context: Context, item: OrderItem): Charge {
+  const { order, plan, reason, known, words } = context
+  const { prices = [], products = [], orders = [] } = known
+  const listed = [...prices, ...products.flatMap((each) => each.prices)].find(
+    (each) => each.id === item.product_price_id,
+  )
+  const [tier, another] = listed?.seat_tiers?.tiers ?? []
+  const owner = [order, ...orders].find((each) => ownsPrice(each, item.product_price_id))
+  const kind = listed
+    ? words.meaning('amount_type', listed.amount_type, priceTypes)
+    : kindWithoutPrice(context, item)
+  return {
+    item,
+    kind: reason === 'usage' ? 'usage' : kind,
+    product: listed?.product_id ?? (owner && (owner.product_id ?? plan.product_id)),
+    unitAmount: listed?.price_amount ?? (another ? undefined : tier?.price_per_seat),
+  }
+}
+
+function intervalOf({ order, plan, known }: Context, product: string): Interval | undefined {
+  const found = [
+    known.products?.find((each) => each.id === product),
+    ...[order, ...(known.orders ?? [])].map((each) => each.product_id === product && each.product),
+    plan.product_id === product && plan,
+  ].find((each) => each && each.recurring_interval)
+  return found && found.recurring_interval
+    ? { unit: found.recurring_interval, count: found.recurring_interval_count ?? 1 }
+    : undefined
+}
+
+/** For items without a period. An order read later carries the subscription's period of that later time. */
+function assumedPeriod(context: Context, product: string): Period | undefined {
+  const { current_period_start: start, current_period_end: end } = context.plan
+  const { created_at: created } = context.order
+  if (end && start <= created && created < end) return { start, end }
+  const interval = intervalOf(context, product) ?? intervalOf(context, context.plan.product_id)
+  return interval && periodFrom(created, interval)
+}
+
+/** The part of its billing period that a proration covers. */
+function partOf(context: Context, product: string, { start, end }: Period): number | undefined {
+  const { plan, known } = context
+  const interval = intervalOf(context, product)
+  if (interval && periodFrom(start, interval).end === end) return 1
+  const billed = known.orders
+    ?.flatMap((each) => each.items)
+    .find(
+      (each) =>
+        !each.proration && each.end_timestamp === end && chargeOf(context, each).kind !== 'usage',
+    )
+  const from =
+    (plan.current_period_end === end ? plan.current_period_start : billed?.start_timestamp) ??
+    (interval && periodFrom(end, { ...interval, count: -interval.count }).end)
+  return from === undefined || from >= end
+    ? undefined
+    : Math.min(1, lengthOf({ start, end }) / lengthOf({ start: from, end }))
+}
+
+function lineOf(context: Context, group: readonly Charge[], index: number): Line {
+  const { order, plan, reason, known } = context
+  const [{ item, kind, product: found, unitAmount }] = group as [Charge]
+  const product = found ?? order.product_id ?? plan.product_id
+  const given = periodOfItem(item)
+  const amount =
+    item.amount === undefined
+      ? undefined
+      : group.reduce((sum, each) => sum + (each.item.amount ?? 0), 0)
+  const line = {
+    id: item.id ?? String(index),
+    ids: [product],
+    recurring: true,
+    trial: false,
+    amount,
+  }
+  if (kind === 'usage') return { ...line, quantity: 0, isUsage: true, share: 1, period: given }
+  const part = item.proration
+    ? found && given && amount !== undefined
+      ? partOf(context, product, given)
+      : undefined
+    : 1
+  const quantity = quantityOf(order, group, part === 1)
+  const isKnown =
+    reason !== undefined && kind !== undefined && part !== undefined && quantity !== undefined
+  // A proration's amount is already discounted, by the discount that applied at the change.
+  const isDiscounted =
+    item.proration && [order, ...(known.orders ?? [])].some((each) => each.discount_id)
+  const listed = group.length === 1 && !isDiscounted ? unitAmount : undefined
+  return {
+    ...line,
+    quantity: quantity ?? 1,
+    period: given ?? assumedPeriod(context, product),
+    share: isKnown ? ((amount ?? 0) < 0 ? -part : part) : null,
+    // The item of a whole period without seats is a copy of its price.
+    unitAmount: (!item.proration && quantity === 1 ? amount : listed) || undefined,
+  }
+}
+
+/** A trial's order has one free item without a price. */
+function isTrial({ order, plan, reason }: Context): boolean {
+  if (order.total_amount !== 0 || (reason !== 'start' && reason !== 'change')) return false
+  const isDuring =
+    order.created_at < (plan.trial_end ?? '') && (plan.trial_start ?? '') <= order.created_at
+  return (
+    order.items.length > 0 &&
+    order.items.every(
+      (each) => !each.proration && (!each.product_price_id || (isDuring && !each.amount)),
+    )
+  )
+}
+
+function linesOf(order: Order, known: Lookup, words: Vocabulary): Line[] {
+  const { subscription: plan, product_id: product, items } = order
+  const reason = words.meaning('billing_reason', order.billing_reason, reasons)
+  const quantity = order.seats ?? order.units ?? plan?.seats ?? plan?.units ?? 1
+  if (plan === undefined) {
+    const amount = items.reduce((sum, each) => sum + (each.amount ?? 0), 0)
+    const unitAmount = (quantity === 1 && amount) || undefined
+    const line = {
+      quantity,
+      recurring: false,
+      trial: false,
+      share: reason ? 1 : null,
+      amount,
+      unitAmount,
+    }
+    return product ? [{ ...line, id: product, ids: [product] }] : []
+  }
+  const context = { order, plan, reason, known, words }
+  if (isTrial(context)) {
+    const id = product ?? plan.product_id
+    const period = periodOfItem(items[0] as OrderItem) ?? assumedPeriod(context, id)
+    return [{ id, ids: [id], quantity, recurring: true, trial: true, share: 1, amount: 0, period }]
+  }
+  // A product with a flat and a seat price has two items for one period, and must grant once.
+  const groups = new Map<string, Charge[]>()
+  for (const charge of items.map((each) => chargeOf(context, each))) {
+    const { proration, start_timestamp, end_timestamp, amount = 0, product_price_id } = charge.item
+    const kind = product_price_id === undefined ? undefined : charge.kind
+    const role = kind === 'usage' || kind === undefined ? kind : 'plan'
+    const key = String([
+      charge.product,
+      role,
+      proration,
+      start_timestamp,
+      end_timestamp,
+      amount < 0,
+    ])
+    groups.set(key, [...(groups.get(key) ?? []), { ...charge, kind }])
+  }
+  return [...groups.values()].map((group, index) => lineOf(context, group, index))
+}
+
+/** Whether the order's lines need more than `fetched`: its `prices`, `orders` and `products`. */
+export function needsLookup(object: unknown, fetched: unknown = {}): boolean {
+  const order = read(shape, object)
+  const lines = linesOf(order, read(lookup, fetched), new Vocabulary())
+  return order.subscription !== undefined && lines.some(({ share }) => share === null)
+}
+
+/** What the order says about its sale. */
+export function saleOf(
+  object: unknown,
+  fetched: unknown,
+  words: Vocabulary,
+): Pick<Sale, 'lines' | 'reason' | 'balance'> {
+  const order = read(shape, object)
+  const lines = linesOf(order, read(lookup, fetched), words)
+  const { subscription, billing_reason, total_amount: total, applied_balance_amount } = order
+  const reason = billing_reason === 'subscription_update' ? 'change' : 'period'
+  return {
+    lines,
+    reason: !subscription ? 'purchase' : lines.some(({ trial }) => trial) ? 'trial' : reason,
+    balance: total < 0 ? -total : applied_balance_amount,
+  }
+}
+
+/** The fetched `orders` as bills, or undefined if there is no such list. Drafts are left out. */
+export function billsOf(
+  fetched: unknown,
+  isOverdue: boolean,
+  words: Vocabulary,
+): Bill[] | undefined {
+  const known = read(lookup, fetched)
+  return known.orders?.flatMap((order): Bill[] => {
+    const hasFailed = isOverdue || order.next_payment_attempt_at !== undefined
+    const status = words.meaning<Bill['status'] | null>('order status', order.status ?? '', {
+      draft: null,
+      pending: hasFailed ? 'failed' : 'pending',
+      paid: 'paid',
+      partially_refunded: 'paid',
+      refunded: 'paid',
+      void: hasFailed ? 'failed' : 'waived',
+    })
+    const reason = words.meaning('billing_reason', order.billing_reason, reasons)
+    if (!status || reason === undefined || reason === 'usage') return []
+    // Polar calls an order refunded even if the part that the balance paid is kept.
+    const isReturned = order.status === 'refunded' && (order.applied_balance_amount ?? 0) >= 0
+    const lines = linesOf(order, known, words)
+    return [{ id: order.id, status, reason, createdAt: order.created_at, lines, isReturned }]
+  })
+}
