@@ -11,6 +11,7 @@ import { endGiven, giveAway } from './app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from './app/subjects/subjects.ts'
 import { onEntitlementsChanged } from './engine/entitlement-changes.ts'
 import type { EntitlementListener } from './config/entitlement-changes-option.ts'
+import { eraseSubject, type EraseRequest } from './app/erase.ts'
 import { createConfirm, type ConfirmRequest } from './app/confirm/create-confirm.ts'
 import type { HookledgerOptions } from './config/options.ts'
 import { HookledgerError } from './core/errors.ts'
@@ -117,6 +118,13 @@ export interface Hookledger<B = Billing> {
    */
   mergeSubjects(tx: AppTransaction, merge: SubjectMerge): Promise<MergeAnswer>
   /**
+   * Erases a subject's personal data, for a delete button. It cannot be undone. `pending` means that
+   * events or messages are unfinished, and that a worker erases the subject after them.
+   *
+   * @throws HookledgerError HKL_BILLING_SUBSCRIBED while a subscription runs, HKL_ERASE_INVALID or HKL_ERASE_FORBIDDEN
+   */
+  erase(request: EraseRequest): Promise<{ readonly status: 'done' | 'pending' }>
+  /**
    * For a success page that is faster than the webhook: asks the provider about one record, decides what it
    * says where that can be done at once, and answers only for the order and the subject that are named.
    *
@@ -201,6 +209,7 @@ export function createHookledger(options: HookledgerOptions): Hookledger {
       linkCustomer({ db: parts.database(), config: parts.config }, appExecutor(tx), link),
     mergeSubjects: (tx: AppTransaction, merge: SubjectMerge) =>
       mergeSubjects(parts.database(), appExecutor(tx), merge),
+    erase: async (request: EraseRequest) => eraseSubject(parts.database(), request),
     confirm,
     billing: createBilling(parts, confirm),
     entitlements: (subject: string) => currentEntitlements(parts.database(), subject),

@@ -3,8 +3,11 @@
  * ids, hashes and decisions stay. One function of the database does it in one transaction, so that whoever may
  * call it can read nothing by it; this asks for it, and says what to do where it would not.
  */
+import { subscriptionsOf } from '../billing/overview.ts'
+import { standings } from '../billing/subscription/decide.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { nameFlaw, reasonFlaw } from '../core/recorded-text.ts'
+import { callErasure } from '../maintenance/erasures.ts'
 import type { Database } from '../postgres/executor.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { keyText, printable } from '../workflow/checked-text.ts'
@@ -99,8 +102,41 @@ export async function applyErasure(db: Database, request: ErasureRequest): Promi
   throw new HookledgerError('HKL_ERASE_UNFINISHED', unfinishedText(report.unfinished))
 }
 
-/** Every kept body is looked through: a request's time is too short for that. */
-const settings = `set local statement_timeout = '60min'; set local lock_timeout = '5s'; set local jit = off`
+/** The argument of `hookledger.erase`. */
+export type EraseRequest = Pick<ErasureRequest, 'subject' | 'reason' | 'actor'>
+
+/** Erases now, or records the request for a worker if something is unfinished. An unknown subject is `done`. */
+export async function eraseSubject(
+  db: Database,
+  request: EraseRequest,
+): Promise<{ readonly status: 'done' | 'pending' }> {
+  const subject = key(request?.subject, 'subject')
+  const by = { reason: said(request.reason, 'reason'), actor: said(request.actor, 'actor') }
+  const running = (await subscriptionsOf(db.schema, db, subject)).find(
+    ({ state }) => standings[state] !== undefined,
+  )
+  if (running !== undefined)
+    throw new HookledgerError(
+      'HKL_BILLING_SUBSCRIBED',
+      `subscription ${running.id} is ${running.state}, and the provider would go on billing it: erase the subject after it has ended`,
+    )
+  try {
+    await applyErasure(db, { subject, confirm: subject, ...by })
+  } catch (error) {
+    const code = error instanceof HookledgerError ? error.code : undefined
+    if (code === 'HKL_NOT_FOUND') return { status: 'done' }
+    if (code !== 'HKL_ERASE_UNFINISHED') throw error
+    await callErasure(db, 'request_erasure($1::text, $2::text, $3::text)', [
+      subject,
+      by.reason,
+      by.actor,
+    ]).catch((cause: unknown) => {
+      throw explained(cause)
+    })
+    return { status: 'pending' }
+  }
+  return { status: 'done' }
+}
 
 async function call(
   db: Database,
@@ -113,20 +149,14 @@ async function call(
     apply: boolean,
   ],
 ): Promise<ErasureReport> {
-  const rows = await db
-    .transaction(
-      (tx) =>
-        tx.query<{ report: string }>({
-          text: `select ${db.schema}erase_subject($1::text, $2::text[], $3::text, $4::text, $5::boolean, $6::boolean)::text as report`,
-          values: [subject, [...also], reason, actor, giveUp, apply],
-          withinMs: 3_600_000,
-        }),
-      { setup: settings },
-    )
-    .catch((error: unknown) => {
-      throw explained(error)
-    })
-  const answer = JSON.parse(rows[0]?.report ?? '{"problem":"unknown"}') as Answer
+  const result = await callErasure(
+    db,
+    'erase_subject($1::text, $2::text[], $3::text, $4::text, $5::boolean, $6::boolean)',
+    [subject, [...also], reason, actor, giveUp, apply],
+  ).catch((error: unknown) => {
+    throw explained(error)
+  })
+  const answer = JSON.parse(result ?? '{"problem":"unknown"}') as Answer
   if (!('problem' in answer)) return { ...answer, confirm: subject }
   if (answer.problem === 'merged')
     throw invalid(
@@ -195,7 +225,7 @@ function checkedTarget({ subject, also = [] }: ErasureTarget): {
 }
 
 function said(value: string, what: 'reason' | 'actor'): string {
-  if (value.trim() === '')
+  if (typeof value !== 'string' || value.trim() === '')
     throw invalid(`${what === 'actor' ? 'an actor' : 'a reason'} is missing: it is recorded`)
   const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
   if (flaw !== null) throw invalid(`the ${what} ${flaw}`)

@@ -6,7 +6,7 @@ import type { Name } from '../workflow/order.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
 import { unknownIds } from './catalogue.ts'
 import { clockOffsetSql } from './clock.ts'
-import type { Item } from './facts.ts'
+import type { Buyer, Item } from './facts.ts'
 import {
   billingOrderId,
   catalogueMark,
@@ -14,6 +14,7 @@ import {
   workflowName,
   type BillingSetup,
 } from './routing.ts'
+import { claimOf } from './subject.ts'
 import { memoSql, recalled, type Memo } from './subscription/memo.ts'
 
 /** What an event is about. */
@@ -22,6 +23,14 @@ export interface ContextQuery {
   readonly items: readonly Item[]
   readonly payment?: string | undefined
   readonly subscription?: string | undefined
+  /** Set if the event can give the order its subject. */
+  readonly purchase?:
+    | {
+        readonly buyer: Buyer
+        readonly customer: string | undefined
+        readonly at: string | undefined
+      }
+    | undefined
 }
 
 /** The `context` of a billing decision. */
@@ -37,6 +46,8 @@ export interface BillingContext {
   readonly cutoverMs: number
   /** How far a test has moved billing's clock. */
   readonly clockOffsetMs: number
+  /** The buyer's pseudonym, if the purchase precedes their erasure. */
+  readonly erasedAs: string | null
 }
 
 /** SQL for when a workflow was first registered, in whole seconds like providers' times. */
@@ -56,13 +67,16 @@ function contextSql(s: string): string {
           and b.name = n ->> 'value' and b.order_id is not null offset 0)) as "freeNames",
       exists (select from ${s}ledger_payments p
         where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own offset 0) as "isPaymentTaken",
+      case when k.since is not null and exists (select from ${s}erasures)
+        then ${s}erased_subject(k.claimed, k.tagged, k.source, k.customer, k.since) end as "erasedAs",
       ${cutoverSql(s, '$2')} as "cutoverMs", ${clockOffsetSql(s)} as "clockOffsetMs",
       k.received > now() - interval '10 minutes' and exists (
         select from ${s}workflow_versions mine join ${s}workflow_versions other using (workflow)
         where workflow = $2 and mine.version = $3 and other.retired_at is null
           and other.first_registered_at > mine.first_registered_at) as "mayLeave"
     from jsonb_to_recordset($1::text::jsonb)
-      as k(index integer, key bigint, own text, parent text, source integer, names jsonb, payment text, received timestamptz)`
+      as k(index integer, key bigint, own text, parent text, source integer, names jsonb, payment text, received timestamptz,
+        claimed text, tagged boolean, customer text, since timestamptz)`
 }
 
 /**
@@ -84,7 +98,7 @@ export function contextLookup(
       }
     })
     const keys = inputs.map(({ event, key, orderId, sourceId }, index) => {
-      const { names, payment, subscription } = queries[index] ?? {}
+      const { names, payment, subscription, purchase } = queries[index] ?? {}
       const parent = subscription && billingOrderId(provider, 'subscription', subscription)
       return {
         index,
@@ -95,6 +109,11 @@ export function contextLookup(
         names,
         payment,
         received: event.receivedAt,
+        ...(purchase && {
+          ...claimOf(catalogue, event.source.name ?? '', purchase.buyer),
+          customer: purchase.customer ?? orderId,
+          since: purchase.at ?? event.occurredAt ?? event.receivedAt,
+        }),
       }
     })
     const rows = await sql.query<BillingContext & Record<'mayLeave' | 'isReserved', boolean>>({

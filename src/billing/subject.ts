@@ -1,5 +1,6 @@
 /** Whom a sale or subscription serves: its tag, else its linked customer, else `billing.subject`. */
 import { PermanentError } from '../core/errors.ts'
+import { isPseudonym } from '../core/recorded-text.ts'
 import { defer, linkedCustomer, type Missing, type Unchanged } from '../workflow/decision.ts'
 import type { LinkedCustomer } from '../workflow/gathering.ts'
 import type { BuyerSearch } from './adapter.ts'
@@ -31,7 +32,15 @@ export function ownershipOf(
   return sharedAccount ? 'foreign' : 'unlisted'
 }
 
-/** The subject of an order that has none yet. */
+/**
+ * Whether a subject was built from a missing value, as `user:${session.userId}` is for a signed-out
+ * visitor. One payment would give access to every such visitor.
+ */
+export function isPlaceholder(subject: string): boolean {
+  return /(?:^|:)(?:undefined|null|NaN)(?::|$)|[/_|#-]undefined$|\[object \w+\]|:$/.test(subject)
+}
+
+/** The subject of an order that has none yet. Pass the customer through {@link afterErasure} first. */
 export function subjectOf(
   catalogue: Catalogue,
   source: string,
@@ -39,15 +48,44 @@ export function subjectOf(
   customer: LinkedCustomer | null,
 ): string | undefined {
   const { metadata, reference } = buyer
-  const known = readTag(catalogue.app, metadata['hookledger']).subject ?? customer?.subject
+  if (isPseudonym(customer?.subject)) return customer.subject
+  const known = [readTag(catalogue.app, metadata['hookledger']).subject, customer?.subject].find(
+    (each) => each != null && !isPlaceholder(each),
+  )
   if (known != null) return known
   const email = buyer.email?.trim().toLowerCase() || undefined
   const subject: unknown = catalogue.subject?.({ source, metadata, reference, email })
   if (subject == null || subject === '') return undefined
   if (typeof subject !== 'string')
     throw new PermanentError('billing.subject must return a string or undefined, synchronously')
-  // A template such as `user:${reference}` would otherwise give every such sale to one subject.
-  return /(?:^|:)undefined$/.test(subject) ? undefined : subject
+  return isPlaceholder(subject) ? undefined : subject
+}
+
+/** The first two arguments of the SQL function `erased_subject`. */
+export function claimOf(
+  catalogue: Catalogue,
+  source: string,
+  buyer: Buyer,
+): { readonly claimed: string | null; readonly tagged: boolean } {
+  const tagged = readTag(catalogue.app, buyer.metadata['hookledger']).subject !== undefined
+  try {
+    return { tagged, claimed: subjectOf(catalogue, source, buyer, null) ?? null }
+  } catch {
+    // The decision meets the same error, unless a linked customer makes `billing.subject` unnecessary.
+    return { tagged, claimed: null }
+  }
+}
+
+/**
+ * What was bought before an erasure goes to the pseudonym, whatever its tag says. What is bought
+ * afterwards never does, although its customer may still be linked with it.
+ */
+export function afterErasure(
+  customer: LinkedCustomer | null,
+  erasedAs: string | null | undefined,
+): LinkedCustomer | null {
+  if (customer === null || (erasedAs == null && !isPseudonym(customer.subject))) return customer
+  return { id: customer.id, subject: erasedAs ?? null }
 }
 
 /** Tells an adapter what to fetch about the buyer of an order with this subject. */

@@ -11,7 +11,7 @@ import { hookEffectOptions } from './hooks.ts'
 import { billingOrderId, commandOf, orderResolver, workflowName } from './routing.ts'
 import type { BillingSetup, OrderKind } from './routing.ts'
 import { decideSale, type SaleInput } from './sale/decide.ts'
-import { buyerSearch } from './subject.ts'
+import { afterErasure, buyerSearch } from './subject.ts'
 import { withRecordedBills } from './subscription/bills.ts'
 import { decideSubscription, standings, type SubscriptionInput } from './subscription/decide.ts'
 
@@ -54,11 +54,12 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
     lookup: withRecordedBills(
       setup,
       contextLookup(setup, (event, current) => {
-        const { id, items } = events.read(current, event)
-        return { names: [name('subscription', id)], items, subscription: id }
+        const { id, items, buyer, createdAt: at } = events.read(current, event)
+        const purchase = { buyer, at, customer: events.route(event).customer }
+        return { names: [name('subscription', id)], items, subscription: id, purchase }
       }),
     ),
-    decide: (input: SubscriptionInput) => decideSubscription(setup, input),
+    decide: (input: SubscriptionInput) => decideSubscription(setup, withErasure(input)),
   }
   return generate(setup, 'subscription', {
     entitling: Object.keys(standings),
@@ -113,16 +114,25 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
         items: sale?.lines ?? [],
         payment: payment?.id,
         subscription: sale?.subscription,
+        purchase: sale && {
+          buyer: sale.buyer,
+          at: sale.paidAt,
+          customer: events.route(event).customer,
+        },
       }
     }),
     decide(input: SubscriptionInput) {
       const fetched = mirror === undefined ? input.evidence : input.current
-      const decision = decideSale(setup, { ...input, ...read(input.event, fetched) })
+      const decision = decideSale(setup, { ...withErasure(input), ...read(input.event, fetched) })
       return mirror !== undefined && decision.kind === 'fulfill'
         ? { ...decision, kind: 'mirror' }
         : decision
     },
   }
+}
+
+function withErasure(input: SubscriptionInput): SubscriptionInput {
+  return { ...input, customer: afterErasure(input.customer, input.context?.erasedAs) }
 }
 
 interface Shape {

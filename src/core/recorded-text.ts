@@ -19,3 +19,8 @@ export function nameFlaw(text: string): string | null {
   if (text.length > maxName) return `is longer than ${maxName} characters`
   return /[\p{Cc}\u2028\u2029]/u.test(text) ? 'contains a control character' : null
 }
+
+/** Whether a subject is what an erasure left of one. */
+export function isPseudonym(subject: string | null | undefined): subject is `erased:${string}` {
+  return subject?.startsWith('erased:') === true
+}

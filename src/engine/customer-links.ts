@@ -2,6 +2,7 @@
  * Which subject a provider's customer is. A wait for a link and the link itself write the same row, so that
  * the two cannot miss each other; what is read here is under the orders' locks, as everything decided from is.
  */
+import { isPseudonym } from '../core/recorded-text.ts'
 import type { Customer } from '../ledger/link-customer.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import { presentSubject } from '../postgres/present-subject.ts'
@@ -51,7 +52,8 @@ export async function awaitCustomers(
       returning subject`,
     values: [customers.map((each) => each.sourceId), customers.map((each) => each.id)],
   })
-  if (rows.some(({ subject }) => subject !== null)) throw new BatchOutdated()
+  if (rows.some(({ subject }) => subject !== null && !isPseudonym(subject)))
+    throw new BatchOutdated()
 }
 
 /**

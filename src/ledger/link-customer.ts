@@ -3,6 +3,7 @@
  * is the one that is written here: whoever is second waits for the first, and sees it then.
  */
 import { HookledgerError } from '../core/errors.ts'
+import { isPseudonym } from '../core/recorded-text.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import { runParts, type WritePart } from '../postgres/write-parts.ts'
@@ -55,7 +56,7 @@ export async function writeLink(
   if (known !== null) {
     const present = await presentSubjects(db, tx, [known, link.subject])
     if (present.get(known) === present.get(link.subject)) return 'existed'
-    if (!link.replace)
+    if (!link.replace && !isPseudonym(known))
       throw new HookledgerError(
         'HKL_SUBJECT_LINKED',
         `customer ${link.customer} is linked with ${present.get(known)}: merge the two subjects, or replace the link (replace: true, --replace)`,

@@ -1,6 +1,7 @@
-/** Periodic work for operators: notifications and the customer index. */
+/** Periodic work for operators: notifications, the customer index and erasures. */
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { indexCustomers } from './customer-index.ts'
+import { continueErasures } from './erasures.ts'
 import { notifyChanges, type NotifyContext } from './notifications/notify.ts'
 
 const indexEveryMs = 30_000
@@ -22,6 +23,7 @@ export class SupportWork {
       this.#indexDueAt = now + indexEveryMs
       const budgetMs = Math.min(indexBudgetMs, (until - now) / 2)
       await indexCustomers(context.database(), now + budgetMs).catch(failed('customer index'))
+      await continueErasures(context.database(), now + budgetMs).catch(failed('erasures'))
     }
     return queued
   }

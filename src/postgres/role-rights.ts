@@ -115,6 +115,7 @@ const records = select(
   'bulk_acts',
   'bulk_items',
   'erasures',
+  'erasure_requests',
   'erased_events',
   'processes',
   'incarnations',
@@ -233,6 +234,8 @@ const worker: readonly Right[] = [
   ['delete', 'table', 'rejections'],
   ['select, insert, update, delete', 'table', 'command_events'],
   ...execute('reserved_events(bigint[], text)'),
+  ...execute('erased_subject(text, boolean, integer, text, timestamptz)', 'forget_matches()'),
+  ...execute('claim_erasure()', 'finish_erasure(text)'),
   ['insert', 'table', 'workflow_states'],
   ['insert, update (last_registered_at, retired_at)', 'table', 'workflow_versions'],
   ['insert, update (combine)', 'table', 'entitlement_rules'],
@@ -385,6 +388,7 @@ const privacy: readonly Right[] = [
   ...execute('read_operation(uuid, text, text)'),
   // whoever may erase reads nothing by it but counts and ids
   ...execute('erase_subject(text, text[], text, text, boolean, boolean)'),
+  ...execute('request_erasure(text, text, text)'),
   ...select('erasures', 'erased_events'),
 ]
 

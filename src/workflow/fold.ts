@@ -4,6 +4,7 @@
  * ledger and events give the same outcomes.
  */
 import { PermanentError } from '../core/errors.ts'
+import { isPseudonym } from '../core/recorded-text.ts'
 import { printable } from './checked-text.ts'
 import type { EffectView, FoldContext } from './fold-context.ts'
 import { noOperations, viewEffects } from './fold-context.ts'
@@ -311,7 +312,7 @@ function deferral(
 /** Only the link of the customer that the handler names is read, so that nothing else could end such a wait. */
 function requireNamed({ candidate, event, inputs }: Claim, id: string): void {
   const named = inputs?.customer
-  if (named?.id === id && named.subject === null) return
+  if (named?.id === id && (named.subject === null || isPseudonym(named.subject))) return
   const where = `workflow ${candidate.workflow.name}, ${printable(event.eventType)}`
   throw new PermanentError(
     named?.id === id

@@ -1,11 +1,13 @@
 /** What the ledger already has for the objects that `billing import` lists. */
+import type { Buyer } from '../../billing/facts.ts'
 import type { Opening } from '../../billing/openings.ts'
 import { billingOrderId, type OrderKind } from '../../billing/routing.ts'
+import { claimOf } from '../../billing/subject.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { createSetup } from '../../reconciliation/setup.ts'
 import { createRegistry } from '../../workflow/registry.ts'
 import { names } from '../../workflow/resolution.ts'
-import type { BillingParts, Seller } from '../../app/billing/sellers.ts'
+import { billingOf, type BillingParts, type Seller } from '../../app/billing/sellers.ts'
 
 /** What is known about one object. */
 export interface Known {
@@ -55,6 +57,32 @@ export async function readKnown(
     text: knownSql(db.schema),
     values: [JSON.stringify(keys), provider, account, environment],
   })
+}
+
+/** The buyer's pseudonym, if the object precedes their erasure. Without it, `--link` would store the name again. */
+export async function readErasure(
+  parts: BillingParts,
+  { name, provider, account, environment }: Seller,
+  { route, made }: Opening<unknown>,
+  buyer: Buyer,
+): Promise<string | undefined> {
+  const db = parts.database()
+  const { claimed, tagged } = claimOf(billingOf(parts.config).catalogue, name, buyer)
+  const [row] = await db.query<{ subject: string }>({
+    text: `select ${db.schema}erased_subject($1, $2, (select source_id from ${db.schema}sources
+        where provider = $3 and provider_account = $4 and environment = $5), $6, $7) as subject
+      where exists (select from ${db.schema}erasures)`,
+    values: [
+      claimed,
+      tagged,
+      provider,
+      account,
+      environment,
+      route.customer ?? null,
+      (made.occurredAt ?? new Date(0)).toISOString(),
+    ],
+  })
+  return row?.subject
 }
 
 function knownSql(s: string): string {

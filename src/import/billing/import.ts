@@ -7,7 +7,7 @@ import { productOf, unknownIds } from '../../billing/catalogue.ts'
 import { readCutover } from '../../billing/context.ts'
 import type { Item, Sale } from '../../billing/facts.ts'
 import { findOpening, type Opening } from '../../billing/openings.ts'
-import { buyerSearch, ownershipOf, subjectOf } from '../../billing/subject.ts'
+import { afterErasure, buyerSearch, ownershipOf, subjectOf } from '../../billing/subject.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
@@ -17,7 +17,7 @@ import { name } from '../../workflow/resolution.ts'
 import { linkCustomer } from '../../app/subjects/subjects.ts'
 import { askerOf, beginCommand, commandEvent, finish, submit } from './commands.ts'
 import type { CommandOptions, Unfinished } from './commands.ts'
-import { readKnown, type Known } from './import-owners.ts'
+import { readErasure, readKnown, type Known } from './import-owners.ts'
 import { salesPaidSince } from './paid-since.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../../app/billing/sellers.ts'
 
@@ -194,7 +194,15 @@ class SourceImport {
     const subject =
       owner?.subjects[0] ??
       known.subject ??
-      subjectOf(catalogue, source, buyer, { id, subject: known.linked })
+      subjectOf(
+        catalogue,
+        source,
+        buyer,
+        afterErasure(
+          { id, subject: known.linked },
+          await readErasure(this.#parts, this.#seller, candidate, buyer),
+        ),
+      )
     this.#note(candidate, known, [subject])
     // A past invoice gives no access, so neither its prices nor its subject are needed.
     const givesAccess = route.subscription === undefined

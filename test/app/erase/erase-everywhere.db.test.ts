@@ -42,6 +42,7 @@ const planted: Readonly<Record<string, readonly string[]>> = {
   customer_links: ['subject'],
   entitlement_ends: ['subject'],
   entitlements: ['subject'],
+  erasure_requests: ['subject', 'reason'],
   evidence: ['body'],
   fetch_budgets: ['last_error'],
   fetches: ['last_error'],
@@ -154,6 +155,8 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
 
 /** Of these names, the columns that hold something else in one table. */
 const byTable: Readonly<Record<string, readonly string[]>> = {
+  // two hashes
+  command_events: ['catalogue'],
   // one of the reasons for which requests are refused
   rejections: ['reason'],
   // written with the pseudonym in the place of the name
@@ -185,6 +188,7 @@ const seeds: readonly string[] = [
   `insert into entitlement_ends (valid_until, order_id, subject, entitlement) values (now() + interval '1 year', 'o9', 'user:4', 'pro')`,
   `insert into customer_links (source_id, customer_id, subject) select min(source_id), 'cus_9', 'user:4' from sources`,
   `select grant_credits('${ada}', 'tokens', 1, 'gift', 'x', 'ops', null)`,
+  `select request_erasure('user:4', 'x', 'app')`,
   `insert into fetch_budgets (budget, tokens) values ('probe', 1)`,
   `insert into fetches (order_id, source_id, kind, object_id, workflow, event_type, event_key, wanted) values ('o9', 1, 'plan', 'p9', 'probe', 'look', 1, 1)`,
   `insert into inbox_dead (event_key, received_on, reason, attempts) values (900001, current_date, 'x', 3)`,
