@@ -4,6 +4,7 @@
  * here. Integers of 64 bits, numerics and dates are text; times are Dates; JSON is parsed.
  */
 import type pg from 'pg'
+import { HookledgerError } from '../core/errors.ts'
 
 type Parser = (text: string) => unknown
 
@@ -53,7 +54,14 @@ function readTime(text: string): number {
     /^(\d{4,}-\d\d-\d\d) (\d\d:\d\d:\d\d)(\.\d{1,3})?\d*([+-])(\d\d)(?::(\d\d))?(?::(\d\d))?$/.exec(
       text,
     )
-  if (found === null) return new Date(text).getTime()
+  if (found === null) {
+    // Guessing would swap days and months.
+    if (/^\d{4,}-|infinity$/.test(text)) return new Date(text).getTime()
+    throw new HookledgerError(
+      'HKL_DATABASE_UNSAFE',
+      "this connection's DateStyle was changed from ISO: use SET LOCAL, or reset it before releasing the connection",
+    )
+  }
   const [, day, clock, fraction = '', sign, hours, minutes = '0', seconds = '0'] = found
   const offset =
     (Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)) * (sign === '-' ? -1000 : 1000)

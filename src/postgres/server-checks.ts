@@ -17,6 +17,7 @@ const asked = [
   'session_replication_role',
   'deadlock_timeout',
   'default_transaction_read_only',
+  'default_transaction_isolation',
   'log_statement',
   'log_min_duration_statement',
   'log_min_duration_sample',
@@ -32,6 +33,7 @@ export async function diagnoseServer(
 ): Promise<Diagnosis[]> {
   const rows = await db.query<{ name: string; setting: string }>({
     text: `select name, setting from pg_settings where name = any ($1::text[])
+      union all select name, reset_val from pg_settings where name in ('DateStyle', 'standard_conforming_strings')
       union all select 'in_recovery', case when pg_is_in_recovery() then 'on' else 'off' end`,
     values: [asked],
   })
@@ -47,6 +49,7 @@ export function judgeServer(settings: ServerSettings, lockTimeoutMs?: number): D
     ...judgeTriggers(settings),
     ...judgeTimeouts(settings, lockTimeoutMs),
     ...judgeLogging(settings),
+    ...judgeOverridden(settings),
   ]
 }
 
@@ -111,6 +114,20 @@ function judgeTimeouts(settings: ServerSettings, lockTimeoutMs: number | undefin
   if (lockTimeoutMs === undefined || deadlock > lockTimeoutMs) return []
   const message = `deadlock_timeout is ${deadlock} ms and a worker waits ${lockTimeoutMs} ms for a lock: in a deadlock your own transaction could be the one that is aborted; set limits.lockTimeoutMs below ${deadlock}`
   return [{ code: 'advice', message }]
+}
+
+function judgeOverridden(settings: ServerSettings): Diagnosis[] {
+  const usual = {
+    DateStyle: 'ISO',
+    default_transaction_isolation: 'read committed',
+    standard_conforming_strings: 'on',
+  }
+  return Object.entries(usual).flatMap(([name, value]): Diagnosis[] => {
+    const found = settings.get(name) ?? value
+    if (found.startsWith(value)) return []
+    const message = `${name} is ${found}: Hookledger overrides it in its own transactions, which adds two round trips to single statements; to avoid that, connect as a role with ${name} = '${value}'`
+    return [{ code: 'advice', message }]
+  })
 }
 
 function judgeLogging(settings: ServerSettings): Diagnosis[] {

@@ -4,6 +4,7 @@
  * gets it per transaction, and only direct connections use named prepared statements.
  */
 import type pg from 'pg'
+import { isOutside } from './connection-guard.ts'
 import { forgetPrepared } from './prepared.ts'
 import { send } from './run-statement.ts'
 import { processWide } from '../runtime/process-wide.ts'
@@ -11,6 +12,7 @@ import { processWide } from '../runtime/process-wide.ts'
 const timeouts = processWide('pool-timeouts', () => new WeakMap<object, number>())
 const configured = new WeakSet<object>()
 const behindPooler = new WeakSet<object>()
+const unusual = new WeakSet<object>()
 
 /** Linux assigns no higher process id. Poolers announce a random 32-bit number instead. */
 const highestPid = 2 ** 22
@@ -20,24 +22,41 @@ export function setStatementTimeout(pool: object, ms: number): void {
   timeouts.set(pool, Math.trunc(ms))
 }
 
-/** Detects a pooler and applies the pool's timeout. Sends at most one statement per connection. */
+/** Hookledger's SQL and parsers assume these. They are never set on a session, which may be the app's too. */
+const isUsualSql = `current_setting('DateStyle') like 'ISO%' and current_setting('standard_conforming_strings') = 'on'
+  and current_setting('default_transaction_isolation') = 'read committed'`
+
+/** Detects a pooler and unusual settings, and applies the pool's timeout. Sends one statement per connection. */
 export async function configureSession(pool: object, client: pg.PoolClient): Promise<void> {
-  if (configured.has(client) || behindPooler.has(pool)) return
+  if (configured.has(client) || !isOutside(client)) return
   const pid = Number((client as { processID?: number | null }).processID ?? 0)
   const timeout = timeouts.get(pool)
-  let isDirect = pid >= 0 && pid <= highestPid
-  if (isDirect && timeout !== undefined) {
-    const text = `select set_config('statement_timeout', '${timeout}', false) where pg_backend_pid() = ${pid}`
-    isDirect = (await send(client, text, undefined)).rowCount === 1
-  }
+  const mayBeDirect = pid >= 0 && pid <= highestPid && !behindPooler.has(pool)
+  const setsTimeout = mayBeDirect && timeout !== undefined
+  const applied = setsTimeout
+    ? `case when pg_backend_pid() = ${pid} then set_config('statement_timeout', '${timeout}', false) end`
+    : 'null'
+  const text = `select (${isUsualSql})::text as is_usual, ${applied} as timeout`
+  const [row] = (await send(client, text, undefined)).rows as Record<string, string | null>[]
   configured.add(client)
-  if (isDirect) return
+  if (row?.['is_usual'] === 'false') unusual.add(pool)
+  if (setsTimeout ? row?.['timeout'] != null : mayBeDirect) return
   behindPooler.add(pool)
   forgetPrepared(pool)
+}
+
+/** Whether even a single statement needs a transaction, to override the session's settings. */
+export function needsTransaction(pool: object): boolean {
+  return unusual.has(pool)
 }
 
 /** SQL to append to BEGIN for what could not be set on the session. */
 export function localSettings(pool: object): string {
   const timeout = behindPooler.has(pool) ? timeouts.get(pool) : undefined
-  return timeout === undefined ? '' : `; set local statement_timeout = ${timeout}`
+  return (
+    (timeout === undefined ? '' : `; set local statement_timeout = ${timeout}`) +
+    (unusual.has(pool)
+      ? '; set local DateStyle = ISO; set local standard_conforming_strings = on'
+      : '')
+  )
 }

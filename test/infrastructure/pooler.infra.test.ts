@@ -4,7 +4,9 @@ import pg from 'pg'
 import { describe, expect, it } from 'vitest'
 import { createCommitProxy } from '../../src/dev/drill/proxy/commit-proxy.ts'
 import type { Receiver } from '../../src/inbox/receiver.ts'
+import { createPool } from '../../src/postgres/pool.ts'
 import { eventBody, receiverOver, signed, storedEvents } from '../inbox/receiver-bench.ts'
+import { runUnderUnusualSettings, unusualSql } from '../postgres/unusual-settings.ts'
 import { createCluster } from './support/cluster.ts'
 import { behind, openPooler, type Pooler } from './support/pooler.ts'
 import { openings } from './support/scene.ts'
@@ -47,6 +49,16 @@ describe('pgbouncer in transaction mode', () => {
       `select count(*)::int as most from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()`,
     )
     expect(connections?.most).toBeLessThanOrEqual(8)
+  })
+
+  it('carries billing and credits under unusual database settings', async () => {
+    const cluster = keep(await createCluster())
+    for (const text of unusualSql('postgres')) await cluster.ask(text)
+    const pooler = await openPooler(cluster.port, 4)
+    add(() => pooler.kill())
+    const pool = createPool({ connectionString: behind(pooler), statementTimeoutMs: 60_000 })
+    add(() => pool.end())
+    await runUnderUnusualSettings(pool, behind(pooler))
   })
 
   it('that is killed at a COMMIT leaves one event of the delivery and of its repetition', async () => {

@@ -94,6 +94,8 @@ describe('a connection that somebody left inside a transaction', () => {
       () => db.query(insert('too late')),
       () => db.transaction((tx) => tx.query(insert('too late'))),
     ]) {
+      // The first use of a connection reads its settings, and would notice the transaction in time.
+      await db.query({ text: 'select' })
       const client = await pool.connect()
       const begun = client.query('begin')
       client.release()
