@@ -1,5 +1,5 @@
 /** `hookledger/nats`: an outbox destination that publishes to a NATS JetStream stream. */
-import { jetstream, jetstreamManager } from '@nats-io/jetstream'
+import { jetstream, JetStreamApiError, jetstreamManager, type StreamConfig } from '@nats-io/jetstream'
 import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node'
 import { PermanentError } from '../../core/errors.ts'
 import type { Destination } from '../destination.ts'
@@ -16,12 +16,15 @@ export interface NatsOptions<Body = unknown> {
   readonly subject: string | ((body: Body) => string)
   /** The stream's duplicate window. Nothing is published while the real one is shorter. Default: two minutes. */
   readonly duplicateWindowMs?: number | undefined
-  readonly contract?: Omit<DeclaredContract, 'idempotency' | 'retentionMs'> | undefined
+  /** Set `idempotency: 'none'` unless the stream has `limits` retention and file storage. */
+  readonly contract?: Omit<DeclaredContract, 'retentionMs'> | undefined
 }
 
 /** Publishes each operation as JSON, with its id as `Nats-Msg-Id`, so a retry within the window adds nothing. */
 export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Body> {
   const { stream, subject, duplicateWindowMs: retentionMs = 120_000 } = options
+  const isIdempotent = options.contract?.idempotency !== 'none'
+  let hasWarned = false
   let opening: Promise<NatsConnection> | undefined
   const forget = (): void => void (opening = undefined)
   const connected = (): Promise<NatsConnection> => {
@@ -34,15 +37,18 @@ export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Bo
   /** The window is read before each publish, because it can be edited at any time. */
   const checked = async (): Promise<NatsConnection> => {
     const connection = await connected()
+    if (!isIdempotent) return connection
     const manager = await jetstreamManager(connection, { checkAPI: false })
-    const windowMs = (await manager.streams.info(stream)).config.duplicate_window / 1e6
+    const { config } = await manager.streams.info(stream)
+    hasWarned ||= warnIfForgetful(config)
+    const windowMs = config.duplicate_window / 1e6
     if (windowMs >= retentionMs) return connection
     throw new Error(
       `its duplicate window is ${windowMs} ms: raise it to ${retentionMs} ms or lower duplicateWindowMs`,
     )
   }
   const destination = custom<Body>({
-    contract: { ...options.contract, idempotency: 'key', retentionMs },
+    contract: { ...options.contract, ...(isIdempotent && { retentionMs }), idempotency: isIdempotent ? 'key' : 'none' },
     async call({ key, body, signal }) {
       const to = typeof subject === 'function' ? subject(body) : subject
       if (!to.split('.').every((token) => /^[^\s*>]+$/.test(token)))
@@ -57,6 +63,9 @@ export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Bo
       const { seq, duplicate } = await jetstream(connection).publish(to, data, {
         msgID: key,
         expect: { streamName: stream },
+      }).catch((error: unknown) => {
+        const reason = refusalOf(error)
+        throw reason === undefined ? error : new NotDone(`NATS stream ${stream}: ${reason}`)
       })
       return { stream, sequence: seq, duplicate }
     },
@@ -70,4 +79,24 @@ export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Bo
       : 'nats(): connection, stream and subject are required',
     close: async () => opening?.then((connection) => connection.close(), forget),
   })
+}
+
+/** A restarted server rebuilds its duplicate window from the messages that the stream still holds. */
+function warnIfForgetful({ name, retention, storage }: StreamConfig): boolean {
+  if (retention === 'limits' && storage === 'file') return false
+  process.emitWarning(
+    `NATS stream ${name} has ${retention} retention and ${storage} storage, so a retry after a broker restart can publish a message twice. Use limits retention with file storage, or set contract: { idempotency: 'none' }.`,
+    { code: 'HOOKLEDGER_NATS_AT_LEAST_ONCE' },
+  )
+  return true
+}
+
+/** Why the server certainly stored nothing. Undefined for a timeout or a storage failure, where it may have. */
+function refusalOf(error: unknown): string | undefined {
+  // The client gives this name to a publish that no stream received.
+  if (error instanceof Error && error.name === 'JetStreamNotEnabled')
+    return "no stream accepted the subject: check the stream's subjects, and that JetStream is running"
+  if (!(error instanceof JetStreamApiError)) return undefined
+  const isFull = /^(maximum .* exceeded|insufficient resources|resource limits)/.test(error.message)
+  return error.status < 500 || isFull ? error.message : undefined
 }

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import { jetstreamManager } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
 import { nats } from 'hookledger/nats'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { installFailpoints } from '../../../src/core/failpoints.ts'
 import { choosePort } from '../../../src/dev/postgres/port.ts'
 import { compiled } from '../../support/compiled.ts'
@@ -108,3 +108,37 @@ it('publishes nothing while the duplicate window is shorter than configured', as
     error: expect.stringContaining('duplicate window is 120000'),
   })
 })
+
+async function publish(options, key = '1') {
+  const bus = nats({ connection: { servers }, stream: 'OTHER', subject: 'other.a', ...options })
+  const request = bus.encode({ body: { text: 'x'.repeat(200) } })
+  const outcome = await bus.call({ operationId: key, key, request }, AbortSignal.timeout(10_000))
+  await bus.close()
+  return outcome
+}
+const addStream = (config) =>
+  withStreams((streams) => streams.add({ name: 'OTHER', subjects: ['other.>'], ...config }))
+
+it.each([
+  [{ max_msg_size: 100 }, 'other.a', 'message size exceeds'],
+  [{ max_msgs: 1, discard: 'new' }, 'other.a', 'maximum messages exceeded'],
+  [{}, 'sales.paid', 'expected stream does not match'],
+  [{}, 'nowhere', 'no stream accepted the subject'],
+])('reports a refusal by %j on %s as not done, with its reason', async (config, subject, why) => {
+  await addStream(config)
+  await publish({}, 'first')
+  expect(await publish({ subject })).toEqual({ kind: 'retry', error: expect.stringContaining(why) })
+})
+
+it.each([{ retention: 'workqueue' }, { storage: 'memory' }])(
+  'warns about a stream with %j, unless at least once is declared',
+  async (config) => {
+    await addStream(config)
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    expect((await publish({ contract: { idempotency: 'none' } })).kind).toBe('sent')
+    expect(warn).not.toHaveBeenCalled()
+    expect((await publish({}, '2')).kind).toBe('sent')
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('twice'), expect.anything()]])
+  },
+)
