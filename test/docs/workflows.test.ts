@@ -1,8 +1,11 @@
 /** The first workflow of the guide passes a drill's in-memory checks. */
+import { play } from 'hookledger/testing'
 import { afterEach, expect, it } from 'vitest'
 import {
   checkoutSessionAsyncPaymentSucceeded,
   checkoutSessionCompleted,
+  refundCreated,
+  refundFailed,
 } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { checkInMemory } from '../../src/dev/drill/pure/check-in-memory.ts'
 import { writeExamples, type ExampleProject } from './example-project.ts'
@@ -34,4 +37,17 @@ it('revokes access after a refund, and grants nothing before the payment', async
   const { faults, cases } = await checkInMemory(workflows, options)
   expect(faults).toEqual([])
   expect(cases['refund']).toBe(2)
+})
+
+it('keeps access after a failed refund, whichever of its events comes first', async () => {
+  project = writeExamples(page('docs/guides/workflows.md'))
+  const { sale } = await project.load('sale.ts')
+  const events = [refundCreated({ order, id: 're_1' }), refundFailed({ order, id: 're_1' })]
+  for (const history of [events, events.toReversed()]) {
+    const app = play([sale])
+    app.open({ id: order, subject: 'user:42' })
+    for (const event of [checkoutSessionCompleted({ order }), ...history]) app.deliver(event)
+    expect(app.entitlements('user:42')).toMatchObject([{ entitlement: 'pro' }])
+    expect(app.findings()).toEqual([])
+  }
 })
