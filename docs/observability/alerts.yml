@@ -146,7 +146,7 @@ groups:
           description: '{{ $value }} repairs were applied, and the provider has not confirmed them for an hour.'
           runbook: docs/runbooks/repairs-unverified.md
       - alert: HookledgerSignaturesRefused
-        expr: 'sum by (source) (increase(hookledger_inbox_requests_rejected_total{reason=~"mismatch|missing|malformed"}[15m])) > 20'
+        expr: 'sum by (source) (increase(hookledger_inbox_requests_rejected_total{reason=~"mismatch|missing|malformed|verify_failed"}[15m])) > 20 or sum by (source) (increase(hookledger_inbox_requests_rejected_total{reason="api_key_refused"}[15m])) > 0'
         for: 5m
         labels:
           severity: critical

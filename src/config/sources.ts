@@ -29,6 +29,7 @@ export function inboxSources(
         prepare: source.prepare,
         unpack: source.unpack,
         reply: source.reply,
+        invalidSignatureStatus: source.invalidSignatureStatus,
         priorityOf:
           registry !== undefined && hasBilling(registry)
             ? (type, body) =>

@@ -12,6 +12,8 @@ export interface SignalMap {
     readonly source: string
     readonly reason: string
     readonly status: number
+    /** The step that failed, if verification needs the provider. */
+    readonly detail?: string
   }
   /** A request was answered, stored or not. */
   'inbox.request.answered': {

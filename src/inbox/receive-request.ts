@@ -64,7 +64,7 @@ function keepAlive(waitUntil: (work: Promise<unknown>) => void, work: Promise<un
 }
 
 interface RequestRefusal {
-  readonly status: 400 | 404 | 405 | 408 | 413 | 415 | 503
+  readonly status: 400 | 401 | 404 | 405 | 408 | 413 | 415 | 503
   readonly code: ErrorCode
   readonly message: string
   readonly retryAfterSeconds?: number

@@ -17,7 +17,7 @@ import { Intake } from './intake.ts'
 import type { HeadersInput } from './request-headers.ts'
 import { headerLookup } from './request-headers.ts'
 import { Rejections, unknownSource } from './rejections.ts'
-import type { InboxSource } from './source.ts'
+import { VerificationFailure, type InboxSource } from './source.ts'
 
 /** One request as a route hands it in. */
 export interface IngestRequest {
@@ -31,7 +31,7 @@ export interface IngestRequest {
 
 /** A request that was not stored. `message` may be shown to the sender. */
 export interface IngestRefusal {
-  readonly status: 400 | 404 | 413 | 503
+  readonly status: 400 | 401 | 404 | 413 | 503
   readonly code: ErrorCode
   readonly message: string
   readonly retryAfterSeconds?: number
@@ -106,11 +106,20 @@ export class Receiver {
     try {
       if (source.prepare) await source.prepare(delivery, AbortSignal.timeout(this.#fetchMs))
       const verdict = source.verify(delivery, this.#now())
-      if (!verdict.ok) return this.refuse(request.source, verdict.reason, notAuthentic)
+      if (!verdict.ok) {
+        const status = source.invalidSignatureStatus ?? notAuthentic.status
+        return this.refuse(request.source, verdict.reason, { ...notAuthentic, status })
+      }
       if (source.unpack) bodies = await source.unpack(delivery, AbortSignal.timeout(this.#fetchMs))
-    } catch {
+    } catch (error) {
+      const failure = error instanceof VerificationFailure ? error : undefined
       // a verifier that fails proves nothing; the event may be genuine, so it may come again
-      return this.refuse(request.source, 'verify_failed', unavailable('unavailable'))
+      return this.refuse(
+        request.source,
+        failure?.reason ?? 'verify_failed',
+        unavailable('unavailable'),
+        failure?.message,
+      )
     }
     const store = (rawBody: Uint8Array): Promise<IngestOutcome> => {
       const incoming = toIncoming(source, { headers: delivery.headers, rawBody })
@@ -125,9 +134,14 @@ export class Receiver {
   }
 
   /** Counts a request that a transport refused before it came to `ingest`, and hands the refusal on. */
-  refuse<R extends { readonly status: number }>(source: string, reason: string, refusal: R): R {
+  refuse<R extends { readonly status: number }>(
+    source: string,
+    reason: string,
+    refusal: R,
+    detail?: string,
+  ): R {
     const known = this.hasSource(source) ? source : unknownSource
-    this.#rejections.count(known, reason, refusal.status)
+    this.#rejections.count(known, reason, refusal.status, detail)
     this.#tell(known, 'refused')
     return refusal
   }

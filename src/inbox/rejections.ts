@@ -43,8 +43,13 @@ export class Rejections {
   }
 
   /** Counts one refusal and signals it. `source` is a configured name or `unknownSource`. */
-  count(source: string, reason: string, status: number): void {
-    this.#signals.emit('inbox.request.rejected', { source, reason, status })
+  count(source: string, reason: string, status: number, detail?: string): void {
+    this.#signals.emit('inbox.request.rejected', {
+      source,
+      reason,
+      status,
+      ...(detail && { detail }),
+    })
     this.#add(source, reason, 1)
     this.#scheduleWrite()
   }

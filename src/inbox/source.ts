@@ -42,10 +42,21 @@ export interface InboxSource {
       ) => readonly Uint8Array[] | Promise<readonly Uint8Array[]>)
     | undefined
   readonly reply?: string | undefined
+  readonly invalidSignatureStatus?: 400 | 401 | undefined
   /** Names the events of a verified delivery. */
   name(delivery: RawDelivery): readonly NamedInboxEvent[]
   /** The class of a delivered event. Never throws. Without it, events run in arrival order. */
   readonly priorityOf?: ((eventType: string, rawBody: Uint8Array) => Priority) | undefined
+}
+
+/** Why `prepare` or `unpack` failed. The message is logged, so it must quote no secret and nothing of the request. */
+export class VerificationFailure extends Error {
+  readonly reason: 'verify_failed' | 'api_key_refused' | 'event_not_ready'
+
+  constructor(reason: VerificationFailure['reason'], message: string) {
+    super(message)
+    this.reason = reason
+  }
 }
 
 /** The namespace in which an event id is unique. */

@@ -37,9 +37,11 @@ export function logSignals(
     signals.on('inbox.batch.finished', ({ events, durationMs }) =>
       log.debug({ events, duration_ms: Math.round(durationMs) }, 'batch finished'),
     ),
-    signals.on('inbox.request.rejected', (rejected) =>
-      log.info(rejected, `refused a request to ${rejected.source}: ${rejected.reason}`),
-    ),
+    signals.on('inbox.request.rejected', (rejected) => {
+      const { source, reason, detail = reason } = rejected
+      const level = reason === 'api_key_refused' ? 'error' : 'info'
+      log[level](rejected, `refused a request to ${source}: ${detail}`)
+    }),
     signals.on('inbox.wait.rescued', ({ events }) =>
       log.warn({ events }, `the sweep found ${events} waiting events whose wake-up was missed`),
     ),

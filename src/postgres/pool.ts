@@ -12,7 +12,12 @@ import { schemaPrefix } from './schema-name.ts'
 import { classify, sqlstateOf } from './sqlstate.ts'
 import { lastResult } from './send-ahead.ts'
 import { requireSupportedPg } from './older-pg.ts'
-import { configureSession, localSettings, needsTransaction, setStatementTimeout } from './session-settings.ts'
+import {
+  configureSession,
+  localSettings,
+  needsTransaction,
+  setStatementTimeout,
+} from './session-settings.ts'
 import { connectAgain } from './connect-again.ts'
 import { processWide } from '../runtime/process-wide.ts'
 
@@ -107,7 +112,8 @@ class PooledDatabase implements Database {
 
   async query<R extends object>(statement: Statement): Promise<R[]> {
     const client = await this.#checkOut()
-    if (needsTransaction(this.#pool)) return this.#transact(client, (tx) => tx.query<R>(statement), {})
+    if (needsTransaction(this.#pool))
+      return this.#transact(client, (tx) => tx.query<R>(statement), {})
     const guard = guardConnection(client)
     try {
       const { rows } = await run<R>(client, statement, this.#answerWithinMs, this.#pool)

@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { verify, X509Certificate } from 'node:crypto'
 import { crc32 } from 'node:zlib'
+import { VerificationFailure } from '../inbox/source.ts'
 import {
   defineSource,
   fieldOf,
@@ -49,7 +50,9 @@ export function paypal(options: PayPalOptions): Source<'paypal'> {
         if (downloads.size >= mostCertificates) throw new Error('too many certificate downloads')
         const pem =
           downloads.get(url) ??
-          download(new URL(path, apiBase || url), { signal }).finally(() => downloads.delete(url))
+          download('certificate', new URL(path, apiBase || url), { signal }).finally(() =>
+            downloads.delete(url),
+          )
         downloads.set(url, pem)
         const certificate = new X509Certificate(await pem)
         if (certificates.size >= mostCertificates) certificates.clear()
@@ -114,7 +117,7 @@ function eventFetcher(
   return async (base, id, signal) => {
     if (token?.base !== base || token.until < Date.now()) {
       const granted = parseJson(
-        await download(new URL('/v1/oauth2/token', base), {
+        await download('token', new URL('/v1/oauth2/token', base), {
           method: 'POST',
           headers: { authorization: `Basic ${btoa(apiKey)}` },
           body: new URLSearchParams({ grant_type: 'client_credentials' }),
@@ -128,7 +131,7 @@ function eventFetcher(
       }
     }
     const headers = { authorization: `Bearer ${token.value}` }
-    return download(new URL(`/v1/notifications/webhooks-events/${id}`, base), {
+    return download('event', new URL(`/v1/notifications/webhooks-events/${id}`, base), {
       headers,
       signal,
     }).catch((error: unknown) => {
@@ -138,9 +141,26 @@ function eventFetcher(
   }
 }
 
-async function download(url: URL, init: RequestInit): Promise<Buffer> {
-  const response = await fetch(url, { ...init, redirect: 'error' })
-  const bytes = Buffer.from(await response.arrayBuffer())
-  if (!response.ok) throw new Error(`PayPal responded with ${response.status}`)
-  return bytes
+async function download(
+  step: 'certificate' | 'token' | 'event',
+  url: URL,
+  init: RequestInit,
+): Promise<Buffer> {
+  const request = `PayPal's ${step} request`
+  let status: number
+  try {
+    const response = await fetch(url, { ...init, redirect: 'error' })
+    const bytes = Buffer.from(await response.arrayBuffer())
+    if (response.ok) return bytes
+    status = response.status
+  } catch {
+    throw new VerificationFailure('verify_failed', `${request} got no response`)
+  }
+  const text = `${request} returned ${status}`
+  // A 401 for the event only means that the token was revoked. The retry gets a new one.
+  if ((step === 'token' && status === 401) || (step !== 'certificate' && status === 403))
+    throw new VerificationFailure('api_key_refused', `${text}: check apiKey and its environment`)
+  if (step === 'event' && status === 404)
+    throw new VerificationFailure('event_not_ready', `${text}: PayPal will deliver the event again`)
+  throw new VerificationFailure('verify_failed', text)
 }

@@ -73,6 +73,8 @@ export interface Source<Name extends string = string, Events = unknown> {
   readonly unpack?: InboxSource['unpack']
   /** The plain-text body of a 200 response, where the sender expects one. */
   readonly reply?: string | undefined
+  /** The status of the response to a wrong signature. Default: 400. */
+  readonly invalidSignatureStatus?: 400 | 401 | undefined
   /** Why an event of this type must become a dead letter; undefined for a usable one. */
   readonly unusable?: ((eventType: string) => string | undefined) | undefined
   /** Signs a test delivery with the first secret. `id` and `type` are for senders that put them in headers. */

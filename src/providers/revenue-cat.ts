@@ -2,11 +2,17 @@ import { defineSource, environmentOf, type SignedSourceOptions } from './define-
 import { hmacSigning, matchSignature } from './hmac.ts'
 import type { Source } from './provider.ts'
 
+/** Options of `revenueCat()`. */
+export interface RevenueCatOptions extends SignedSourceOptions {
+  /** Process sandbox purchases in a live schema too. App Review and TestFlight make them. Default: false. */
+  readonly acceptSandbox?: boolean | undefined
+}
+
 /**
  * RevenueCat webhooks. A secret is the HMAC signing secret, or the whole `Authorization` value, which
  * does not cover the body.
  */
-export function revenueCat(options: SignedSourceOptions): Source<'revenuecat'> {
+export function revenueCat(options: RevenueCatOptions): Source<'revenuecat'> {
   return defineSource('revenuecat', options, (settings) => {
     const { verify, sign } = hmacSigning(settings, {
       header: 'x-revenuecat-webhook-signature',
@@ -21,11 +27,13 @@ export function revenueCat(options: SignedSourceOptions): Source<'revenuecat'> {
       sign,
       describe({ field }) {
         const ms = field('event.event_timestamp_ms')
+        const environment = environmentOf(field('event.environment'), 'PRODUCTION', 'SANDBOX')
+        const isAccepted = environment === 'test' && options.acceptSandbox === true
         return {
           id: field('event.id'),
           type: field('event.type'),
           time: typeof ms === 'number' ? ms / 1000 : undefined,
-          environment: environmentOf(field('event.environment'), 'PRODUCTION', 'SANDBOX'),
+          environment: isAccepted ? undefined : environment,
         }
       },
     }

@@ -3,6 +3,9 @@ import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
 import { unsignedId, type UnsignedIdOptions } from './unsigned-id.ts'
 
+/** A second request of these topics can have the same bytes, for example after a second uninstall. */
+const complianceTopics = ['shop/redact', 'customers/redact', 'customers/data_request']
+
 /** Shopify webhooks. `event.source.account` is the shop domain; `account` limits workflows to one shop. */
 export function shopify(options: UnsignedIdOptions): Source<'shopify'> {
   return defineSource('shopify', options, (settings) => {
@@ -12,6 +15,8 @@ export function shopify(options: UnsignedIdOptions): Source<'shopify'> {
     })
     return {
       verify,
+      // App review requires it.
+      invalidSignatureStatus: 401,
       sign: (event, nowMs) => ({
         body: event.body,
         headers: {
@@ -24,9 +29,10 @@ export function shopify(options: UnsignedIdOptions): Source<'shopify'> {
       describe({ headers, rawBody, field }) {
         const type = headers('x-shopify-topic')
         const id = headers('x-shopify-event-id') ?? headers('x-shopify-webhook-id')
+        const identity = complianceTopics.includes(type ?? '') ? 'header' : options.identity
         return {
           type,
-          id: unsignedId(options, type, id, rawBody),
+          id: unsignedId({ ...options, identity }, type, id, rawBody),
           time: headers('x-shopify-triggered-at'),
           account: headers('x-shopify-shop-domain'),
           // Development stores also send `test: false`, so only `true` decides.

@@ -62,14 +62,19 @@ export async function runUnderUnusualSettings(pool, url) {
   expect(await store.holdings()).toEqual({ pro: 1, tokens: 2500 })
 
   const spend = { subject: 'ada', credit: 'tokens', amount: 10 }
-  const spends = Array.from({ length: 20 }, (_, n) => store.billing.spend({ ...spend, key: `${n}` }))
+  const spends = Array.from({ length: 20 }, (_, n) =>
+    store.billing.spend({ ...spend, key: `${n}` }),
+  )
   expect((await Promise.all(spends)).filter(({ ok }) => ok)).toHaveLength(20)
   await useAppTransaction(store, url, spend)
 
   expect(await store.findings()).toEqual([])
   expect(await store.failedChecks()).toEqual([])
   expect((await diagnose(db)).map(({ message }) => message.split(':')[0])).toEqual(
-    expect.arrayContaining(['DateStyle is SQL, DMY', 'default_transaction_isolation is serializable']),
+    expect.arrayContaining([
+      'DateStyle is SQL, DMY',
+      'default_transaction_isolation is serializable',
+    ]),
   )
   await store.hookledger.stop()
 }
@@ -92,12 +97,24 @@ async function useAppTransaction({ hookledger, billing }, url, spend) {
   try {
     await client.query('begin')
     await billing.spend({ ...spend, key: 'own', tx })
-    await billing.grantCredits({ ...spend, ...audited, key: 'gift', amount: 5, expiresAt: until, tx })
+    await billing.grantCredits({
+      ...spend,
+      ...audited,
+      key: 'gift',
+      amount: 5,
+      expiresAt: until,
+      tx,
+    })
     await hookledger.openOrder(tx, { id: 'order-1', workflow: 'manual', subject: 'ada' })
     const grant = { id: 'g', subject: 'bob', entitlements: ['beta'], until, ...audited }
     await hookledger.grant(tx, grant)
     await hookledger.grant(tx, grant)
-    await hookledger.linkCustomer(tx, { source: 'stripe', customer: 'cus_1', subject: 'bob', ...audited })
+    await hookledger.linkCustomer(tx, {
+      source: 'stripe',
+      customer: 'cus_1',
+      subject: 'bob',
+      ...audited,
+    })
     expect((await client.query('show DateStyle')).rows).toEqual([{ DateStyle: 'SQL, DMY' }])
     await client.query('commit')
   } finally {

@@ -6,8 +6,9 @@ import { createServer } from 'node:http'
 import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
 import { handle } from 'hookledger'
-import { adyen, gocardless, paypal } from 'hookledger/providers'
+import { adyen, gocardless, paypal, shopify } from 'hookledger/providers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { partsOf } from '../../src/hookledger.ts'
 import { createShop } from '../support/shop.ts'
 
 const request =
@@ -25,7 +26,7 @@ const api = createServer(({ url, headers: { authorization } }, response) => {
     response.end('{"access_token":"T","expires_in":3600}')
   else if (url === '/v1/notifications/webhooks-events/WH-1' && authorization === 'Bearer T')
     response.end(JSON.stringify(captured))
-  else response.writeHead(404).end()
+  else response.writeHead(url === '/v1/oauth2/token' ? 401 : 404).end()
 })
 const signingSecrets = ['abcd']
 let shop, sources, seen
@@ -37,6 +38,8 @@ beforeAll(async () => {
     adyen: adyen({ signingSecrets }),
     gocardless: gocardless({ signingSecrets }),
     paypal: paypal({ signingSecrets, apiBase, apiKey: 'id:secret' }),
+    wrong: paypal({ signingSecrets, apiBase, apiKey: 'id:wrong' }),
+    shopify: shopify({ signingSecrets }),
     keyless: paypal({ signingSecrets, apiBase }),
   }
   const types = ['CAPTURE', 'payments.confirmed', captured.event_type]
@@ -127,6 +130,22 @@ it.each([
 ])('responds %i to PayPal for %j with %j', async (status, event, options) => {
   expect((await post('paypal', fromPayPal(event, options))).status).toBe(status)
   expect(seen).toEqual([])
+})
+
+it('tells a wrong PayPal key from an event that is not ready, with the step and status', async () => {
+  const rejected = []
+  partsOf(shop.hookledger).signals.on('inbox.request.rejected', (each) => rejected.push(each))
+  await post('wrong', fromPayPal(captured))
+  await post('paypal', fromPayPal({ ...captured, id: 'WH-2' }))
+  expect(rejected).toMatchObject([
+    { reason: 'api_key_refused', detail: expect.stringContaining('token request returned 401') },
+    { reason: 'event_not_ready', detail: expect.stringContaining('event request returned 404') },
+  ])
+})
+
+it('responds 401 to a wrong Shopify signature', async () => {
+  const { headers } = signed('shopify', { shop_id: 1 })
+  expect((await post('shopify', { headers, body: '{"shop_id":2}' })).status).toBe(401)
 })
 
 it('keeps a PayPal event from handlers when it cannot be confirmed without a key', async () => {

@@ -121,6 +121,26 @@ it('fails a source that accepts anything', async () => {
   )
 })
 
+it('takes a second shop/redact with the same body for a new request', () => {
+  const source = make('shopify')
+  const idOf = (id) =>
+    source.name(requestOf(source.sign({ ...event, type: 'shop/redact', id }, 0)))[0].eventId
+  expect(['1', '2'].map(idOf)).toEqual(['shop/redact:1', 'shop/redact:2'])
+})
+
+it.each([
+  [false, 'SANDBOX', 'test'],
+  [true, 'SANDBOX', undefined],
+  [true, 'PRODUCTION', 'live'],
+])(
+  'with acceptSandbox %s, gives a RevenueCat %s event the environment %s',
+  (acceptSandbox, environment, expected) => {
+    const body = JSON.stringify({ event: { id: 'R1', type: 'RENEWAL', environment } })
+    const [named] = make('revenueCat', { acceptSandbox }).name(requestOf({ headers: {}, body }))
+    expect(named.environment).toBe(expected)
+  },
+)
+
 it.each(['github', 'shopify'])('%s takes a replay under a new id for a duplicate', (name) => {
   const ids = (source) =>
     new Set(

@@ -64,6 +64,18 @@ const reasons: Readonly<Record<string, { means: string; next: string }>> = {
     means: 'It was signed in the future.',
     next: 'Check the clock of this host.',
   },
+  verify_failed: {
+    means: 'Verification needs the provider, which did not respond as expected.',
+    next: 'If it lasts, check the log for the step and status. The provider will retry.',
+  },
+  api_key_refused: {
+    means: 'The provider refused the API key that verification needs, so no event is stored.',
+    next: "Correct the source's apiKey before the provider stops retrying. PayPal stops after three days.",
+  },
+  event_not_ready: {
+    means: "The provider's API does not have the event yet.",
+    next: 'Normal for a first delivery. If retries fail too, check that apiKey belongs to the app that owns the webhook.',
+  },
   unknown_source: {
     means: 'No source of this name is configured.',
     next: 'Compare the address at the provider with the names in the configuration.',

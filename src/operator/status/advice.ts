@@ -25,6 +25,7 @@ export interface AdviceFacts
     ReconciliationStatus,
     Pick<OverviewFacts, 'at' | 'destinations' | 'gathering' | 'decided_last_minute' | 'asking'> {
   readonly wentBack: boolean
+  readonly rejections?: readonly { readonly source: string; readonly reason: string }[]
   readonly unserved: Pick<OverviewFacts['unserved'], 'events' | 'items'>
   readonly stages: readonly Partial<Stage>[]
   readonly findings: Pick<OverviewFacts['findings'], 'overdue' | 'contradiction'>
@@ -45,6 +46,7 @@ export function adviceOf(facts: AdviceFacts): Advice[] {
   return [
     ...databaseAdvice(facts),
     ...schemaAdvice(facts),
+    ...receivingAdvice(facts),
     ...workAdvice(facts),
     ...personAdvice(facts),
     ...sendAdvice(facts),
@@ -83,6 +85,17 @@ function schemaAdvice({ schema }: AdviceFacts): Advice[] {
       `the database is at migration ${schema.migration}, this version knows ${schema.newest}: hookledger migrate`,
     ),
   ]
+}
+
+function receivingAdvice({ rejections = [] }: AdviceFacts): Advice[] {
+  return rejections
+    .filter(({ reason }) => reason === 'api_key_refused')
+    .map(({ source, reason }) =>
+      advice(
+        reason,
+        `webhooks of ${source} were not stored in the last 24 hours because the provider refused its apiKey: correct the key before the provider stops retrying`,
+      ),
+    )
 }
 
 function workAdvice(facts: AdviceFacts): Advice[] {

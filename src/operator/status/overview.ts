@@ -82,7 +82,7 @@ export async function overview(
     decided_last_minute: totalOf(hour.slice(-2)).decided,
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
   })
-  const todo = adviceOf({ ...facts, firsts, wentBack: firsts.went_back !== null })
+  const todo = adviceOf({ ...facts, firsts, rejections, wentBack: firsts.went_back !== null })
   return {
     ...facts,
     served: unserved.count === 0 ? 'yes' : 'no',

@@ -1,5 +1,10 @@
 /** `hookledger/nats`: an outbox destination that publishes to a NATS JetStream stream. */
-import { jetstream, JetStreamApiError, jetstreamManager, type StreamConfig } from '@nats-io/jetstream'
+import {
+  jetstream,
+  JetStreamApiError,
+  jetstreamManager,
+  type StreamConfig,
+} from '@nats-io/jetstream'
 import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node'
 import { PermanentError } from '../../core/errors.ts'
 import type { Destination } from '../destination.ts'
@@ -48,7 +53,11 @@ export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Bo
     )
   }
   const destination = custom<Body>({
-    contract: { ...options.contract, ...(isIdempotent && { retentionMs }), idempotency: isIdempotent ? 'key' : 'none' },
+    contract: {
+      ...options.contract,
+      ...(isIdempotent && { retentionMs }),
+      idempotency: isIdempotent ? 'key' : 'none',
+    },
     async call({ key, body, signal }) {
       const to = typeof subject === 'function' ? subject(body) : subject
       if (!to.split('.').every((token) => /^[^\s*>]+$/.test(token)))
@@ -60,13 +69,15 @@ export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Bo
       const data = Buffer.from(JSON.stringify(body))
       if (data.length > (connection.info?.max_payload ?? Infinity))
         throw new PermanentError("the message is larger than the NATS server's max_payload")
-      const { seq, duplicate } = await jetstream(connection).publish(to, data, {
-        msgID: key,
-        expect: { streamName: stream },
-      }).catch((error: unknown) => {
-        const reason = refusalOf(error)
-        throw reason === undefined ? error : new NotDone(`NATS stream ${stream}: ${reason}`)
-      })
+      const { seq, duplicate } = await jetstream(connection)
+        .publish(to, data, {
+          msgID: key,
+          expect: { streamName: stream },
+        })
+        .catch((error: unknown) => {
+          const reason = refusalOf(error)
+          throw reason === undefined ? error : new NotDone(`NATS stream ${stream}: ${reason}`)
+        })
       return { stream, sequence: seq, duplicate }
     },
   })
