@@ -10,7 +10,7 @@ import { current, runCliIn, runIn } from './released.ts'
 /** Values that depend on the version or differ between two runs of one version. */
 const varying = [
   /\.duration_ms: \d+ became \d+$/,
-  /^(GET \/api\/overview|status) \S+\.migration: \d+ became \d+$/,
+  /^(GET \/api\/overview|status) \S+\.(migration|newest): \d+ became \d+$/,
   /^migrate --dry-run \S+\.(version|newest): \d+ became \d+$/,
   // These are column defaults, which do not use the stopped clock.
   /^shadow list \S+_seen_at: "\S+" became "\S+"$/,

@@ -77,7 +77,7 @@ describe('listOperations', () => {
     expect(sent?.request_sha256).toBe(sha256(`{"to":"${outbox.sent}"}`))
     expect(sent?.has_request).toBe(true)
     expect(
-      JSON.stringify(await operationsAbout(fixture.db, { orderId: '1001', ids: [] })),
+      JSON.stringify(await operationsAbout(fixture.db, { orderId: '1001', ids: [] }, new Set())),
     ).not.toMatch(/"to"|secret/)
   })
 })

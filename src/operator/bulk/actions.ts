@@ -7,7 +7,7 @@ const at = timeInput.nullable().default(null)
 
 const named = idText.nullable().default(null)
 
-/** Shorter than that of a single act: it stands in the record of every one. */
+/** Shorter than the reason of a single action, because each target's audit record includes it. */
 export const bulkReason = z.string().trim().min(3).max(1900)
 
 const eventFilter = z.strictObject({
@@ -53,7 +53,7 @@ const findingFilter = z.strictObject({
   overdue: z.boolean().default(false),
 })
 
-/** Chosen by whoever asks, a new one for a new plan: what is asked twice is planned once. */
+/** The client chooses the id, so that a repeated request creates one plan. */
 const common = { bulk_id: z.uuid(), reason: bulkReason }
 
 const nothing = z.strictObject({}).default({})

@@ -1,6 +1,6 @@
 /**
- * Acts on many things at once: planned first, so that somebody sees how many and which; started by typing the
- * number; approved by a second person where the configuration asks for it; canceled at any moment.
+ * Bulk actions are planned first, so that the operator sees the targets, and started by typing
+ * their number. The configuration may require a second operator's approval.
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'

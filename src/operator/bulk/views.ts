@@ -1,4 +1,4 @@
-/** Bulk acts as people read them: what was planned, by whom, how far it has come, and what became of each target. */
+/** Reads bulk actions, their progress and the result of each target. */
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
@@ -151,7 +151,7 @@ export function bulkItemsStatement(s: string): string {
     order by i.number`
 }
 
-/** Only what runs is counted: of everything else it is written down, or nothing is done yet. */
+/** Items are counted only while the action runs. Its counts are stored when it ends. */
 function selectBulk(s: string): string {
   return `select b.bulk_id::text as bulk_id, b.act, b.filter, b.details, b.targets as count, b.targets::text as confirm, b.state, b.reason, b.actor,
       b.needs_approval, b.planned_at, b.started_at, b.approved_by, b.approved_at, b.ended_by, b.finished_at,

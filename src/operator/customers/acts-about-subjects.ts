@@ -1,7 +1,4 @@
-/**
- * Who said what about a subject or a provider's customer, and why: its links, and the merges of what it is one
- * with. By index, and only for what was asked as one of the two.
- */
+/** The audit records of a subject's links and merges. */
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import type { Subject } from '../explain/find-subject.ts'
@@ -17,10 +14,10 @@ export const subjectActView = actView.extend({
 })
 export type SubjectActView = View<typeof subjectActView>
 
-/** Most names, and most acts, that are told. */
+/** The most names, and the most records, that are read. */
 const most = 100
 
-/** Reads them in the order of their doing; none for what is neither a subject nor a customer. */
+/** Reads the records, oldest first. */
 export async function actsAboutSubjects(
   db: Database,
   { kind, id }: Pick<Subject, 'kind' | 'id'>,

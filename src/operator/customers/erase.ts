@@ -47,7 +47,7 @@ const report = z.strictObject({
       can_give_up: flag,
     }),
   ),
-  /** What is to be typed. */
+  /** The text to type as confirmation. */
   confirm: text,
 })
 

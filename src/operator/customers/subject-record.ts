@@ -1,7 +1,4 @@
-/**
- * What a subject may use at this moment and because of what: each entitlement with the orders that state it and the
- * decisions behind them, its orders, its customers at providers, and what it is one with. By index throughout.
- */
+/** What a subject may use now, with the orders and decisions behind it. Every read uses an index. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
@@ -74,10 +71,10 @@ export const subjectView = z.strictObject({
   is_cut: flag,
 })
 
-/** Most names, grounds, orders, findings and customers that are told. */
+/** The most rows of each list. */
 const most = 100
 
-/** Reads a subject; null where nothing knows it. */
+/** Returns null if the subject is unknown. */
 export async function readSubject(
   db: Database,
   subject: string,

@@ -1,7 +1,6 @@
 /**
- * Every request that was let in, the newest first. They are numbered as they come and have no index by that
- * number that a write would pay for: a page is looked for in a bounded stretch of numbers, and says where it
- * stopped.
+ * Accepted deliveries, newest first. Their ids have only a block range index, to keep intake cheap,
+ * so a page scans a bounded range of ids and returns where it stopped.
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'

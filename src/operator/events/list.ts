@@ -1,7 +1,4 @@
-/**
- * The inbox as a list: what arrived, newest first. What is not finished is little and read from where it is
- * kept; everything else goes along the events themselves.
- */
+/** The inbox as a list, newest first, and its counts by state. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
@@ -57,7 +54,7 @@ export const eventList = defineList({
     ),
 })
 
-/** How many events are in each state: of what is finished, as the status counts it. */
+/** Processed events are counted as the remainder, which avoids reading their decisions. */
 export async function countEvents(
   db: Database,
 ): Promise<readonly { readonly state: EventState; readonly events: Count }[]> {

@@ -1,6 +1,6 @@
 /**
- * What was asked of providers about an order: which objects it follows, which answers came, what is still
- * waited for. Never what was answered: that is read with `read_evidence`, and the reading is recorded.
+ * The provider objects that an order follows, and the responses fetched for them. Bodies are read
+ * only through `read_evidence`, which is audited.
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
@@ -100,7 +100,7 @@ const pausedBudget = z.strictObject({ budget: text, until: time, failures: count
 export const gatheringView = fetchCounts.extend({ paused: z.array(pausedBudget) })
 export type GatheringStatus = View<typeof gatheringView>
 
-/** Counts the requests that are open; null where there is nothing to tell. */
+/** Returns null if no fetch is open and no circuit breaker is open. */
 export async function gatheringStatus(db: Database): Promise<GatheringStatus | null> {
   const s = db.schema
   const counts = await queryOne(db, fetchCounts, {

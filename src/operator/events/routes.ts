@@ -55,7 +55,7 @@ export const eventRoutes: readonly ApiRoute[] = [
         source: text,
         event_id: text,
         outcome: z.enum(['replayed', 'recorded', 'pending']),
-        /** The state that it was in; of `replayed` only. */
+        /** The state before the replay. Null unless the outcome is `replayed`. */
         from: text.nullable(),
         decision: recordedDecision.nullable(),
       }),

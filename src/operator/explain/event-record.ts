@@ -1,7 +1,4 @@
-/**
- * Everything about one event: what arrived and how often, what was decided and why, what it made, what it waits
- * for. Never a body: that is read with `read_payload`, and the reading is recorded.
- */
+/** The page of one event. Its body is read only through `read_payload`, which is audited. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { eventView, type EventView } from '../ledger/views.ts'
@@ -61,7 +58,7 @@ export const eventDetail = recordView
   })
 type EventDetail = View<typeof eventDetail>
 
-/** How many deliveries are told, the first of them. */
+/** Only the earliest deliveries are shown. */
 export const shownDeliveries = 200
 
 /** Reads an event; null when there is none with this key. */
@@ -71,7 +68,7 @@ export async function eventRecord(
   sequenced: Sequenced,
 ): Promise<EventDetail | null> {
   const s = db.schema
-  const own = await readRecord(db, null, [key])
+  const own = await readRecord(db, null, [key], [], sequenced)
   const event = own.events.find((each) => each.event_key === key)
   if (event === undefined) return null
   const decisions = own.decisions.map((each) => each.decision_id)

@@ -1,4 +1,4 @@
-/** What belongs to one finding alone: its repairs, what people did about it, and its own story. */
+/** The page of one finding, with its repairs, audit records and timeline. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { findingView, isSeenByPasses, type FindingView } from '../findings/findings.ts'

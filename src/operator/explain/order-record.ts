@@ -1,7 +1,4 @@
-/**
- * Everything that is recorded about one order, or about events that belong to none: read as it is,
- * nothing interpreted. Rows carry the names of the views' columns.
- */
+/** Everything that is recorded about one order, or about events that belong to no order. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { answersOf, answerView, gatheringEvents, looksOf, lookView } from '../events/looks.ts'
@@ -26,7 +23,7 @@ import {
   type EventView,
   type OrderView,
 } from '../ledger/views.ts'
-import { noneInSequence, operationsAbout, type Sequenced } from '../outbox/operations.ts'
+import { operationsAbout, type Sequenced } from '../outbox/operations.ts'
 import { attemptView, operationView } from '../outbox/views.ts'
 import { count, queryView, type View } from '../shared/columns.ts'
 import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
@@ -61,8 +58,8 @@ export async function readRecord(
   db: Database,
   orderId: string | null,
   eventKeys: readonly string[],
-  operationIds: readonly string[] = [],
-  sequenced: Sequenced = noneInSequence,
+  operationIds: readonly string[],
+  sequenced: Sequenced,
 ): Promise<OrderRecord> {
   const { decisions, omitted } = await readDecisions(db, orderId, eventKeys)
   const waiting =
@@ -236,7 +233,7 @@ async function readEntitlements(
   })
 }
 
-/** What people did about these targets (`operation:` and its id), in the order of its doing. */
+/** The audit records of these targets, such as `operation:<id>`, oldest first. */
 export async function actsAbout(db: Database, targets: readonly string[]): Promise<ActView[]> {
   if (targets.length === 0) return []
   return queryView(db, actView, {

@@ -1,4 +1,4 @@
-/** Findings as people read them: what differs, since when, who answers for it, until when. */
+/** Reads findings by id, or by what they are about. */
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -53,7 +53,7 @@ export function operationOf({ evidence }: Pick<FindingView, 'evidence'>): string
   return textIn(evidence, 'operation')
 }
 
-/** Whether passes over the provider's records find it: neither deciding an event nor dispatching an operation does. */
+/** Whether reconciliation finds it, rather than a worker or a dispatcher. */
 export function isSeenByPasses(finding: FindingView): boolean {
   if (finding.kind === 'event_missing') return true
   return finding.event_key === null && operationOf(finding) === null

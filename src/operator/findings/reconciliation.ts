@@ -1,7 +1,4 @@
-/**
- * How far the providers' own records have been looked at, what the last passes came to, and which repairs
- * still wait to be verified. A handful of rows, whatever the size of inbox and ledger.
- */
+/** Reads reconciliation's checkpoints, runs and repairs. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import {
@@ -67,7 +64,7 @@ export const reconciliationView = z.strictObject({
 })
 export type ReconciliationStatus = View<typeof reconciliationView>
 
-/** Reads how reconciliation stands. */
+/** Reads only a few rows, whatever the size of the ledger. */
 export async function reconciliationStatus(db: Database): Promise<ReconciliationStatus> {
   const s = db.schema
   const [checkpoints, runs, repairs] = await Promise.all([
@@ -119,7 +116,7 @@ export async function readCheckpoints(db: Database): Promise<CheckpointView[]> {
 export const runColumns = `t.run_id, t.source, t.how, t.actor, t.state, t.coverage::text, t.calls,
   t.injected, t.opened, t.closed, t.repaired, t.error, t.started_at, t.seen_at, t.finished_at`
 
-/** The runs that were under way at one of these moments: those that saw something then. */
+/** The runs that were in progress at any of these times. */
 export async function runsAt(db: Database, moments: readonly IsoTime[]): Promise<RunView[]> {
   if (moments.length === 0) return []
   return queryView(db, runView, {

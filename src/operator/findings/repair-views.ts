@@ -20,7 +20,10 @@ export const repairPlan = z.strictObject({
       /** Null: the repair opens the order. */
       from: text.nullable(),
       to: text,
-      /** Where the order's decisions lead to: another state than `from` where somebody changed the row. */
+      /**
+       * The state that the order's decisions lead to. It differs from `from` if the row was edited
+       * directly.
+       */
       decided: text.nullable(),
       version: digits,
       subject: change.nullable(),
@@ -40,7 +43,7 @@ export const repairPlan = z.strictObject({
       data: z.unknown(),
     }),
   ),
-  /** The whole set after it; null: entitlements stay as they are. */
+  /** All entitlements after the repair, or null if they do not change. */
   entitle: z
     .array(
       z.strictObject({
@@ -66,7 +69,6 @@ export const repairPlan = z.strictObject({
   refund: moneyView.extend({ payment: text, account: text }).nullable(),
   /** The provider's records that it was made from, with what they claim. */
   records: z.array(z.strictObject({ kind: text, id: text, account: text, says: text })),
-  /** For a person, a line each. */
   summary: z.array(text),
 })
 
@@ -93,7 +95,6 @@ export const repairReport = z.strictObject({
   problem: text.nullable(),
 })
 
-/** A plan as the API sends it. */
 export function planAnswer(plan: RepairPlan): View<typeof repairPlan> {
   const { order, refund } = plan
   return {
@@ -150,7 +151,6 @@ export function planAnswer(plan: RepairPlan): View<typeof repairPlan> {
   }
 }
 
-/** What applying came to, as the API sends it. */
 export function reportAnswer(report: RepairReport): View<typeof repairReport> {
   const { outcome, findingId, finding, repair, plan, problem } = report
   return {

@@ -88,20 +88,20 @@ export const findingRoutes: readonly ApiRoute[] = [
     shape: {
       params: findingParams,
       query: z.strictObject({
-        /** `provider`, `refund:pi_1`; without it what the kind of finding suggests. */
+        /** Such as `provider` or `refund:pi_1`. Default: the usual choice for the kind of finding. */
         choice: idText.optional(),
-        /** The state that the order is to be in, in the place of a choice. */
+        /** A target state for the order, instead of a choice. */
         to: idText.optional(),
       }),
       answer: z.strictObject({
         finding_id: text,
-        /** `agreed`: both sides do by now, and applying closes the finding; `choose`: one of the choices first. */
+        /** `agreed`: the mismatch is gone, and applying closes the finding. `choose`: a choice is required. */
         outcome: z.enum(['plan', 'agreed', 'choose']),
         plan: repairPlan.nullable(),
         why: text.nullable(),
-        /** `target` is asked for by `to`. */
+        /** The choice `target` is requested with `to`. */
         choices: z.array(repairChoice),
-        /** What is to be typed. */
+        /** The text to type as confirmation. */
         confirm: text,
       }),
     },
@@ -128,9 +128,9 @@ export const findingRoutes: readonly ApiRoute[] = [
     shape: {
       params: findingParams,
       body: z.strictObject({
-        /** Null: what was read is that both sides agree. */
+        /** Null if the preview's outcome was `agreed`. */
         plan_id: z.uuid().nullable(),
-        /** The plan's own; null with a plan that nobody had to choose. */
+        /** The plan's choice, or null for the default. */
         choice: idText.nullable().default(null),
         reason: reasonText,
         confirm: confirmText,

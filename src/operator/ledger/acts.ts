@@ -1,7 +1,7 @@
 /**
- * What people did and looked at, the newest first: four append-only tables as one stream. A cursor holds where
- * each of them stopped, so that none is ever read twice or sorted whole. Each keeps its own order when they are
- * merged: numbers and moments need not agree, since whoever took a number first may have begun later.
+ * The audit log, newest first, merged from four append-only tables. The cursor holds a position in
+ * each, so that no table is sorted whole. Each keeps its own order, because ids and times can
+ * disagree.
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
@@ -33,7 +33,7 @@ export const actList = defineList({
 const letters = ['a', 'p', 'o', 'r'] as const
 const orNothing = ({ source }: RegExp): RegExp => new RegExp(`^$|${source}`, 'u')
 const number = orNothing(cursorForms.bigint)
-/** Where each stream stopped; empty: it was not begun. */
+/** The position in each table. It is empty until a row of that table was shown. */
 const positions = [number, number, number, orNothing(cursorForms.timestamptz)]
 
 async function listActs(
@@ -70,7 +70,7 @@ async function listActs(
   }
 }
 
-/** A target as it is asked for, and as acts wrote it: they name an event by its number. */
+/** The stored forms of a target. The audit log names an event by its key. */
 async function writtenTargets(db: Database, target: string): Promise<readonly string[]> {
   const [, source, id] = /^event:([^/]*)\/(.*)$/s.exec(target) ?? []
   if (source === undefined || id === undefined) return [target]

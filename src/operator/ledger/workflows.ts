@@ -1,17 +1,12 @@
-/**
- * A workflow: its states and what may follow what, which versions of it ran, and how many orders stand where. The
- * present configuration says what could be, the database what is.
- */
+/** A workflow's declared states and transitions, with its stored versions and order counts. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
 import { count, digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
 
-/** How many orders stand in a state. */
 export interface StateCount {
   readonly workflow: string
   readonly state: string
-  /** Digits. */
   readonly orders: string
 }
 
@@ -49,7 +44,7 @@ export const workflowView = z.strictObject({
 })
 export type WorkflowRecord = View<typeof workflowView>
 
-/** Counts the orders of every workflow by state. Reads all of them: keep the answer for a while. */
+/** Reads every order, so a route should cache the result. */
 export async function countOrders(db: Database): Promise<StateCount[]> {
   return db.query<StateCount>({
     text: `select workflow, state, count(*)::text as orders from ${db.schema}orders
@@ -58,10 +53,9 @@ export async function countOrders(db: Database): Promise<StateCount[]> {
   })
 }
 
-/** Most versions that are told: the newest. */
 const mostVersions = 50
 
-/** Reads a workflow; null where neither configuration nor database knows it. */
+/** Returns null if neither the configuration nor the database knows the workflow. */
 export async function readWorkflow(
   db: Database,
   name: string,
@@ -104,7 +98,7 @@ export async function readWorkflow(
   }
 }
 
-/** Those of the configuration in its order, then what orders may still stand in. */
+/** The declared states come first, then removed states that orders may still be in. */
 function statesOf(
   name: string,
   workflow: Workflow | null,

@@ -1,6 +1,6 @@
 /**
- * Where operations go, and how each destination stands: what is due and for how long, what nobody knows,
- * what needs a person, whether its breaker is open. Only what is not finished is read, by partial indexes.
+ * The queue and circuit breaker of each destination. Partial indexes limit the read to unfinished
+ * operations.
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'

@@ -20,15 +20,10 @@ export const shownOperations = 500
 const shownAttempts = 200
 
 /**
- * The operations whose id begins so (six digits or more): several where that is the beginning of
- * several. The key that the destination saw (`id:2`), `operation:id`, and the key of `outbox.add` are
- * understood, too.
+ * Finds operations by an id prefix of at least six digits, an idempotency key (`id:2`),
+ * `operation:id`, or the key given to `outbox.add`. It does not look for what blocks them.
  */
-export async function findOperations(
-  db: Database,
-  id: string,
-  sequenced: Sequenced = noneInSequence,
-): Promise<OperationView[]> {
+export async function findOperations(db: Database, id: string): Promise<OperationView[]> {
   const bounds = idBounds(id)
   const named =
     bounds === null
@@ -37,10 +32,10 @@ export async function findOperations(
           text: `${selectOperations(db.schema)} where t.operation_id between $1::uuid and $2::uuid order by t.operation_id limit 10`,
           values: bounds,
         })
-  return markBlocked(db, named.length > 0 ? named : await findByKey(db, id), sequenced)
+  return named.length > 0 ? named : findByKey(db, id)
 }
 
-/** What the app recorded under this key: its id follows from it, for each destination that there is. */
+/** The id of an operation from `outbox.add` is derived from its key and its destination. */
 async function findByKey(db: Database, key: string): Promise<OperationView[]> {
   const s = db.schema
   const destinations = await db.query<{ destination: string; installation_id: string }>({
@@ -57,7 +52,7 @@ async function findByKey(db: Database, key: string): Promise<OperationView[]> {
   })
 }
 
-/** The first and the last id that begin so; null for what is no beginning of an id. */
+/** The range of ids with this prefix, or null if it is not a prefix of an id. */
 function idBounds(id: string): [string, string] | null {
   const [, start = ''] = /^(?:operation:)?([0-9a-f-]{6,36})(?::\d{1,9})?$/i.exec(id) ?? []
   const digits = start.replaceAll('-', '').toLowerCase()
@@ -72,7 +67,7 @@ function idBounds(id: string): [string, string] | null {
 export async function operationsAbout(
   db: Database,
   about: { readonly orderId: string | null; readonly ids: readonly string[] },
-  sequenced: Sequenced = noneInSequence,
+  sequenced: Sequenced,
 ): Promise<OperationRecord[]> {
   if (about.orderId === null && about.ids.length === 0) return []
   const rows = await queryView(db, operationView, {
@@ -131,7 +126,7 @@ function selectOperations(s: string): string {
 /** The destinations that take the operations of an order in sequence, by name. */
 export type Sequenced = ReadonlySet<string>
 
-/** No destination does. */
+/** For callers that do not show `blocked_by`. */
 export const noneInSequence: Sequenced = new Set()
 
 /** Sets `blocked_by` to the first unfinished operation of the same order and destination. */

@@ -25,7 +25,7 @@ const operationAct = z.strictObject({
   operation_id: text,
   destination: text,
   order_id: text.nullable(),
-  /** `unchanged`: it was asked for before and is due; nothing was recorded. */
+  /** `unchanged` means that the retry was already queued, and nothing was recorded. */
   outcome: z.enum(['done', 'unchanged']),
   from: text,
   to: text,

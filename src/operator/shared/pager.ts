@@ -101,14 +101,13 @@ function keyBound(
 
 /** Which page to read. */
 export interface PageRequest {
-  /** The `next` of the page before. */
+  /** The `next` of the previous page. */
   readonly cursor?: string | undefined
   readonly limit: number
   /** Scans as far as needed to fill the page. The CLI may wait for that; an API request may not. */
   readonly unbounded?: boolean
 }
 
-/** A page. */
 export interface Page<Item> {
   readonly items: readonly Item[]
   /** Null at the end. */
@@ -116,8 +115,8 @@ export interface Page<Item> {
 }
 
 /**
- * One row more than a page holds was read: it says whether there is another page. Where fewer fitted within what was
- * looked through, the next page goes on from where that stopped.
+ * Builds a page from up to `limit + 1` rows. The extra row shows that another page follows. Without
+ * it, the next page continues where a bounded scan stopped.
  */
 export function pageOf<Row, Item>(
   rows: readonly Row[],
@@ -132,12 +131,12 @@ export function pageOf<Row, Item>(
   return { items: shown.map(view), next: from === null ? null : writeCursor(from) }
 }
 
-/** How many rows a page looks through at most, where no index knows what its filter asks for. */
+/** The most rows that one page scans for a filter without an index. */
 export const mostLooked = 20_000
 
 /**
- * The last row that a page may look at, as the parts of a cursor; null where the list ends before. `along` selects
- * the parts as one array, in the order of the list and from the cursor on, by an index and without the filter.
+ * The keys of the last row that a page may scan, or null if the list ends earlier. `along` must
+ * select the keys as one array, in list order from the cursor on, without the filter.
  */
 export async function stopOf(tx: Executor, along: Statement): Promise<readonly string[] | null> {
   const [row] = await tx.query<{ stop: readonly string[] }>({
@@ -147,16 +146,11 @@ export async function stopOf(tx: Executor, along: Statement): Promise<readonly s
   return row?.stop ?? null
 }
 
-/** A cursor of these parts. */
 export function writeCursor(parts: readonly string[]): string {
   return Buffer.from(JSON.stringify(parts)).toString('base64url')
 }
 
-/**
- * The parts of a cursor, each of its form; null without one.
- *
- * @throws HookledgerError HKL_API_INPUT_INVALID for anything else
- */
+/** @throws HookledgerError HKL_API_INPUT_INVALID unless each part of the cursor has its form */
 export function readCursor(
   cursor: string | undefined,
   forms: readonly RegExp[],
@@ -175,11 +169,10 @@ export function readCursor(
   return parts as readonly string[]
 }
 
-/** Forms of parts. */
 export const cursorForms: Readonly<Record<KeyType, RegExp>> = {
-  // whatever has so few digits is a bigint
+  // Eighteen digits always fit a bigint.
   bigint: /^\d{1,18}$/,
-  // as the database writes it: microseconds and zone
+  // PostgreSQL's text form keeps the microseconds that a Date would lose.
   timestamptz: /^\d{4,6}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d{1,6})?[+-]\d\d(:\d\d)?$/,
   text: /^[^\u0000]{0,512}$/u,
   uuid: /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/,
@@ -193,7 +186,7 @@ function parsed(cursor: string): unknown {
   }
 }
 
-/** What texts that begin with `text` lie before, by the bytes of their characters. */
+/** An upper bound for the texts that begin with `text`, in byte order. */
 export function pastPrefix(text: string): string {
   return `${text}\u{10FFFF}`
 }

@@ -1,4 +1,4 @@
-/** A thing that has a page of its own, by what it is and its id. */
+/** A link to the page of an order, event, operation, finding, subject or workflow. */
 import { z } from 'zod'
 import { text, type View } from './columns.ts'
 
@@ -9,7 +9,6 @@ export const reference = z.strictObject({
 })
 export type Reference = View<typeof reference>
 
-/** An event as a reference. */
 export function eventReference(event: {
   readonly source: string
   readonly event_id: string

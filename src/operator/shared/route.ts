@@ -1,6 +1,6 @@
 /**
- * One route of the operator API: what it asks for, what may be sent, what comes back, and who may. The
- * server, the OpenAPI document and the tests read the same table, so that none of them can know another one.
+ * A route of the operator API. The server, the OpenAPI document and the console's types read the
+ * same table of routes, so they cannot disagree.
  */
 import type { z } from 'zod'
 import type { Identity } from '../../config/console-options.ts'
@@ -10,36 +10,33 @@ import type { Permission } from './access.ts'
 import type { View } from './columns.ts'
 import type { Door, Visitor } from './door.ts'
 
-/** What a handler is given beside its input. */
 export interface ApiContext {
   readonly parts: HookledgerParts
   readonly db: Database
-  /** Whoever asks; of a `public` route perhaps nobody, with no role at all. */
+  /** The signed-in user. On a `public` route, it may be an empty identity without roles. */
   readonly identity: Identity
   readonly visitor: Visitor
   readonly door: Door
   readonly request: Request
 }
 
-/** What a route takes and answers; every object is strict: an unknown key is refused. */
+/** Every object must be strict, so that a mistyped filter is rejected instead of ignored. */
 export interface RouteShape {
   readonly params?: z.ZodObject
   readonly query?: z.ZodObject
-  /** JSON; of POST only. */
+  /** The JSON body of a POST. */
   readonly body?: z.ZodType
   readonly answer: z.ZodType
 }
 
 type Parsed<Schema> = Schema extends z.ZodType ? z.output<Schema> : Record<string, never>
 
-/** A handler's input: parsed, with nothing that its schemas do not name. */
 export interface RouteInput<Shape extends RouteShape> {
   readonly params: Parsed<Shape['params']>
   readonly query: Parsed<Shape['query']>
   readonly body: Shape extends { readonly body: infer Body } ? Parsed<Body> : undefined
 }
 
-/** A route as it is written. */
 export interface RouteDefinition<Shape extends RouteShape> {
   readonly method: 'GET' | 'POST'
   /** Below `/api`, with `{name}` for parameters: `/orders/{order_id}`. */
@@ -62,7 +59,7 @@ export type ApiRoute = Omit<RouteDefinition<RouteShape>, 'handle'> & {
   handle(context: ApiContext, input: unknown): Promise<unknown>
 }
 
-/** Checks the types of a route. */
+/** Checks the handler's input and result against the route's schemas at compile time. */
 export function defineRoute<Shape extends RouteShape>(route: RouteDefinition<Shape>): ApiRoute {
   return route as unknown as ApiRoute
 }

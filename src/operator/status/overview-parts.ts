@@ -1,4 +1,4 @@
-/** What the first page is made of: stages, findings, processes, the schema, and what to look at first. */
+/** The queries behind the overview. `status` shares several of them. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { gatheringView } from '../events/looks.ts'
@@ -21,7 +21,7 @@ export const stageView = z.strictObject({
 })
 export type Stage = View<typeof stageView>
 
-/** The stages whose figures stand in tables of their own: inbox, waiting, gathering, findings. */
+/** The inbox, waiting, gathering and findings stages. */
 export async function readStages(db: Database): Promise<Stage[]> {
   const [row] = await db.query<Record<string, string | null>>({ text: stagesStatement(db.schema) })
   const of = (name: string): number => counted(row?.[name])
@@ -121,7 +121,7 @@ export const processView = z.strictObject({
 })
 export type ProcessView = View<typeof processView>
 
-/** The processes of the last hour, those at work first. */
+/** The processes with a heartbeat in the last hour, live ones first. */
 export async function processesHeardOf(db: Database): Promise<ProcessView[]> {
   return queryView(db, processView, {
     text: `select process_id::text as process_id, host, pid, roles, version, started_at, seen_at,
@@ -143,7 +143,7 @@ export const schemaView = z.strictObject({
 })
 export type SchemaFacts = View<typeof schemaView>
 
-/** Reads them, with the database's clock. */
+/** Also returns the database's time. */
 export async function schemaFacts(
   db: Database,
   newest: Count,
@@ -178,7 +178,7 @@ export const rejectionCount = z.strictObject({
 })
 type RejectionCount = View<typeof rejectionCount>
 
-/** What was refused in the last 24 hours. */
+/** Rejected requests of the last 24 hours. A null limit returns every group. */
 export async function refusedLately(db: Database, limit: number | null): Promise<RejectionCount[]> {
   return queryView(db, rejectionCount, {
     text: `select source, reason, sum(times)::bigint as times, max(last_at) as last_at from ${db.schema}rejections

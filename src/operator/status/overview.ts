@@ -1,6 +1,6 @@
 /**
- * The first page: is everybody who paid served, and if not, what to do first; how old the oldest unfinished
- * thing is at each stage. Counts of small tables and partial indexes: as cheap at a million events as at ten.
+ * The overview: whether every paying customer is served, and what to do first. It reads only small
+ * tables and partial indexes, so its cost does not grow with the ledger.
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
@@ -97,7 +97,7 @@ export async function overview(
   }
 }
 
-/** The stages outbox and reconciliation stand in what was read of destinations, checkpoints and runs. */
+/** Adds the outbox and reconciliation stages, which are derived from the other facts. */
 function withReconciliation(facts: OverviewFacts): OverviewFacts {
   const { destinations, checkpoints, runs, repairs } = facts
   const sum = (key: 'pending' | 'sending' | 'uncertain' | 'dead'): number =>

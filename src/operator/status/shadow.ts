@@ -1,4 +1,4 @@
-/** Workflows in shadow for people: since when, and where they differ from the app's own answers. Read-only. */
+/** Workflows in shadow mode, and where their results differ from the app's own. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { count, queryView, text, time, type View } from '../shared/columns.ts'

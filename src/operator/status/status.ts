@@ -58,7 +58,7 @@ export interface StatusReport {
   readonly findings: FindingCounts['by_kind']
   /** Where operations go, and what of them is not finished. */
   readonly destinations: readonly DestinationStatus[]
-  /** How far the providers' own records have been looked at, and what the last passes came to. */
+  /** Reads reconciliation's checkpoints, runs and repairs. */
   readonly reconciliation: ReconciliationStatus
   /** Requests to providers for what events are decided from; null where there are none. */
   readonly gathering: GatheringStatus | null
