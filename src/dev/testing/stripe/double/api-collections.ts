@@ -64,6 +64,7 @@ serve('/v1/payment_intents', byFields('payment_intent', ['customer']))
 serve('/v1/charges', byFields('charge', ['customer', 'payment_intent']))
 serve('/v1/refunds', byFields('refund', ['charge', 'payment_intent']))
 serve('/v1/disputes', byFields('dispute', ['charge', 'payment_intent']))
+serve('/v1/credit_notes', byFields('credit_note', ['customer', 'invoice']))
 serve('/v1/customers', byFields('customer', ['email']))
 serve('/v1/products', byFields('product', ['active']))
 

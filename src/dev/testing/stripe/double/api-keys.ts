@@ -10,6 +10,7 @@ const resources = {
   billing_portal: 'customer_portal',
   charges: 'charge',
   checkout: 'checkout_session',
+  credit_notes: 'credit_note',
   customers: 'customer',
   disputes: 'dispute',
   events: 'event',

@@ -19,8 +19,10 @@ import { IdempotencyKeys, storedAnswer, type KeyedCall } from './idempotency.ts'
 import { ListFaults } from './list-faults.ts'
 import type { ListLag } from './list-pages.ts'
 import { objectId } from './object-ids.ts'
+import { apiVersion } from './object-kinds.ts'
 import type { ObjectState } from './object-state.ts'
 import { text, textList } from './parameter-readers.ts'
+import { noPortalSettings } from './portal-sessions.ts'
 import type { ProviderLog } from './provider-log.ts'
 import type { Work } from './write-parameters.ts'
 
@@ -37,6 +39,7 @@ export interface ApiOptions {
   seed: string
   lag: () => ListLag
   livemode: boolean
+  hasPortal: boolean
   eventVersion: string | undefined
   endpoints: () => readonly DoubleEndpoint[]
 }
@@ -47,6 +50,8 @@ interface Call {
   path: string
   account: string
   origin: string
+  /** The API version that the caller asked for. Responses have the current shapes regardless. */
+  version: string
   parameters: Parameters
   key: string | null
   fault: FaultRule | undefined
@@ -125,7 +130,8 @@ export class ApiServer {
     }
     const parameters = parseParameters(head.method === 'POST' ? body : query.slice(1))
     const origin = `http://${request.headers.host ?? 'localhost'}`
-    const call: Call = { ...head, account, origin, parameters, fault }
+    const version = headerText(request, 'stripe-version') ?? apiVersion
+    const call: Call = { ...head, account, origin, version, parameters, fault }
     const answer = await this.#serve(call)
     if (fault?.phase !== 'answer') return answer
     const executed = answer.executed ?? false
@@ -159,13 +165,17 @@ export class ApiServer {
   }
 
   #prepare(call: Call): Work {
-    const work = prepareWrite(call.method, call.path, call.parameters)
+    const work = prepareWrite(call.method, call.path, call.parameters, call.version)
     if (!work) throw unknownUrl(call)
+    if (call.path === '/v1/billing_portal/sessions' && !this.#options.hasPortal)
+      throw noPortalSettings()
     return work
   }
 
   #read(call: Call): Answer {
     const view = this.#view(call)
+    if (call.path.startsWith('/v1/invoice_payments') && call.version < '2025-03-31')
+      throw unknownUrl(call)
     const { expand: _, ...parameters } = call.parameters
     const { state } = this.#options
     const context: ExpandContext = {
@@ -194,12 +204,13 @@ export class ApiServer {
   }
 
   #setup(call: Call, parameters: Parameters): object | undefined {
-    const { state, account, endpoints, livemode } = this.#options
+    const { state, account, endpoints, livemode, hasPortal } = this.#options
     const view = {
       state,
       account: call.account,
       owner: account,
       livemode,
+      hasPortal,
       endpoints: endpoints(),
     }
     return readSetup(view, call.path, parameters)

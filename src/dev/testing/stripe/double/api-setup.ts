@@ -8,6 +8,7 @@ import { pageOf, pageParameters, type Page } from './list-pages.ts'
 import { apiVersion } from './object-kinds.ts'
 import type { ObjectState } from './object-state.ts'
 import { allowOnly } from './parameter-readers.ts'
+import { defaultPortal } from './portal-sessions.ts'
 
 /** A webhook endpoint of the account that the API key belongs to. */
 export interface DoubleEndpoint {
@@ -29,6 +30,7 @@ export interface SetupView {
   readonly account: string
   readonly owner: string
   readonly livemode: boolean
+  readonly hasPortal: boolean
   readonly endpoints: readonly DoubleEndpoint[]
 }
 
@@ -40,6 +42,10 @@ export function readSetup(
 ): object | undefined {
   if (path === '/v1/account' || path === `/v1/accounts/${view.account}`)
     return accountObject(view.account, 0)
+  if (path === '/v1/billing_portal/configurations') {
+    const { is_default: _, active: __, ...paging } = parameters
+    return listed(path, view.hasPortal ? [defaultPortal(view.livemode)] : [], paging)
+  }
   const [, version, name, id, ...rest] = path.split('/')
   if (version !== 'v1' || rest.length > 0) return undefined
   if (name !== 'webhook_endpoints' && name !== 'accounts') return undefined
@@ -91,6 +97,7 @@ function accountObject(id: string, at: number) {
     created: at,
     default_currency: 'usd',
     details_submitted: true,
+    email: null,
     metadata: {},
     payouts_enabled: true,
     type: 'standard',

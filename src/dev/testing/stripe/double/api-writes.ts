@@ -38,7 +38,11 @@ interface WriteEndpoint {
   prepare(parameters: Parameters, id: string): Work
 }
 
-const endpoints: readonly WriteEndpoint[] = [
+/** Parameters that only older API versions accept. */
+export const removedIn: Readonly<Record<string, string>> = { payment_method_types: '2026-09-30' }
+
+/** Every request that changes something. */
+export const writeEndpoints: readonly WriteEndpoint[] = [
   {
     method: 'POST',
     path: '/v1/refunds',
@@ -88,6 +92,7 @@ const endpoints: readonly WriteEndpoint[] = [
     method: 'POST',
     path: '/v1/payment_intents',
     parameters: [
+      'allowed_payment_method_types',
       'amount',
       'automatic_payment_methods',
       'currency',
@@ -212,12 +217,16 @@ export function prepareWrite(
   method: string,
   path: string,
   parameters: Parameters,
+  version: string,
 ): Work | undefined {
-  for (const endpoint of endpoints) {
+  for (const endpoint of writeEndpoints) {
     if (endpoint.method !== method) continue
     const id = matchPath(endpoint.path, path)
     if (id === undefined) continue
-    allowOnly(parameters, endpoint.parameters)
+    allowOnly(
+      parameters,
+      endpoint.parameters.filter((name) => version < (removedIn[name] ?? '9')),
+    )
     return endpoint.prepare(parameters, id)
   }
   return undefined

@@ -60,14 +60,15 @@ export function buildSubscriptionItem(
   { price, quantity }: ItemInput,
   period: Period,
 ): Stripe.SubscriptionItem {
+  const { quantity: _, ...item } = defaults.item
   return {
-    ...defaults.item,
+    ...item,
     id: tx.id('subscription_item'),
     created: tx.now,
     current_period_end: period.end,
     current_period_start: period.start,
     ...itemPrice(price),
-    quantity,
+    ...(price.recurring?.usage_type !== 'metered' && { quantity }),
     subscription,
   }
 }

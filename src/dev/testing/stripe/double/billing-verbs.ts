@@ -37,8 +37,8 @@ export interface CreateSubscriptionInput extends NewItem {
   trialDays?: number
   /** When its first period began, in seconds since 1970; now when absent, else as a test clock would have it. */
   start?: number
-  /** How the first payment goes; `failed` leaves the subscription `incomplete`. */
-  outcome?: 'paid' | 'failed'
+  /** How the first payment goes; `failed` leaves the subscription `incomplete`. With `processing` it is `active`, until `settleDebit`. */
+  outcome?: 'paid' | 'failed' | 'processing'
 }
 
 /** How the billing of a period goes. */
@@ -130,7 +130,12 @@ export function renewSubscription(
     ...(status === 'trialing' && { status: 'active' as const, trial_end: start }),
   })
   if (input.outcome === 'failed') tx.emit('customer.subscription.updated', moved)
-  return bill(tx, moved, { reason: 'subscription_cycle', ...input })
+  // Usage is billed for the period that has ended.
+  const lines = moved.items.data.map((item) => ({
+    ...wholePeriod(item),
+    ...(item.quantity === undefined && { used: periodOf(subscription) }),
+  }))
+  return bill(tx, moved, { reason: 'subscription_cycle', lines, ...input })
 }
 
 /** Ends a subscription now: `customer.subscription.deleted`. */

@@ -69,6 +69,7 @@ export interface PriceInput {
   unitAmount: number
   /** Absent: paid once. */
   interval?: 'day' | 'week' | 'month' | 'year'
+  isMetered?: boolean
   lookupKey: string | null
   nickname: string | null
   metadata: Metadata
@@ -94,7 +95,7 @@ export function buildPrice(tx: Transaction, input: PriceInput): Stripe.Price {
             interval_count: 1,
             meter: null,
             trial_period_days: null,
-            usage_type: 'licensed',
+            usage_type: input.isMetered ? 'metered' : 'licensed',
           },
     type: input.interval === undefined ? 'one_time' : 'recurring',
     unit_amount: input.unitAmount,

@@ -28,6 +28,8 @@ export interface CreatePriceInput {
   unitAmount: number
   /** Absent: paid once. */
   interval?: 'day' | 'week' | 'month' | 'year'
+  /** Bills usage after the period, which is always none here. Its item has no quantity. */
+  metered?: boolean
   lookupKey?: string
   /** Takes the lookup key away from the price that has it. */
   transferLookupKey?: boolean
@@ -103,6 +105,7 @@ export function createPrice(tx: Transaction, input: CreatePriceInput): Stripe.Pr
       lookupKey: input.lookupKey ?? null,
       nickname: input.nickname ?? null,
       metadata: input.metadata ?? {},
+      isMetered: input.metered === true,
       ...(input.interval !== undefined && { interval: input.interval }),
     }),
     ...givenId(tx, input.id),

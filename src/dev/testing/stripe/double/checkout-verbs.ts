@@ -15,7 +15,7 @@ import {
   createPaymentIntent,
   latestCharge,
   payPaymentIntent,
-  settlePaymentIntent,
+  type PayInput,
 } from './payment-verbs.ts'
 import { planId } from './session-lines.ts'
 import type { Transaction } from './transaction.ts'
@@ -55,6 +55,10 @@ export interface CreateSessionInput {
   customerCreation?: 'always' | 'if_required'
   /** `invoice_creation.enabled`. Needs `lines`. */
   invoiceCreation?: boolean
+  /** `payment_intent_data.capture_method: 'manual'`. The session completes unpaid, until `captureSession`. */
+  manualCapture?: boolean
+  /** An embedded session has no URL. */
+  isEmbedded?: boolean
   /** The id of the Payment Link that opened the session. */
   paymentLink?: string
 }
@@ -83,6 +87,7 @@ export function createSession(
       successUrl: input.successUrl ?? null,
     }),
     mode,
+    ...(input.isEmbedded && { ui_mode: 'embedded_page', url: null }),
     ...defined({
       cancel_url: input.cancelUrl,
       customer_creation: input.customerCreation,
@@ -97,7 +102,7 @@ export function createSession(
     price: input.price ?? null,
     quantity: input.quantity ?? 1,
     ...(lines.length > 0 && { lines }),
-    ...defined({ invoiceCreation: input.invoiceCreation }),
+    ...defined({ invoiceCreation: input.invoiceCreation, manualCapture: input.manualCapture }),
     ...(mode === 'subscription' && {
       subscription: defined({ metadata: input.subscriptionMetadata, trialDays: input.trialDays }),
     }),
@@ -120,11 +125,12 @@ function priceSession(tx: Transaction, input: CreateSessionInput) {
       { param: 'mode' },
     )
   }
+  const isFreeAtFirst = ({ recurring }: Stripe.Price): boolean =>
+    recurring !== null && (input.trialDays !== undefined || recurring.usage_type === 'metered')
   const lines = items.map(({ price, quantity }) => ({
     price: price.id,
     quantity,
-    amount:
-      price.recurring && input.trialDays !== undefined ? 0 : (price.unit_amount ?? 0) * quantity,
+    amount: isFreeAtFirst(price) ? 0 : (price.unit_amount ?? 0) * quantity,
   }))
   const amount =
     lines.length === 0 ? (input.amount ?? 4900) : lines.reduce((sum, line) => sum + line.amount, 0)
@@ -169,24 +175,21 @@ export function completeSession(
   const email =
     input.email ?? session.customer_email ?? customerEmail(tx, session) ?? 'buyer@example.com'
   const subscribes = session.mode === 'subscription'
-  if (subscribes && outcome === 'unpaid')
-    throw refused('Delayed payments are simulated in payment mode only.')
+  const isAuthorized = !free && tx.get('session_plan', planId(id)).manualCapture === true
+  const attempt = isAuthorized ? 'authorized' : outcome === 'unpaid' ? 'processing' : 'succeeded'
   const buying = withCustomer(tx, session, email)
-  const intent =
-    free || subscribes
-      ? null
-      : paySession(tx, buying, outcome === 'unpaid' ? 'processing' : 'succeeded', email, input.name)
+  const intent = free || subscribes ? null : paySession(tx, buying, attempt, email, input.name)
   const done = tx.change(session, {
-    ...(subscribes && subscribe(tx, buying)),
-    ...(outcome !== 'unpaid' && invoicePurchase(tx, buying, intent?.id ?? null)),
+    ...(subscribes && subscribe(tx, buying, attempt === 'processing')),
+    ...(attempt === 'succeeded' && invoicePurchase(tx, buying, intent?.id ?? null)),
     status: 'complete',
-    payment_status: outcome,
+    payment_status: isAuthorized ? 'unpaid' : outcome,
     payment_intent: intent?.id ?? null,
     customer_details: customerDetails(email, input.name ?? null),
     url: null,
   })
   tx.emit('checkout.session.completed', done)
-  if (intent && outcome === 'paid') bookCharge(tx, latestCharge(intent))
+  if (intent && attempt === 'succeeded') bookCharge(tx, latestCharge(intent))
   return done
 }
 
@@ -220,7 +223,8 @@ function withCustomer(
   return tx.change(session, { customer: createCustomer(tx, { email }).id })
 }
 
-function invoicePurchase(
+/** The invoice of a paid session that has `invoice_creation`. */
+export function invoicePurchase(
   tx: Transaction,
   session: Stripe.Checkout.Session,
   intent: string | null,
@@ -232,39 +236,20 @@ function invoicePurchase(
   return { invoice: createPaidInvoice(tx, { customer, lines, discount }, intent).id }
 }
 
-function subscribe(tx: Transaction, session: Stripe.Checkout.Session) {
+function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed: boolean) {
   const { lines = [], subscription: settings } = tx.get('session_plan', planId(session.id))
   const recurs = (line: NewItem): boolean => tx.get('price', line.price).recurring !== null
   const [first, ...more] = lines.filter(recurs)
   const subscription = createSubscription(tx, {
     ...first!,
     ...settings,
+    ...(isDelayed && { outcome: 'processing' }),
     more,
     oneTime: lines.filter((line) => !recurs(line)),
     customer: session.customer as string,
     discount: session.total_details?.amount_discount ?? 0,
   })
   return { subscription: subscription.id, invoice: subscription.latest_invoice }
-}
-
-/** The bank debit of an unpaid session ends well: its events and `checkout.session.async_payment_succeeded`. */
-export function asyncPaymentSucceeded(tx: Transaction, id: string): Stripe.Checkout.Session {
-  const session = unpaidSession(tx, id)
-  settlePaymentIntent(tx, session.payment_intent as string, 'succeeded')
-  const paid = tx.change(session, {
-    ...invoicePurchase(tx, session, session.payment_intent as string),
-    payment_status: 'paid',
-  })
-  tx.emit('checkout.session.async_payment_succeeded', paid)
-  return paid
-}
-
-/** The bank debit of an unpaid session fails: its events and `checkout.session.async_payment_failed`. */
-export function asyncPaymentFailed(tx: Transaction, id: string): Stripe.Checkout.Session {
-  const session = unpaidSession(tx, id)
-  settlePaymentIntent(tx, session.payment_intent as string, 'failed')
-  tx.emit('checkout.session.async_payment_failed', session)
-  return session
 }
 
 /** An open session ends without a purchase: `checkout.session.expired`. */
@@ -278,7 +263,7 @@ export function expireSession(tx: Transaction, id: string): Stripe.Checkout.Sess
 function paySession(
   tx: Transaction,
   session: Stripe.Checkout.Session,
-  outcome: 'succeeded' | 'processing' | 'failed',
+  outcome: NonNullable<PayInput['outcome']>,
   email: string,
   name: string | undefined,
 ): Stripe.PaymentIntent {
@@ -305,16 +290,6 @@ function openSession(tx: Transaction, id: string): Stripe.Checkout.Session {
   if (session.status !== 'open') {
     throw refused(
       `Only Checkout Sessions with a status in ["open"] can do that. This one has a status of ${session.status}.`,
-    )
-  }
-  return session
-}
-
-function unpaidSession(tx: Transaction, id: string): Stripe.Checkout.Session {
-  const session = tx.get('checkout.session', id)
-  if (session.status !== 'complete' || session.payment_status !== 'unpaid') {
-    throw refused(
-      `This Checkout Session has no payment under way: ${session.status}, ${session.payment_status}.`,
     )
   }
   return session

@@ -29,7 +29,7 @@ export function expandPaths(
   let expanded = answer as Fields
   for (const path of paths) {
     const steps = path.split('.')
-    if (steps.length > 5)
+    if (steps.length > 4)
       throw invalidRequest(`You cannot expand more than 4 levels of a property. Property: ${path}`)
     expanded = expandStep(context, expanded, steps, path)
   }

@@ -108,6 +108,8 @@ function discountAmounts(amount: number) {
 
 /** The line that bills an item at its full price. */
 export function wholePeriod(item: LineInput['item']): LineInput {
+  if (item.price.recurring?.usage_type === 'metered')
+    return { item: { ...item, quantity: 0 }, amount: 0, description: 'Usage' }
   return {
     item,
     amount: (item.price.unit_amount ?? 0) * (item.quantity ?? 1),
@@ -118,7 +120,7 @@ export function wholePeriod(item: LineInput['item']): LineInput {
 function buildInvoiceLine(
   tx: Transaction,
   invoice: string,
-  { item, amount, description, prorated }: LineInput,
+  { item, amount, description, prorated, used }: LineInput,
   period: Period,
   discount: number,
 ): Stripe.InvoiceLineItem {
@@ -144,7 +146,7 @@ function buildInvoiceLine(
         : null,
       type: recurs ? 'subscription_item_details' : 'invoice_item_details',
     },
-    period: prorated ?? (recurs ? period : { start: period.start, end: period.start }),
+    period: prorated ?? used ?? (recurs ? period : { start: period.start, end: period.start }),
     pricing: {
       price_details: { price: item.price.id, product: item.price.product as string },
       type: 'price_details',

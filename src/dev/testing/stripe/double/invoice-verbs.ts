@@ -14,14 +14,16 @@ import {
   wholePeriod,
 } from './invoice-objects.ts'
 import type { LineInput, Metadata } from './object-kinds.ts'
-import { createPaymentIntent, payPaymentIntent } from './payment-verbs.ts'
+import { createPaymentIntent, payPaymentIntent, settlePaymentIntent } from './payment-verbs.ts'
 import type { Transaction } from './transaction.ts'
+
+type Outcome = 'paid' | 'failed' | 'processing'
 
 /** What an invoice is made for, and how its first payment goes. */
 export interface BillInput {
   reason: BillingReason
-  /** `paid` when absent; `failed` leaves it open. */
-  outcome?: 'paid' | 'failed'
+  /** `paid` when absent; `failed` leaves it open, and so does a bank debit that is `processing`. */
+  outcome?: Outcome
   invoiceMetadata?: Metadata
   /** What it bills; every item for the whole period when absent. */
   lines?: readonly LineInput[]
@@ -36,6 +38,24 @@ export function payInvoice(
   input: { outcome?: 'paid' | 'failed' } = {},
 ): Stripe.Invoice {
   return settleInvoice(tx, openInvoice(tx, id, 'paid'), input.outcome ?? 'paid')
+}
+
+/**
+ * The bank debit of a subscription's first invoice ends. If it fails, Stripe voids the invoice and
+ * leaves the subscription active: `invoice.payment_failed`, `invoice.voided`.
+ */
+export function settleDebit(
+  tx: Transaction,
+  id: string,
+  outcome: 'succeeded' | 'failed',
+): Stripe.Invoice {
+  const invoice = openInvoice(tx, id, 'settled')
+  const payment = tx.list('invoice_payment').find((each) => each.invoice === id)
+  if (payment === undefined) throw refused('This invoice has no payment under way.')
+  settlePaymentIntent(tx, payment.payment.payment_intent as string, outcome)
+  if (outcome === 'succeeded') return markPaidBy(tx, invoice, payment)
+  tx.emit('invoice.payment_failed', invoice)
+  return voidInvoice(tx, id)
 }
 
 /** Gives an open invoice up as a mistake: `invoice.voided`. */
@@ -103,6 +123,16 @@ export function bill(
   return tx.get('subscription', subscription.id)
 }
 
+/** Invoices a subscription's pending prorations by hand, and pays them. Only the lines name the subscription. */
+export function invoicePendingItems(tx: Transaction, subscription: string): Stripe.Invoice {
+  const pending = tx.find('pending_lines', `pending_${subscription}`)
+  if (!pending?.data.length) throw refused('Nothing to invoice for this customer.')
+  tx.change(pending, { data: [] })
+  const { customer } = tx.get('subscription', subscription)
+  const input = { customer: customer as string }
+  return settleInvoice(tx, createManualInvoice(tx, input, pending.data), 'paid')
+}
+
 /** What an invoice without a subscription bills. */
 export interface CreateInvoiceInput {
   customer: string
@@ -116,6 +146,20 @@ export interface CreateInvoiceInput {
 /** Finalizes an invoice without a subscription: `invoice.created`, `invoice.finalized`. It stays open. */
 export function createInvoice(tx: Transaction, input: CreateInvoiceInput): Stripe.Invoice {
   if (input.lines.length === 0) throw refused('Nothing to invoice for this customer.')
+  const lines = input.lines.map(({ price: id, quantity = 1 }) => {
+    const price = tx.get('price', id, 'price')
+    if (price.recurring) throw refused('An invoice item needs a one-time price.')
+    const item = `ii_${tx.id('invoice_line').slice(3)}`
+    return wholePeriod({ id: item, price, quantity, subscription: null })
+  })
+  return createManualInvoice(tx, input, lines)
+}
+
+function createManualInvoice(
+  tx: Transaction,
+  input: Omit<CreateInvoiceInput, 'lines'>,
+  lines: readonly LineInput[],
+): Stripe.Invoice {
   const invoice = finalize(tx, {
     subscription: null,
     customer: tx.get('customer', input.customer, 'customer'),
@@ -123,12 +167,7 @@ export function createInvoice(tx: Transaction, input: CreateInvoiceInput): Strip
     period: { start: tx.now, end: tx.now },
     metadata: input.metadata ?? {},
     discount: input.discount ?? 0,
-    lines: input.lines.map(({ price: id, quantity = 1 }) => {
-      const price = tx.get('price', id, 'price')
-      if (price.recurring) throw refused('An invoice item needs a one-time price.')
-      const item = `ii_${tx.id('invoice_line').slice(3)}`
-      return wholePeriod({ id: item, price, quantity, subscription: null })
-    }),
+    lines,
   })
   tx.emit('invoice.created', invoice)
   tx.emit('invoice.finalized', invoice)
@@ -167,11 +206,7 @@ function openInvoice(tx: Transaction, id: string, done: string): Stripe.Invoice 
   return invoice
 }
 
-function settleInvoice(
-  tx: Transaction,
-  invoice: Stripe.Invoice,
-  outcome: 'paid' | 'failed',
-): Stripe.Invoice {
+function settleInvoice(tx: Transaction, invoice: Stripe.Invoice, outcome: Outcome): Stripe.Invoice {
   const attempted = tx.change(invoice, {
     attempted: true,
     attempt_count: invoice.attempt_count + 1,
@@ -181,7 +216,7 @@ function settleInvoice(
   const id = invoice.parent?.subscription_details?.subscription
   if (typeof id !== 'string') return settled
   const subscription = tx.get('subscription', id)
-  const status = statusAfter(subscription, settled)
+  const status = statusAfter(subscription, settled, outcome === 'processing')
   tx.emit('customer.subscription.updated', tx.change(subscription, { status }))
   return settled
 }
@@ -190,9 +225,10 @@ function settleInvoice(
 function statusAfter(
   { status, latest_invoice: latest }: Stripe.Subscription,
   invoice: Stripe.Invoice,
+  isProcessing = false,
 ): Stripe.Subscription.Status {
   if (latest !== invoice.id) return status
-  if (invoice.status === 'paid')
+  if (invoice.status === 'paid' || isProcessing)
     return status === 'incomplete' || status === 'past_due' || status === 'unpaid'
       ? 'active'
       : status
@@ -212,18 +248,15 @@ function markPaid(tx: Transaction, invoice: Stripe.Invoice): Stripe.Invoice {
   return paid
 }
 
-function charge(
-  tx: Transaction,
-  invoice: Stripe.Invoice,
-  outcome: 'paid' | 'failed',
-): Stripe.Invoice {
+function charge(tx: Transaction, invoice: Stripe.Invoice, outcome: Outcome): Stripe.Invoice {
   const known = tx.list('invoice_payment').find((payment) => payment.invoice === invoice.id)
   const intent = (known?.payment.payment_intent as string | undefined) ?? intentFor(tx, invoice).id
   const payment = known ?? tx.create(buildInvoicePayment(tx, invoice, intent))
   payPaymentIntent(tx, intent, {
-    outcome: outcome === 'paid' ? 'succeeded' : 'failed',
+    outcome: outcome === 'paid' ? 'succeeded' : outcome,
     ...(invoice.customer_email !== null && { email: invoice.customer_email }),
   })
+  if (outcome === 'processing') return invoice
   if (outcome === 'failed') {
     tx.emit('invoice.payment_failed', invoice)
     return invoice

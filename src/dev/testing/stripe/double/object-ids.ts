@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto'
 export type IdKind =
   | 'charge'
   | 'checkout_session'
+  | 'credit_note'
   | 'customer'
   | 'dispute'
   | 'event'
@@ -28,6 +29,7 @@ export type IdKind =
 const shapes: Readonly<Record<IdKind, readonly [prefix: string, length: number]>> = {
   charge: ['ch_3', 23],
   checkout_session: ['cs_test_a1', 56],
+  credit_note: ['cn_1', 23],
   customer: ['cus_', 14],
   dispute: ['du_1', 23],
   event: ['evt_1', 23],

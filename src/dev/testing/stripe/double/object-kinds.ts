@@ -17,6 +17,7 @@ export interface ObjectKinds {
   subscription: Stripe.Subscription
   invoice: Stripe.Invoice
   invoice_payment: Stripe.InvoicePayment
+  credit_note: Stripe.CreditNote
   event: Stripe.Event
   'billing_portal.session': Stripe.BillingPortal.Session
   coupon: { id: string; object: 'coupon'; amount_off: number | null; percent_off: number | null }
@@ -36,6 +37,8 @@ export interface LineInput {
   description: string
   /** The part of a period that a proration covers, in Unix seconds. */
   prorated?: { start: number; end: number }
+  /** The past period of metered usage. */
+  used?: { start: number; end: number }
 }
 
 /** What an open session will do when it completes; Stripe knows it too and shows it nowhere. */
@@ -52,6 +55,7 @@ export interface SessionPlan {
   lines?: { price: string; quantity: number; amount: number }[]
   /** Whether a paid session creates an invoice for its lines. */
   invoiceCreation?: boolean
+  manualCapture?: boolean
   /** The session's `subscription_data`. */
   subscription?: { metadata?: Metadata; trialDays?: number }
 }

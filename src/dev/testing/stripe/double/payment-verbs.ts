@@ -53,8 +53,8 @@ export function createPaymentIntent(
 
 /** How a customer's attempt to pay an intent goes. */
 export interface PayInput {
-  /** `processing` is a bank debit under way, to be settled later; `succeeded` when absent. */
-  outcome?: 'succeeded' | 'processing' | 'failed'
+  /** `processing` is a bank debit under way, and `authorized` awaits its capture; `succeeded` when absent. */
+  outcome?: 'succeeded' | 'processing' | 'authorized' | 'failed'
   email?: string
   name?: string
 }
@@ -72,14 +72,27 @@ export function payPaymentIntent(
   if (intent.status !== 'requires_payment_method') throw unexpectedState(intent)
   const payer: Payer = { email: input.email ?? null, name: input.name ?? null }
   const outcome = input.outcome ?? 'succeeded'
-  const status = outcome === 'processing' ? 'pending' : outcome
-  const charge = tx.create(buildCharge(tx, intent, payer, status))
+  const status = outcome === 'processing' ? 'pending' : outcome === 'failed' ? outcome : 'succeeded'
+  const charge = tx.create({
+    ...buildCharge(tx, intent, payer, status),
+    ...(outcome === 'authorized' && { captured: false, amount_captured: 0 }),
+  })
   const linked = tx.change(intent, {
     latest_charge: charge.id,
     payment_method: charge.payment_method,
   })
   if (outcome === 'succeeded') return succeed(tx, linked, charge)
   if (outcome === 'failed') return fail(tx, linked, charge)
+  if (outcome === 'authorized') {
+    const held = tx.change(linked, {
+      status: 'requires_capture',
+      capture_method: 'manual',
+      amount_capturable: intent.amount,
+    })
+    tx.emit('charge.succeeded', charge)
+    tx.emit('payment_intent.amount_capturable_updated', held)
+    return held
+  }
   const processing = tx.change(linked, { status: 'processing' })
   tx.emit('payment_intent.processing', processing)
   tx.emit('charge.pending', charge)
@@ -110,6 +123,27 @@ export function settlePaymentIntent(
     amount_captured: charge.amount,
   })
   return succeed(tx, intent, paid)
+}
+
+/** Captures an authorized amount, and releases the rest: `charge.captured`, `payment_intent.succeeded`. */
+export function capturePaymentIntent(
+  tx: Transaction,
+  id: string,
+  amount?: number,
+): Stripe.PaymentIntent {
+  const intent = tx.get('payment_intent', id)
+  if (intent.status !== 'requires_capture') throw unexpectedState(intent)
+  const captured = amount ?? intent.amount
+  if (captured > intent.amount) throw refused('The amount is larger than the authorized one.')
+  const charge = tx.get('charge', latestCharge(intent))
+  tx.emit('charge.captured', tx.change(charge, { captured: true, amount_captured: captured }))
+  const paid = tx.change(intent, {
+    status: 'succeeded',
+    amount_capturable: 0,
+    amount_received: captured,
+  })
+  tx.emit('payment_intent.succeeded', paid)
+  return paid
 }
 
 /** Books the charge on the merchant's balance, some time after it succeeded: `charge.updated`. */

@@ -1,4 +1,6 @@
 /** Sessions of the customer portal. */
+import type Stripe from 'stripe'
+import { invalidRequest, type StripeApiError } from './api-error.ts'
 import type { Parameters } from './form-parameters.ts'
 import { requiredText, text } from './parameter-readers.ts'
 import type { Work } from './write-parameters.ts'
@@ -23,5 +25,54 @@ export function preparePortalSession(parameters: Parameters): Work {
       return_url: text(parameters, 'return_url') ?? null,
       url: `${tx.origin ?? 'https://billing.stripe.com'}/p/session/${id}`,
     })
+  }
+}
+
+/** The error until the portal's settings are saved. */
+export function noPortalSettings(): StripeApiError {
+  return invalidRequest(
+    'No configuration provided and your default configuration has not been created. Provide a configuration or create your default by saving your customer portal settings in the Dashboard.',
+  )
+}
+
+/** The configuration that saving the portal's settings creates. */
+export function defaultPortal(livemode: boolean): Stripe.BillingPortal.Configuration {
+  return {
+    id: 'bpc_simulated',
+    object: 'billing_portal.configuration',
+    active: true,
+    application: null,
+    business_profile: { headline: null, privacy_policy_url: null, terms_of_service_url: null },
+    created: 0,
+    default_return_url: null,
+    features: {
+      customer_update: { allowed_updates: [], enabled: false },
+      invoice_history: { enabled: false },
+      payment_method_update: { enabled: false, payment_method_configuration: null },
+      subscription_cancel: {
+        cancellation_reason: { enabled: false, feedback_options: null, options: [] },
+        enabled: true,
+        mode: 'at_period_end',
+        proration_behavior: 'none',
+      },
+      subscription_pause: {
+        duration: { interval_options: [], type: 'indefinite' },
+        enabled: false,
+      },
+      subscription_update: {
+        billing_cycle_anchor: null,
+        default_allowed_updates: [],
+        enabled: false,
+        proration_behavior: 'none',
+        schedule_at_period_end: { conditions: [] },
+        trial_update_behavior: 'end_trial',
+      },
+    },
+    is_default: true,
+    livemode,
+    login_page: { enabled: false, url: null },
+    metadata: {},
+    name: null,
+    updated: 0,
   }
 }

@@ -23,11 +23,12 @@ export const sessionParameters: readonly string[] = `
   adaptive_pricing after_expiration allow_promotion_codes allowed_payment_method_types automatic_tax
   billing_address_collection branding_settings cancel_url client_reference_id consent_collection
   currency custom_fields custom_text customer customer_creation customer_email customer_update
-  discounts excluded_payment_method_types expires_at invoice_creation line_items locale metadata mode
-  name_collection optional_items payment_intent_data payment_method_collection
-  payment_method_configuration payment_method_options payment_method_types phone_number_collection
-  saved_payment_method_options shipping_address_collection shipping_options submit_type
-  subscription_data success_url tax_id_collection ui_mode`
+  discounts excluded_payment_method_types expires_at integration_identifier invoice_creation
+  line_items locale managed_payments metadata mode name_collection optional_items origin_context
+  payment_intent_data payment_method_collection payment_method_configuration payment_method_data
+  payment_method_options payment_method_types permissions phone_number_collection
+  redirect_on_completion return_url saved_payment_method_options shipping_address_collection
+  shipping_options submit_type subscription_data success_url tax_id_collection ui_mode wallet_options`
   .trim()
   .split(/\s+/)
 
@@ -39,20 +40,7 @@ export const sessionParameters: readonly string[] = `
 export function readSession(tx: Transaction, parameters: Parameters): CreateSessionInput {
   requiredText(parameters, 'mode')
   const mode = oneOf(parameters, 'mode', ['payment', 'subscription'])!
-  const otherMode =
-    mode === 'payment'
-      ? ['subscription_data']
-      : ['payment_intent_data', 'customer_creation', 'invoice_creation']
-  for (const param of otherMode) {
-    if (param in parameters)
-      throw invalidRequest(`You can not pass ${param} in ${mode} mode.`, { param })
-  }
-  for (const param of ['customer_email', 'customer_creation']) {
-    if ('customer' in parameters && param in parameters)
-      throw invalidRequest(`You may only specify one of these parameters: customer, ${param}.`, {
-        param,
-      })
-  }
+  refuseCombinations(tx, parameters, mode)
   const lines = nestedList(parameters, 'line_items').map((line) => readLine(tx, line))
   if (lines.length === 0)
     throw invalidRequest('Missing required param: line_items.', {
@@ -78,6 +66,8 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
       coupon: text(nestedList(parameters, 'discounts')[0] ?? {}, 'coupon'),
       customerCreation: oneOf(parameters, 'customer_creation', ['always', 'if_required']),
       invoiceCreation: flag(nested(parameters, 'invoice_creation'), 'enabled'),
+      manualCapture: text(intent, 'capture_method') === 'manual' || undefined,
+      isEmbedded: isEmbedded(parameters) || undefined,
       cancelUrl: text(parameters, 'cancel_url'),
       expiresInSeconds: expiresAt === undefined ? undefined : expiresAt - tx.now,
       clientReferenceId: text(parameters, 'client_reference_id'),
@@ -88,13 +78,59 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
   }
 }
 
+function isEmbedded(parameters: Parameters): boolean {
+  return !(text(parameters, 'ui_mode') ?? 'hosted').startsWith('hosted')
+}
+
+/** The rules that Stripe enforces and its types cannot express. */
+function refuseCombinations(tx: Transaction, parameters: Parameters, mode: string): void {
+  const refuse = (params: readonly string[], why: string): void => {
+    const param = params.find((each) => each in parameters)
+    if (param !== undefined) throw invalidRequest(`You can not pass ${param} ${why}.`, { param })
+  }
+  refuse(
+    mode === 'payment'
+      ? ['subscription_data']
+      : ['payment_intent_data', 'customer_creation', 'invoice_creation'],
+    `in ${mode} mode`,
+  )
+  if (isEmbedded(parameters)) refuse(['success_url', 'cancel_url'], 'with an embedded ui_mode')
+  const customer = text(parameters, 'customer')
+  if (customer === undefined) return refuse(['customer_update'], 'without customer')
+  for (const param of ['customer_email', 'customer_creation']) {
+    if (param in parameters)
+      throw invalidRequest(`You may only specify one of these parameters: customer, ${param}.`, {
+        param,
+      })
+  }
+  const isOn = (name: string): boolean => flag(nested(parameters, name), 'enabled') === true
+  const requireUpdate = (field: string, feature: string): void => {
+    const param = `customer_update[${field}]`
+    if (text(nested(parameters, 'customer_update'), field) !== 'auto')
+      throw invalidRequest(`${feature} needs the customer's ${field}: set ${param} to 'auto'.`, {
+        param,
+      })
+  }
+  if (isOn('automatic_tax') && !tx.get('customer', customer, 'customer').address)
+    requireUpdate('address', 'Automatic tax calculation')
+  if (isOn('tax_id_collection')) requireUpdate('name', 'Tax ID collection')
+}
+
 function readLine(
   tx: Transaction,
   line: Parameters,
 ): { price: string; quantity: number; description?: string } {
   const quantity = integer(line, 'quantity') ?? 1
   const id = text(line, 'price')
-  if (id !== undefined) return { price: id, quantity }
+  if (id !== undefined) {
+    const param = 'line_items[0][price]'
+    if (!tx.get('price', id, param).active)
+      throw invalidRequest(
+        'The price specified is inactive. This field only accepts active prices.',
+        { param },
+      )
+    return { price: id, quantity }
+  }
   const data = nested(line, 'price_data')
   requiredText(data, 'unit_amount')
   const known = text(data, 'product')

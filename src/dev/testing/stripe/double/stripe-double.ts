@@ -38,6 +38,8 @@ export interface StripeDoubleOptions {
   /** The key that callers must present; any test key when absent. */
   apiKey?: string
   livemode?: boolean
+  /** False for an account whose portal settings were never saved. Default: true. */
+  hasPortal?: boolean
   /** The `api_version` of events fetched from `/v1/events`, whatever `Stripe-Version` is. Shapes do not change. */
   accountApiVersion?: string
   /** The endpoints that Stripe knows; one that is enabled for every type when absent. */
@@ -119,6 +121,7 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
     seed,
     lag: () => lag,
     livemode: options.livemode ?? false,
+    hasPortal: options.hasPortal ?? true,
     endpoints: () => endpoints,
     ...(options.apiKey !== undefined && { apiKey: options.apiKey }),
   })

@@ -76,8 +76,7 @@ export function changeSubscription(
   const lines = prorationLines(before, changed, momentOf(tx, before, input.elapsed))
   if (lines.length === 0) return changed
   if (input.proration === 'next') {
-    const earlier = tx.find('pending_lines', `pending_${id}`)?.data ?? []
-    tx.create({ id: `pending_${id}`, object: 'pending_lines', data: [...earlier, ...lines] })
+    addPending(tx, id, lines)
     return changed
   }
   const { outcome } = input
@@ -115,12 +114,15 @@ export function pauseCollection(
   return changed
 }
 
-/** Stops service and billing, as when a trial ends without a card: `customer.subscription.updated`, `…paused`. */
+/** Stops service and billing, and credits the unused time on the next invoice: `customer.subscription.updated`, `…paused`. */
 export function pauseSubscription(tx: Transaction, id: string): Stripe.Subscription {
   const subscription = running(tx, id)
   if (subscription.status !== 'active' && subscription.status !== 'trialing')
     throw refused(`A subscription that is ${subscription.status} is not paused.`)
   const paused = tx.change(subscription, { status: 'paused' })
+  const emptied = { ...paused, items: { ...paused.items, data: [] } }
+  if (subscription.status === 'active')
+    addPending(tx, id, prorationLines(subscription, emptied, momentOf(tx, subscription)))
   tx.emit('customer.subscription.updated', paused)
   tx.emit('customer.subscription.paused', paused)
   return paused
@@ -147,6 +149,12 @@ export function resumeSubscription(
   tx.emit('customer.subscription.updated', active)
   tx.emit('customer.subscription.resumed', active)
   return active
+}
+
+function addPending(tx: Transaction, subscription: string, lines: readonly LineInput[]): void {
+  const id = `pending_${subscription}`
+  const earlier = tx.find('pending_lines', id)?.data ?? []
+  tx.create({ id, object: 'pending_lines', data: [...earlier, ...lines] })
 }
 
 function running(tx: Transaction, id: string): Stripe.Subscription {

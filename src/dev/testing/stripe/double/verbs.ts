@@ -6,6 +6,8 @@ import type Stripe from 'stripe'
 import * as billing from './billing-verbs.ts'
 import * as catalog from './catalog-verbs.ts'
 import * as checkout from './checkout-verbs.ts'
+import * as creditNotes from './credit-note-verbs.ts'
+import * as delayed from './delayed-payments.ts'
 import * as disputes from './dispute-verbs.ts'
 import * as invoices from './invoice-verbs.ts'
 import type { ObjectKind, ObjectKinds } from './object-kinds.ts'
@@ -36,8 +38,9 @@ export interface StripeVerbs {
   createSession: Bound<typeof checkout.createSession>
   completeSession: Bound<typeof checkout.completeSession>
   declineSession: Bound<typeof checkout.declineSession>
-  asyncPaymentSucceeded: Bound<typeof checkout.asyncPaymentSucceeded>
-  asyncPaymentFailed: Bound<typeof checkout.asyncPaymentFailed>
+  asyncPaymentSucceeded: Bound<typeof delayed.asyncPaymentSucceeded>
+  asyncPaymentFailed: Bound<typeof delayed.asyncPaymentFailed>
+  captureSession: Bound<typeof delayed.captureSession>
   expireSession: Bound<typeof checkout.expireSession>
   createPaymentIntent: Bound<typeof payments.createPaymentIntent>
   payPaymentIntent: Bound<typeof payments.payPaymentIntent>
@@ -70,6 +73,10 @@ export interface StripeVerbs {
   voidInvoice: Bound<typeof invoices.voidInvoice>
   markUncollectible: Bound<typeof invoices.markUncollectible>
   missDueDate: Bound<typeof invoices.missDueDate>
+  invoicePendingItems: Bound<typeof invoices.invoicePendingItems>
+  settleDebit: Bound<typeof invoices.settleDebit>
+  createCreditNote: Bound<typeof creditNotes.createCreditNote>
+  voidCreditNote: Bound<typeof creditNotes.voidCreditNote>
   /** Makes an event of any type about any object: what the provider invents, or what nobody handles. */
   emit: Bound<typeof emit>
 }
@@ -86,8 +93,9 @@ const verbs: { [Name in Exclude<keyof StripeVerbs, 'account' | 'find' | 'all'>]:
   createSession: checkout.createSession,
   completeSession: checkout.completeSession,
   declineSession: checkout.declineSession,
-  asyncPaymentSucceeded: checkout.asyncPaymentSucceeded,
-  asyncPaymentFailed: checkout.asyncPaymentFailed,
+  asyncPaymentSucceeded: delayed.asyncPaymentSucceeded,
+  asyncPaymentFailed: delayed.asyncPaymentFailed,
+  captureSession: delayed.captureSession,
   expireSession: checkout.expireSession,
   createPaymentIntent: payments.createPaymentIntent,
   payPaymentIntent: payments.payPaymentIntent,
@@ -120,6 +128,10 @@ const verbs: { [Name in Exclude<keyof StripeVerbs, 'account' | 'find' | 'all'>]:
   voidInvoice: invoices.voidInvoice,
   markUncollectible: invoices.markUncollectible,
   missDueDate: invoices.missDueDate,
+  invoicePendingItems: invoices.invoicePendingItems,
+  settleDebit: invoices.settleDebit,
+  createCreditNote: creditNotes.createCreditNote,
+  voidCreditNote: creditNotes.voidCreditNote,
   emit,
 }
 

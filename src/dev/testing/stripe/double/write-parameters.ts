@@ -45,7 +45,8 @@ export function prepareRefund(parameters: Parameters): Work {
 
 /** `POST /v1/payment_intents`. */
 export function preparePaymentIntent(parameters: Parameters): Work {
-  const types = textList(parameters, 'payment_method_types') ?? ['card']
+  const types = textList(parameters, 'allowed_payment_method_types') ??
+    textList(parameters, 'payment_method_types') ?? ['card']
   const paymentMethodType = types[0] === 'us_bank_account' ? 'us_bank_account' : 'card'
   const input: CreatePaymentIntentInput = {
     amount: requiredAmount(parameters, 'amount'),

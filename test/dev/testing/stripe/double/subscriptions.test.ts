@@ -203,7 +203,8 @@ describe('an end', () => {
 
 describe('a pause', () => {
   test('ends with a new period that is paid, and not without the payment', () => {
-    const { double, id, now, told } = subscribed()
+    const start = Math.floor(Date.now() / 1000) - 20 * day
+    const { double, id, now, told } = subscribed({ start })
     const end = now().items.data[0]!.current_period_end
     expect(told(() => double.pauseSubscription(id))).toEqual([
       'customer.subscription.updated paused',
@@ -211,6 +212,9 @@ describe('a pause', () => {
     ])
     double.resumeSubscription(id, { outcome: 'failed' })
     expect(now().status).toBe('paused')
+    const { lines } = double.find('invoice', now().latest_invoice as string)!
+    // The unused time comes back on the invoice that resumes it.
+    expect(lines.data.map(({ amount }) => Math.sign(amount))).toEqual([-1, 1])
     expect(told(() => double.resumeSubscription(id)).slice(-2)).toEqual([
       'customer.subscription.updated active',
       'customer.subscription.resumed active',

@@ -1,0 +1,60 @@
+/** A session that completed unpaid gets its money later, or never: by a bank debit or a manual capture. */
+import type Stripe from 'stripe'
+import { refused } from './api-error.ts'
+import { invoicePurchase } from './checkout-verbs.ts'
+import { settleDebit } from './invoice-verbs.ts'
+import { capturePaymentIntent, settlePaymentIntent } from './payment-verbs.ts'
+import type { Transaction } from './transaction.ts'
+
+/** The bank debit of an unpaid session ends well: its events and `checkout.session.async_payment_succeeded`. */
+export function asyncPaymentSucceeded(tx: Transaction, id: string): Stripe.Checkout.Session {
+  const paid = markPaid(tx, settle(tx, id, 'succeeded'))
+  tx.emit('checkout.session.async_payment_succeeded', paid)
+  return paid
+}
+
+/** The bank debit of an unpaid session fails: its events and `checkout.session.async_payment_failed`. */
+export function asyncPaymentFailed(tx: Transaction, id: string): Stripe.Checkout.Session {
+  const session = settle(tx, id, 'failed')
+  tx.emit('checkout.session.async_payment_failed', session)
+  return session
+}
+
+/** Captures an authorized session: `charge.captured`, `payment_intent.succeeded`, and no event about the session. */
+export function captureSession(
+  tx: Transaction,
+  id: string,
+  amount?: number,
+): Stripe.Checkout.Session {
+  const session = unpaidSession(tx, id)
+  capturePaymentIntent(tx, session.payment_intent as string, amount)
+  return markPaid(tx, session)
+}
+
+function settle(
+  tx: Transaction,
+  id: string,
+  outcome: 'succeeded' | 'failed',
+): Stripe.Checkout.Session {
+  const session = unpaidSession(tx, id)
+  if (session.mode === 'subscription') settleDebit(tx, session.invoice as string, outcome)
+  else settlePaymentIntent(tx, session.payment_intent as string, outcome)
+  return session
+}
+
+function markPaid(tx: Transaction, session: Stripe.Checkout.Session): Stripe.Checkout.Session {
+  return tx.change(session, {
+    ...invoicePurchase(tx, session, session.payment_intent as string),
+    payment_status: 'paid',
+  })
+}
+
+function unpaidSession(tx: Transaction, id: string): Stripe.Checkout.Session {
+  const session = tx.get('checkout.session', id)
+  if (session.status !== 'complete' || session.payment_status !== 'unpaid') {
+    throw refused(
+      `This Checkout Session has no payment under way: ${session.status}, ${session.payment_status}.`,
+    )
+  }
+  return session
+}
