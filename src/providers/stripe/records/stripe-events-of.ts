@@ -12,6 +12,8 @@ export interface EventMaking {
   readonly apiVersion: string | null
   /** The connected account, as Connect's events name it; null: the source's own. */
   readonly stripeAccount: string | null
+  /** For objects that do not say, such as refunds. */
+  readonly isLive?: boolean | undefined
 }
 
 /** An event to be made. */
@@ -65,7 +67,7 @@ function madeEvent({ type, object, fact, at }: Making, making: EventMaking): Mad
     api_version: making.apiVersion,
     created: seconds,
     data: { object },
-    livemode: object['livemode'] === true,
+    livemode: (object['livemode'] ?? making.isLive) === true,
     pending_webhooks: 0,
     request: { id: null, idempotency_key: null },
     type,

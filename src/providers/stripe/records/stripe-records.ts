@@ -49,6 +49,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
   const { base, key, apiVersion, environment, limits } = options
   const reach = { base, key, apiVersion, callMs, account: options.account, limits }
   const api = new StripeApi({ ...reach, priority: priority.background })
+  const keyMode = /^[rs]k_(?:org_)?(live|test)_/.exec(key)?.[1]
   const keyAccount = new KeyAccount(api, options.account)
   const header = (account: string): string | null => headerAccount(options, account)
   const toRecord = (kind: StripeKind, object: StripeObject, account: string): ProviderRecord => {
@@ -66,7 +67,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
   return Object.freeze<Records>({
     isMetered: true,
     async checkKey(check: KeyCheck): Promise<void> {
-      requireMode(/^[rs]k_(?:org_)?(live|test)_/.exec(key)?.[1], check.environment)
+      requireMode(keyMode, check.environment)
       if (check.mayRead) await keyAccount.verify(check.signal)
     },
     needs: (handled) => keyNeeds(handled, options.connect === true),
@@ -117,6 +118,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
       stripeEventsOf(record, {
         apiVersion: api.version ?? null,
         stripeAccount: header(record.account),
+        isLive: (environment ?? keyMode) === 'live',
       }),
     factsOf: factsOfStripe,
     referenceOf: (_fact: Fact['fact'], id: string, account: string) => referenceOf(id, account),

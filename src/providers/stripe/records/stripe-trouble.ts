@@ -29,7 +29,10 @@ export const invalidKeyFix: string =
 export function permissionFix(error: unknown, request: string): string {
   if (fieldsOf(error).code === 'account_invalid')
     return 'apiKey has no access to this account; check the key and the connect option'
-  const permission = quoted(error, /\b(rak_[a-z_]{1,60})\b/) ?? `for ${request}`
+  const permission =
+    quoted(error, /\b(rak_[a-z_]{1,60})\b/) ??
+    quoted(error, /Enabling ("[\w ,&-]{1,80}" \('[a-z_]{1,60}'\))/) ??
+    `for ${request}`
   return `apiKey lacks the permission ${permission}; grant it in the Stripe Dashboard ("hookledger doctor" lists the permissions)`
 }
 
