@@ -1,9 +1,11 @@
 /** Creates and finds Checkout Sessions. */
+import { randomUUID } from 'node:crypto'
 import type Stripe from 'stripe'
-import type { CheckoutInput, CheckoutResult } from '../../../billing/adapter.ts'
+import type { CheckoutInput, CheckoutResult, SetupRemark } from '../../../billing/adapter.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { fingerprint } from '../../../core/fingerprint.ts'
 import { idOf } from '../../../workflow/resolution.ts'
+import { stripeFailure } from '../stripe-calls.ts'
 import { unlessMissing } from '../subscription/pages.ts'
 import { timeIn } from './fields.ts'
 
@@ -25,6 +27,7 @@ export async function createCheckout(
   const create = (customer: string): Promise<Stripe.Checkout.Session> =>
     api.checkout.sessions.create({
       ...params,
+      ...customerUpdate(params),
       customer,
       mode: price.recurring ? 'subscription' : 'payment',
       line_items: [
@@ -52,6 +55,31 @@ export async function createCheckout(
   return { url: session.url, id: session.id }
 }
 
+/** Stripe refuses to calculate tax or collect a tax id unless it may save these on the customer. */
+function customerUpdate(params: Params): Pick<Params, 'customer_update'> {
+  const collectsId = params.tax_id_collection?.enabled === true
+  if (!collectsId && params.automatic_tax?.enabled !== true) return {}
+  return {
+    customer_update: {
+      address: 'auto',
+      ...(collectsId && { name: 'auto' }),
+      ...(params.shipping_address_collection && { shipping: 'auto' }),
+      ...params.customer_update,
+    },
+  }
+}
+
+/** Adds Stripe's reason to a 400. Only the caller sees it, so it may quote the caller's parameters. */
+export function explainRefusal(error: Stripe.errors.StripeError): never {
+  const { kind, text } = stripeFailure(error)
+  if (error.statusCode !== 400 || kind !== 'unknown') throw error
+  const reason = String(error.message)
+    .replaceAll(/\b[rs]k_\S+/g, '[key]')
+    .replaceAll(/\p{Cc}+/gu, ' ')
+    .slice(0, 600)
+  throw new HookledgerError('HKL_BILLING_REFUSED', `${text}: ${reason}`, { cause: error })
+}
+
 async function createCustomer(
   api: Stripe,
   { tag, customerKey, link }: CheckoutInput,
@@ -59,8 +87,18 @@ async function createCustomer(
 ): Promise<string> {
   const params = { metadata: tag, ...(email !== undefined && { email }) }
   // Concurrent first checkouts share the key. The SDK retries the conflict and gets the same customer.
-  const options = { idempotencyKey: `${customerKey}-${fingerprint(params)}`, maxNetworkRetries: 2 }
-  const { id } = await api.customers.create(params, options)
+  const key = `${customerKey}-${fingerprint(params)}`
+  const create = (idempotencyKey: string): Promise<Stripe.Customer> =>
+    api.customers.create(params, { idempotencyKey, maxNetworkRetries: 2 })
+  // Stripe replays a key's first response for a day, even a 500. Such a key is given up.
+  const orWith = (next: string) => (error: Stripe.errors.StripeError) => {
+    if (Number(error.statusCode) >= 500 && error.headers?.['idempotent-replayed'] === 'true')
+      return create(next)
+    throw error
+  }
+  const { id } = await create(key)
+    .catch(orWith(`${key}-2`))
+    .catch(orWith(`${key}-${randomUUID()}`))
   await link(id)
   return id
 }
@@ -87,6 +125,30 @@ async function priceToSell(api: Stripe, id: string): Promise<Stripe.Price> {
   throw invalid(
     `Stripe product "${id}" has no default price: set one, or list a price first in ids`,
   )
+}
+
+/** What Stripe would refuse at the first checkout or portal session. */
+export async function checkSetup(api: Stripe, firstIds: readonly string[]): Promise<SetupRemark[]> {
+  const remarks: SetupRemark[] = []
+  for (const id of firstIds) {
+    const found = await findPriceOrProduct(api, id)
+    if (found?.active !== false) continue
+    const fix = 'list an active price first, or the product id if it is no longer sold'
+    remarks.push(
+      found.object === 'price'
+        ? { id, isProblem: true, text: `the price "${id}" is archived, so checkout fails; ${fix}` }
+        : { id, text: `the product "${id}" is archived, so checkout cannot sell it` },
+    )
+  }
+  // A key that only reads is enough for an app that never opens the portal.
+  const portals = await api.billingPortal.configurations
+    .list({ is_default: true, limit: 1 })
+    .catch(() => undefined)
+  if (portals?.data.length === 0)
+    remarks.push({
+      text: 'billing.portal fails until the customer portal settings are saved in the Stripe Dashboard, separately for test and live mode',
+    })
+  return remarks
 }
 
 /** Resolves a catalogue id as a lookup key, then a price, then a product. */
