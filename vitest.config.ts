@@ -27,6 +27,7 @@ const isolated = [
   'test/cli/run-cli.test.ts',
   'test/observe/traces.db.test.ts',
   'test/providers/signature.test.ts',
+  'test/providers/stripe/billing/oldest-sdk.db.test.ts',
 ]
 
 /** Exhaustive checks of features that quicker tests also cover. They run in `npm run test:full`. */

@@ -23,6 +23,8 @@ export interface Route {
   readonly customer?: string | undefined
   /** When the sale was paid. Set it if the provider's events carry no time of their own. */
   readonly paidAt?: string | undefined
+  /** True if `opens` is a checkout that is not paid yet. Import and sync leave it out. */
+  readonly isUnpaid?: boolean | undefined
   /** Why billing has nothing to do for this event. */
   readonly ignore?: string | undefined
 }

@@ -30,7 +30,8 @@ export function findOpening<Events extends Pick<SaleEvents, 'types' | 'route'>>(
       occurredAt: made.occurredAt,
     }
     const route = events.route(event)
-    if (route.opens !== undefined) return { id: route.opens, made, event, route, events }
+    if (route.opens !== undefined && route.isUnpaid !== true)
+      return { id: route.opens, made, event, route, events }
   }
   return undefined
 }

@@ -1,7 +1,14 @@
 /** Billing on Stripe. */
 import type Stripe from 'stripe'
 import type { BillingAdapter } from '../../../billing/adapter.ts'
-import { createCheckout, findCheckout, findPriceOrProduct } from './checkout.ts'
+import {
+  checkSetup,
+  createCheckout,
+  explainRefusal,
+  findCheckout,
+  findPriceOrProduct,
+} from './checkout.ts'
+import { creditNoteEvents } from './credit-notes.ts'
 import { stripeEventKind } from './event-kind.ts'
 import { invoiceEvents } from './invoices.ts'
 import { purchaseEvents } from './purchases.ts'
@@ -10,19 +17,22 @@ import { subscriptionEvents } from './subscriptions.ts'
 
 /** The adapter of every Stripe source. */
 export const stripeBilling: BillingAdapter<Stripe> = {
-  sales: [purchaseEvents, ...invoiceEvents, ...returnEvents],
+  sales: [...purchaseEvents, ...invoiceEvents, ...returnEvents, creditNoteEvents],
   subscriptions: subscriptionEvents,
   kindOf: stripeEventKind,
   records: { sales: ['checkout.session', 'invoice'], subscription: 'subscription' },
   permissions: {
-    read: ['Customers', 'Prices', 'Products'],
+    read: ['Customers', 'Prices', 'Products', 'Credit notes'],
     write: ['Checkout Sessions', 'Customers', 'Customer portal'],
   },
-  checkout: createCheckout,
+  checkout: (api, input) => createCheckout(api, input).catch(explainRefusal),
   findCheckout,
   async portal(api, { customer, returnUrl }) {
-    const { url } = await api.billingPortal.sessions.create({ customer, return_url: returnUrl })
+    const { url } = await api.billingPortal.sessions
+      .create({ customer, return_url: returnUrl })
+      .catch(explainRefusal)
     return { url }
   },
   knows: async (api, id) => (await findPriceOrProduct(api, id)) !== null,
+  checkSetup,
 }

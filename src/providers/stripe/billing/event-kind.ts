@@ -11,6 +11,7 @@ export function stripeEventKind(type: string, body: unknown): EventKind {
   if (type === 'invoice.paid') return invoiceKind(object)
   if (type === 'customer.subscription.updated')
     return updateKind(object, fieldOf(body, 'data.previous_attributes'))
+  if (type === 'charge.captured') return 'start'
   if (type === 'customer.subscription.resumed') return 'recovery'
   if (type === 'customer.subscription.created' || type.startsWith('checkout.')) return 'start'
   // It accompanies every renewal, and only attaches the payment.

@@ -3,8 +3,7 @@ import type { Buyer } from '../../../billing/facts.ts'
 import { PermanentError } from '../../../core/errors.ts'
 import { money, type Money } from '../../../core/money.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
-import { recordIn, textIn, type Json } from '../records/json-fields.ts'
-import { timeOf } from '../subscription/period.ts'
+import { recordIn, textIn, timeOf, type Json } from '../records/json-fields.ts'
 
 /** The error for a missing or malformed field. It never quotes the value. */
 export function unexpected(field: string): PermanentError {

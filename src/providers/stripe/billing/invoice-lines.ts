@@ -1,8 +1,38 @@
 /** Translates an invoice line: what it sells, for which period, and which share of that period. */
-import type { Line } from '../../../billing/facts.ts'
+import type { Line, UnknownValue } from '../../../billing/facts.ts'
 import { recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { isCreditLine, lineDetails, priceIds } from '../subscription/prices.ts'
 import { required, timeIn, wholeNumber } from './fields.ts'
+import { integerIn, isMetered, lineTotal, mayBeDiscounted, unitAmountOf } from './line-amounts.ts'
+
+/** Ten years of daily periods. */
+const mostPeriods = 3660
+const statuses = ['draft', 'open', 'paid', 'uncollectible', 'void']
+const lineTypes = [
+  'invoice_item_details',
+  'subscription_item_details',
+  'invoiceitem',
+  'subscription',
+]
+const billingReasons = [
+  'automatic_pending_invoice_item_invoice',
+  'manual',
+  'quote_accept',
+  'subscription',
+  'subscription_create',
+  'subscription_cycle',
+  'subscription_threshold',
+  'subscription_update',
+]
+
+/** The status, billing reason and line types of an invoice that this adapter does not list. */
+export function unknownOfInvoice(invoice: Json, lines: readonly Json[]): UnknownValue[] {
+  return [
+    ...unlisted('status', invoice['status'], statuses),
+    ...unlisted('billing_reason', invoice['billing_reason'], billingReasons),
+    ...[...new Set(lines.map(typeOf))].flatMap((type) => unlisted('line type', type, lineTypes)),
+  ]
+}
 
 /** `line.price` must be the whole price. */
 export function readInvoiceLine(
@@ -11,29 +41,62 @@ export function readInvoiceLine(
   invoice: Json,
   subscription: Json,
 ): Line {
-  const price = recordIn(line, 'price')
-  const interval = recordIn(price ?? {}, 'recurring')
-  const common = { id: textIn(line, 'id') ?? String(index), ...priceIds(price) }
+  const price = recordIn(line, 'price') ?? {}
   const quantity = wholeNumber(line['quantity'] ?? 1, 'quantity')
-  if (!isRecurring(line, price ?? {}))
+  const isProration = prorates(line, invoice)
+  const billedUnit = isProration ? undefined : recordIn(line, 'pricing')?.['unit_amount_decimal']
+  const common = {
+    id: textIn(line, 'id') ?? String(index),
+    ...priceIds(price),
+    trial: false,
+    amount: integerIn(line, 'amount'),
+    total: lineTotal(line),
+    unitAmount:
+      isProration && mayBeDiscounted(line, invoice, subscription)
+        ? undefined
+        : unitAmountOf(price, line['currency'] ?? invoice['currency'], billedUnit),
+  }
+  if (unlisted('', typeOf(line), lineTypes).length > 0)
+    return { ...common, quantity, recurring: true, share: null }
+  if (!isRecurring(line, price))
     return { ...common, quantity: isCreditLine(line) ? 0 : quantity, recurring: false, share: 1 }
 
   const period = required(recordIn(line, 'period'), 'period')
-  const isProration =
-    lineDetails(line)['proration'] ?? invoice['billing_reason'] === 'subscription_update'
-  const share = isProration === true ? shareOf(period, interval ?? {}, subscription) : 1
+  const periods = shareOf(period, recordIn(price, 'recurring') ?? {}, subscription)
+  // A line that is no proration bills one period, unless its dates and its amount both say more.
+  const isPrebilled =
+    (periods ?? 0) > 1.5 && Number(common.amount) > Number(common.unitAmount) * quantity
+  const share = isProration === undefined ? null : isProration || isPrebilled ? periods : 1
   return {
     ...common,
     // The quantity of a metered price is past usage, not something bought.
-    quantity: interval?.['usage_type'] === 'metered' ? 0 : quantity,
+    ...(isMetered(price) ? { quantity: 0, isUsage: true } : { quantity }),
     recurring: true,
+    trial: isTrialLine(line, invoice, subscription),
     period: { start: timeIn(period, 'start'), end: timeIn(period, 'end') },
     share: share !== null && isCreditLine(line) ? -share : share,
   }
 }
 
+function unlisted(field: string, value: unknown, listed: readonly string[]): UnknownValue[] {
+  return typeof value === 'string' && !listed.includes(value) ? [{ field, value }] : []
+}
+
+function typeOf(line: Json): unknown {
+  return (recordIn(line, 'parent') ?? line)['type']
+}
+
+/** Undefined if the line does not say, and the invoice's reason is unknown. */
+function prorates(line: Json, { billing_reason: reason }: Json): boolean | undefined {
+  const { proration } = lineDetails(line)
+  if (typeof proration === 'boolean') return proration
+  return unlisted('', reason, billingReasons).length > 0
+    ? undefined
+    : reason === 'subscription_update'
+}
+
 /** A free line that starts within the subscription's trial. A coupon does not make a trial. */
-export function isTrialLine(line: Json, invoice: Json, subscription: Json): boolean {
+function isTrialLine(line: Json, invoice: Json, subscription: Json): boolean {
   const start = Number(recordIn(line, 'period')?.['start'])
   const { trial_start: from, trial_end: to } = subscription
   const isFree = line['amount'] === 0 || invoice['total'] === 0
@@ -46,12 +109,23 @@ function isRecurring(line: Json, price: Json): boolean {
   return price['type'] !== 'one_time' && recordIn(line, 'period') !== null
 }
 
-/** Stripe prorates by the second. Amounts would be distorted by discounts and tiers. */
+/**
+ * Stripe prorates by the second. Amounts would be distorted by discounts and tiers. A backdated line
+ * covers whole periods, counted back from its end, and a part of the one before them.
+ */
 function shareOf(period: Json, interval: Json, subscription: Json): number | null {
-  const end = Number(period['end'])
-  const start = currentStart(end, subscription) ?? calendarStart(end, interval, subscription)
-  const share = (end - Number(period['start'])) / (end - start)
-  return share >= 0 ? Math.min(share, 1) : null
+  const [from, end] = [Number(period['start']), Number(period['end'])]
+  const current = currentStart(end, subscription)
+  if (current !== undefined && current <= from && from <= end && current < end)
+    return (end - from) / (end - current)
+  let later = end
+  for (let whole = 0; whole < mostPeriods && from <= end; whole++) {
+    const earlier = calendarStart(end, whole + 1, interval, subscription)
+    if (!(earlier < later)) break
+    if (earlier <= from) return whole + (later - from) / (later - earlier)
+    later = earlier
+  }
+  return null
 }
 
 /** The start of the current period if it ends at `end`. A shortened first or last period is not a whole one. */
@@ -67,13 +141,14 @@ function currentStart(end: number, subscription: Json): number | undefined {
   return starts.size === 1 ? Number([...starts][0]) : undefined
 }
 
-/** One interval before `end`. NaN if the interval is unknown. */
+/** So many intervals before `end`. NaN if the interval is unknown. */
 function calendarStart(
   end: number,
+  periods: number,
   { interval, interval_count }: Json,
   subscription: Json,
 ): number {
-  const count = Number(interval_count ?? 1)
+  const count = periods * Number(interval_count ?? 1)
   if (interval === 'day' || interval === 'week')
     return end - count * (interval === 'day' ? 1 : 7) * 86_400
   if (interval !== 'month' && interval !== 'year') return NaN

@@ -4,17 +4,18 @@
  */
 import type Stripe from 'stripe'
 import type { SaleEvents, SaleGatherInput } from '../../../billing/adapter.ts'
-import type { Buyer, SaleFacts } from '../../../billing/facts.ts'
-import type { Name } from '../../../workflow/order.ts'
+import type { Buyer, Line, Sale, SaleFacts } from '../../../billing/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
-import { paymentOf, subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
-import { allOf, matching } from '../subscription/pages.ts'
-import { timeOf } from '../subscription/period.ts'
-import { invoiceLines, priceFinder } from '../subscription/prices.ts'
+import { idIn, recordIn, recordsIn, textIn, timeOf, type Json } from '../records/json-fields.ts'
+import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
+import { matching } from '../subscription/pages.ts'
+import { invoiceLines, lineDetails, priceFinder, withPrices } from '../subscription/prices.ts'
 import { fetchSubscriber } from './buyer.ts'
+import { creditNoteFacts, fetchCreditNotes, type FetchedNote } from './credit-notes.ts'
 import { metadataIn, moneyIn, objectOf, timeIn, unexpected } from './fields.ts'
-import { isTrialLine, readInvoiceLine } from './invoice-lines.ts'
+import { readInvoiceLine, unknownOfInvoice } from './invoice-lines.ts'
+import { fetchPayments, paymentFacts, paymentNames } from './invoice-payments.ts'
+import { balanceAdded } from './line-amounts.ts'
 import { fetchReturns, returnFacts, type Returns } from './returns.ts'
 
 interface Fetched extends Returns {
@@ -27,6 +28,7 @@ interface Fetched extends Returns {
   readonly lines: readonly Json[]
   /** In the shape of invoice payments. */
   readonly payments: readonly Json[]
+  readonly creditNotes?: readonly FetchedNote[]
 }
 
 /** The events about a paid invoice. */
@@ -35,19 +37,22 @@ export const invoiceEvents: readonly SaleEvents<Stripe>[] = [
     types: ['invoice.paid'],
     route(event) {
       const invoice = objectOf(event)
-      const subscription = subscriptionOf(invoice) ?? undefined
+      const lines = recordIn(invoice, 'lines') ?? {}
+      const [subscription] = billedSubscriptions(invoice, recordsIn(lines, 'data'))
       if (subscription === undefined) {
         if (textIn(invoice, 'billing_reason')?.startsWith('subscription'))
           throw unexpected('parent')
         // Without a payment, the invoice of a free checkout cannot be recognized reliably.
-        if (Number(invoice['total']) <= 0)
+        if (invoice['total'] === 0 || (Number(invoice['total']) < 0 && lines['has_more'] !== true))
           return { names: [], ignore: 'it bills no subscription and no amount' }
       }
       return {
         opens: invoice.id,
         names: [...names({ invoice: invoice.id }), ...paymentNames(invoice)],
         subscription,
-        tag: (subscription ? subscriptionMetadataOf(invoice) : metadataIn(invoice))['hookledger'],
+        tag: (subscriptionOf(invoice) ? subscriptionMetadataOf(invoice) : metadataIn(invoice))[
+          'hookledger'
+        ],
         customer: idIn(invoice, 'customer') ?? undefined,
       }
     },
@@ -64,12 +69,10 @@ export const invoiceEvents: readonly SaleEvents<Stripe>[] = [
 async function gather(input: SaleGatherInput<Stripe>): Promise<Fetched> {
   const { api, withHistory } = input
   const invoice = objectOf(input.event)
-  const id = subscriptionOf(invoice)
-  const subscription = id === null ? null : { ...(await api.subscriptions.retrieve(id)) }
-  const priceOf = priceFinder(api, subscription ?? {})
-  const lines: Json[] = []
-  for (const line of await invoiceLines(api, invoice))
-    lines.push({ ...line, price: await priceOf(line) })
+  const data = await invoiceLines(api, invoice)
+  const [id] = billedSubscriptions(invoice, data)
+  const subscription = id === undefined ? null : { ...(await api.subscriptions.retrieve(id)) }
+  const lines = await withPrices(data, priceFinder(api, subscription ?? {}))
   const payments = await fetchPayments(api, invoice)
   const metadata = { ...subscriptionMetadataOf(invoice), ...subscription?.metadata }
   const email = textIn(invoice, 'customer_email') ?? undefined
@@ -86,6 +89,7 @@ async function gather(input: SaleGatherInput<Stripe>): Promise<Fetched> {
       : { buyer: await fetchSubscriber(api, { ...subscription, metadata }, input, email) }),
     lines,
     payments,
+    creditNotes: await fetchCreditNotes(api, invoice),
     ...(withHistory && (await fetchReturns(api, paidBy))),
   }
 }
@@ -108,69 +112,62 @@ async function fetchCheckout(
   return textIn(session ?? {}, 'id') ?? undefined
 }
 
-async function fetchPayments(
-  api: Stripe,
-  invoice: Json & { readonly id: string },
-): Promise<Json[]> {
-  const { id, amount_paid, currency, payment_intent, charge } = invoice
-  if (amount_paid === 0) return []
-  if (paymentNames(invoice).length > 0)
-    return [{ amount_paid, currency, payment: { payment_intent, charge } }]
-  if (!('parent' in invoice)) return []
-  const [path, filter] = ['GET /v1/invoice_payments', { invoice: id }]
-  const found = await allOf({
-    path,
-    ask: (page) => api.invoicePayments.list({ ...filter, ...page }),
-  })
-  return matching(path, filter, found).filter(
-    (each) => each['status'] === 'paid' && idIn(each, 'invoice') === id,
-  )
+/** Prorations that were invoiced by hand name their subscription, although the invoice does not. */
+function billedSubscriptions(invoice: Json, lines: readonly Json[]): string[] {
+  const own = subscriptionOf(invoice)
+  if (own !== null) return [own]
+  const named = lines
+    .map(lineDetails)
+    .flatMap((each) => (each['proration'] === true && idIn(each, 'subscription')) || [])
+  return [...new Set(named)]
 }
 
 function invoiceFacts(invoice: Json & { readonly id: string }, fetched: Fetched): SaleFacts {
   const { subscription, buyer, checkout } = fetched
   if (checkout !== undefined) return { receipt: { id: invoice.id, of: checkout } }
+  const unknown = unknownOfInvoice(invoice, fetched.lines)
+  if (unknown.some(({ field }) => field === 'status')) return { unknown }
   if (invoice['status'] !== 'paid') throw unexpected('status')
   if (fetched.lines.length === 0 && invoice['total'] !== 0) throw unexpected('lines')
   const lines = fetched.lines.map((line, index) =>
     readInvoiceLine(line, index, invoice, subscription),
   )
-  const isTrial = fetched.lines.some(
-    (line, index) => lines[index]?.recurring === true && isTrialLine(line, invoice, subscription),
-  )
-  const billed = subscriptionOf(invoice)
-  const isChange = invoice['billing_reason'] === 'subscription_update'
+  const [billed, ...others] = billedSubscriptions(invoice, fetched.lines)
+  // A sale has one subscription, so the unused time of the others cannot be taken back.
+  if (others.length > 0) unknown.push({ field: 'further subscriptions', value: others.join(', ') })
+  const returns = returnFacts(fetched)
+  const credited = creditNoteFacts(fetched.creditNotes ?? [])
   // A downgrade's total is negative: it goes to the customer's balance.
   const total = Number(invoice['total']) < 0 ? 0 : invoice['total']
   return {
-    ...returnFacts(fetched),
+    ...returns,
     ...paymentFacts(fetched.payments),
+    // A refund that a credit note names comes first, because only that entry has lines.
+    refunds: [...(credited.refunds ?? []), ...(returns.refunds ?? [])],
+    unknown: [...unknown, ...(credited.unknown ?? [])],
     sale: {
       id: invoice.id,
       record: 'invoice',
       buyer,
       total: moneyIn({ ...invoice, total }, 'total'),
+      balance: balanceAdded(invoice),
       paidAt:
         timeOf(recordIn(invoice, 'status_transitions')?.['paid_at']) ?? timeIn(invoice, 'created'),
       lines,
-      ...(billed === null
+      ...(billed === undefined
         ? { reason: 'purchase', isAdHoc: true }
-        : { reason: isTrial ? 'trial' : isChange ? 'change' : 'period', subscription: billed }),
+        : { reason: reasonOf(invoice, lines), subscription: billed }),
     },
   }
 }
 
-/** A decision records one payment. Further ones arrive with their own events. */
-function paymentFacts(payments: readonly Json[]): SaleFacts {
-  const [first] = payments
-  const id = first === undefined ? null : paymentOf({ payment: recordIn(first, 'payment') })
-  return {
-    payment:
-      first === undefined || id === null ? undefined : { id, money: moneyIn(first, 'amount_paid') },
-    names: payments.flatMap((each) => paymentNames(recordIn(each, 'payment') ?? {})),
-  }
-}
-
-function paymentNames(object: Json): Name[] {
-  return names({ payment_intent: idIn(object, 'payment_intent'), charge: idIn(object, 'charge') })
+function reasonOf(invoice: Json, lines: readonly Line[]): Sale['reason'] {
+  const reason = invoice['billing_reason']
+  // Later invoices list the trial's usage beside what they sell.
+  const sold = lines.filter(
+    ({ recurring, isUsage, share }) =>
+      recurring && (share ?? 1) >= 0 && (isUsage !== true || reason === 'subscription_create'),
+  )
+  if (sold.length > 0 && sold.every(({ trial }) => trial)) return 'trial'
+  return reason === 'subscription_update' || subscriptionOf(invoice) === null ? 'change' : 'period'
 }

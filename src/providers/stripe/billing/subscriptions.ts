@@ -3,9 +3,10 @@ import type Stripe from 'stripe'
 import type { SubscriptionEvents } from '../../../billing/adapter.ts'
 import type { SubscriptionStatus } from '../../../billing/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
-import { withDetails } from '../subscription/look.ts'
-import { termsOf, timeOf, type LookedSubscription } from '../subscription/period.ts'
+import { idIn, recordIn, recordsIn, timeOf, type Json } from '../records/json-fields.ts'
+import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
+import { retrieveSubscription, withDetails } from '../subscription/look.ts'
+import { termsOf, type LookedSubscription } from '../subscription/period.ts'
 import {
   pausedCollection,
   pausedCollections,
@@ -25,29 +26,44 @@ const statuses = new Map<string, SubscriptionStatus>([
   ['incomplete_expired', 'expired'],
 ])
 
-/** The completed session is among the events because it may be the first to name the buyer. */
+/**
+ * The completed session may be the first to name the buyer. When a first bank debit fails, Stripe
+ * voids the invoice and sends no event about the subscription, which stays active.
+ */
 export const subscriptionEvents: SubscriptionEvents<Stripe> = {
-  types: [...subscriptionEventTypes, 'checkout.session.completed'],
+  types: [
+    ...subscriptionEventTypes,
+    'checkout.session.completed',
+    'checkout.session.async_payment_failed',
+    'invoice.voided',
+  ],
   pauses: pausedCollections,
   route(event) {
     const object = objectOf(event)
-    const isSession = event['type'] === 'checkout.session.completed'
-    const id = isSession ? idIn(object, 'subscription') : object.id
-    if (id === null) return { names: [], ignore: 'it starts no subscription' }
+    const isSession = String(event['type']).startsWith('checkout.')
+    const isInvoice = event['type'] === 'invoice.voided'
+    const id = isInvoice
+      ? subscriptionOf(object)
+      : isSession
+        ? idIn(object, 'subscription')
+        : object.id
+    if (id === null)
+      return { names: [], ignore: `it ${isInvoice ? 'bills' : 'starts'} no subscription` }
     return {
       opens: id,
       names: names({ subscription: id }),
-      tag: metadataIn(object)['hookledger'],
+      tag: (isInvoice ? subscriptionMetadataOf(object) : metadataIn(object))['hookledger'],
       customer: idIn(object, 'customer') ?? undefined,
     }
   },
-  async fetch({ api, object, ...search }) {
-    const found = { ...(await api.subscriptions.retrieve(object.value)) }
+  async fetch({ api, object, withBills, ...search }) {
+    const { found: subscription, isInDoubt } = await retrieveSubscription(api, object.value)
+    const found = { ...subscription }
     if (found.id !== object.value || !hasItems(found)) return found
     const isStopped =
       ['paused', 'unpaid'].includes(found.status) || pausedCollection(found) !== null
     return {
-      ...(await withDetails(api, found, isStopped)),
+      ...(await withDetails(api, found, withBills === true || isStopped || isInDoubt)),
       buyer: await fetchSubscriber(api, found, search),
     }
   },
@@ -65,6 +81,9 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       id: found.id,
       buyer: found.buyer ?? { metadata: metadataIn(found) },
       createdAt: timeOf(found.created),
+      endedAt: timeOf(found.ended_at),
+      trialEnd: timeOf(found.trial_end),
+      isTrialEnding: event['type'] === 'customer.subscription.trial_will_end',
       status: statuses.get(found.status) ?? { unknown: String(found.status) },
       pause: pausedCollection(found) ?? undefined,
     }

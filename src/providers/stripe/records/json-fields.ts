@@ -36,3 +36,10 @@ export function amountOf(object: Json, field: string): bigint {
   const value = object[field]
   return typeof value === 'number' && Number.isSafeInteger(value) ? BigInt(value) : 0n
 }
+
+/** Unix seconds as an ISO string. Undefined for anything else. */
+export function timeOf(seconds: unknown): string | undefined {
+  if (typeof seconds !== 'number' || !Number.isSafeInteger(seconds)) return undefined
+  const date = new Date(seconds * 1000)
+  return seconds >= 0 && date.getUTCFullYear() < 9000 ? date.toISOString() : undefined
+}

@@ -3,9 +3,16 @@
  * neither the order nor the number of looks matters. Only what is not known here leaves a part as it was.
  */
 import type Stripe from 'stripe'
+import { receivedOnClock } from '../../../billing/clock.ts'
 import { awaitSubject } from '../../../billing/subject.ts'
 import { accessOf, type Access } from '../../../billing/subscription/access.ts'
 import { recalled, rememberedKeys, type Memo } from '../../../billing/subscription/memo.ts'
+import {
+  countedItems,
+  isNeverPaid,
+  paidTime,
+  priceKey,
+} from '../../../billing/subscription/paid-time.ts'
 import { PermanentError } from '../../../core/errors.ts'
 import { contradict, defer, linkedCustomer, mirrored, skip } from '../../../workflow/decision.ts'
 import type { Figures, MirrorDecision, Missing } from '../../../workflow/decision.ts'
@@ -14,7 +21,7 @@ import { idOf, name } from '../../../workflow/resolution.ts'
 import type { EventMeta } from '../../../workflow/event.ts'
 import type { MirrorInput } from '../../../workflow/workflow.ts'
 import type { StripeSubscriptionOptions } from './options.ts'
-import { termsOf, type LookedSubscription } from './period.ts'
+import { termsOf, type LookedSubscription, type StripeItem } from './period.ts'
 import { planKey, planSet, type PlanSet } from './plan-set.ts'
 import {
   isEntitling,
@@ -32,7 +39,7 @@ export interface SubscriptionEvent extends Partial<EventMeta> {
 
 /** What `decide` is given. */
 export type SubscriptionInput = MirrorInput<SubscriptionEvent, LookedSubscription> & {
-  readonly context?: { readonly memo: Memo | null } | undefined
+  readonly context?: { readonly memo: Memo | null; readonly clockOffsetMs?: number } | undefined
 }
 
 /** What `decide` answers. */
@@ -69,12 +76,8 @@ export function decideSubscription(
     })
   }
   const memo = input.context?.memo
-  const to = followed(
-    options,
-    current,
-    status,
-    input.order.state !== 'paused' && memo?.hasPaidTime === true,
-  )
+  const hadPaidTime = input.order.state !== 'paused' && memo?.hasPaidTime === true
+  const to = followed(options, current, status, { ...memo, hasPaidTime: hadPaidTime })
   if (isEntitling(to)) return entitled(options, input, { current, to })
   if (isTentative(options, input))
     return withExtras(skip('it lacks the metadata that claims requires'), { unopened: true })
@@ -85,7 +88,9 @@ export function decideSubscription(
     )
   // a price that has no plan yet will have to have one when it entitles again
   const settles = isForGood(to) || isEachKnown ? flags : flags.slice(0, 1)
-  return mirrored({ to, settles, evidence: figuresOf(current) })
+  const decision = mirrored({ to, settles, evidence: figuresOf(current) })
+  if (status !== 'active' || to !== 'unpaid') return decision
+  return withExtras(decision, { memo: { keys: memo?.keys ?? {}, needsBills: true } })
 }
 
 /**
@@ -104,15 +109,23 @@ export function customerToLink(
     : null
 }
 
-/** The state that follows from a status. A paused collection keeps its status while paid time remains. */
+/**
+ * The state that follows from a status. A subscription whose first debit failed is unpaid, and a paused
+ * collection keeps its status while paid time remains. A list entry has no bills, so the memo stands in.
+ */
 function followed(
   options: StripeSubscriptionOptions,
   current: LookedSubscription,
   status: SubscriptionState,
-  hadPaidTime = false,
+  memo: Partial<Memo> = {},
 ): SubscriptionState {
-  const hasPaidTime = current.paid_items === undefined ? hadPaidTime : current.paid_items.length > 0
-  return isPaused(options, current) && isEntitling(status) && !hasPaidTime ? 'paused' : status
+  if (!isEntitling(status)) return status
+  const { bills, paid, isSummary, periodStart = '', unknown = [] } = termsOf(current)
+  const hasFailed = isSummary ? memo.needsBills : unknown.length === 0 && isNeverPaid(bills)
+  if (status === 'active' && hasFailed) return 'unpaid'
+  const hasPaidTime =
+    (bills ? paidTime(bills) : paid)?.some(({ until }) => until > periodStart) ?? memo.hasPaidTime
+  return isPaused(options, current) && !hasPaidTime ? 'paused' : status
 }
 
 function entitled(
@@ -130,17 +143,22 @@ function entitled(
   const { plans, grace } = options
   const memo = input.context?.memo
   const terms = termsOf(current)
+  const [unlisted] = terms.unknown ?? []
+  const { receivedAt } = event
+  const keyOf = (item: StripeItem): string => planKey(plans, item.ids) ?? priceKey(item)
   const access = accessOf({
+    keyOf,
     subject,
     terms,
     standing: isPaused(options, current) ? 'stopped' : to === 'past_due' ? to : 'current',
     graceDays: grace?.days ?? 0,
     grants: (items) => planSet(plans, current, items),
     before: { state: order.state, entitlements, memo },
-    at: event.receivedAt,
+    at: receivedAt && receivedOnClock({ receivedAt }, input.context),
+    isUncertain: unlisted !== undefined,
   })
   const { entitle, unknown, hasPaidTime } = access
-  const set = planSet(plans, current, recalled(terms.items, memo))
+  const set = planSet(plans, current, countedItems(recalled(terms.items, memo), keyOf))
   const evidence = { ...figuresOf(current), ...setFigures(set), valid_until: iso(access.until) }
   if (entitle === undefined) {
     // a list of many has the first items of each only: the look that has them all decides
@@ -161,7 +179,13 @@ function entitled(
           settles: ['unknown_status'],
           reason: `no plan for ${figures.prices}: what was in force stays`,
         }
-  return withExtras(mirrored({ to, subject, entitle, evidence, ...rest }), {
+  const doubt = unlisted && {
+    kind: 'unknown_status',
+    figures: { subscription: current.id, [unlisted.field]: shortened(unlisted.value) },
+  }
+  const settles = rest.settles.filter((kind) => kind !== doubt?.kind)
+  return withExtras(mirrored({ to, subject, entitle, evidence, ...rest, settles }), {
+    flags: doubt ? [doubt] : [],
     memo: { keys, hasPaidTime },
   })
 }

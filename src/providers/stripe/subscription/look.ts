@@ -5,8 +5,8 @@
  */
 import type Stripe from 'stripe'
 import type { FetchInput } from '../../../workflow/gathering.ts'
+import { priceInvoices } from '../billing/bills.ts'
 import { garbage, pagesOf, type PageParameters } from './pages.ts'
-import { paidItems } from './paid-items.ts'
 import { termsOf, type LookedSubscription } from './period.ts'
 import { pausedCollection } from './states.ts'
 import { recentInvoices, unpaidSince } from './unpaid.ts'
@@ -19,28 +19,51 @@ const path = 'GET /v1/subscriptions/…'
  * @throws the SDK's error where Stripe did not answer, and RecordsError where the answer cannot be true
  */
 export async function fetchSubscription(
-  { api, object }: FetchInput<Stripe>,
+  { api, object, state }: FetchInput<Stripe>,
   pausedBy: readonly string[] = [],
 ): Promise<LookedSubscription> {
-  const found = await api.subscriptions.retrieve(object.value)
+  const { found, isInDoubt } = await retrieveSubscription(api, object.value)
   requireSubscription(found, object.value)
-  return withDetails(api, found, pausedBy.includes(pausedCollection(found) ?? ''))
+  const wasUnpaid = state === 'unpaid' && found.status === 'active'
+  const isPaused = pausedBy.includes(pausedCollection(found) ?? '')
+  return withDetails(api, found, isInDoubt || wasUnpaid || isPaused)
 }
 
-/** Adds the remaining items and, if it is past due or `isStopped`, what its invoices show. */
+/**
+ * The subscription in its usual shape. It is in doubt if it is active although its latest invoice is
+ * given up, or is the first and still open. A renewal that fails makes it past due instead.
+ */
+export async function retrieveSubscription(
+  api: Stripe,
+  id: string,
+): Promise<{ readonly found: Stripe.Subscription; readonly isInDoubt: boolean }> {
+  const found = { ...(await api.subscriptions.retrieve(id, { expand: ['latest_invoice'] })) }
+  const latest = found.latest_invoice
+  if (typeof latest !== 'object' || latest === null) return { found, isInDoubt: false }
+  const isCollecting = latest.status === 'draft' || latest.status === 'open'
+  const isDoubtful = isCollecting
+    ? latest.billing_reason === 'subscription_create'
+    : latest.status !== 'paid'
+  return {
+    found: { ...found, latest_invoice: latest.id },
+    isInDoubt: isDoubtful && found.status === 'active',
+  }
+}
+
+/** Adds the remaining items and, if it is past due or `withInvoices`, its recent invoices. */
 export async function withDetails(
   api: Stripe,
   found: Stripe.Subscription,
-  isStopped: boolean,
+  withInvoices: boolean,
 ): Promise<LookedSubscription> {
   const whole = found.items.has_more ? await withAllItems(api, found) : found
-  if (whole.status !== 'past_due' && !isStopped) return whole
+  if (whole.status !== 'past_due' && !withInvoices) return { ...whole, unpaid_since: null }
   const invoices = await recentInvoices(api, whole.id)
   const periodStart = Date.parse(termsOf(whole).periodStart ?? '') / 1000
   return {
     ...whole,
     unpaid_since: unpaidSince(invoices),
-    paid_items: await paidItems(api, whole, invoices, periodStart),
+    recent_invoices: await priceInvoices(api, { ...whole }, invoices, periodStart),
   }
 }
 

@@ -3,7 +3,16 @@
  * Since 2025-03-31 the periods stand on the items, before on the subscription; both are read.
  */
 import type Stripe from 'stripe'
-import type { Buyer, Item, SubscriptionTerms } from '../../../billing/facts.ts'
+import type {
+  Buyer,
+  Interval,
+  Item,
+  Subscription,
+  SubscriptionTerms,
+} from '../../../billing/facts.ts'
+import { readBills, type PricedInvoice } from '../billing/bills.ts'
+import { isMetered } from '../billing/line-amounts.ts'
+import { recordIn, timeOf, type Json } from '../records/json-fields.ts'
 import { embeddedPrice, priceIds } from './prices.ts'
 
 /** What older versions of the API have on the subscription itself. */
@@ -16,7 +25,9 @@ interface OlderPeriod {
 export type LookedSubscription = Stripe.Subscription & {
   /** When its oldest unpaid invoice fell due, in Unix seconds. Absent if its invoices were not read. */
   readonly unpaid_since?: number | null
-  /** What its paid invoices cover, each item until its `current_period_end`. */
+  /** Its recent invoices, newest first. Absent if they were not read. */
+  readonly recent_invoices?: readonly PricedInvoice[]
+  /** Responses that were stored before bills existed have this instead. */
   readonly paid_items?: readonly Stripe.SubscriptionItem[]
   /** Includes what only its Checkout Session knows. */
   readonly buyer?: Buyer
@@ -26,7 +37,9 @@ export type LookedSubscription = Stripe.Subscription & {
 export type StripeItem = Item & { readonly item: Stripe.SubscriptionItem }
 
 /** Translates the items and dates of a subscription. */
-export function termsOf(subscription: LookedSubscription): SubscriptionTerms<StripeItem> {
+export function termsOf(
+  subscription: LookedSubscription,
+): SubscriptionTerms<StripeItem> & Pick<Subscription, 'unknown'> {
   const { items, unpaid_since: unpaidSince } = subscription
   const periodEnd = latest(subscription, 'current_period_end')
   return {
@@ -39,6 +52,8 @@ export function termsOf(subscription: LookedSubscription): SubscriptionTerms<Str
     endsAt:
       timeOf(subscription.cancel_at) ?? (subscription.cancel_at_period_end ? periodEnd : undefined),
     unpaidSince: timeOf(unpaidSince),
+    ...billsOf(subscription),
+    returnsUnusedTime: subscription.status === 'paused',
     paid: subscription.paid_items?.flatMap((item) => {
       const until = timeOf(item.current_period_end)
       return until === undefined ? [] : { ...itemOf(item), until }
@@ -48,8 +63,39 @@ export function termsOf(subscription: LookedSubscription): SubscriptionTerms<Str
   }
 }
 
+/** Plan functions take an item, so each line gets the most similar one, with the line's price. */
+function billsOf(
+  subscription: LookedSubscription,
+): Pick<SubscriptionTerms<StripeItem>, 'bills'> & Pick<Subscription, 'unknown'> {
+  const { recent_invoices: invoices, items } = subscription
+  if (invoices === undefined) return {}
+  const { bills, unknown } = readBills(invoices, { ...subscription })
+  const prices = new Map(
+    invoices
+      .flatMap(({ lines }) => lines.map(embeddedPrice))
+      .map((price) => [price?.['id'], price]),
+  )
+  const withItem = <L extends Item>(line: L): L & StripeItem => {
+    const like = items.data.find(({ price }) => price?.id === line.price) ?? items.data[0]
+    const item = { ...like, price: prices.get(line.price) } as unknown as Stripe.SubscriptionItem
+    return { ...line, item }
+  }
+  return { bills: bills.map((bill) => ({ ...bill, lines: bill.lines.map(withItem) })), unknown }
+}
+
 function itemOf(item: Stripe.SubscriptionItem): StripeItem {
-  return { ...priceIds(embeddedPrice({ ...item })), quantity: item.quantity ?? 1, item }
+  const price = embeddedPrice({ ...item }) ?? {}
+  return {
+    ...priceIds(price),
+    ...(isMetered(price) ? { quantity: 0, isUsage: true } : { quantity: item.quantity ?? 1 }),
+    interval: intervalOf(recordIn(price, 'recurring') ?? price),
+    item,
+  }
+}
+
+function intervalOf({ interval, interval_count: count }: Json): Interval | undefined {
+  const unit = (['day', 'week', 'month', 'year'] as const).find((each) => each === interval)
+  return unit && { unit, count: Number(count ?? 1) }
 }
 
 function latest(subscription: Stripe.Subscription, bound: keyof OlderPeriod): string | undefined {
@@ -58,11 +104,4 @@ function latest(subscription: Stripe.Subscription, bound: keyof OlderPeriod): st
     .flatMap((each) => timeOf(each[bound]) ?? [])
     .sort()
     .at(-1)
-}
-
-/** Unix seconds as an ISO string. Undefined for anything else. */
-export function timeOf(seconds: unknown): string | undefined {
-  if (typeof seconds !== 'number' || !Number.isSafeInteger(seconds)) return undefined
-  const date = new Date(seconds * 1000)
-  return seconds >= 0 && date.getUTCFullYear() < 9000 ? date.toISOString() : undefined
 }

@@ -16,7 +16,7 @@ export interface PlanEntitlement {
 
 /** What a plan's function is given. */
 export interface PlanInput {
-  /** Of the item (seats); 1 where Stripe has none (metered prices). */
+  /** Of the item (seats); 1 for a metered item, which is skipped if its plan has another item. */
   readonly quantity: number
   readonly item: Stripe.SubscriptionItem
   readonly subscription: Stripe.Subscription
@@ -50,7 +50,9 @@ export function planSet(
   const counted = new Map<string, number>()
   const prices: string[] = []
   const unknown: string[] = []
-  for (const { item, ids, quantity } of items) {
+  for (const { item: own, ids, quantity } of items) {
+    // For paid time, the quantity is the sum of the invoices' lines.
+    const item = (own.quantity ?? 1) === quantity ? own : { ...own, quantity }
     const key = planKey(plans, ids)
     const plan = key === undefined ? undefined : plans[key]
     if (plan === undefined || key === undefined) {

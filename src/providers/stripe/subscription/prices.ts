@@ -36,6 +36,16 @@ export function priceFinder(api: Stripe, subscription: Json): (line: Json) => Pr
   }
 }
 
+/** The lines, each with its whole price in `price`. */
+export async function withPrices(
+  lines: readonly Json[],
+  priceOf: ReturnType<typeof priceFinder>,
+): Promise<Json[]> {
+  const priced: Json[] = []
+  for (const line of lines) priced.push({ ...line, price: await priceOf(line) })
+  return priced
+}
+
 /** All lines of an invoice, which itself carries only the first few. */
 export async function invoiceLines(api: Stripe, invoice: Json): Promise<readonly Json[]> {
   const id = String(invoice['id'])

@@ -52,7 +52,7 @@ export interface Correlation {
   readonly unclaimedAfterMs?: number
 }
 
-/** The mirror of a subscription, for `.mirror(types, mirror)`. */
+/** The mirror of a subscription, for `.mirror(types, mirror)`. It also takes `invoice.voided`. */
 export interface SubscriptionMirror extends Correlation {
   readonly object: (input: Carrying) => Name
   readonly fetch: (input: FetchInput) => Promise<Stripe.Subscription | null>
@@ -113,7 +113,13 @@ function mirrorOf(
   claimed: (hint: SubscriptionHint) => Resolution,
 ): SubscriptionMirror {
   return Object.freeze({
-    ...foreignSoon<Stripe.Subscription>(({ id, metadata, items }) => {
+    ...foreignSoon<Stripe.Subscription | Stripe.Invoice>((object) => {
+      if (object.object === 'invoice') {
+        const billed = subscriptionOf(object)
+        if (billed === null) return notOurs('it bills no subscription')
+        return claimed({ id: billed, metadata: subscriptionMetadataOf(object) })
+      }
+      const { id, metadata, items } = object
       const hint = { id, metadata: metadata ?? {} }
       const resolution = claimed(hint)
       if (resolution.kind !== 'wait' || !isUnmarked(options, hint)) return resolution
@@ -123,7 +129,11 @@ function mirrorOf(
       return hasPlan ? { ...resolution, precedence: { rank: 'last', opens: id } } : resolution
     }),
     lookup: memoLookup,
-    object: ({ event }: Carrying) => name('subscription', objectOf<Stripe.Subscription>(event).id),
+    object: ({ event }: Carrying) => {
+      const object = objectOf<Stripe.Subscription | Stripe.Invoice>(event)
+      const billed = object.object === 'invoice' ? subscriptionOf(object) : null
+      return name('subscription', billed ?? object.id)
+    },
     fetch: (input: FetchInput) => fetchWithBuyer(options, input as FetchInput<Stripe>),
     customer: ({ current }: { readonly current: Stripe.Subscription | null }) =>
       customerToLink(options, current),

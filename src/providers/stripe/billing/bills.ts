@@ -1,0 +1,99 @@
+/** A subscription's invoices as bills. Billing computes paid time from them. */
+import type Stripe from 'stripe'
+import type { Bill, UnknownValue } from '../../../billing/facts.ts'
+import { recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { invoiceLines, priceFinder, withPrices } from '../subscription/prices.ts'
+import { timeIn } from './fields.ts'
+import { readInvoiceLine, unknownOfInvoice } from './invoice-lines.ts'
+
+/** An invoice whose `lines` are all of them, each with its whole price. */
+export type PricedInvoice = Json & { readonly id: string; readonly lines: readonly Json[] }
+
+/**
+ * Completes the invoices that bear on the current period: those back to the last paid period, and
+ * older ones that last into it, as a yearly item beside a monthly one does.
+ */
+export async function priceInvoices(
+  api: Stripe,
+  subscription: Json,
+  newestFirst: readonly Stripe.Invoice[],
+  periodStart: number,
+): Promise<PricedInvoice[]> {
+  const priceOf = priceFinder(api, subscription)
+  const priced: PricedInvoice[] = []
+  let isEarlier = false
+  for (const invoice of newestFirst) {
+    const whole = { ...invoice }
+    const lastsOn = recordsIn(recordIn(whole, 'lines') ?? {}, 'data').some(
+      (line) => Number(recordIn(line, 'period')?.['end']) > periodStart,
+    )
+    if (isEarlier && !lastsOn) continue
+    priced.push({ ...whole, lines: await withPrices(await invoiceLines(api, whole), priceOf) })
+    isEarlier ||= isPaidPeriod(invoice)
+  }
+  return priced
+}
+
+function isPaidPeriod({ status, billing_reason: reason }: Stripe.Invoice): boolean {
+  return status === 'paid' && (reason === 'subscription_create' || reason === 'subscription_cycle')
+}
+
+/** Translates invoices. One with an unknown status is left out, and listed in `unknown`. */
+export function readBills(
+  invoices: readonly PricedInvoice[],
+  subscription: Json,
+): { readonly bills: Bill[]; readonly unknown: UnknownValue[] } {
+  const bills = invoices.flatMap((invoice): Bill[] => {
+    const reason = reasons.get(invoice['billing_reason']) ?? 'change'
+    const status = statusOf(invoice, reason, subscription)
+    if (status === undefined) return []
+    const total = Number(invoice['total'])
+    const credited =
+      Number(invoice['pre_payment_credit_notes_amount'] ?? 0) +
+      Number(invoice['post_payment_credit_notes_amount'] ?? 0)
+    return [
+      {
+        id: invoice.id,
+        status,
+        reason,
+        createdAt: timeIn(invoice, 'created'),
+        lines: invoice.lines.map((line, at) => readInvoiceLine(line, at, invoice, subscription)),
+        ...(total > 0 && credited >= total && { isReturned: true }),
+      },
+    ]
+  })
+  return { bills, unknown: invoices.flatMap((each) => unknownOfInvoice(each, each.lines)) }
+}
+
+const reasons = new Map<unknown, Bill['reason']>([
+  ['subscription_create', 'start'],
+  ['subscription_cycle', 'period'],
+  ['subscription', 'period'],
+])
+
+function statusOf(
+  invoice: Json,
+  reason: Bill['reason'],
+  subscription: Json,
+): Bill['status'] | undefined {
+  // The payment that Checkout makes for a first invoice need not count as one of its attempts.
+  const wasAttempted =
+    Number(invoice['attempt_count']) > 0 || (reason === 'start' && invoice['attempted'] === true)
+  switch (invoice['status']) {
+    case 'paid':
+      return 'paid'
+    case 'draft':
+      return 'pending'
+    case 'void':
+    case 'uncollectible':
+      return wasAttempted ? 'failed' : 'waived'
+    case 'open': {
+      // A bank debit that is still processing is an attempt too, and leaves the subscription active.
+      const willBeRetried = reason !== 'start' && invoice['next_payment_attempt'] != null
+      const isInDoubt = subscription['status'] === 'active' && !willBeRetried
+      return wasAttempted && !isInDoubt ? 'failed' : 'pending'
+    }
+    default:
+      return undefined
+  }
+}

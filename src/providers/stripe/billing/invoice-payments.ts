@@ -1,0 +1,56 @@
+/** The payments of an invoice, in the shapes from before and after 2025-03-31. */
+import type Stripe from 'stripe'
+import type { SaleFacts } from '../../../billing/facts.ts'
+import type { Name } from '../../../workflow/order.ts'
+import { names } from '../../../workflow/resolution.ts'
+import { idIn, recordIn, type Json } from '../records/json-fields.ts'
+import { paymentOf } from '../stripe-names.ts'
+import { allOf, matching, type PageParameters } from '../subscription/pages.ts'
+import { moneyIn } from './fields.ts'
+
+/** The first API version that has invoice payments. */
+const firstVersion = '2025-03-31.basil'
+
+/** The successful payments, in the shape of invoice payments. */
+export async function fetchPayments(
+  api: Stripe,
+  invoice: Json & { readonly id: string },
+): Promise<Json[]> {
+  const { id, amount_paid, currency, payment_intent, charge } = invoice
+  if (amount_paid === 0) return []
+  if (paymentNames(invoice).length > 0)
+    return [{ amount_paid, currency, payment: { payment_intent, charge } }]
+  if (!('parent' in invoice)) return []
+  const path = 'GET /v1/invoice_payments'
+  const found = await allOf({ path, ask: (page) => listPayments(api, id, page) })
+  return matching(path, { invoice: id }, found).filter(
+    (each) => each['status'] === 'paid' && idIn(each, 'invoice') === id,
+  )
+}
+
+/** Version 17 of the SDK has no method for this list, and its API version does not have the list. */
+function listPayments(
+  api: Stripe,
+  invoice: string,
+  page: PageParameters,
+): Promise<Stripe.ApiList<Stripe.InvoicePayment>> {
+  const query = new URLSearchParams({ invoice, ...page, limit: String(page.limit) })
+  const options = api.getApiField('version') < firstVersion ? { apiVersion: firstVersion } : {}
+  return api.rawRequest('GET', `/v1/invoice_payments?${query}`, undefined, options)
+}
+
+/** A decision records one payment. Further ones arrive with their own events. */
+export function paymentFacts(payments: readonly Json[]): SaleFacts {
+  const [first] = payments
+  const id = first === undefined ? null : paymentOf({ payment: recordIn(first, 'payment') })
+  return {
+    payment:
+      first === undefined || id === null ? undefined : { id, money: moneyIn(first, 'amount_paid') },
+    names: payments.flatMap((each) => paymentNames(recordIn(each, 'payment') ?? {})),
+  }
+}
+
+/** The payment intent and charge that an object names. */
+export function paymentNames(object: Json): Name[] {
+  return names({ payment_intent: idIn(object, 'payment_intent'), charge: idIn(object, 'charge') })
+}
