@@ -1,4 +1,4 @@
-/** Every case in ../shared/cases, over HTTP, on each target that it names, with variations. */
+/** Every case in ../shared/cases and cases-credits, over HTTP, on each target that it names, with variations. */
 import {
   defineWorkflow,
   handle,
@@ -23,6 +23,7 @@ const orgOf = ({ metadata }: { metadata: Record<string, string | undefined> }) =
   metadata['org'] && `org:${metadata['org']}`
 
 const targets: Record<string, (settings: NonNullable<Case['settings']>) => object> = {
+  catalogue: ({ billing }) => ({ billing }),
   purchase: () => partsOf(readme).options,
   billing: (settings) => ({
     billing: {
@@ -58,20 +59,21 @@ const targets: Record<string, (settings: NonNullable<Case['settings']>) => objec
   sender: () => ({ handlers: [handle('sender', 'order.paid', async () => {})] }),
 }
 
-const cases = readCases()
+const cases = [...readCases(), ...readCases('cases-credits')]
 const runs = cases.flatMap((each) => {
-  const { name, on, settings = {} } = each
+  const { name, on } = each
   return [...on, ...(on.includes('subscription') ? ['billing'] : [])].flatMap((target) =>
     Object.entries(variations)
       .slice(0, target === 'sender' ? 1 : undefined)
       .filter(([, { fits }]) => fits?.(each, target) ?? true)
-      .map(([variation]) => [name, target, variation, settings] as const),
+      .map(([variation]) => [name, target, variation, each] as const),
   )
 })
 
-test('finds the cases', () => expect(cases.length).toBeGreaterThanOrEqual(26))
+test('finds the cases', () => expect(cases.length).toBeGreaterThanOrEqual(37))
 
-test.each(runs)('%s on %s, %s', async (name, target, variation, settings) => {
+test.each(runs)('%s on %s, %s', async (_, target, variation, each) => {
+  const { settings = {} } = each
   await using api = await startCaseStripe()
   const source = target === 'sender' ? 'sender' : 'stripe'
   const sources: HookledgerOptions['sources'] = {
@@ -100,7 +102,7 @@ test.each(runs)('%s on %s, %s', async (name, target, variation, settings) => {
   const receive = createNodeHandler({ ...hookledger, source })
   await using server = await listen((request, response) => void receive(request, response))
   await playCase(
-    name,
+    each,
     {
       webhookUrl: server.url,
       pool,
@@ -111,6 +113,7 @@ test.each(runs)('%s on %s, %s', async (name, target, variation, settings) => {
           how: 'manual',
           actor: 'test',
         }),
+      spend: (request) => hookledger.billing.spend(request),
       link: (link) =>
         hookledger.linkCustomer(pool, { ...link, source, reason: 'test', actor: 'test' }),
     },

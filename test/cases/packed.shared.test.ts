@@ -1,25 +1,26 @@
-/** The README's example, installed from the packed package into an empty project, on every `purchase` case. */
+/** The packed package, installed into an empty project, on the Stripe cases over HTTP. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { isQuiet } from '../../src/dev/drill/oracle/judge.ts'
-import { installPacked, pinned, userEnvironment } from '../support/packed.ts'
+import { installPacked, pinned, userEnvironment, type Project } from '../support/packed.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { listen, startCaseStripe } from './case-stripe.ts'
 import { playCase, readCases, signingSecret } from './play-case.ts'
 
 const cli = 'node_modules/.bin/hookledger'
-const cleanups: (() => Promise<unknown>)[] = []
-let target: Parameters<typeof playCase>[1]
-let config: string
+let project: Project
 
 beforeAll(async () => {
-  const project = await installPacked([pinned('pg'), pinned('stripe')])
+  project = await installPacked([pinned('pg'), pinned('stripe')])
+}, 240_000)
+
+afterAll(() => project.remove())
+
+/** Runs `hookledger start` with the project's configuration, on a new database. */
+async function start() {
   const database = await createTestDatabase()
   const stripe = await startCaseStripe()
-  cleanups.push(project.remove, database.drop, stripe[Symbol.asyncDispose])
-  project.copy('examples/catalogue')
-  config = project.read('hookledger.config.ts')
   const free = await listen(() => {})
   const env = {
     DATABASE_URL: database.url,
@@ -37,26 +38,67 @@ beforeAll(async () => {
     stdio: ['ignore', 'ignore', 'inherit'],
   })
   const closed = once(server, 'close')
-  cleanups.push(async () => server.kill() && closed)
-  await vi.waitFor(async () => expect((await fetch(`${free.url}/readyz`)).status).toBe(200), 60_000)
+  const stop = async () => {
+    if (server.kill()) await closed
+    await stripe[Symbol.asyncDispose]()
+    await database.drop()
+  }
+  await vi
+    .waitFor(async () => expect((await fetch(`${free.url}/readyz`)).status).toBe(200), 60_000)
+    .catch((error) => stop().then(() => Promise.reject(error)))
   const pool = database.pool()
-  target = {
+  return {
     webhookUrl: `${free.url}/webhooks/stripe`,
     pool,
     stripe,
     settle: () => vi.waitUntil(() => isQuiet(pool, 'hookledger'), 60_000),
-    // A case allows a reconciliation run, but the example must not depend on one.
+    // A case allows a reconciliation run, but the result must not depend on one.
     reconcile: async () => {},
+    link: ({ customer, subject }) =>
+      project.run([cli, 'subject', 'link', customer, subject, '--reason', 'test'], env),
+    spend: async (request) =>
+      JSON.parse(await project.run([process.execPath, 'spend.js', JSON.stringify(request)], env)),
+    [Symbol.asyncDispose]: stop,
   }
-}, 240_000)
+}
 
-afterAll(async () => {
-  for (const cleanup of cleanups.reverse()) await cleanup()
+describe("the README's example", () => {
+  let target: Awaited<ReturnType<typeof start>>
+
+  beforeAll(async () => {
+    project.copy('examples/catalogue')
+    target = await start()
+    return target[Symbol.asyncDispose]
+  }, 120_000)
+
+  test('has at most 20 lines', () =>
+    expect(project.read('hookledger.config.ts').trim().split('\n').length).toBeLessThanOrEqual(20))
+
+  test.each(readCases().filter(({ on }) => on.includes('purchase')))('passes $name', (each) =>
+    playCase(each, target),
+  )
 })
 
-test('has at most 20 lines', () => expect(config.trim().split('\n').length).toBeLessThanOrEqual(20))
-
-test.each(readCases().flatMap(({ name, on }) => (on.includes('purchase') ? name : [])))(
-  'passes %s',
-  (name) => playCase(name, target),
-)
+test.each(readCases('cases-credits'))('its own catalogue passes $name', async (each) => {
+  const { billing, source } = each.settings!
+  project.write(
+    'hookledger.config.ts',
+    `import { createHookledger, stripe } from 'hookledger'
+    const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env
+    const source = { signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }
+    export const hookledger = createHookledger({
+      environment: 'test',
+      sources: { stripe: stripe({ ...source, ...${JSON.stringify(source ?? {})} }) },
+      billing: ${JSON.stringify(billing)},
+    })`,
+  )
+  project.write('app.js', project.read('hookledger.config.ts'))
+  project.write(
+    'spend.js',
+    `import { hookledger } from './app.js'
+    console.log(JSON.stringify(await hookledger.billing.spend(JSON.parse(process.argv[2]))))
+    await hookledger.stop()`,
+  )
+  await using target = await start()
+  await playCase(each, target)
+})

@@ -1,4 +1,4 @@
-/** Plays a case from ../shared/cases against a running target. The format is in that folder's README. */
+/** Plays a Stripe case from ../shared against a running target. The format is in its folder's README. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type pg from 'pg'
@@ -8,11 +8,15 @@ import type { startCaseStripe } from './case-stripe.ts'
 
 type Fields = Record<string, unknown>
 
+type Range = number | [least: number, most: number]
+
 interface Step {
   stripe?: Fields[]
   events?: { type: string; of: string; delivered?: boolean }[]
   notFound?: Record<string, string>
   link?: { customer: string; subject: string }
+  spend?: { subject: string; credit: string; amount: number }
+  waitUntil?: number
   messages?: {
     headers: string
     id: string
@@ -37,14 +41,17 @@ export interface Variation {
 
 export interface Case {
   name: string
+  folder: string
   on: string[]
-  settings?: { source?: object; subscription?: object }
+  settings?: { source?: object; subscription?: object; billing?: object }
   envelope?: Fields
   steps: Step[]
   expected: {
     access?: Record<string, Record<string, number>>
     until?: number
     credits?: Record<string, number>
+    balances?: Record<string, Record<string, Range>>
+    upcoming?: Record<string, Record<string, Range>>
     handled?: number
     noFinding?: true | string
     orFinding?: true
@@ -60,46 +67,86 @@ interface Target {
   settle(): Promise<unknown>
   reconcile(): Promise<unknown>
   link?(link: NonNullable<Step['link']>): Promise<unknown>
+  spend?(spend: NonNullable<Step['spend']> & { key: string }): Promise<{ ok: boolean }>
 }
 
 export const signingSecret = 'whsec_cases_0123456789abcdef'
 
-/** Reads all cases, with moments such as `now-3d` as Unix seconds. */
-export function readCases(agoSeconds = 0): Case[] {
-  const directory = join(import.meta.dirname, '../../../shared/cases')
-  const now = Math.floor(Date.now() / 1000) - agoSeconds
-  const seconds: Record<string, number> = { s: 1, m: 60, h: 3600, d: 86_400 }
-  const revive = (_: string, value: unknown) => {
-    const match = typeof value === 'string' && /^now(?:([+-]\d+)([smhd]))?$/.exec(value)
-    return match ? now + Number(match[1] ?? 0) * seconds[match[2] ?? 's']! : value
+const seconds: Record<string, number> = { s: 1, h: 3600, d: 86_400 }
+
+/** A moment such as `now-15d+1m`. The unit `m` is a calendar month, and in `cases` a minute. */
+function momentOf(text: string, now: number, folder: string): number {
+  let time = now
+  for (const [, count, unit] of text.matchAll(/([+-]\d+)([smhd])/g)) {
+    if (unit !== 'm' || folder === 'cases') {
+      time += Number(count) * (seconds[unit] ?? 60)
+      continue
+    }
+    const date = new Date(time * 1000)
+    const day = date.getUTCDate()
+    date.setUTCMonth(date.getUTCMonth() + Number(count))
+    if (date.getUTCDate() !== day) date.setUTCDate(0)
+    time = date.getTime() / 1000
   }
+  return time
+}
+
+/** Reads all cases, with their moments as Unix seconds. In `cases-credits`, `now` is ten minutes ago. */
+export function readCases(folder = 'cases', isLate = false): Case[] {
+  const directory = join(import.meta.dirname, '../../../shared', folder)
+  const now = Math.floor(Date.now() / 1000) - (isLate || folder !== 'cases' ? 600 : 0)
+  const revive = (_: string, value: unknown) =>
+    typeof value === 'string' && /^now(?:[+-]\d+[smhd])*$/.test(value)
+      ? momentOf(value, now, folder)
+      : value
   return readdirSync(directory)
     .filter((file) => file.endsWith('.json'))
     .map((file) => ({
       ...(JSON.parse(readFileSync(join(directory, file), 'utf8'), revive) as Case),
       name: file.slice(0, -5),
+      folder,
     }))
 }
 
 /** Findings that were open before the case started do not count, so cases can share a target. */
-export async function playCase(name: string, target: Target, variation: Variation = {}) {
-  const { steps, envelope, expected } = readCases(variation.delivered ? 600 : 0).find(
+export async function playCase(
+  { name, folder }: Pick<Case, 'name' | 'folder'>,
+  target: Target,
+  variation: Variation = {},
+) {
+  const { steps, envelope, expected } = readCases(folder, variation.delivered !== undefined).find(
     (each) => each.name === name,
   )!
   const rows = async (text: string, ...values: unknown[]) =>
     (await target.pool.query<Fields>(text, values)).rows
   const started = (await rows('select now()::text'))[0]!['now']
   const held: string[] = []
-  for (const step of steps) await playStep(step, envelope, target, variation, held)
-  const late = variation.delivered?.(held) ?? []
-  for (const body of late) {
-    await post(target, body, signStripe(body, signingSecret))
-    await target.settle()
-  }
-  if (expected.afterReconciliation || late.length < held.length) {
+  const deliverHeld = async (reconciles = false) => {
+    const all = held.splice(0)
+    const late = variation.delivered?.(all) ?? []
+    for (const body of late) {
+      await post(target, body, signStripe(body, signingSecret))
+      await target.settle()
+    }
+    if (!reconciles && late.length === all.length) return
     await target.reconcile()
     await target.settle()
   }
+  for (const [index, step] of steps.entries()) {
+    if (step.spend) {
+      await deliverHeld()
+      expect(await target.spend!({ ...step.spend, key: `step-${index}` })).toMatchObject({
+        ok: true,
+      })
+    }
+    if (step.waitUntil !== undefined)
+      await rows(
+        'select hookledger.advance_billing_clock($1)',
+        Math.max(0, step.waitUntil * 1000 - Date.now()),
+      )
+    await playStep(step, envelope, target, variation, held)
+  }
+  await deliverHeld(expected.afterReconciliation)
   const findings = await rows(
     `select kind, evidence from hookledger.findings where state = 'open' and first_seen_at >= $1`,
     started,
@@ -116,7 +163,8 @@ export async function playCase(name: string, target: Target, variation: Variatio
     findings.filter(({ kind }) => noFinding === true || noFinding === kind),
     story,
   ).toEqual([])
-  if (expected.orFinding && findings.length > 0) return
+  // The facts of the credit cases allow the right result, so a finding will not do for them.
+  if (expected.orFinding && findings.length > 0 && folder === 'cases') return
   if (handled !== undefined) expect(count('processed'), story).toBe(handled)
   for (const [subject, access] of Object.entries(expected.access ?? {})) {
     const held = await rows(
@@ -133,6 +181,18 @@ export async function playCase(name: string, target: Target, variation: Variatio
     expect(await rows('select credits::int from saas.credits where org = $1', org), story).toEqual([
       { credits },
     ])
+  for (const [column, wanted] of [
+    ['balance', expected.balances],
+    ['upcoming', expected.upcoming],
+  ] as const)
+    for (const [subject, credits] of Object.entries(wanted ?? {}))
+      for (const [credit, range] of Object.entries(credits)) {
+        const text = 'select * from hookledger.credit_balances where subject = $1 and credit = $2'
+        const amount = Number((await rows(text, subject, credit))[0]?.[column] ?? 0)
+        const [least, most = least] = [range].flat()
+        expect(amount, `${column}\n${story}`).toBeGreaterThanOrEqual(least)
+        expect(amount, `${column}\n${story}`).toBeLessThanOrEqual(most)
+      }
 }
 
 async function post({ webhookUrl }: Target, body: string, headers: object) {

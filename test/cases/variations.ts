@@ -17,12 +17,17 @@ function older(object: Fields): Fields {
     const data = items.data.map((item) => ({ ...item, ...periodless }))
     return { ...rest, current_period_start, current_period_end, items: { ...items, data } }
   }
+  if (object['object'] === 'credit_note') return { ...object, refunds: undefined, refund: null }
   if (lines === undefined || parent === undefined) return object
-  const { subscription, metadata } = parent.subscription_details
-  const data = lines.data.map(({ pricing, ...line }) => {
+  const { subscription = null, metadata } = parent?.subscription_details ?? {}
+  const data = lines.data.map(({ pricing, parent: own, ...line }) => {
     const { price: id, product } = (pricing as { price_details: Fields }).price_details
-    const recurring = { type: 'recurring', recurring: { interval: 'month' } }
-    return { ...line, price: { id, product, lookup_key: String(id).slice(6), ...recurring } }
+    const recurring = {
+      interval: String(id).endsWith('yearly') ? 'year' : 'month',
+      usage_type: String(id).endsWith('overage') ? 'metered' : 'licensed',
+    }
+    const price = { id, product, lookup_key: String(id).slice(6), type: 'recurring', recurring }
+    return { ...line, ...((own as Fields)?.['subscription_item_details'] as Fields), price }
   })
   const payment_intent = String(object['id']).replace('in_', 'pi_')
   const subscription_details = { metadata }
