@@ -1,0 +1,89 @@
+/** Our requests, and the simulated Stripe's responses and events, have the types of the SDK. */
+import { expect, test } from 'vitest'
+import { catalogueProblems } from '../../../../src/app/billing/check-ids.ts'
+import { removedIn, writeEndpoints } from '../../../../src/dev/testing/stripe/double/api-writes.ts'
+import { importBilling } from '../../../../src/import/billing/import.ts'
+import { syncBilling } from '../../../../src/import/billing/sync.ts'
+import { useStore, type Store } from '../../../billing/store.ts'
+import { routeOf } from '../../../support/stripe-types/sdk-routes.ts'
+import { mismatches, recordTraffic } from '../../../support/stripe-types/traffic.ts'
+
+const open = useStore()
+const request = { subject: 'ada', successUrl: 'https://example.com/thanks' }
+const apply = { reason: 'test', actor: 'test' }
+
+/** To check a new call or verb, add a scene that uses it. Its events are delivered afterwards. */
+const scenes: Record<string, (store: Store) => unknown> = {
+  async 'checkout, confirm and portal'({ billing, stripe }) {
+    const params = { automatic_tax: { enabled: true }, tax_id_collection: { enabled: true } }
+    for (const product of ['pack', 'solo']) {
+      const { id } = await billing.checkout({ ...request, product, params })
+      stripe.completeSession(id)
+      await billing.confirm({ id, subject: 'ada' })
+    }
+    await billing.portal({ subject: 'ada', returnUrl: request.successUrl })
+  },
+  'refunds, disputes and delayed payments'(store) {
+    const { stripe } = store
+    stripe.failRefund(stripe.refund(store.buy('pack', { invoiceCreation: true })).id)
+    stripe.closeDispute(stripe.openDispute(store.buy('pack')).id, 'lost')
+    stripe.asyncPaymentSucceeded(store.buy('pack', {}, { outcome: 'unpaid' }).id)
+    stripe.asyncPaymentFailed(store.buy('solo', {}, { outcome: 'unpaid' }).id)
+    stripe.captureSession(store.buy('pack', { manualCapture: true }).id)
+  },
+  'a subscription with changes, a credit note and a failed renewal'(store) {
+    const { stripe } = store
+    stripe.createPrice({ id: 'price_calls', unitAmount: 2, interval: 'month', metered: true })
+    const { id } = store.subscribe('solo', { trialDays: 3, more: [{ price: 'price_calls' }] })
+    const invoice = stripe.renewSubscription(id).latest_invoice as string
+    stripe.createCreditNote({ invoice, amount: 900, refund: 300, balance: 300 })
+    stripe.changeSubscription(id, { price: 'price_team', proration: 'next', elapsed: 0.5 })
+    stripe.invoicePendingItems(id)
+    stripe.renewSubscription(id, { outcome: 'failed' })
+    stripe.pauseSubscription(store.subscribe('team').id)
+  },
+  async 'doctor, import, sync and reconciliation'(store) {
+    await catalogueProblems(store.parts.config)
+    await importBilling(store.parts, { apply })
+    await syncBilling(store.parts, {})
+    await store.reconcile()
+  },
+}
+
+test('requests, responses and events match the SDK', async () => {
+  const store = await open({ source: { account: 'acct_simulated' } })
+  const traffic = recordTraffic(store.url)
+  for (const scene of Object.values(scenes)) {
+    await scene(store)
+    await store.deliver()
+  }
+  expect(mismatches(traffic, store.stripe.all('event'))).toEqual([])
+  const routes = new Set(traffic.map(({ method, path }) => routeOf(method, path)!.name))
+  expect(routes.size).toBeGreaterThanOrEqual(20)
+}, 120_000)
+
+test('the simulator accepts only parameters that the SDK has', () => {
+  const unknown = writeEndpoints.flatMap(({ method, path, parameters }) => {
+    const { params } = routeOf(method, path)!
+    return parameters
+      .filter((name) => !(name in removedIn) && params.getProperty(name) === undefined)
+      .map((name) => `${path} ${name}`)
+  })
+  expect(unknown).toEqual([])
+})
+
+test.each([
+  [{ path: '/v1/receipts' }, 'is no route'],
+  [{ form: 'colour=red' }, 'params.colour is unknown'],
+  [{ form: 'limit=many' }, 'params.limit is "many"'],
+  [{ form: 'status=settled' }, 'params.status is "settled"'],
+  [{ form: 'expand[0]=data.total' }, 'cannot expand data.total'],
+  [
+    { response: { object: 'list', url: '', data: [{}], has_more: false } },
+    'data[].total is missing',
+  ],
+])('the check reports %j', (change, problem) => {
+  expect(mismatches([{ method: 'GET', path: '/v1/invoices', ...change }])).toContainEqual(
+    expect.stringContaining(problem),
+  )
+})
