@@ -35,6 +35,8 @@ export interface Command {
   /** The app's order that this one replaces. */
   readonly replaces?: string | undefined
   readonly subject?: string | undefined
+  /** `--grant-credits`. */
+  readonly grantsCredits?: boolean | undefined
 }
 
 /** The command behind an event. A delivery cannot carry one. */

@@ -89,3 +89,66 @@ test('reconcile fulfills a lost sale itself when no worker runs', async () => {
   expect(await cli(store, 'reconcile')).toMatchObject({ code: 0 })
   expect(await store.holdings()).toEqual({ pro: 1 })
 })
+
+test('sync lists sales that lack a credit, and only --grant-credits grants it, once', async () => {
+  const pack = { ...products.pack, credits: { token: 500 } }
+  const store = await open({ billing: { products: { ...products, pack } } })
+  store.clockMs -= 86_400_000
+  store.buy('pack', { metadata: { hookledger: 'app:imported' } })
+  store.take()
+  store.clockMs += 86_400_000
+  const sale = store.buy('pack')
+  store.stripe.refund({ ...sale, amount: 200 })
+  store.stripe.refund(store.buy('pack', { metadata: { hookledger: 'app:refunded' } }))
+  await store.deliver()
+  await importBilling(store.parts, { apply })
+  await store.deploy()
+
+  for (const flags of [[], ['--apply']]) {
+    const { code, stdout } = await cli(store, 'billing', 'sync', ...flags)
+    expect(code).toBe(3)
+    expect(stdout).toContain(`less refunds (1):\n  ${sale.order} (ada): 500 tokens`)
+  }
+  expect(await cli(store, 'billing', 'sync', '--grant-credits')).toMatchObject({ code: 0 })
+  expect(await store.holdings()).toEqual({})
+  store.hooks.length = 0
+  const grant = () => syncBilling(store.parts, { apply, grantCredits: true })
+  await Promise.all([grant(), grant()])
+  expect(await store.settled()).toEqual({ tokens: 400 })
+  expect(store.hooks).toEqual([])
+  for (const other of ['imported', 'refunded']) expect(await store.holdings(other)).toEqual({})
+  expect(await cli(store, 'billing', 'sync', '--apply')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('nothing to change'),
+  })
+
+  // Only the newest configuration ignores unhandled events, and that was the command line's.
+  await store.deploy({ billing: { grace: { days: 1 } } })
+  store.stripe.refund({ ...sale, amount: 300 })
+  expect(await store.settled()).toEqual({ tokens: 250 })
+  const items = [{ product: 'pack', quantity: 1 }]
+  expect(store.hooks).toMatchObject([{ hook: 'refunded', items }])
+  expect((await store.billing.overview('ada')).purchases).toMatchObject([{ items }])
+  await store.reconcile()
+  expect(await store.findings()).toEqual([])
+  expect(await store.failedChecks()).toEqual([])
+})
+
+test('--grant-credits follows a plan change within the period', async () => {
+  const bare = (product) => ({ ...product, credits: {} })
+  const store = await open({
+    billing: { products: { ...products, solo: bare(products.solo), team: bare(products.team) } },
+  })
+  const change = (subject) => {
+    const { id } = store.subscribe('team', { metadata: { hookledger: `app:${subject}` } })
+    store.stripe.changeSubscription(id, { price: 'price_solo', proration: 'invoice', elapsed: 0.5 })
+  }
+  change('ada')
+  await store.deliver()
+  await store.deploy()
+  change('bob')
+  await store.deliver()
+  await syncBilling(store.parts, { apply, grantCredits: true })
+  expect(await store.holdings()).toEqual(await store.holdings('bob'))
+  expect((await store.holdings()).tokens).toBeCloseTo(2500, -1)
+})

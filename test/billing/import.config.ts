@@ -8,5 +8,10 @@ export default createHookledger({
       apiBase: process.env['BILLING_TEST_API_BASE'] ?? 'missing',
     }),
   },
-  billing: { products: { lifetime: { ids: { stripe: 'lifetime' }, entitlements: ['pro'] } } },
+  billing: {
+    products: {
+      lifetime: { ids: { stripe: 'lifetime' }, entitlements: ['pro'] },
+      pack: { ids: { stripe: 'price_pack' }, credits: { tokens: 500 } },
+    },
+  },
 })

@@ -2,12 +2,12 @@
 import { PermanentError } from '../../core/errors.ts'
 import type { Money } from '../../core/money.ts'
 import type { AnyEffectClaim } from '../../workflow/decision.ts'
-import { presentName, productOf, type Catalogue } from '../catalogue.ts'
+import { presentName, productOf, type Catalogue, type CatalogueProduct } from '../catalogue.ts'
 import { lotsOfLine } from '../credits/line-lots.ts'
-import type { Dispute, Refund, SaleFacts } from '../facts.ts'
+import type { Dispute, Line, Refund, SaleFacts } from '../facts.ts'
 import type { Announcement } from '../hooks.ts'
 import type { Hook } from '../options.ts'
-import { isSplit, isTrialLine, type ItemData, type SaleRecord } from './record.ts'
+import { isSplit, isTrialLine, type ItemData, type SaleData, type SaleRecord } from './record.ts'
 
 /** The changes of one decision. */
 export class SaleChanges {
@@ -25,37 +25,11 @@ export class SaleChanges {
   addItems(source: string): void {
     const catalogue = this.#catalogue
     const { sale, items, total, currency } = this.#record
-    const { paidAt, reason, imported } = sale
+    const { reason, imported } = sale
     const fresh = sale.lines.flatMap((line): ItemData[] => {
       const found = productOf(catalogue, source, line)
       if (found === undefined || items.some((item) => item.line === line.id)) return []
-      const { name: product, credits } = found
-      const trial = isTrialLine(sale, line)
-      const isNegative = (line.share ?? 1) < 0
-      const { graceDays } = catalogue
-      // The unused time of a trial was free, so it takes nothing back.
-      const lots =
-        imported || (trial && isNegative)
-          ? []
-          : lotsOfLine({ ...line, product, credits, trial, paidAt, graceDays })
-      if (!lots.every(({ amount }) => Number.isSafeInteger(amount)))
-        throw new PermanentError(`the credits of ${product} × ${line.quantity} are too large`)
-      const quantity = isNegative ? -line.quantity : line.quantity
-      const rates = Object.entries(credits).map(([credit, rule]) => {
-        const { amount, every } =
-          typeof rule === 'number' ? { amount: rule, every: undefined } : rule
-        return [credit, { amount, ...(every && { every }) }] as const
-      })
-      return [
-        {
-          line: line.id,
-          product,
-          quantity,
-          entitlements: line.recurring ? {} : found.entitlements,
-          lots,
-          ...(rates.length > 0 && { rates: Object.fromEntries(rates) }),
-        },
-      ]
+      return [itemOfLine(catalogue, sale, line, found)]
     })
     const reference = items.length === 0 ? '' : String(items.length)
     items.push(...fresh)
@@ -150,5 +124,38 @@ export class SaleChanges {
       throw new PermanentError(
         `a refund in ${currency} cannot be compared with a sale in ${this.#record.currency}`,
       )
+  }
+}
+
+/** What a line grants as this product. */
+export function itemOfLine(
+  { graceDays }: Catalogue,
+  sale: SaleData,
+  line: Line,
+  found: CatalogueProduct,
+): ItemData {
+  const { paidAt, imported } = sale
+  const { name: product, credits } = found
+  const trial = isTrialLine(sale, line)
+  const isNegative = (line.share ?? 1) < 0
+  // The unused time of a trial was free, so it takes nothing back.
+  const lots =
+    imported || (trial && isNegative)
+      ? []
+      : lotsOfLine({ ...line, product, credits, trial, paidAt, graceDays })
+  if (!lots.every(({ amount }) => Number.isSafeInteger(amount)))
+    throw new PermanentError(`the credits of ${product} × ${line.quantity} are too large`)
+  const quantity = isNegative ? -line.quantity : line.quantity
+  const rates = Object.entries(credits).map(([credit, rule]) => {
+    const { amount, every } = typeof rule === 'number' ? { amount: rule, every: undefined } : rule
+    return [credit, { amount, ...(every && { every }) }] as const
+  })
+  return {
+    line: line.id,
+    product,
+    quantity,
+    entitlements: line.recurring ? {} : found.entitlements,
+    lots,
+    ...(rates.length > 0 && { rates: Object.fromEntries(rates) }),
   }
 }

@@ -22,11 +22,13 @@ import { recalled } from '../subscription/memo.ts'
 import { takeOverEffects } from '../take-over.ts'
 import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
+import { missingCredits } from './missing-credits.ts'
 import {
   emptyRecord,
   entitlementsOfSale,
   readRecord,
   standingOfSale,
+  withSupplements,
   type SaleRecord,
 } from './record.ts'
 
@@ -164,6 +166,9 @@ function apply(
   const changes = new SaleChanges(catalogue, record)
   if (grants) changes.addItems(source)
   addReturns(changes, input, payment, isSilent)
+  const supplements =
+    grants && command?.grantsCredits === true ? missingCredits(catalogue, source, record) : []
+  const items = withSupplements([...record.items, ...supplements])
   const hooks =
     subject === undefined || isSilent
       ? []
@@ -175,13 +180,20 @@ function apply(
     to,
     subject,
     payment,
-    reason: isForeign ? foreignReason(catalogue, record) : describeSale(catalogue, source, record),
+    reason: isForeign
+      ? foreignReason(catalogue, record)
+      : describeSale(catalogue, source, { ...record, items }),
     effects: [
       // An invoice can be paid in parts. Naming the sale again would report it as paid twice.
       !isNew && payment !== undefined && isFurtherPayment(input, payment.id)
         ? { type: 'payment', reference: payment.id }
         : { type: 'sale', reference: sale.id, amount: { amount: total, currency }, data: sale },
       ...changes.effects,
+      ...supplements.map((data) => ({
+        type: 'item',
+        reference: `${data.line}+${command?.run}`,
+        data,
+      })),
       ...hooks,
       ...(command?.action === 'sync' ? [{ type: 'sync', reference: command.run }] : []),
       ...takeOverEffects(command, names, sale.subscription === undefined),

@@ -23,6 +23,10 @@ export type ItemData = {
   readonly lots: readonly SaleLot[]
   /** The product's credits when it was sold, for the money checks. */
   readonly rates?: Readonly<Record<string, Pick<Exclude<CreditRule, number>, 'amount' | 'every'>>>
+  /** From `billing sync --grant-credits`: it only adds lots and rates to the line's item. */
+  readonly isSupplement?: boolean
+  /** Set when it is read, if a repair reversed it. */
+  readonly isReversed?: boolean
 }
 
 /** The data of the effect `dispute`. Each change of status adds one, with the next `turn`. */
@@ -70,7 +74,7 @@ export function readRecord(effects: readonly Effect[]): SaleRecord | undefined {
     if ((type === 'refund' || type === 'split') && isSplit(data)) record.splits.set(reference, data)
     if (type === 'item') {
       const item = data as ItemData
-      record.items.push(reversed ? { ...item, lots: [] } : item)
+      record.items.push(reversed ? { ...item, lots: [], isReversed: true } : item)
     } else if (type === 'refund' && data['cumulative'] !== true) {
       record.refunds.set(reference, { amount, payment, failed: reversed })
     } else if (type === 'refund') {
@@ -82,7 +86,26 @@ export function readRecord(effects: readonly Effect[]): SaleRecord | undefined {
         record.disputes.set(dispute.id, dispute)
     }
   }
-  return record
+  return { ...record, items: withSupplements(record.items) }
+}
+
+/** One item per line. */
+export function withSupplements(items: readonly ItemData[]): ItemData[] {
+  const supplements = items.filter(({ isSupplement }) => isSupplement)
+  return items
+    .filter(({ isSupplement }) => !isSupplement)
+    .map((item) =>
+      supplements
+        .filter(({ line }) => line === item.line)
+        .reduce(
+          (all, { lots, rates }) => ({
+            ...all,
+            lots: [...all.lots, ...lots],
+            rates: { ...all.rates, ...rates },
+          }),
+          item,
+        ),
+    )
 }
 
 /** Whether a refund names lines or tax. */

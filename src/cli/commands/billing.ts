@@ -59,8 +59,22 @@ const syncCommand: CommandDef = command(
     name: 'sync',
     description: 'Apply the current catalogue to past sales and running subscriptions',
   },
-  commonArgs,
-  (input) => run(input, 'sync', syncBilling, syncLines),
+  {
+    ...commonArgs,
+    'grant-credits': {
+      type: 'boolean',
+      description: 'Grant credits that past sales lack (default: list those sales and exit 3)',
+    },
+  },
+  (input) => {
+    const grantCredits = input.args['grant-credits']
+    return run(
+      input,
+      'sync',
+      (parts, options) => syncBilling(parts, { ...options, grantCredits }),
+      syncLines,
+    )
+  },
 )
 
 /** The commands about the catalogue. */
@@ -78,7 +92,11 @@ interface Invocation {
 }
 
 function run<
-  Report extends { readonly applied: boolean; readonly unfinished: readonly Unfinished[] },
+  Report extends {
+    readonly applied: boolean
+    readonly unfinished: readonly Unfinished[]
+    readonly missing_credits?: readonly object[]
+  },
 >(
   { args, out, world }: Invocation,
   name: string,
@@ -105,7 +123,8 @@ function run<
           ...(safe.applied ? [] : ['This was a preview. Add --apply to make the changes.']),
         ].join('\n'),
       )
-      return report.applied && report.unfinished.length > 0 ? 3 : 0
+      const { applied, unfinished, missing_credits: missing = [] } = report
+      return (applied && unfinished.length > 0) || missing.length > 0 ? 3 : 0
     } catch (cause) {
       if (!(cause instanceof RecordsError)) throw cause
       const code = cause.trouble === 'refused' ? 'HKL_BILLING_REFUSED' : 'HKL_BILLING_UNAVAILABLE'
@@ -141,13 +160,17 @@ function importLines(report: ImportReport): string[] {
   ]
 }
 
-function syncLines({ checked, changes }: SyncReport): string[] {
+function syncLines({ checked, changes, missing_credits: missing }: SyncReport): string[] {
   const lines = changes.map(
     ({ order, subject, change }) => `${order} (${subject ?? 'no subject'}): ${change}`,
   )
   return [
-    `Checked ${plural(checked, 'order')}${lines.length === 0 ? ': nothing to change' : ''}.`,
+    `Checked ${plural(checked, 'order')}${lines.length + missing.length === 0 ? ': nothing to change' : ''}.`,
     ...section('Changes', lines),
+    ...section(
+      'Sales that lack credits of their product; --grant-credits grants them, less refunds',
+      missing.map(({ order, subject, credits }) => `${order} (${subject}): ${credits}`),
+    ),
   ]
 }
 

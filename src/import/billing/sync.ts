@@ -4,6 +4,7 @@ import type { SaleEvents } from '../../billing/adapter.ts'
 import { productOf, type Catalogue } from '../../billing/catalogue.ts'
 import { findOpening } from '../../billing/openings.ts'
 import { billingOrderId, workflowName, type OrderKind } from '../../billing/routing.ts'
+import { missingCredits } from '../../billing/sale/missing-credits.ts'
 import {
   entitlementsOfSale,
   readRecord,
@@ -18,6 +19,12 @@ import { askerOf, beginCommand, commandEvent, finish, retryWaiting, submit } fro
 import type { CommandOptions, Unfinished } from './commands.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../../app/billing/sellers.ts'
 
+/** The options of {@link syncBilling}. */
+export interface SyncOptions extends CommandOptions {
+  /** Grants the credits that sales lack, instead of listing them. */
+  readonly grantCredits?: boolean | undefined
+}
+
 /** What was changed, or would be. */
 export interface SyncReport {
   readonly applied: boolean
@@ -26,6 +33,12 @@ export interface SyncReport {
     readonly order: string
     readonly subject: string | null
     readonly change: string
+  }[]
+  /** Sales that lack a credit of their product. It may have been forgotten, or be meant for new sales only. */
+  readonly missing_credits: {
+    readonly order: string
+    readonly subject: string | null
+    readonly credits: string
   }[]
   readonly unfinished: Unfinished[]
 }
@@ -36,6 +49,7 @@ interface Planned {
   /** The kind of record to fetch. Without it, the order's waiting events are retried. */
   readonly record?: string
   readonly waiting?: readonly string[]
+  readonly grantsCredits?: boolean
 }
 
 interface ListedOrder {
@@ -46,10 +60,7 @@ interface ListedOrder {
 }
 
 /** Grants lines that were unknown, restates entitlements and refreshes subscriptions. It never resizes a lot. */
-export async function syncBilling(
-  parts: BillingParts,
-  options: CommandOptions,
-): Promise<SyncReport> {
+export async function syncBilling(parts: BillingParts, options: SyncOptions): Promise<SyncReport> {
   const { catalogue } = billingOf(parts.config)
   const sellers = sellersOf(parts.config, options.source)
   await beginCommand(parts, 'sync', options)
@@ -57,13 +68,21 @@ export async function syncBilling(
     applied: options.apply !== undefined,
     checked: 0,
     changes: [],
+    missing_credits: [],
     unfinished: [],
   }
   const keys: bigint[] = []
   for (const seller of sellers) {
     for (const kind of ['subscription', 'sale'] as const) {
       for await (const page of ordersOf(parts, seller, kind)) {
-        const planned = page.flatMap((each) => plan(catalogue, seller, kind, each) ?? [])
+        const planned = page.flatMap((each) => {
+          const { id: order, subject } = each.order
+          const credits = creditsOwed(catalogue, seller.name, each.order)
+          if (options.grantCredits === true)
+            return plan(catalogue, seller, kind, each, credits) ?? []
+          if (credits !== '') report.missing_credits.push({ order, subject, credits })
+          return plan(catalogue, seller, kind, each, '') ?? []
+        })
         report.changes.push(
           ...planned.map(({ order, change }) => ({
             order: order.id,
@@ -118,6 +137,7 @@ function plan(
   seller: Seller,
   kind: OrderKind,
   { order, isCurrent, waiting }: ListedOrder,
+  credits: string,
 ): Planned | undefined {
   if (waiting.length > 0) return { order, waiting, change: 'retry finding its subject' }
   if (kind === 'subscription') {
@@ -130,8 +150,29 @@ function plan(
   }
   const record = readRecord(viewEffects(order.effects, []))
   if (record === undefined) return undefined
-  const change = saleChanges(catalogue, seller.name, order, record).join(', ')
-  return change === '' ? undefined : { order, change, record: record.sale.record }
+  const grantsCredits = credits !== ''
+  const change = [
+    ...saleChanges(catalogue, seller.name, order, record),
+    ...(grantsCredits ? [`add ${credits}`] : []),
+  ].join(', ')
+  return change === '' ? undefined : { order, change, record: record.sale.record, grantsCredits }
+}
+
+/** Such as `500 tokens`, before refunds. Empty if none is missing that would not have expired. */
+function creditsOwed(
+  catalogue: Catalogue,
+  source: string,
+  { effects, subject }: OrderLedger,
+): string {
+  const record = readRecord(viewEffects(effects, []))
+  if (record === undefined || subject === null) return ''
+  const sums = new Map<string, number>()
+  for (const { credit, amount, expiresAt } of missingCredits(catalogue, source, record).flatMap(
+    ({ lots }) => lots,
+  ))
+    if (expiresAt === undefined || Date.parse(expiresAt) > Date.now())
+      sums.set(credit, (sums.get(credit) ?? 0) + amount)
+  return [...sums].map(([credit, amount]) => `${amount} ${credit}`).join(' and ')
 }
 
 function saleChanges(
@@ -175,7 +216,7 @@ async function apply(
   const groups: readonly Pick<SaleEvents, 'types' | 'route'>[] =
     kind === 'sale' ? adapter.sales : [adapter.subscriptions]
   const events: MadeEvent[] = []
-  for (const { order, record, waiting = [] } of planned) {
+  for (const { order, record, waiting = [], grantsCredits } of planned) {
     if (record === undefined) {
       await retryWaiting(parts, order.id, waiting.map(BigInt))
       continue
@@ -183,7 +224,8 @@ async function apply(
     const id = order.id.slice(billingOrderId(provider, kind, '').length)
     const found = await asker.fetch({ kind: record, id, account })
     const opening = found && findOpening(groups, seller, records.eventsOf(found))
-    if (opening) events.push(commandEvent(opening, { action: 'sync', run: randomUUID() }))
+    if (opening)
+      events.push(commandEvent(opening, { action: 'sync', run: randomUUID(), grantsCredits }))
     else
       unfinished.push({
         id: order.id,
