@@ -38,6 +38,14 @@ export interface ActReport {
   /** A new key, where the destination would answer the old one with what it stored. */
   readonly keyGeneration: number
   readonly attempts: number
+  /** Set if a repeated retry was skipped, so that nothing was changed or recorded. */
+  readonly isUnchanged?: true
+}
+
+/** Options of a retry. */
+export interface RetryOptions {
+  /** Does nothing if the operation is uncertain and already due, as after a double click. */
+  readonly skipRepeat?: boolean
 }
 
 interface Standing {
@@ -48,6 +56,7 @@ interface Standing {
   readonly key_generation: number
   readonly attempts: number
   readonly key_age_ms: number | null
+  readonly is_due: boolean | null
 }
 
 /** How the operation's row changes. */
@@ -69,8 +78,10 @@ export function retryOperation(
   context: ActsContext,
   operationId: string,
   by: ActReason,
+  { skipRepeat = false }: RetryOptions = {},
 ): Promise<ActReport> {
   return act(context, operationId, 'outbox retry', by, (standing, destination) => {
+    if (skipRepeat && standing.state === 'uncertain' && standing.is_due === true) return null
     const traits = traitsOf(destination)
     if (standing.state === 'dead') {
       const { idempotency, replaysFailures } = traits.contract
@@ -153,7 +164,7 @@ async function act(
   operationId: string,
   name: string,
   by: ActReason,
-  decide: (standing: Standing, destination: Destination) => Change,
+  decide: (standing: Standing, destination: Destination) => Change | null,
   details: Readonly<Record<string, string>> = {},
 ): Promise<ActReport> {
   const { db, lockTimeoutMs } = context
@@ -164,23 +175,29 @@ async function act(
       if (!isLeft) await lockFigures(db.schema, tx, destinationName)
       const standing = await lockOperation(db.schema, tx, operationId, isLeft)
       const change = decide(standing, configured(context, destinationName, name))
-      const generation = standing.key_generation + (change.newGeneration ? 1 : 0)
+      const report: ActReport = {
+        operationId,
+        destination: destinationName,
+        orderId: standing.order_id,
+        from: standing.state as ActReport['from'],
+        to: change?.to ?? 'uncertain',
+        keyGeneration: standing.key_generation + (change?.newGeneration ? 1 : 0),
+        attempts: standing.attempts,
+      }
+      if (change === null) return { ...report, isUnchanged: true }
       await writeChange(context, tx, standing, change)
       await recordAction(db.schema, tx, {
         action: name,
         target: `operation:${operationId}`,
         by,
-        details: { ...details, from: standing.state, to: change.to, key_generation: generation },
+        details: {
+          ...details,
+          from: report.from,
+          to: report.to,
+          key_generation: report.keyGeneration,
+        },
       })
-      return {
-        operationId,
-        destination: destinationName,
-        orderId: standing.order_id,
-        from: standing.state as ActReport['from'],
-        to: change.to,
-        keyGeneration: generation,
-        attempts: standing.attempts,
-      }
+      return report
     },
     { setup: dispatchSetup(lockTimeoutMs) },
   )
@@ -228,6 +245,7 @@ async function lockOperation(
   const [row] = await tx.query<Standing & { is_free: boolean }>({
     text: `select operation_id::text as operation_id, destination, order_id, state, key_generation, attempts,
         (state = 'pending' or (state = 'sending' and leased_until < statement_timestamp())) as is_free,
+        next_attempt_at <= statement_timestamp() as is_due,
         extract(epoch from statement_timestamp() - first_attempt_at)::double precision * 1000 as key_age_ms
       from ${s}outbox_operations where operation_id = $1::uuid for no key update`,
     values: [operationId],

@@ -10,6 +10,7 @@ import {
   type ActReason,
   type ActReport,
   type Resolution,
+  type RetryOptions,
 } from './acts.ts'
 import type { Destinations } from './outbox-port.ts'
 import type { Database } from '../postgres/executor.ts'
@@ -28,7 +29,7 @@ export interface OutboxParts {
 
 /** What a person decides about an operation. */
 export interface OutboxActs {
-  retry(operationId: string, by: ActReason): Promise<ActReport>
+  retry(operationId: string, by: ActReason, options?: RetryOptions): Promise<ActReport>
   resolve(operationId: string, resolution: Resolution, by: ActReason): Promise<ActReport>
   discard(operationId: string, by: ActReason): Promise<ActReport>
 }
@@ -37,7 +38,7 @@ export interface OutboxActs {
 export function outboxActs(parts: OutboxParts): OutboxActs {
   const context = { ...parts, lockTimeoutMs: parts.limits.lockTimeoutMs }
   return {
-    retry: (id, by) => retryOperation(context, id, by),
+    retry: (id, by, options) => retryOperation(context, id, by, options),
     resolve: (id, resolution, by) => resolveOperation(context, id, resolution, by),
     discard: (id, by) => discardOperation(context, id, by),
   }

@@ -8,8 +8,8 @@ import type { Database, Executor } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
 import { repairsOf } from '../../repair/findings/create-repairs.ts'
 import { replayKeys, type ReplayableState, type ReplayedKeys } from '../../repair/replay/replay.ts'
+import { actsOver } from '../outbox/controls.ts'
 import type { AdminContext } from '../shared/config.ts'
-import { actsOver, lockOperation, Unchanged } from '../shared/single-acts.ts'
 import type { BulkTarget, BulkWork } from './actions.ts'
 import { guarded } from './guarded-database.ts'
 
@@ -25,6 +25,9 @@ export interface RunningBulk {
 export interface BulkItem extends BulkTarget {
   readonly number: number
 }
+
+/** The target is already as requested, or has changed state. Nothing was done or recorded. */
+export class Unchanged extends Error {}
 
 /** Somebody else has answered it, or the act was canceled: nothing was done. */
 export class Overtaken extends Error {}
@@ -228,4 +231,22 @@ async function repair(
 
 function idOf(target: string): string {
   return target.slice(target.indexOf(':') + 1)
+}
+
+/** Locks in the same order as the action itself: the destination, then the operation. */
+async function lockOperation(
+  s: string,
+  tx: Executor,
+  operationId: string,
+): Promise<{ readonly state: string } | undefined> {
+  await tx.query({
+    text: `select 1 from ${s}outbox_destinations where destination =
+        (select destination from ${s}outbox_operations where operation_id = $1::uuid) for no key update`,
+    values: [operationId],
+  })
+  const [row] = await tx.query<{ state: string }>({
+    text: `select state from ${s}outbox_operations where operation_id = $1::uuid for no key update`,
+    values: [operationId],
+  })
+  return row
 }

@@ -10,12 +10,12 @@ import type { Database } from '../../postgres/executor.ts'
 import { classify, describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { createLoop, type Loop } from '../../runtime/loop.ts'
 import type { AdminContext } from '../shared/config.ts'
-import { Unchanged } from '../shared/single-acts.ts'
 import type { BulkWork } from './actions.ts'
 import {
   answerAlone,
   doItem,
   Overtaken,
+  Unchanged,
   type BulkItem,
   type ItemAnswer,
   type RunningBulk,

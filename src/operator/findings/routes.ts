@@ -4,6 +4,7 @@
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
 import { applyPlanned, planRepair } from '../../repair/findings/repair-plans.ts'
 import { text, time, type View } from '../shared/columns.ts'
 import {
@@ -16,7 +17,6 @@ import {
   timeInput,
 } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { assignOnce, dismissOnce } from '../shared/single-acts.ts'
 import { requireFinding } from './findings.ts'
 import { findingList, runList } from './list.ts'
 import { checkpointView, readCheckpoints } from './reconciliation.ts'
@@ -61,8 +61,10 @@ export const findingRoutes: readonly ApiRoute[] = [
       answer: findingAct,
     },
     handle: async (context, { params: { finding_id: id }, body }) => {
-      const done = await assignOnce(context.db, id, body.owner, by(context, body))
-      return actionResult(context.db, id, done !== null)
+      const done = await assignFinding(context.db, id, body.owner, by(context, body), {
+        skipRepeat: true,
+      })
+      return actionResult(context.db, id, !done.isUnchanged)
     },
   }),
   defineRoute({
@@ -76,8 +78,10 @@ export const findingRoutes: readonly ApiRoute[] = [
       answer: findingAct,
     },
     handle: async (context, { params: { finding_id: id }, body }) => {
-      const done = await dismissOnce(context.db, id, new Date(body.until), by(context, body))
-      return actionResult(context.db, id, done !== null)
+      const done = await dismissFinding(context.db, id, new Date(body.until), by(context, body), {
+        skipRepeat: true,
+      })
+      return actionResult(context.db, id, !done.isUnchanged)
     },
   }),
   defineRoute({

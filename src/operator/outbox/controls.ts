@@ -2,11 +2,13 @@
 import { randomUUID } from 'node:crypto'
 import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
+import { recordAction } from '../../ledger/operator-actions.ts'
 import type { ActReason } from '../../outbox/acts.ts'
 import { registerDestinations } from '../../outbox/destination-row.ts'
 import type { Destination } from '../../outbox/destination.ts'
+import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { recordAction } from '../../ledger/operator-actions.ts'
+import type { AdminContext } from '../shared/config.ts'
 
 type Destinations = ReadonlyMap<string, Destination>
 
@@ -90,4 +92,11 @@ export async function resendOperation(
       ? 'the request has expired or was erased: raise limits.requestRetentionMinutes to keep future ones longer'
       : 'the operation has not been sent: retry it if it failed',
   )
+}
+
+/** Retry, resolve and discard. A bulk action passes a guarded `db`. */
+export async function actsOver(parts: AdminContext, db: Database): Promise<OutboxActs> {
+  const { destinations, findings: policy, limits } = parts.config
+  const { id: installationId } = await parts.installation()
+  return outboxActs({ db, installationId, destinations, policy, limits, signals: parts.signals })
 }

@@ -14,10 +14,10 @@ import {
   requireConfirmed,
 } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-import { actsOver, retryOnce } from '../shared/single-acts.ts'
-import { resendOperation, setPaused } from './controls.ts'
+import { actsOver, resendOperation, setPaused } from './controls.ts'
 import { destinationStatus, destinationView } from './destinations.ts'
 import { operationList } from './list.ts'
+import type { OperationView } from './views.ts'
 
 const result = z.strictObject({ destination: text, outcome: z.enum(['done', 'unchanged']) })
 
@@ -33,19 +33,12 @@ const operationAct = z.strictObject({
   attempts: count,
 })
 
-interface OperationState {
-  readonly operation_id: string
-  readonly destination: string
-  readonly order_id: string | null
-  readonly state: string
-  readonly key_generation: number
-  readonly attempts: number
-}
+type OperationState = Pick<OperationView, 'operation_id' | 'destination' | 'order_id'>
 
 /** @throws HookledgerError HKL_OUTBOX_OPERATION_UNKNOWN */
 async function requireOperation(db: Database, id: string): Promise<OperationState> {
   const [row] = await db.query<OperationState>({
-    text: `select operation_id::text as operation_id, destination, order_id, state, key_generation, attempts
+    text: `select operation_id::text as operation_id, destination, order_id
       from ${db.schema}outbox_operations where operation_id = $1::uuid`,
     values: [id],
   })
@@ -58,7 +51,7 @@ function actAnswer(report: ActReport): z.input<typeof operationAct> {
     operation_id: report.operationId,
     destination: report.destination,
     order_id: report.orderId,
-    outcome: 'done',
+    outcome: report.isUnchanged ? 'unchanged' : 'done',
     from: report.from,
     to: report.to,
     key_generation: report.keyGeneration,
@@ -80,10 +73,8 @@ export const outboxRoutes: readonly ApiRoute[] = [
     summary: 'Retry a dead or uncertain operation.',
     shape: { params: operationParams, body: reasonBody, answer: operationAct },
     handle: async (context, { params: { operation_id: id }, body }) => {
-      const report = await retryOnce(context.parts, id, by(context, body))
-      if (report !== null) return actAnswer(report)
-      const { state, ...standing } = await requireOperation(context.db, id)
-      return { ...standing, outcome: 'unchanged' as const, from: state, to: state }
+      const acts = await actsOver(context.parts, context.db)
+      return actAnswer(await acts.retry(id, by(context, body), { skipRepeat: true }))
     },
   }),
   defineRoute({

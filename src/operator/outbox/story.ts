@@ -3,13 +3,13 @@
  */
 import type { TimelineEntry } from '../explain/timeline-entry.ts'
 import type { View } from '../shared/columns.ts'
-import {
+import type {
+  AttemptView,
+  BlockingOperation,
+  NextStep,
   operationDetail,
-  type AttemptView,
-  type BlockingOperation,
-  type NextStep,
-  type OperationRecord,
-  type OperationView,
+  OperationRecord,
+  OperationView,
 } from './views.ts'
 
 /** `receipt to email`, or `refund re_1 to email`: how a person calls an operation. */

@@ -16,12 +16,21 @@ export interface FindingActReport {
   readonly owner: string
   /** Until when it is dismissed. */
   readonly until: Date | null
+  /** Set if a repeat was skipped, so that nothing was changed or recorded. */
+  readonly isUnchanged?: true
+}
+
+interface ActionOptions {
+  /** Does nothing if the finding is already as requested, as after a double click. */
+  readonly skipRepeat?: boolean
 }
 
 interface Standing {
   readonly kind: string
   readonly state: string
   readonly owner: string
+  /** Null unless the present evidence is dismissed. */
+  readonly dismissed_until: Date | string | null
 }
 
 /**
@@ -35,6 +44,7 @@ export async function assignFinding(
   findingId: string,
   owner: string,
   by: FindingActBy,
+  { skipRepeat = false }: ActionOptions = {},
 ): Promise<FindingActReport> {
   const name = owner.trim()
   const flaw = name === '' ? 'is empty' : nameFlaw(name)
@@ -42,12 +52,14 @@ export async function assignFinding(
   requireRecordable(by)
   return db.transaction(async (tx) => {
     const { kind, state, owner: from } = await lockFinding(db.schema, tx, findingId)
+    const report = { findingId, kind, state, owner: name, until: null }
+    if (skipRepeat && from === name) return { ...report, isUnchanged: true }
     await tx.query({
       text: `update ${db.schema}findings set owner = $2 where finding_id = $1::uuid`,
       values: [findingId, name],
     })
     await record(db.schema, tx, 'findings assign', findingId, by, { from, to: name })
-    return { findingId, kind, state, owner: name, until: null }
+    return report
   })
 }
 
@@ -61,10 +73,19 @@ export async function dismissFinding(
   findingId: string,
   until: Date,
   by: FindingActBy,
+  { skipRepeat = false }: ActionOptions = {},
 ): Promise<FindingActReport> {
   requireRecordable(by)
   return db.transaction(async (tx) => {
-    const { kind, state: from, owner } = await lockFinding(db.schema, tx, findingId)
+    const {
+      kind,
+      state: from,
+      owner,
+      dismissed_until: current,
+    } = await lockFinding(db.schema, tx, findingId)
+    const report = { findingId, kind, state: 'dismissed', owner, until }
+    if (skipRepeat && current !== null && new Date(current).getTime() === until.getTime())
+      return { ...report, isUnchanged: true }
     const day = until.toISOString()
     const rows = await tx.query({
       text: `update ${db.schema}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence
@@ -74,7 +95,7 @@ export async function dismissFinding(
     if (rows.length === 0)
       throw new HookledgerError('HKL_CLI_USAGE', 'the dismissal must end in the future')
     await record(db.schema, tx, 'findings dismiss', findingId, by, { from, until: day })
-    return { findingId, kind, state: 'dismissed', owner, until }
+    return report
   })
 }
 
@@ -105,7 +126,9 @@ function requireRecordable({ reason, actor }: FindingActBy): void {
 /** Locks the row until the action is recorded. */
 async function lockFinding(s: string, tx: Executor, findingId: string): Promise<Standing> {
   const [row] = await tx.query<Standing>({
-    text: `select kind, state, owner from ${s}findings where finding_id = $1::uuid for update`,
+    text: `select kind, state, owner,
+        case when state = 'dismissed' and dismissed_evidence = evidence then dismissed_until end as dismissed_until
+      from ${s}findings where finding_id = $1::uuid for update`,
     values: [findingId],
   })
   if (row === undefined)
