@@ -1,14 +1,15 @@
 // The import rule of ARCHITECTURE.md: a folder may import only those listed before it.
 const layers = [
-  ['core', 'workflow'],
-  ['runtime', 'postgres', 'adapters', 'observe'],
+  // Base
+  ['core', 'workflow', 'runtime', 'postgres', 'adapters', 'observe'],
+  // Storage
   ['inbox', 'ledger', 'outbox'],
-  ['billing', 'providers'],
-  ['config', 'maintenance', 'engine'],
-  ['reconciliation', 'repair', 'app', 'import'],
-  ['parts.ts', 'hookledger.ts'],
-  ['operator', 'http', 'api', 'server', 'dev'],
-  ['cli'],
+  // Processing
+  ['billing', 'providers', 'config', 'maintenance', 'engine'],
+  // Library
+  ['reconciliation', 'repair', 'app', 'import', 'parts.ts', 'hookledger.ts'],
+  // Interfaces
+  ['operator', 'http', 'api', 'server', 'dev', 'cli'],
 ].flat()
 const target = (name) =>
   name.endsWith('.ts') ? `^src/${name.replace('.', '\\.')}$` : `^src/${name}/`
