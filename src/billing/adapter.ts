@@ -85,8 +85,14 @@ export interface SubscriptionEvents<Api = unknown> {
 
 /** A checkout to create. */
 export interface CheckoutInput {
-  /** The product's first catalogue id. */
+  /** The catalogue id to sell. */
   readonly id: string
+  /** Start a trial of this many days, or none if it is 0. Undefined leaves it to the price. */
+  readonly trialDays?: number | undefined
+  /** The same for products that exclude each other. An adapter may keep one open checkout per customer and plan. */
+  readonly plan?: string | undefined
+  /** Whether the catalogue lists an id. */
+  readonly isListed?: ((id: string) => boolean) | undefined
   readonly quantity: number
   readonly tag: { readonly hookledger: string }
   readonly successUrl: string
@@ -142,6 +148,8 @@ export interface BillingAdapter<Api = unknown> {
   ): Promise<{ readonly url: string }>
   /** Whether the provider knows a catalogue id. */
   knows(api: Api, id: string): Promise<boolean>
+  /** For `doctor`: true if the id is a price that is paid only once. */
+  isOneTime?(api: Api, id: string): Promise<boolean>
   /** For `doctor`. `firstIds` are the ids that `checkout` sells, one per product. */
   checkSetup?(api: Api, firstIds: readonly string[]): Promise<readonly SetupRemark[]>
   /** A new, empty account of the provider in memory, for `drill` and `simulateSeller`. */

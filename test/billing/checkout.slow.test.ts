@@ -1,5 +1,8 @@
-import { expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { catalogueProblems } from '../../src/app/billing/check-ids.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
+import { createShop } from '../support/shop.ts'
 import { useStore } from './store.ts'
 
 const open = useStore()
@@ -117,4 +120,165 @@ test('mistakes are named, and create nothing at Stripe', async () => {
   })
   expect(await billing.confirm({ id: 'cs_1', subject: 'ada' })).toEqual({ outcome: 'pending' })
   expect(stripe.all('customer')).toEqual([])
+})
+
+test('a subject that was built from a missing value is refused, and never served', async () => {
+  const store = await open()
+  for (const id of [undefined, null, NaN, '', {}, Promise.resolve(), 'undefined:seat:1']) {
+    const subject = `user:${id}`
+    await expect(store.billing.checkout({ ...request, subject })).rejects.toMatchObject({
+      code: 'HKL_SUBJECT_INVALID',
+    })
+    expect(() => store.billing.tag(subject)).toThrow('missing value')
+  }
+  for (const subject of ['email:null@example.com', 'user:nullable', 'user:0'])
+    expect(store.billing.tag(subject)).toEqual({ hookledger: `app:${subject}` })
+  const { order } = store.buy('lifetime', { metadata: { hookledger: 'app:user:undefined' } })
+  expect(await store.settled('user:undefined')).toEqual({})
+  await store.link(order, 'ada')
+  expect(await store.settled()).toEqual({ pro: 1 })
+})
+
+test('an erased subject buys again as a new customer', async () => {
+  const store = await open()
+  const buy = async () =>
+    store.stripe.completeSession(
+      (await store.billing.checkout({ ...request, subject: 'user:ada' })).id,
+    )
+  const first = await buy()
+  await store.deliver()
+  await store.hookledger.erase({ subject: 'user:ada', reason: 'test', actor: 'test' })
+  expect((await buy()).customer).not.toBe(first.customer)
+  expect(await store.settled('user:ada')).toEqual({ seats: 2, tokens: 100 })
+})
+
+describe('plans', () => {
+  const plan = { group: 'plan', trialDays: 14, entitlements: ['pro'] }
+  const products = {
+    solo: { ...plan, ids: { stripe: ['solo', 'annual'] } },
+    team: { ...plan, ids: { stripe: 'team' } },
+    addOn: { ids: { stripe: 'gold' }, trialDays: 7, entitlements: ['gold'] },
+  }
+  const solo = { ...request, product: 'solo' }
+  const subscribe = async (store, more) => {
+    const { subscription } = store.stripe.completeSession(
+      (await store.billing.checkout({ ...solo, ...more })).id,
+    )
+    await store.deliver()
+    return store.stripe.find('subscription', subscription)
+  }
+
+  test('price chooses among the ids, and line_items cannot', async () => {
+    const store = await open({ billing: { products } })
+    const lines = (price) => ({ params: { line_items: [{ price, quantity: 1 }] } })
+    for (const [more, message] of [
+      [{ price: 'team' }, 'price of product "solo"'],
+      [lines('price_annual'), 'pass price: "annual"'],
+      [lines('team'), 'pass price: "team"'],
+    ])
+      await expect(store.billing.checkout({ ...solo, ...more })).rejects.toThrow(message)
+    expect(store.stripe.all('customer')).toEqual([])
+    for (const ignored of ['price_solo', 'price_workshop', 'price_none'])
+      await store.billing.checkout({ ...solo, ...lines(ignored) })
+    const { items } = await subscribe(store, { price: 'annual' })
+    expect(items.data[0].price.id).toBe('price_annual')
+  })
+
+  test('a group has one subscription and one trial, also after a rename', async () => {
+    const store = await open({ billing: { products } })
+    const first = await subscribe(store, {})
+    expect(first.trial_end - first.trial_start).toBe(14 * 86_400)
+    const { solo: starter, ...others } = products
+    await store.deploy({ billing: { products: { ...others, starter } } })
+    await expect(subscribe(store, { product: 'team' })).rejects.toMatchObject({
+      code: 'HKL_BILLING_SUBSCRIBED',
+      message: expect.stringContaining('"starter" of the group "plan"'),
+    })
+    expect(await subscribe(store, { product: 'addOn' })).toMatchObject({ status: 'trialing' })
+    store.stripe.cancelSubscription(first.id)
+    await store.deliver()
+    expect(await subscribe(store, { product: 'team' })).toMatchObject({ status: 'active' })
+    expect(await subscribe(store, { product: 'team', subject: 'bob' })).toMatchObject({
+      status: 'trialing',
+    })
+  })
+
+  test('only one session of a group can be paid', async () => {
+    const { billing, stripe } = await open({ billing: { products } })
+    const payable = () =>
+      stripe
+        .all('checkout.session')
+        .filter(({ status }) => status === 'open')
+        .map(({ id }) => id)
+        .sort()
+    const [first, second] = await Promise.all([billing.checkout(solo), billing.checkout(solo)])
+    expect([second, await billing.checkout(solo)]).toEqual([first, first])
+    const addOn = await billing.checkout({ ...solo, product: 'addOn' })
+    for (const product of ['team', 'solo']) {
+      const { id } = await billing.checkout({ ...solo, product })
+      expect(payable()).toEqual([id, addOn.id].sort())
+    }
+  })
+})
+
+describe('on the other providers', () => {
+  async function shopOf(seller, products) {
+    const shop = await createShop({
+      sources: { seller: seller.source },
+      workflows: [],
+      handlers: [],
+      reconcile: false,
+      billing: { products },
+    })
+    onTestFinished(() => shop.close())
+    return shop
+  }
+
+  test('Polar starts the trial once', async () => {
+    const polar = await mockPolar()
+    const shop = await shopOf(polar, {
+      pro: { ids: { seller: polar.ids.monthly }, trialDays: 14, entitlements: ['pro'] },
+    })
+    const checkout = async () =>
+      polar.get(
+        'checkouts',
+        (await shop.hookledger.billing.checkout({ ...request, product: 'pro' })).id,
+      )
+    const first = await checkout()
+    expect(first).toMatchObject({ trial_interval: 'day', trial_interval_count: 14 })
+    polar.end(polar.startTrial(first.id).subscription)
+    for (const { headers, body } of polar.takeDeliveries())
+      await shop.hookledger.ingest({ source: 'seller', headers, rawBody: Buffer.from(body) })
+    await shop.work()
+    const later = await checkout()
+    expect([later.allow_trial, later.trial_interval]).toEqual([false, undefined])
+  })
+
+  test.each(Object.entries({ mockPaddle, mockPolar, mockLemonSqueezy }))(
+    'doctor names monthly credits on a one-time price of %s',
+    async (_, mock) => {
+      const seller = await mock()
+      const product = (id) => ({
+        ids: { seller: id },
+        credits: { tokens: { amount: 1, every: 'month' } },
+      })
+      const shop = await shopOf(seller, {
+        once: product(seller.ids.once),
+        monthly: product(seller.ids.monthly),
+      })
+      expect(await catalogueProblems(partsOf(shop.hookledger).config)).toEqual([
+        expect.stringContaining('products.once.credits.tokens.every'),
+      ])
+    },
+  )
+})
+
+test('doctor names monthly credits on a one-time price of Stripe', async () => {
+  const credits = { tokens: { amount: 1, every: 'month' } }
+  const { parts } = await open({
+    billing: { products: { both: { ids: { stripe: ['annual', 'lifetime'] }, credits } } },
+  })
+  expect(await catalogueProblems(parts.config)).toEqual([
+    expect.stringContaining('both.credits.tokens.every: "lifetime" is a one-time price'),
+  ])
 })

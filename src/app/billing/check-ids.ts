@@ -12,11 +12,18 @@ export async function catalogueProblems(
   for (const [source, products] of config.billing?.catalogue.byId ?? []) {
     try {
       for (const { call, adapter, provider } of sellersOf(config, source)) {
-        for (const [id, { name }] of products) {
-          if (await call((api) => adapter.knows(api, id), 10_000)) continue
-          problems.push(
-            `billing.products.${name}.ids.${source}: ${provider} has no "${id}"; check the id and the API key's mode`,
-          )
+        for (const [id, { name, credits }] of products) {
+          const at = `billing.products.${name}`
+          const [monthly] =
+            Object.entries(credits).find(([, rule]) => typeof rule === 'object' && rule.every) ?? []
+          if (!(await call((api) => adapter.knows(api, id), 10_000)))
+            problems.push(
+              `${at}.ids.${source}: ${provider} has no "${id}"; check the id and the API key's mode`,
+            )
+          else if (monthly && (await call(async (api) => adapter.isOneTime?.(api, id), 10_000)))
+            problems.push(
+              `${at}.credits.${monthly}.every: "${id}" is a one-time price, so it grants these credits only once; remove every, or sell a recurring price`,
+            )
         }
         const firstIds = [...products].flatMap(([id, { ids }]) =>
           ids.get(source)?.[0] === id ? id : [],

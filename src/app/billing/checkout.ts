@@ -1,11 +1,11 @@
 /** The calls around a provider's hosted pages: checkout, its success page and the customer portal. */
 import type { CheckoutResult } from '../../billing/adapter.ts'
+import type { CatalogueProduct } from '../../billing/catalogue.ts'
 import { readCutover } from '../../billing/context.ts'
 import { checkedName } from '../../billing/credits/input.ts'
-import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
+import { mergedSubjectsSql } from '../../billing/overview.ts'
 import { billingOrderId, type OrderKind } from '../../billing/routing.ts'
-import { readTag } from '../../billing/subject.ts'
-import { standings } from '../../billing/subscription/decide.ts'
+import { isPlaceholder, readTag } from '../../billing/subject.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { presentSubjects } from '../../ledger/merge-subjects.ts'
@@ -15,17 +15,20 @@ import { readOrderFor } from '../confirm/confirm-reads.ts'
 import type { Confirmation } from '../confirm/confirm.ts'
 import type { Confirm } from '../confirm/create-confirm.ts'
 import { linkCustomer } from '../subjects/subjects.ts'
+import { checkEligibility, planOf } from './eligibility.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts, type Seller } from './sellers.ts'
 
 /** The argument of `billing.checkout`. */
 export interface CheckoutRequest<Product extends string = string> {
   readonly subject: string
   readonly product: Product
+  /** One of the product's ids. Default: the first. */
+  readonly price?: string | undefined
   readonly successUrl: string
   readonly cancelUrl?: string | undefined
   /** Default: 1. */
   readonly quantity?: number | undefined
-  /** Default: the product's first source. */
+  /** Default: the product's first source that has the price. */
   readonly source?: string | undefined
   /** Passed to the provider. They cannot replace the tag, the item or the customer. */
   readonly params?: Readonly<Record<string, unknown>> | undefined
@@ -53,26 +56,25 @@ const confirmMs = 5000
 
 /** The metadata entry that names the app and the subject. */
 export function tagOf({ config }: BillingParts, subject: string): { hookledger: string } {
-  return { hookledger: `${billingOf(config).catalogue.app}:${checkedSubject(subject)}` }
+  const { app } = billingOf(config).catalogue
+  if (isPlaceholder(checkedSubject(subject)))
+    throw new HookledgerError(
+      'HKL_SUBJECT_INVALID',
+      `the subject "${subject}" was built from a missing value: check that the user is signed in, and that the id is awaited`,
+    )
+  return { hookledger: `${app}:${subject}` }
 }
 
-/** Creates a tagged checkout for the product's first id. */
+/** Creates a tagged checkout. */
 export async function checkout(
   parts: BillingParts,
   request: CheckoutRequest,
 ): Promise<{ readonly url: string; readonly id: string }> {
   const { config } = parts
   const tag = tagOf(parts, request?.subject)
-  const { subject, product, successUrl, cancelUrl, quantity = 1, params = {} } = request
-  const { products } = billingOf(config).catalogue
-  requireKnown('product', String(product), products.keys())
-  const ids = products.get(product)?.ids
-  const [seller] = sellersOf(config, request.source ?? ids?.keys().next().value)
-  const id = ids?.get(seller?.name ?? '')?.[0]
-  if (seller === undefined || id === undefined)
-    throw invalid(
-      `product "${product}" has no id for source "${request.source}": add one to its ids`,
-    )
+  const { subject, successUrl, cancelUrl, quantity = 1, params = {} } = request
+  const { catalogue } = billingOf(config)
+  const { sold, seller, id } = offerOf(config, request)
   if (!Number.isSafeInteger(quantity) || quantity < 1)
     throw invalid('quantity must be a positive integer')
   if (typeof params !== 'object' || params === null) throw invalid('params must be an object')
@@ -82,18 +84,13 @@ export async function checkout(
   // The cutover must precede the first sale, also on a host that has not run a worker yet.
   await parts.registration.ensure()
   const db = parts.database()
-  for (const { state, items } of await subscriptionsOf(db.schema, db, subject)) {
-    if (standings[state] !== undefined && items.some((item) => item.product === product))
-      throw new HookledgerError(
-        'HKL_BILLING_SUBSCRIBED',
-        `the subject already subscribes to "${product}" (${state}): send them to billing.portal instead`,
-      )
-  }
+  const { trialDays, erasures } = await checkEligibility(db, catalogue, subject, sold)
   const customer = await linkedCustomer(db, seller, subject)
   const customerKey = permanentId((await parts.installation()).id, [
     'customer',
     subject,
     customer ?? '',
+    ...(erasures === '' ? [] : [erasures]),
   ])
   const link = async (created: string): Promise<void> => {
     const by = { reason: 'created for a checkout', actor: 'billing' }
@@ -102,7 +99,29 @@ export async function checkout(
     )
   }
   const input = { id, quantity, tag, successUrl, cancelUrl, params, customer, customerKey, link }
-  return seller.call((api) => seller.adapter.checkout(api, input))
+  const isListed = (each: string): boolean => catalogue.byId.get(seller.name)?.has(each) === true
+  return seller.call((api) =>
+    seller.adapter.checkout(api, { ...input, trialDays, plan: planOf(sold), isListed }),
+  )
+}
+
+function offerOf(
+  config: BillingParts['config'],
+  { product, price, source }: CheckoutRequest,
+): { readonly sold: CatalogueProduct; readonly seller: Seller; readonly id: string } {
+  const { products } = billingOf(config).catalogue
+  requireKnown('product', String(product), products.keys())
+  const sold = products.get(product) as CatalogueProduct
+  const sources = [...sold.ids.keys()]
+  const [seller] = sellersOf(
+    config,
+    source ?? sources.find((each) => sold.ids.get(each)?.includes(price ?? '')) ?? sources[0],
+  )
+  const ids = sold.ids.get(seller?.name ?? '') ?? []
+  if (seller === undefined || ids[0] === undefined)
+    throw invalid(`product "${product}" has no id for source "${source}": add one to its ids`)
+  if (price !== undefined) requireKnown(`price of product "${product}"`, String(price), ids)
+  return { sold, seller, id: price ?? ids[0] }
 }
 
 /** Opens the portal of a linked customer. A tag is not enough, because buyers can edit tags. */

@@ -8,7 +8,7 @@ import type { Json } from '../seller/newest-first.ts'
 import { orMissing, type RestApi } from '../seller/rest-api.ts'
 import { metadata, read } from '../seller/translate.ts'
 import { sales, subscriptions } from './events.ts'
-import { get, type Resource } from './lists.ts'
+import { get, pages, type Resource } from './lists.ts'
 
 const isProduct = (id: string): boolean => id.startsWith('product:')
 
@@ -96,6 +96,11 @@ export const lemonSqueezyBilling: BillingAdapter<RestApi> = {
     (await orMissing(
       isProduct(id) ? get(api, 'product', id.slice(8)) : get(api, 'variant', id),
     )) !== null,
+  async isOneTime(api, id) {
+    if (isProduct(id)) return false
+    const [newest] = (await pages('price', 'variant_id', id)(api, undefined)).items as Resource[]
+    return newest !== undefined && newest.attributes['category'] !== 'subscription'
+  },
   checkSetup: (api, ids) =>
     remarksOn(ids, async (id) => {
       if (isProduct(id)) return { text: `checkout cannot sell "${id}": list a variant first` }

@@ -91,6 +91,8 @@ export const paddleBilling: BillingAdapter<RestApi> = {
   },
   knows: async (api, id) =>
     (await find(api, isProduct(id) ? 'products' : 'prices', id)) !== undefined,
+  isOneTime: async (api, id) =>
+    !isProduct(id) && (await find(api, 'prices', id))?.['billing_cycle'] === null,
   checkSetup: (api, ids) =>
     remarksOn(ids, async (id) => {
       if (isProduct(id)) return { text: `checkout cannot sell product "${id}": list a price first` }

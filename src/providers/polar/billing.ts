@@ -28,12 +28,20 @@ async function quantityOf(api: RestApi, { id, quantity }: CheckoutInput): Promis
   )
 }
 
+function trialOf({ trialDays }: CheckoutInput): Json {
+  if (trialDays === undefined) return {}
+  return trialDays === 0
+    ? { allow_trial: false }
+    : { trial_interval: 'day', trial_interval_count: trialDays }
+}
+
 async function checkout(api: RestApi, input: CheckoutInput): Promise<{ id: string; url: string }> {
   const quantity = await quantityOf(api, input)
   const { id, url } = await withCustomer(input, {
     create: async (email) => (await api.post<{ id: string }>('/v1/customers/', { email })).id,
     open: (customer_id) =>
       api.post<{ id: string; url: string }>('/v1/checkouts/', {
+        ...trialOf(input),
         ...input.params,
         products: [input.id],
         seats: undefined,
@@ -104,6 +112,7 @@ export const polarBilling: BillingAdapter<RestApi> = {
   },
   portal,
   knows: async (api, id) => (await findProduct(api, id)) !== null,
+  isOneTime: async (api, id) => (await findProduct(api, id))?.['is_recurring'] === false,
   checkSetup: (api, ids) =>
     remarksOn(ids, async (id) => {
       if ((await findProduct(api, id))?.['is_archived'] !== true) return undefined

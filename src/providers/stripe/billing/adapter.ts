@@ -34,5 +34,9 @@ export const stripeBilling: BillingAdapter<Stripe> = {
     return { url }
   },
   knows: async (api, id) => (await findPriceOrProduct(api, id)) !== null,
+  async isOneTime(api, id) {
+    const found = await findPriceOrProduct(api, id)
+    return found?.object === 'price' && !found.recurring
+  },
   checkSetup,
 }

@@ -7,7 +7,9 @@ import { fingerprint } from '../../../core/fingerprint.ts'
 import { idOf } from '../../../workflow/resolution.ts'
 import { stripeFailure } from '../stripe-calls.ts'
 import { unlessMissing } from '../subscription/pages.ts'
+import { priceIds } from '../subscription/prices.ts'
 import { timeIn } from './fields.ts'
+import { oneSession } from './one-session.ts'
 
 type Params = Stripe.Checkout.SessionCreateParams
 
@@ -16,7 +18,7 @@ export async function createCheckout(
   api: Stripe,
   input: CheckoutInput,
 ): Promise<{ readonly url: string; readonly id: string }> {
-  const { tag, quantity, cancelUrl } = input
+  const { tag, quantity, cancelUrl, plan } = input
   const price = await priceToSell(api, input.id)
   const {
     customer_email: email,
@@ -24,8 +26,13 @@ export async function createCheckout(
     customer_account: _account,
     ...params
   } = input.params as Params
+  await refuseOtherPrice(api, input, price)
+  const open = (all: Params & { customer: string }): Promise<Stripe.Checkout.Session> =>
+    price.recurring && plan !== undefined
+      ? oneSession(api, all, plan)
+      : api.checkout.sessions.create(all)
   const create = (customer: string): Promise<Stripe.Checkout.Session> =>
-    api.checkout.sessions.create({
+    open({
       ...params,
       ...customerUpdate(params),
       customer,
@@ -38,6 +45,10 @@ export async function createCheckout(
       metadata: { ...params.metadata, ...tag },
       ...(price.recurring && {
         subscription_data: {
+          ...(input.trialDays &&
+            params.subscription_data?.trial_end === undefined && {
+              trial_period_days: input.trialDays,
+            }),
           ...params.subscription_data,
           metadata: { ...params.subscription_data?.metadata, ...tag },
         },
@@ -53,6 +64,26 @@ export async function createCheckout(
       'the session has no URL: for an embedded checkout, create it yourself with billing.tag',
     )
   return { url: session.url, id: session.id }
+}
+
+/** `line_items` is ignored. A caller who names another price of the catalogue there would sell the wrong one. */
+async function refuseOtherPrice(
+  api: Stripe,
+  { params, isListed }: CheckoutInput,
+  sold: Stripe.Price,
+): Promise<void> {
+  for (const line of [params['line_items']].flat()) {
+    const id = (line as { price?: unknown } | undefined)?.price
+    if (typeof id !== 'string' || [sold.id, sold.lookup_key].includes(id) || isListed === undefined)
+      continue
+    const listed = isListed(id)
+      ? id
+      : priceIds({ ...(await unlessMissing(api.prices.retrieve(id))) }).ids.find(isListed)
+    if (listed !== undefined)
+      throw invalid(
+        `params.line_items cannot choose the price: remove it, and pass price: "${listed}" with its product`,
+      )
+  }
 }
 
 /** Stripe refuses to calculate tax or collect a tax id unless it may save these on the customer. */

@@ -1,0 +1,76 @@
+/** Whether a subject may buy a product now, and whether it gets the trial. */
+import { presentName, type Catalogue, type CatalogueProduct } from '../../billing/catalogue.ts'
+import { mergedSubjectsSql } from '../../billing/overview.ts'
+import { standings } from '../../billing/subscription/decide.ts'
+import { memoSql, type Memo } from '../../billing/subscription/memo.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { Database } from '../../postgres/executor.ts'
+
+/** What a checkout depends on. */
+export interface Eligibility {
+  /** 0 if the subject has had its trial. Undefined if the product offers none. */
+  readonly trialDays: number | undefined
+  /** Changes with every erasure. The provider must not return an erased customer for a repeated key. */
+  readonly erasures: string
+}
+
+interface History {
+  readonly isBeingErased: boolean
+  readonly erasures: string
+  readonly subscriptions: readonly {
+    readonly state: string
+    readonly memo: Memo | null
+    readonly hadTrial: boolean
+  }[]
+}
+
+/** A subject has one subscription per plan: the product's group, or else the product. */
+export function planOf({ name, group }: CatalogueProduct): string {
+  return group === undefined ? `product:${name}` : `group:${group}`
+}
+
+/** @throws HookledgerError HKL_BILLING_SUBSCRIBED or HKL_ERASE_UNFINISHED */
+export async function checkEligibility(
+  db: Database,
+  catalogue: Catalogue,
+  subject: string,
+  product: CatalogueProduct,
+): Promise<Eligibility> {
+  const [row] = await db.query<History>({ text: historySql(db.schema), values: [subject] })
+  const { isBeingErased, erasures, subscriptions } = row as History
+  if (isBeingErased)
+    throw new HookledgerError(
+      'HKL_ERASE_UNFINISHED',
+      "the subject's erasure is pending, and would include this purchase: try again once it is done",
+    )
+  let { trialDays } = product
+  for (const { state, memo, hadTrial } of subscriptions) {
+    const held = (memo?.items ?? [])
+      .flatMap(
+        (item) =>
+          catalogue.products.get(
+            presentName(catalogue, item.product, item.price === undefined ? [] : [item.price]),
+          ) ?? [],
+      )
+      .find((each) => planOf(each) === planOf(product))
+    if (held === undefined) continue
+    if (trialDays !== undefined && (hadTrial || memo?.trialEnd !== undefined)) trialDays = 0
+    // Its first payment failed, and the portal cannot collect a voided invoice.
+    const isNeverPaid = state === 'unpaid' && memo?.needsBills === true
+    if (standings[state] === undefined || isNeverPaid) continue
+    const group = held === product ? '' : ` of the group "${held.group}"`
+    throw new HookledgerError(
+      'HKL_BILLING_SUBSCRIBED',
+      `the subject already subscribes to "${held.name}"${group} (${state}): send them to billing.portal instead`,
+    )
+  }
+  return { trialDays, erasures }
+}
+
+function historySql(s: string): string {
+  return `select exists (select from ${s}erasure_requests where subject = $1) as "isBeingErased",
+    (select coalesce(extract(epoch from max(erased_at))::text, '') from ${s}erasures) as erasures,
+    (select coalesce(jsonb_agg(jsonb_build_object('state', o.state, 'memo', ${memoSql(s, 'o.order_id')}, 'hadTrial',
+        exists (select from ${s}ledger_decisions d where d.order_id = o.order_id and d.to_state = 'trialing'))), '[]')
+      from ${s}orders o where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-subscription') as subscriptions`
+}

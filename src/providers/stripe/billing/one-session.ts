@@ -1,0 +1,56 @@
+/** Keeps one payable Checkout Session per customer and plan, so that a double click cannot subscribe twice. */
+import type Stripe from 'stripe'
+import { HookledgerError } from '../../../core/errors.ts'
+import { fingerprint } from '../../../core/fingerprint.ts'
+
+type Params = Stripe.Checkout.SessionCreateParams & { readonly customer: string }
+
+/** The metadata entry: a hash of the plan, a colon, and a hash of the parameters. */
+const markKey = 'hookledger_checkout'
+/** A session with less time left is replaced. */
+const leastSeconds = 20 * 60
+
+/** Returns the open session with these parameters, or else expires the plan's others and creates one. */
+export async function oneSession(
+  api: Stripe,
+  params: Params,
+  plan: string,
+): Promise<Stripe.Checkout.Session> {
+  const { customer } = params
+  const prefix = `${fingerprint([plan])}:`
+  const mark = `${prefix}${fingerprint([JSON.stringify(params)])}`
+  const { data } = await api.checkout.sessions.list({ customer, limit: 20 })
+  const earlier = data.filter(
+    (each) => each.customer === customer && each.metadata?.[markKey]?.startsWith(prefix),
+  )
+  const open = earlier.filter(({ status }) => status === 'open')
+  const same = open.find(
+    (each) =>
+      each.metadata?.[markKey] === mark && each.expires_at > Date.now() / 1000 + leastSeconds,
+  )
+  for (const each of open) if (each !== same) await expire(api, each.id)
+  // Concurrent requests saw the same earlier session, so they share the key. Stripe also replays a
+  // key's failure, which is why it changes every minute.
+  const idempotencyKey = `${customer}-${mark}-${earlier[0]?.id ?? 'first'}-${Math.floor(Date.now() / 60_000)}`
+  return (
+    same ??
+    api.checkout.sessions.create(
+      { ...params, metadata: { ...params.metadata, [markKey]: mark } },
+      { idempotencyKey, maxNetworkRetries: 2 },
+    )
+  )
+}
+
+async function expire(api: Stripe, id: string): Promise<void> {
+  try {
+    await api.checkout.sessions.expire(id)
+  } catch (error) {
+    const { status } = await api.checkout.sessions.retrieve(id)
+    if (status === 'expired') return
+    if (status !== 'complete') throw error
+    throw new HookledgerError(
+      'HKL_BILLING_SUBSCRIBED',
+      'the subject has just subscribed in another checkout: send them to billing.portal instead',
+    )
+  }
+}
