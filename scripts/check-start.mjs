@@ -6,6 +6,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { compile } from './compile.mjs'
 
 const root = join(import.meta.dirname, '..')
 const dataDir = mkdtempSync(join(tmpdir(), 'hookledger-start-'))
@@ -63,12 +64,12 @@ try {
   for (const line of process.argv.includes('--report') ? report : summary) {
     if (!line.test(printed)) throw new Error(`the summary does not say ${line}`)
   }
-  const ask = (...args) =>
-    execFileSync('npm', ['run', '--silent', 'hookledger', '--', ...args], {
-      cwd: root,
-      env,
-      encoding: 'utf8',
-    })
+  const output = (program, args) => execFileSync(program, args, { cwd: root, env, encoding: 'utf8' })
+  const askThroughNpm = (...args) => output('npm', ['run', '--silent', 'hookledger', '--', ...args])
+  // The compiled command line starts in a fraction of the time that npm and tsx take.
+  await compile(root, ['src', 'examples'])
+  const cli = ['.build/src/cli/main.js', '--config', '.build/examples/demo/hookledger.config.js']
+  const ask = (...args) => output(process.execPath, [...cli, ...args])
   const counted = () => {
     const { events, orders, findings } = JSON.parse(ask('status', '--json'))
     // an event that no order claims goes from deferred to ignored on a timer, with or without reconciliation
@@ -78,7 +79,7 @@ try {
   const { url, providerUrl } = JSON.parse(readFileSync(join(dataDir, 'dev.json'), 'utf8'))
   const active = await (await fetch(`${url}/api/orders?workflow=saas&state=active`)).json()
   const [, followed = active.items.at(-1).order_id] = /explain (sub_\w+) /.exec(printed) ?? []
-  const story = ask('explain', followed)
+  const story = askThroughNpm('explain', followed)
   console.log(story)
   for (const line of [
     /^order sub_\w+ of workflow saas is \w+/m,
