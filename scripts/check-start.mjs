@@ -64,7 +64,8 @@ try {
   for (const line of process.argv.includes('--report') ? report : summary) {
     if (!line.test(printed)) throw new Error(`the summary does not say ${line}`)
   }
-  const output = (program, args) => execFileSync(program, args, { cwd: root, env, encoding: 'utf8' })
+  const output = (program, args) =>
+    execFileSync(program, args, { cwd: root, env, encoding: 'utf8' })
   const askThroughNpm = (...args) => output('npm', ['run', '--silent', 'hookledger', '--', ...args])
   // The compiled command line starts in a fraction of the time that npm and tsx take.
   await compile(root, ['src', 'examples'])

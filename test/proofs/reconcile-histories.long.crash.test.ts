@@ -3,11 +3,18 @@ import { playCampaign } from '../support/reconcile-campaign.ts'
 import { seedNames } from '../support/reconcile-seeds.ts'
 import { sized } from '../support/size.ts'
 
-const size = sized({ small: 100, full: 1000 })
+const size = sized({ small: 60, full: 1000 })
+// Few histories need more contradictions each to meet every kind.
+const chances = sized({ small: { seeded: 0.7 }, full: {} })
 
 describe('many histories of which a shop was told only a part', () => {
   it('have everything found by one pass, nothing invented, nothing changed by a second one, and are mended by repairs', async () => {
-    const { histories, sown, fates } = await playCampaign({ histories: size, withinMs: 550_000 })
+    const { histories, sown, fates } = await playCampaign({
+      histories: size,
+      kinds: seedNames.length,
+      chances,
+      withinMs: 550_000,
+    })
     expect(histories).toBeGreaterThanOrEqual(size)
     expect([...sown].sort()).toEqual([...seedNames].sort())
     expect(fates.get('dropped')).toBeGreaterThan(size / 2)

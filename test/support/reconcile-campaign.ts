@@ -7,7 +7,7 @@ import { createRandom } from '../../src/dev/testing/stripe/double/random.ts'
 import { createReconcileProof } from './reconcile-proof.ts'
 import { proveWorld } from './reconcile-proving.ts'
 import type { SeedName } from './reconcile-seeds.ts'
-import type { Fate } from './reconcile-world.ts'
+import type { Fate, WorldChances } from './reconcile-world.ts'
 
 const seed = process.env['HOOKLEDGER_SEED'] || '1'
 
@@ -22,18 +22,22 @@ export interface Campaign {
 export async function playCampaign(limits: {
   readonly histories: number
   readonly withinMs: number
+  /** It goes on until so many kinds of contradiction have occurred. */
+  readonly kinds?: number
+  readonly chances?: Partial<WorldChances>
 }): Promise<Campaign> {
   const proof = await createReconcileProof()
   const sown = new Set<SeedName>()
   const fates = new Map<Fate, number>()
   const until = performance.now() + limits.withinMs
   let histories = 0
+  const isEnough = (): boolean => histories >= limits.histories && sown.size >= (limits.kinds ?? 0)
   try {
-    for (let at = 1; histories < limits.histories && performance.now() < until; at++) {
+    for (let at = 1; !isEnough() && performance.now() < until; at++) {
       const name = `${seed}.${at}`
       // the first is never a small one: it is all that a slow machine comes to
       const orders = at === 1 ? 30 : createRandom(name).integer(1, 40)
-      const proven = await proveWorld(proof, name, orders)
+      const proven = await proveWorld(proof, name, orders, limits.chances)
       expect(proven.wrong).toEqual([])
       histories += orders
       for (const each of proven.sown) sown.add(each)
