@@ -110,6 +110,8 @@ function addPaidTime<I extends Item>(held: Held, input: AccessInput<I>, end: num
   for (const time of new Set(paid.map(({ until }) => until))) {
     // Of the periods that have passed, only the last one says when access ended.
     if (at !== undefined && new Date(time) <= at && time !== latestEnd(paid)) continue
+    // The provider's clock can be ahead of ours, as a test clock is. Its period is then over anyway.
+    if (at !== undefined && new Date(time) > at && time <= (terms.periodStart ?? '')) continue
     const items = paid.filter(({ until }) => until === time)
     const { quantities, unknown } = input.grants(recalled(items, input.before.memo))
     const until = Math.min(Date.parse(time), end)

@@ -76,8 +76,11 @@ export function decideSubscription(
     })
   }
   const memo = input.context?.memo
-  const hadPaidTime = input.order.state !== 'paused' && memo?.hasPaidTime === true
-  const to = followed(options, current, status, { ...memo, hasPaidTime: hadPaidTime })
+  const { state } = input.order
+  const to = followed(options, current, status, {
+    hasPaidTime: state !== 'paused' && memo?.hasPaidTime === true,
+    needsBills: state === 'unpaid' && memo?.needsBills === true,
+  })
   if (isEntitling(to)) return entitled(options, input, { current, to })
   if (isTentative(options, input))
     return withExtras(skip('it lacks the metadata that claims requires'), { unopened: true })

@@ -57,7 +57,7 @@ export async function withDetails(
   withInvoices: boolean,
 ): Promise<LookedSubscription> {
   const whole = found.items.has_more ? await withAllItems(api, found) : found
-  if (whole.status !== 'past_due' && !withInvoices) return { ...whole, unpaid_since: null }
+  if (whole.status !== 'past_due' && !withInvoices) return whole
   const invoices = await recentInvoices(api, whole.id)
   const periodStart = Date.parse(termsOf(whole).periodStart ?? '') / 1000
   return {
