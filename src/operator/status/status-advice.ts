@@ -43,5 +43,6 @@ function factsOf(report: StatusReport): AdviceFacts {
     decided_last_minute: workers.decided_last_minute,
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
     firsts: {},
+    rejections: report.rejections,
   }
 }
