@@ -1,4 +1,5 @@
 /** Stripe-shaped events of one size, each of an order of its own. */
+import { randomBytes } from 'node:crypto'
 import { checkoutSessionCompleted } from '../src/dev/testing/stripe/stripe-events.ts'
 
 /** An event and the bytes that a provider would send. */
@@ -10,6 +11,14 @@ export interface CheckoutEvent {
 
 /** Bytes of a body: what a checkout session with a few lines of metadata comes to. */
 export const bodyBytes = 2700
+
+/** Padding that compresses to about half, as real bodies do. One repeated character would cost nothing to store. */
+export function filler(bytes: number): string {
+  const length = Math.max(0, bytes)
+  return randomBytes(length >> 2)
+    .toString('hex')
+    .padEnd(length, 'n')
+}
 
 /** The event number `index` of a run; `order` when it is not an order of its own. */
 export function checkoutEvent(run: string, index: number, order?: string): CheckoutEvent {
@@ -25,7 +34,7 @@ export function checkoutEvent(run: string, index: number, order?: string): Check
   const { object } = event.data
   object.metadata = { ...object.metadata, note: '' }
   const missing = bodyBytes - Buffer.byteLength(JSON.stringify(event))
-  object.metadata['note'] = 'n'.repeat(Math.max(0, missing))
+  object.metadata['note'] = filler(missing)
   return { id, order: orderId, body: Buffer.from(JSON.stringify(event)) }
 }
 

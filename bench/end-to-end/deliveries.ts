@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { paddle } from '../../src/providers/paddle/paddle.ts'
 import type { Source } from '../../src/providers/provider.ts'
 import { invoicePaid } from '../../src/dev/testing/stripe/stripe-events.ts'
-import { bodyBytes } from '../checkout-events.ts'
+import { bodyBytes, filler } from '../checkout-events.ts'
 import { benchSecret } from '../license.ts'
 import { requestBytes, signedBytes } from '../raw-client.ts'
 
@@ -15,6 +15,11 @@ export const paddleSource: Source<'paddle'> = paddle({
   apiBase: 'https://paddle.invalid',
 })
 
+function padded(event: object): string {
+  const { length } = JSON.stringify({ ...event, note: '' })
+  return JSON.stringify({ ...event, note: filler(bodyBytes - length) })
+}
+
 /** One paid invoice for a route. Its id is `in_<account>_<ok|throws>_<unique>`. */
 export function delivery(route: string, account: number, throws: boolean): Buffer {
   const unique = randomBytes(8).toString('hex')
@@ -23,7 +28,7 @@ export function delivery(route: string, account: number, throws: boolean): Buffe
   if (route !== 'billing') {
     const event = invoicePaid({ id: order, eventId: id })
     event.data.object.lines.data = []
-    return requestBytes({ id, order, body: Buffer.from(JSON.stringify(event).padEnd(bodyBytes)) })
+    return requestBytes({ id, order, body: Buffer.from(padded(event)) })
   }
   const type = 'transaction.completed'
   const now = new Date().toISOString()
@@ -41,7 +46,7 @@ export function delivery(route: string, account: number, throws: boolean): Buffe
     },
   }
   const event = { event_id: id, event_type: type, occurred_at: now, data }
-  const body = JSON.stringify(event).padEnd(bodyBytes)
+  const body = padded(event)
   const signed = paddleSource.sign?.({ id, type, body }, Date.now())
   return signedBytes(Buffer.from(body), signed?.headers ?? {})
 }

@@ -243,6 +243,7 @@ export function resolveOptions(
   const reconciling = resolveReconcileOptions(
     { ...options, escalate: options.findings?.escalate },
     destinations.keys(),
+    billing !== null && handlers.length === 0 && workflows.every(({ generated }) => generated),
   )
   const rates = [gather.callsPerSecondPerAccount, reconciling.reconcileByHand.callsPerSecond]
   for (const { source } of sources.values()) source.calls?.allow?.(Math.max(...rates))

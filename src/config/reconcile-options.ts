@@ -45,13 +45,16 @@ export interface ReconcileConfig {
 export function resolveReconcileOptions(
   { reconcile, autoRepair, escalate }: ReconcileOptions,
   destinations: Iterable<string>,
+  isBillingOnly = false,
 ): ReconcileConfig {
   const given = reconcile === false ? {} : (reconcile ?? {})
   for (const key of Object.keys(given))
     requireKnown('option of reconcile', key, Object.keys(defaultReconcileSettings))
   const isFrequent = (given.everyMs ?? Infinity) < defaultReconcileSettings.everyMs
   const objects = given.objects ?? (isFrequent ? 'always' : 'deep')
-  const settings = Object.freeze({ ...defaultReconcileSettings, ...given, objects })
+  // A renewal causes about ten events. Billing reads three, and storing the others would double its size.
+  const events = given.events ?? (isBillingOnly ? 'handled' : defaultReconcileSettings.events)
+  const settings = Object.freeze({ ...defaultReconcileSettings, ...given, objects, events })
   const problem = settingsProblem(settings)
   if (problem !== null) throw invalid(problem)
   for (const kind of autoRepair ?? []) {
