@@ -5,6 +5,7 @@ import type { Buyer, Dispute, Line, Refund, SaleFacts } from '../../billing/fact
 import { money } from '../../core/money.ts'
 import { name } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
+import { fieldOf } from '../define-source.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { path, type RestApi } from '../seller/rest-api.ts'
 import {
@@ -109,19 +110,26 @@ function opening(
   return { opens: id, names: [name(kind, id)], customer, tag: metadata['hookledger'] }
 }
 
-/** The latest 100 orders of a subscription, and the products if one of the orders has a proration. */
+/**
+ * A subscription's orders back to the second last paid renewal, because the last one may prorate the
+ * period before it. With a proration among them, also the first 100 products.
+ */
 async function historyOf(api: RestApi, subscription_id: string): Promise<Json> {
-  let count = 0
-  const isHundredth = (): boolean => ++count % 100 === 0
-  const listed = pages('order', { subscription_id, sorting: '-created_at' })
-  const orders = await allPages(api, listed, ['subscription_id', subscription_id], isHundredth)
-  const isProrated = orders.some(({ items }) =>
-    [items].flat().some((each) => (each as Json | undefined)?.['proration']),
+  const renewals: Json[] = []
+  const all = await allPages(
+    api,
+    pages('order', { subscription_id, sorting: '-created_at' }),
+    ['subscription_id', subscription_id],
+    (each) =>
+      each['paid'] === true &&
+      each['billing_reason'] === 'subscription_cycle' &&
+      renewals.push(each) > 1,
   )
-  count = 0
-  const products = isProrated
-    ? await allPages(api, pages('product', {}), ['', ''], isHundredth)
-    : []
+  const orders = renewals[1] ? all.slice(0, all.indexOf(renewals[1]) + 1) : all
+  const hasProration = orders.some(({ items }) =>
+    [items].flat().some((each) => fieldOf(each, 'proration')),
+  )
+  const products = hasProration ? (await pages('product', {})(api, undefined)).items : []
   return {
     orders: orders.map(({ customer: _, billing_address: __, ...rest }) => rest),
     products: products.map(({ id, prices, recurring_interval, recurring_interval_count }) => ({

@@ -231,26 +231,30 @@ function lineOf(context: Context, group: readonly Charge[], index: number): Line
     amount,
   }
   if (kind === 'usage') return { ...line, quantity: 0, isUsage: true, share: 1, period: given }
-  const part = item.proration
-    ? found && given && amount !== undefined
-      ? partOf(context, product, given)
-      : undefined
-    : 1
-  const quantity = quantityOf(order, group, part === 1)
-  const isKnown =
-    reason !== undefined && kind !== undefined && part !== undefined && quantity !== undefined
+  const isPlaced = found !== undefined && given !== undefined && amount !== undefined
+  const part = item.proration ? (isPlaced ? partOf(context, product, given) : undefined) : 1
   // A proration's amount is already discounted, by the discount that applied at the change.
   const isDiscounted =
     item.proration && [order, ...(known.orders ?? [])].some((each) => each.discount_id)
   const listed = group.length === 1 && !isDiscounted ? unitAmount : undefined
+  const stated = quantityOf(order, group, part === 1)
+  const quantity =
+    stated ?? wholeNumber(Math.abs(amount ?? NaN) / ((listed ?? NaN) * (part ?? NaN)))
+  const isKnown = reason && kind && part !== undefined && quantity !== undefined
+  // The item of a whole period without seats is a copy of its price.
+  const unit = !item.proration && quantity === 1 ? amount : listed
   return {
     ...line,
     quantity: quantity ?? 1,
     period: given ?? assumedPeriod(context, product),
     share: isKnown ? ((amount ?? 0) < 0 ? -part : part) : null,
-    // The item of a whole period without seats is a copy of its price.
-    unitAmount: (!item.proration && quantity === 1 ? amount : listed) || undefined,
+    unitAmount: (stated && unit) || undefined,
   }
+}
+
+/** Allows for the rounding of the amount. */
+function wholeNumber(value: number): number | undefined {
+  return value > 0.5 && Math.abs(value - Math.round(value)) < 0.02 ? Math.round(value) : undefined
 }
 
 /** A trial's order has one free item without a price. */

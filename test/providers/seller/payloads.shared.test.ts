@@ -22,6 +22,11 @@ async function play(seller, ids, bodies) {
   const open = await shop.rows(
     `select event_type, state, last_error from webhook_inbox where state not in ('processed', 'ignored')`,
   )
+  const explained = await shop.rows(
+    `select distinct event_key from webhook_inbox join ledger_decisions using (event_key)
+      where state not in ('processed', 'ignored') or reason <> '' or order_id is not null`,
+  )
+  expect(explained).toHaveLength(Object.keys(bodies).length)
   return { ...result, open }
 }
 

@@ -57,6 +57,55 @@ it('fetches nothing for a Paddle or Polar purchase, unless its subject needs the
   expect(await fetches()).toHaveLength(1)
 })
 
+it.each([
+  ['Paddle', mockPaddle, 0],
+  ['Polar', mockPolar, 0],
+  ['Lemon Squeezy', mockLemonSqueezy, 1],
+])('counts the requests of a renewal on %s', async (_, mock, forCredits) => {
+  const seller = await mock()
+  const shop = await sellerShop({ seller })
+  const { subscription } = seller.pay((await shop.checkout('seller', 'monthly')).id)
+  await shop.settle()
+  seller.renew(subscription, true)
+  const events = seller.takeEvents()
+  const requestsFor = async (type) => {
+    const before = seller.requests
+    seller.send(events.find((each) => type.test(each.event_type ?? each.type ?? each.meta.event_name)))
+    expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 200 })
+    return seller.requests - before
+  }
+  expect(await requestsFor(/completed|paid|success/)).toBe(forCredits)
+  expect(await requestsFor(/updated/)).toBeLessThanOrEqual(1)
+})
+
+it('grants a Polar renewal that also bills usage without a request', async () => {
+  const polar = await mockPolar()
+  const shop = await sellerShop({ polar })
+  const { subscription: id } = polar.pay((await shop.checkout('polar', 'monthly')).id)
+  await shop.settle()
+  polar.renew(id, true)
+  const [, paid] = polar.takeEvents()
+  const usage = { proration: false, product_price_id: 'usage', amount: 73 }
+  paid.data.items.unshift({ ...usage, start_timestamp: now(-30), end_timestamp: now(-1) })
+  polar.send(paid)
+  const { requests } = polar
+  expect([(await shop.settle()).tokens, polar.requests]).toEqual([200, requests])
+})
+
+it('tells doctor which ids cannot be checked out', async () => {
+  const { paddle, polar, lemon } = await allSellers()
+  const remarks = ({ source }, ids) =>
+    source.billing.checkSetup(source.calls.client('', AbortSignal.timeout(10_000)), ids)
+  paddle.get('prices', '1001').status = 'archived'
+  polar.get('products', '1001').is_archived = true
+  lemon.get('products', '1001').status = 'draft'
+  lemon.get('variants', '1002').status = 'pending'
+  for (const seller of [paddle, polar, lemon])
+    expect(await remarks(seller, ['1001', '1002'])).toMatchObject([{ id: '1001', isProblem: true }])
+  for (const [seller, id] of [[paddle, 'pro_1002'], [lemon, 'product:1002']])
+    expect(await remarks(seller, [id])).toEqual([{ id, text: expect.stringMatching(/cannot sell/) }])
+})
+
 it('rejects a simulated refund without a valid amount, and sends nothing', async () => {
   for (const seller of Object.values(await allSellers())) {
     for (const amount of [undefined, 0, 9.99, '1000'])
