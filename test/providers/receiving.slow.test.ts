@@ -1,38 +1,22 @@
 /** Batched, confirmed and unknown deliveries, from the request to the handler. Needs `openssl`. */
-import { execFileSync } from 'node:child_process'
-import { sign } from 'node:crypto'
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
 import { handle } from 'hookledger'
 import { adyen, gocardless, paypal, shopify } from 'hookledger/providers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { partsOf } from '../../src/hookledger.ts'
 import { createShop } from '../support/shop.ts'
+import { fromPayPal, servePayPal } from './paypal-api.ts'
 
-const request =
-  'req -x509 -newkey rsa:2048 -nodes -keyout - -subj /CN=messageverificationcerts.sandbox.paypal.com'
-const pem = execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' })
 const captured = {
   id: 'WH-1',
   event_type: 'PAYMENT.CAPTURE.COMPLETED',
   resource: { value: '1.00' },
 }
-const api = createServer(({ url, headers: { authorization } }, response) => {
-  if (url === '/v1/notifications/certs/CERT-1')
-    response.end(pem.slice(pem.indexOf('-----BEGIN CERT')))
-  else if (url === '/v1/oauth2/token' && authorization === `Basic ${btoa('id:secret')}`)
-    response.end('{"access_token":"T","expires_in":3600}')
-  else if (url === '/v1/notifications/webhooks-events/WH-1' && authorization === 'Bearer T')
-    response.end(JSON.stringify(captured))
-  else response.writeHead(url === '/v1/oauth2/token' ? 401 : 404).end()
-})
 const signingSecrets = ['abcd']
-let shop, sources, seen
+let api, shop, sources, seen
 
 beforeAll(async () => {
-  await once(api.listen(0, '127.0.0.1'), 'listening')
+  api = await servePayPal([captured])
   const apiBase = `http://127.0.0.1:${api.address().port}`
   sources = {
     adyen: adyen({ signingSecrets }),
@@ -67,24 +51,6 @@ const dead = (account) =>
   shop.rows(`select last_error from webhook_inbox where state = 'dead' and provider_account = $1`, [
     account,
   ])
-
-function fromPayPal(
-  event,
-  { host = 'api.sandbox.paypal.com', cert = 'CERT-1', webhook = 'abcd' } = {},
-) {
-  const body = JSON.stringify(event)
-  const headers = {
-    'paypal-cert-url': `https://${host}/v1/notifications/certs/${cert}`,
-    'paypal-transmission-id': 'I',
-    'paypal-transmission-time': 'T',
-    'paypal-transmission-sig': sign(
-      'sha256',
-      Buffer.from(`I|T|${webhook}|${crc32(body)}`),
-      pem,
-    ).toString('base64'),
-  }
-  return { body, headers }
-}
 
 it('handles each event of overlapping batches once', async () => {
   const events = Array.from({ length: 300 }, (_, n) => ({

@@ -47,17 +47,14 @@ function startAndEnd(
   const { event, effects, context } = input
   const { subscription, to } = progress
   const has = (type: string): boolean => effects.some((each) => each.type === type)
-  const createdMs = Date.parse(subscription.createdAt ?? '')
   const eventMs = (event.occurredAt ?? event.receivedAt).getTime()
   const isEarlier = isBeforeCutover(input, progress)
   const command = commandOf(event)
   const isImport = command?.action === 'import'
   // Import leaves a new subscription's hooks to its own events.
   if (isImport && !isEarlier && command.replaces === undefined) return []
-  // The app has announced what happened before the cutover, unless its webhook arrives only now.
-  const isLateStart = !event.synthetic && to !== 'ended' && eventMs - createdMs < dayMs
   const isNews = {
-    subscribed: !isEarlier || isLateStart,
+    subscribed: isNewStart(input, progress),
     ended: has('subscribed') || !isEarlier || eventMs >= (context?.cutoverMs ?? 0),
   }
   const reached = to === 'ended' ? (['subscribed', 'ended'] as const) : (['subscribed'] as const)
@@ -93,7 +90,7 @@ function unbilledPeriod(
   progress: Progress,
 ): AnyEffectClaim[] {
   const { subscription, source, to, at } = progress
-  if ((to !== 'active' && to !== 'trialing') || isBeforeCutover(input, progress)) return []
+  if ((to !== 'active' && to !== 'trialing') || !isNewStart(input, progress)) return []
   const lots = (subscription.unbilled ?? []).flatMap((line) => {
     const { name: product = '', credits = {} } = productOf(catalogue, source, line) ?? {}
     const { graceDays } = catalogue
@@ -103,6 +100,14 @@ function unbilledPeriod(
   return lots.length === 0
     ? []
     : [{ type: 'period', data: { subscription: subscription.id, lots } }]
+}
+
+/** The app has handled what started before the cutover, unless its webhook arrives only now. */
+function isNewStart(input: SubscriptionInput, progress: Progress): boolean {
+  const { synthetic, occurredAt, receivedAt } = input.event
+  const ageMs = (occurredAt ?? receivedAt).getTime() - Date.parse(progress.subscription.createdAt ?? '')
+  const isLate = !synthetic && progress.to !== 'ended' && ageMs < dayMs
+  return isLate || !isBeforeCutover(input, progress)
 }
 
 function isBeforeCutover({ context }: SubscriptionInput, { subscription }: Progress): boolean {

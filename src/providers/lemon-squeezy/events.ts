@@ -246,7 +246,8 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
   async fetch({ api, object, withBills }) {
     const current = await get(api, 'subscription', object.value)
     const { status, first_subscription_item: item } = current.attributes
-    const plan = await priceAt(api, current, 'first_subscription_item')
+    // Access does not depend on the price.
+    const plan = await orMissing(priceAt(api, current, 'first_subscription_item'))
     if (withBills || ['past_due', 'unpaid', 'paused', 'cancelled'].includes(String(status)))
       return { ...current, plan, ...(await historyOf(api, current)) }
     return { ...current, plan, bills: [], first: item ? null : await firstOrderOf(api, current) }

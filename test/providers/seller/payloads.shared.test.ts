@@ -1,7 +1,10 @@
 /** The providers' recorded payloads, read in place from ../shared. The mocks return the recorded objects. */
 import { readdirSync, readFileSync } from 'node:fs'
+import { handle } from 'hookledger'
 import { paypal } from 'hookledger/providers'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import { createShop } from '../../support/shop.ts'
+import { fromPayPal, servePayPal } from '../paypal-api.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from './mocks.ts'
 import { sellerShop } from './seller-shop.ts'
 
@@ -23,22 +26,22 @@ async function play(seller, ids, bodies) {
     `select event_type, state, last_error from webhook_inbox where state not in ('processed', 'ignored')`,
   )
   const explained = await shop.rows(
-    `select distinct event_key from webhook_inbox join ledger_decisions using (event_key)
-      where state not in ('processed', 'ignored') or reason <> '' or order_id is not null`,
+    `select distinct event_key from ledger_decisions where reason <> '' or order_id is not null`,
   )
-  expect(explained).toHaveLength(Object.keys(bodies).length)
+  const story = await shop.rows('select event_type, state, last_error, waits_for from webhook_inbox')
+  expect(explained, JSON.stringify(story)).toHaveLength(Object.keys(bodies).length)
   return { ...result, open }
 }
 
-it('Paddle: ten seats and a one-time item, a sixth of it refunded', async () => {
+it('Paddle: ten seats and a one-time item, and a refunded add-on', async () => {
   const [seller, bodies] = [await mockPaddle(), payloads('paddle')]
   seller.add('subscriptions', bodies['subscription.activated'].data)
   seller.add('adjustments', bodies['adjustment.updated'].data)
   const [seats, , once] = bodies['transaction.completed'].data.items.map(({ price }) => price.id)
-  // 10,887 of 65,215 went back: 166 of 1,000 credits and 16 of 100.
+  // The refund names only the add-on, which the catalogue does not list.
   expect(await play(seller, { once, monthly: seats }, bodies)).toEqual({
     access: ['monthly', 'once'],
-    tokens: 918,
+    tokens: 1100,
     open: [],
   })
 })
@@ -94,4 +97,30 @@ it.each(Object.values(payloads('paypal')))('PayPal: names $event_type', (body) =
   ).toMatchObject([
     { eventId: body.id, eventType: body.event_type, ...(time && { occurredAt: new Date(time) }) },
   ])
+})
+
+it('PayPal: a handler gets the payments, and the other events are ignored with a reason', async () => {
+  const events = Object.values(payloads('paypal'))
+  const api = await servePayPal(events)
+  const apiBase = `http://127.0.0.1:${api.address().port}`
+  const isPayment = (type) => type.startsWith('PAYMENT.')
+  const types = events.map(({ event_type }) => event_type)
+  const shop = await createShop({
+    sources: { paypal: paypal({ signingSecrets: ['abcd'], apiBase, apiKey: 'id:secret' }) },
+    handlers: [handle('paypal', types.filter(isPayment), async () => {})],
+    workflows: [],
+  })
+  onTestFinished(() => shop.close().then(() => void api.close()))
+  for (const { headers, body } of events.map((event) => fromPayPal(event)))
+    await shop.hookledger.ingest({ source: 'paypal', headers, rawBody: Buffer.from(body) })
+  await shop.work()
+  expect(
+    await shop.rows(
+      'select state, reason from webhook_inbox left join ledger_decisions using (event_key) order by event_key',
+    ),
+  ).toMatchObject(
+    types.map((type) =>
+      isPayment(type) ? { state: 'processed' } : { state: 'ignored', reason: `nothing handles ${type}` },
+    ),
+  )
 })

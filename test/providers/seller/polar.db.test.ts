@@ -125,7 +125,7 @@ it.each([
   ],
   [
     'a free plan without an order grants its first period once',
-    Array(2).fill(subscription('small', 3, { amount: 0, checkout_id: null, started_at: 'now-10d' })),
+    Array(2).fill(subscription('small', 3, { amount: 0, checkout_id: null, created_at: 'now', started_at: 'now', current_period_start: 'now' })),
     { access: { small: 3 }, tokens: 300 },
   ],
   [
