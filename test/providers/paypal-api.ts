@@ -41,4 +41,3 @@ export function fromPayPal(
   }
   return { body, headers }
 }
-

@@ -105,7 +105,8 @@ function unbilledPeriod(
 /** The app has handled what started before the cutover, unless its webhook arrives only now. */
 function isNewStart(input: SubscriptionInput, progress: Progress): boolean {
   const { synthetic, occurredAt, receivedAt } = input.event
-  const ageMs = (occurredAt ?? receivedAt).getTime() - Date.parse(progress.subscription.createdAt ?? '')
+  const ageMs =
+    (occurredAt ?? receivedAt).getTime() - Date.parse(progress.subscription.createdAt ?? '')
   const isLate = !synthetic && progress.to !== 'ended' && ageMs < dayMs
   return isLate || !isBeforeCutover(input, progress)
 }

@@ -185,7 +185,8 @@ async function withFetches(
       if (key in present) continue
       present[key] = (await handler.mirror?.fetch({ ...input, object } as never)) as object
     }
-    gathered[String(event['id'])] = await handler.gather?.({ ...input, event } as never)
+    const delivered = { ...event, occurredAt: null, receivedAt: new Date() }
+    gathered[String(event['id'])] = await handler.gather?.({ ...input, event: delivered } as never)
     events.unshift(event)
   }
   return { events, present, gathered }

@@ -132,7 +132,8 @@ const orders: SaleEvents<RestApi> = {
   },
   async gather({ api, event, withHistory }) {
     const { id } = read(payment, event['data'])
-    const latest = withHistory && !event.synthetic ? await get(api, 'order', id) : undefined
+    const latest =
+      withHistory && !event.synthetic ? await orMissing(get(api, 'order', id)) : undefined
     const plan = await priceOfOrder(api, event['data'])
     if (plan.attributes['category'] !== 'subscription') return { plan, latest }
     const listed = pages('subscription', 'order_id', id)
@@ -167,7 +168,9 @@ const invoices: SaleEvents<RestApi> = {
     const { id, subscription_id } = read(invoice, event['data'])
     const current = await get(api, 'subscription', subscription_id)
     const latest =
-      withHistory && !event.synthetic ? await get(api, 'subscription-invoice', id) : undefined
+      withHistory && !event.synthetic
+        ? await orMissing(get(api, 'subscription-invoice', id))
+        : undefined
     const plan = await priceAt(api, current, 'first_subscription_item')
     const lines = invoiceLines(event['data'], { current, plan }, new Vocabulary())
     const isExplained = plan !== undefined && lines.every(({ share }) => share !== null)

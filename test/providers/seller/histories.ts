@@ -3,7 +3,11 @@ export const tag = { hookledger: 'app:user:1' }
 
 /** `small` costs 1000 a month, `large` 3000 a month, `annual` 30,000 a year, and `pack` 2000 once. */
 export function catalogue(ids) {
-  const product = (name, tokens) => ({ ids: { shop: ids[name] }, entitlements: { [name]: 1 }, credits: { tokens } })
+  const product = (name, tokens) => ({
+    ids: { shop: ids[name] },
+    entitlements: { [name]: 1 },
+    credits: { tokens },
+  })
   return {
     products: {
       small: product('small', { amount: 100, trial: 7 }),

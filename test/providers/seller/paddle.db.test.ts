@@ -4,10 +4,21 @@ import { catalogue, step, tag } from './histories.ts'
 
 const billing = catalogue({ small: 'small', large: 'large', annual: 'annual', pack: 'pack' })
 const month = { interval: 'month', frequency: 1 }
-const price = (id, fields) => ({ id, product_id: `pro_${id}`, billing_cycle: id === 'pack' ? null : month, ...fields })
+const price = (id, fields) => ({
+  id,
+  product_id: `pro_${id}`,
+  billing_cycle: id === 'pack' ? null : month,
+  ...fields,
+})
 const period = (starts_at, ends_at = 'now+20d') => ({ starts_at, ends_at })
 const totals = (total) => ({ subtotal: String(total), tax: '0', total: String(total) })
-const line = (id, quantity, total, fields) => ({ id: `${id}${quantity}`, price_id: id, quantity, totals: totals(total), ...fields })
+const line = (id, quantity, total, fields) => ({
+  id: `${id}${quantity}`,
+  price_id: id,
+  quantity,
+  totals: totals(total),
+  ...fields,
+})
 
 function transaction(id, lines, { paid, offer, ...fields } = {}) {
   const total = lines.reduce((sum, each) => sum + Number(each.totals.total), 0)
@@ -21,12 +32,16 @@ function transaction(id, lines, { paid, offer, ...fields } = {}) {
     created_at: 'now-10d',
     billing_period: period('now-10d'),
     items: lines.map(({ price_id }) => ({ price: price(price_id, offer) })),
-    details: { line_items: lines, totals: { ...totals(total), grand_total: String(total), ...paid } },
+    details: {
+      line_items: lines,
+      totals: { ...totals(total), grand_total: String(total), ...paid },
+    },
     ...fields,
   }
 }
 
-const sell = (...given) => step({ transactions: [transaction(...given)] }, 'transaction.completed transactions')
+const sell = (...given) =>
+  step({ transactions: [transaction(...given)] }, 'transaction.completed transactions')
 const adjustment = (id, action, total, items = [], fields = {}) => ({
   id,
   action,
@@ -42,33 +57,59 @@ const subscription = (status, quantity, id = 'small') =>
   step(
     {
       subscriptions: [
-        { id: 'sub', status, customer_id: 'ctm', custom_data: tag, created_at: 'now-10d', items: [{ price: price(id), quantity }] },
+        {
+          id: 'sub',
+          status,
+          customer_id: 'ctm',
+          custom_data: tag,
+          created_at: 'now-10d',
+          items: [{ price: price(id), quantity }],
+        },
       ],
     },
     'subscription.updated subscriptions',
   )
-const started = [subscription('active', 2), sell('txn', [line('small', 2, 2000)], { subscription_id: 'sub' })]
+const started = [
+  subscription('active', 2),
+  sell('txn', [line('small', 2, 2000)], { subscription_id: 'sub' }),
+]
 const proration = { rate: '0.5', billing_period: period('now-5d') }
 const change = (id, from, to, fields) =>
-  transaction(id, [line('small', to, to * 500, { proration }), line('small', -from, from * -500, { proration })], {
-    origin: 'subscription_update',
-    subscription_id: 'sub',
-    created_at: 'now-5d',
-    ...fields,
-  })
+  transaction(
+    id,
+    [line('small', to, to * 500, { proration }), line('small', -from, from * -500, { proration })],
+    {
+      origin: 'subscription_update',
+      subscription_id: 'sub',
+      created_at: 'now-5d',
+      ...fields,
+    },
+  )
 const pack = sell('txn', [line('pack', 1, 2000)])
 const both = sell('txn', [line('pack', 1, 2000), line('pack', 3, 6000)])
 
 it.each([
   [
     'a pause keeps the seats that were paid for, and not those whose charge failed',
-    [...started, step({ transactions: [change('txn2', 2, 6)] }, 'transaction.completed transactions'),
-      { api: { transactions: [change('txn3', 6, 9, { status: 'past_due' })] } }, subscription('paused', 9)],
+    [
+      ...started,
+      step({ transactions: [change('txn2', 2, 6)] }, 'transaction.completed transactions'),
+      { api: { transactions: [change('txn3', 6, 9, { status: 'past_due' })] } },
+      subscription('paused', 9),
+    ],
     { access: { small: 6 }, until: 'now+20d', tokens: 400 },
   ],
   [
     'a refunded line loses its access and credits, and another line bears only its own part',
-    [both, adjust(adjustment('adj', 'refund', 3500, [['pack1', 'full', 2000], ['pack3', 'partial', 1500]]))],
+    [
+      both,
+      adjust(
+        adjustment('adj', 'refund', 3500, [
+          ['pack1', 'full', 2000],
+          ['pack3', 'partial', 1500],
+        ]),
+      ),
+    ],
     { access: { pack: 3 }, tokens: 900 },
   ],
   [
@@ -79,23 +120,41 @@ it.each([
   ],
   [
     'a refund is measured against the total before the balance',
-    [sell('txn', [line('pack', 1, 2000)], { paid: { credit: '1500', grand_total: '500' } }), adjust(adjustment('adj', 'refund', 500, [['pack1', 'partial', 500]]))],
+    [
+      sell('txn', [line('pack', 1, 2000)], { paid: { credit: '1500', grand_total: '500' } }),
+      adjust(adjustment('adj', 'refund', 500, [['pack1', 'partial', 500]])),
+    ],
     { access: { pack: 1 }, tokens: 300 },
   ],
   [
     'an invoice that is credited in full grants nothing',
-    [{ api: { adjustments: [adjustment('adj', 'credit', 2000, [['pack1', 'full', 2000]])] } },
-      sell('txn', [line('pack', 1, 2000)], { collection_mode: 'manual', paid: { credit: '2000', grand_total: '0' } })],
+    [
+      { api: { adjustments: [adjustment('adj', 'credit', 2000, [['pack1', 'full', 2000]])] } },
+      sell('txn', [line('pack', 1, 2000)], {
+        collection_mode: 'manual',
+        paid: { credit: '2000', grand_total: '0' },
+      }),
+    ],
     { access: {}, tokens: 0 },
   ],
   [
     'a reversal wins a chargeback that is not marked reversed',
-    [pack, adjust(adjustment('adj1', 'chargeback_warning', 2000)), adjust(adjustment('adj2', 'chargeback_warning_reverse', 2000))],
+    [
+      pack,
+      adjust(adjustment('adj1', 'chargeback_warning', 2000)),
+      adjust(adjustment('adj2', 'chargeback_warning_reverse', 2000)),
+    ],
     { access: { pack: 1 }, tokens: 400 },
   ],
   [
     'a one-time line beside a trial grants in full',
-    [subscription('trialing', 1), sell('txn', [line('small', 1, 0), line('pack', 1, 2000)], { subscription_id: 'sub', offer: { trial_period: month } })],
+    [
+      subscription('trialing', 1),
+      sell('txn', [line('small', 1, 0), line('pack', 1, 2000)], {
+        subscription_id: 'sub',
+        offer: { trial_period: month },
+      }),
+    ],
     { access: { small: 1, pack: 1 }, tokens: 407 },
   ],
   [
@@ -105,7 +164,13 @@ it.each([
   ],
   [
     'an unknown origin grants no credits',
-    [subscription('active', 1), sell('txn', [line('small', 1, 1000)], { subscription_id: 'sub', origin: 'subscription_gift' })],
+    [
+      subscription('active', 1),
+      sell('txn', [line('small', 1, 1000)], {
+        subscription_id: 'sub',
+        origin: 'subscription_gift',
+      }),
+    ],
     { access: { small: 1 }, tokens: 0, findings: ['unknown_proration', 'unknown_status'] },
   ],
 ])('%s', async (_, steps, expected, options) => {
@@ -113,9 +178,24 @@ it.each([
 })
 
 it('replaces an archived customer, and fills in the success URL', async () => {
-  const checkout = { product: 'pack', successUrl: 'https://app.example/?id={CHECKOUT_SESSION_ID}', params: { customer_email: 'ada@example.com' } }
-  const steps = [{ api: { prices: [price('pack')], customers: [{ id: 'old', status: 'archived' }] }, link: 'old', checkout }]
-  const seller = await playSellerCase({ provider: 'paddle', billing, steps, expected: { successUrlHasId: true } })
+  const checkout = {
+    product: 'pack',
+    successUrl: 'https://app.example/?id={CHECKOUT_SESSION_ID}',
+    params: { customer_email: 'ada@example.com' },
+  }
+  const steps = [
+    {
+      api: { prices: [price('pack')], customers: [{ id: 'old', status: 'archived' }] },
+      link: 'old',
+      checkout,
+    },
+  ]
+  const seller = await playSellerCase({
+    provider: 'paddle',
+    billing,
+    steps,
+    expected: { successUrlHasId: true },
+  })
   expect(seller.all('transactions')).toMatchObject([{ customer_id: seller.all('customers')[0].id }])
   expect(seller.all('customers')).toHaveLength(2)
 })

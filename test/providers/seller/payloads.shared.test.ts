@@ -28,7 +28,9 @@ async function play(seller, ids, bodies) {
   const explained = await shop.rows(
     `select distinct event_key from ledger_decisions where reason <> '' or order_id is not null`,
   )
-  const story = await shop.rows('select event_type, state, last_error, waits_for from webhook_inbox')
+  const story = await shop.rows(
+    'select event_type, state, last_error, waits_for from webhook_inbox',
+  )
   expect(explained, JSON.stringify(story)).toHaveLength(Object.keys(bodies).length)
   return { ...result, open }
 }
@@ -120,7 +122,9 @@ it('PayPal: a handler gets the payments, and the other events are ignored with a
     ),
   ).toMatchObject(
     types.map((type) =>
-      isPayment(type) ? { state: 'processed' } : { state: 'ignored', reason: `nothing handles ${type}` },
+      isPayment(type)
+        ? { state: 'processed' }
+        : { state: 'ignored', reason: `nothing handles ${type}` },
     ),
   )
 })

@@ -9,9 +9,18 @@ const seatPrice = (product_id, price_per_seat) => ({
   amount_type: 'seat_based',
   seat_tiers: { tiers: [{ price_per_seat }] },
 })
-const fixed = (product_id, price_amount) => ({ id: `${product_id}-fixed`, product_id, amount_type: 'fixed', price_amount })
+const fixed = (product_id, price_amount) => ({
+  id: `${product_id}-fixed`,
+  product_id,
+  amount_type: 'fixed',
+  price_amount,
+})
 const prices = {
-  small: [seatPrice('small', 1000), fixed('small', 500), { id: 'small-usage', product_id: 'small', amount_type: 'metered_tiers' }],
+  small: [
+    seatPrice('small', 1000),
+    fixed('small', 500),
+    { id: 'small-usage', product_id: 'small', amount_type: 'metered_tiers' },
+  ],
   large: [seatPrice('large', 3000)],
   annual: [fixed('annual', 30_000)],
 }
@@ -36,7 +45,13 @@ function subscription(product_id, seats, fields) {
   return step({ products, subscriptions: [current] }, 'subscription.updated subscriptions')
 }
 
-const item = (product_price_id, amount, label, start_timestamp = 'now-10d', end_timestamp = 'now+20d') => ({
+const item = (
+  product_price_id,
+  amount,
+  label,
+  start_timestamp = 'now-10d',
+  end_timestamp = 'now+20d',
+) => ({
   product_price_id,
   amount,
   label: label && `Plan (${label}) — From Jan 1, 2026 to Feb 1, 2026`,
@@ -45,7 +60,10 @@ const item = (product_price_id, amount, label, start_timestamp = 'now-10d', end_
   end_timestamp,
 })
 /** Half of the period is left at `now+5d`. */
-const prorated = (price, amount, label, start = 'now+5d', end = undefined) => ({ ...item(price, amount, label, start, end), proration: true })
+const prorated = (price, amount, label, start = 'now+5d', end = undefined) => ({
+  ...item(price, amount, label, start, end),
+  proration: true,
+})
 
 function order(id, reason, product_id, items, fields) {
   const paid = {
@@ -65,52 +83,95 @@ function order(id, reason, product_id, items, fields) {
   return step({ orders: [paid] }, ...(paid.status === 'paid' ? ['order.paid orders'] : []))
 }
 
-const first = (price) => order('first', 'create', 'small', [item('small-fixed', 500), item(price, 2000, '2 seats')], { created_at: 'now-10d', seats: 2 })
+const first = (price) =>
+  order('first', 'create', 'small', [item('small-fixed', 500), item(price, 2000, '2 seats')], {
+    created_at: 'now-10d',
+    seats: 2,
+  })
 const started = [subscription('small', 2), first('small-seat')]
-const added = (label) => [...started, subscription('small', 6), order('more', 'update', 'small', [prorated('small-seat', 2000, label)])]
+const added = (label) => [
+  ...started,
+  subscription('small', 6),
+  order('more', 'update', 'small', [prorated('small-seat', 2000, label)]),
+]
 const paused = subscription('small', 6, { status: 'paused' })
 const next = { current_period_start: 'now+20d', current_period_end: 'now+50d' }
 const renewed = item('small-seat', 2000, '2 seats', 'now+20d', 'now+50d')
 
 it.each([
-  ['added seats grant their share, and stay paid in a pause', [...added('2 → 6 seats'), paused], { access: { small: 6 }, until: 'now+20d', tokens: 400 }],
-  ['added seats without a label are counted from their price', [...added(), paused], { access: { small: 6 }, tokens: 400 }],
+  [
+    'added seats grant their share, and stay paid in a pause',
+    [...added('2 → 6 seats'), paused],
+    { access: { small: 6 }, until: 'now+20d', tokens: 400 },
+  ],
+  [
+    'added seats without a label are counted from their price',
+    [...added(), paused],
+    { access: { small: 6 }, tokens: 400 },
+  ],
   [
     'a change of seats that nothing explains is reported',
-    [...started, subscription('small', 6), order('more', 'update', 'small', [prorated('small-seat', 1800)], { discount_id: 'off' })],
+    [
+      ...started,
+      subscription('small', 6),
+      order('more', 'update', 'small', [prorated('small-seat', 1800)], { discount_id: 'off' }),
+    ],
     { tokens: 200, findings: ['unknown_proration'] },
   ],
   [
     'a switch from an archived price takes back its unused time',
-    [subscription('small', 2), first('archived'), subscription('large', 2),
-      order('up', 'update', 'large', [prorated('archived', -800, '2 seats'), prorated('large-seat', 3000, '2 seats')])],
+    [
+      subscription('small', 2),
+      first('archived'),
+      subscription('large', 2),
+      order('up', 'update', 'large', [
+        prorated('archived', -800, '2 seats'),
+        prorated('large-seat', 3000, '2 seats'),
+      ]),
+    ],
     { access: { large: 2 }, tokens: 700 },
   ],
   [
     'a renewal grants a switch and a later change of seats with the counts of their times',
-    [...started, subscription('large', 5, next),
+    [
+      ...started,
+      subscription('large', 5, next),
       order('next', 'cycle', 'large', [
         prorated('small-seat', -1000, '5 seats'),
         prorated('large-seat', 3000, '5 seats'),
         prorated('large-seat', 3000, '2 → 5 seats', 'now+10d'),
         item('large-seat', 15_000, '5 seats', 'now+20d', 'now+50d'),
-      ])],
+      ]),
+    ],
     { access: { large: 5 }, tokens: 200 - 100 + 600 + 600 + 3000 },
   ],
   [
     'a reset to another interval grants the whole new period',
-    [...started, subscription('annual', null, { current_period_start: 'now', current_period_end: 'now+1y' }),
-      order('up', 'update', 'annual', [prorated('annual-fixed', 30_000, undefined, 'now', 'now+1y')])],
+    [
+      ...started,
+      subscription('annual', null, { current_period_start: 'now', current_period_end: 'now+1y' }),
+      order('up', 'update', 'annual', [
+        prorated('annual-fixed', 30_000, undefined, 'now', 'now+1y'),
+      ]),
+    ],
     { access: { annual: 1 }, tokens: 9200 },
   ],
   [
     'a failed renewal adds no paid time',
-    [...started, order('next', 'cycle', 'small', [renewed], { status: 'pending' }), subscription('small', 2, { ...next, status: 'unpaid' })],
+    [
+      ...started,
+      order('next', 'cycle', 'small', [renewed], { status: 'pending' }),
+      subscription('small', 2, { ...next, status: 'unpaid' }),
+    ],
     { access: { small: 2 }, until: 'now+20d', tokens: 200 },
   ],
   [
     'the closing order of a cancellation grants nothing for usage',
-    [...started, subscription('small', 2, { status: 'canceled' }), order('last', 'cycle', 'small', [item('small-usage', 40)])],
+    [
+      ...started,
+      subscription('small', 2, { status: 'canceled' }),
+      order('last', 'cycle', 'small', [item('small-usage', 40)]),
+    ],
     { access: {}, tokens: 200 },
   ],
   [
@@ -120,12 +181,23 @@ it.each([
   ],
   [
     'an upgrade to a trial grants the credits of a trial',
-    [subscription('small', 1, { status: 'trialing', trial_end: 'now+20d' }), order('trial', 'update', 'small', [item(null, 0)])],
+    [
+      subscription('small', 1, { status: 'trialing', trial_end: 'now+20d' }),
+      order('trial', 'update', 'small', [item(null, 0)]),
+    ],
     { access: { small: 1 }, tokens: 7 },
   ],
   [
     'a free plan without an order grants its first period once',
-    Array(2).fill(subscription('small', 3, { amount: 0, checkout_id: null, created_at: 'now', started_at: 'now', current_period_start: 'now' })),
+    Array(2).fill(
+      subscription('small', 3, {
+        amount: 0,
+        checkout_id: null,
+        created_at: 'now',
+        started_at: 'now',
+        current_period_start: 'now',
+      }),
+    ),
     { access: { small: 3 }, tokens: 300 },
   ],
   [
@@ -135,16 +207,34 @@ it.each([
   ],
   [
     'a checkout goes on without a deleted customer',
-    [{ api: { customers: [{ id: 'old', deleted_at: 'now' }] }, link: 'old', checkout: { product: 'pack', successUrl: 'https://app.example/?id=%7BCHECKOUT_SESSION_ID%7D' } }],
+    [
+      {
+        api: { customers: [{ id: 'old', deleted_at: 'now' }] },
+        link: 'old',
+        checkout: {
+          product: 'pack',
+          successUrl: 'https://app.example/?id=%7BCHECKOUT_SESSION_ID%7D',
+        },
+      },
+    ],
     { successUrlHasId: true },
   ],
   [
     "a team's portal opens for its owner",
-    [{
-      api: { customers: [{ id: 'team', type: 'team' }], members: ['owner', 'member'].map((role) => ({ id: `the-${role}`, role, customer_id: 'team' })) },
-      link: 'team',
-      portal: { returnUrl: 'https://app.example' },
-    }],
+    [
+      {
+        api: {
+          customers: [{ id: 'team', type: 'team' }],
+          members: ['owner', 'member'].map((role) => ({
+            id: `the-${role}`,
+            role,
+            customer_id: 'team',
+          })),
+        },
+        link: 'team',
+        portal: { returnUrl: 'https://app.example' },
+      },
+    ],
     { url: 'the-owner' },
   ],
 ])('%s', async (_, steps, expected) => {

@@ -70,7 +70,9 @@ it.each([
   const events = seller.takeEvents()
   const requestsFor = async (type) => {
     const before = seller.requests
-    seller.send(events.find((each) => type.test(each.event_type ?? each.type ?? each.meta.event_name)))
+    seller.send(
+      events.find((each) => type.test(each.event_type ?? each.type ?? each.meta.event_name)),
+    )
     expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 200 })
     return seller.requests - before
   }
@@ -102,8 +104,13 @@ it('tells doctor which ids cannot be checked out', async () => {
   lemon.get('variants', '1002').status = 'pending'
   for (const seller of [paddle, polar, lemon])
     expect(await remarks(seller, ['1001', '1002'])).toMatchObject([{ id: '1001', isProblem: true }])
-  for (const [seller, id] of [[paddle, 'pro_1002'], [lemon, 'product:1002']])
-    expect(await remarks(seller, [id])).toEqual([{ id, text: expect.stringMatching(/cannot sell/) }])
+  for (const [seller, id] of [
+    [paddle, 'pro_1002'],
+    [lemon, 'product:1002'],
+  ])
+    expect(await remarks(seller, [id])).toEqual([
+      { id, text: expect.stringMatching(/cannot sell/) },
+    ])
 })
 
 it('rejects a simulated refund without a valid amount, and sends nothing', async () => {
