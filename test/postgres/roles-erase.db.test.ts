@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { applyErasure, planErasure } from '../../src/app/erase.ts'
+import { continueErasures } from '../../src/maintenance/erasures.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
 import { deliverTo, probe, probeOptions, workOff } from '../support/probe.ts'
 import { subjectWorkflow } from '../support/subject-workflow.ts'
@@ -65,4 +66,18 @@ it('leaves a worker able to go on with the order', async () => {
     `select o.state, e.active from orders o join entitlements e using (order_id)`,
   )
   expect(rows).toEqual([{ state: 'ended', active: false }])
+})
+
+it('lets a worker finish an erasure that was requested, and no other', async () => {
+  await deliverTo(receiver, [probe('set', { order: 'o2', subject: 'user:bob' })])
+  await workOff(worker)
+  const db = createDatabase(bench.as.worker, bench.schemaName)
+  const subjects = async () => (await bench.admin.query(`select subject from orders where order_id = 'o2'`)).rows
+  const requesting = `select request_erasure('user:bob', 'they asked', 'app')`
+  await expect(bench.as.worker.query(requesting)).rejects.toMatchObject({ code: '42501' })
+  await bench.as.worker.query(`select finish_erasure('user:bob')`)
+  expect(await subjects()).toEqual([{ subject: 'user:bob' }])
+  await bench.as.privacy.query(requesting)
+  await continueErasures(db, Infinity)
+  expect(await subjects()).toEqual([{ subject: expect.stringMatching(/^erased:/) }])
 })
