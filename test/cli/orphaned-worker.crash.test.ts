@@ -6,9 +6,18 @@ import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 
 it('exits without registering when its parent is gone before it has loaded', async () => {
   const database = await createHookledgerDatabase()
-  const line = ['internal-work', '--roles', 'work', '--config', 'examples/shop/hookledger.config.ts']
+  const line = [
+    'internal-work',
+    '--roles',
+    'work',
+    '--config',
+    'examples/shop/hookledger.config.ts',
+  ]
   const [main, ...args] = compiledCli(line)
-  const worker = fork(main, args, { execArgv: [], env: { PATH: process.env['PATH'], DATABASE_URL: database.url } })
+  const worker = fork(main, args, {
+    execArgv: [],
+    env: { PATH: process.env['PATH'], DATABASE_URL: database.url },
+  })
   onTestFinished(async () => {
     worker.kill('SIGKILL')
     await database.drop()

@@ -31,10 +31,15 @@ it('sync and import grant a new price beside a released worker that lacks it', a
   const { parts } = store
   const workOff = parts.workOff.bind(parts)
   // Every claim draws a decision id. The command waits until the worker has fetched and then tried twice.
-  const claims = async () => Number(await store.column('select last_value from ledger_decisions_decision_id_seq'))
+  const claims = async () =>
+    Number(await store.column('select last_value from ledger_decisions_decision_id_seq'))
   vi.spyOn(parts, 'workOff').mockImplementation(async (keys) => {
     const answered = `select event_key from inbox_gathers where not waiting and event_key = ${keys[0]}`
-    if ((await store.column(`select 1 from ledger_decisions where final and event_key = ${keys[0]}`)).length > 0) return
+    if (
+      (await store.column(`select 1 from ledger_decisions where final and event_key = ${keys[0]}`))
+        .length > 0
+    )
+      return
     await expect.poll(() => store.column(answered), patiently).toHaveLength(1)
     const before = await claims()
     await expect.poll(claims, patiently).toBeGreaterThan(before + 1)
@@ -43,5 +48,9 @@ it('sync and import grant a new price beside a released worker that lacks it', a
   expect(await syncBilling(parts, { apply })).toMatchObject({ unfinished: [] })
   expect(await importBilling(parts, { apply })).toMatchObject({ sales: 1, unfinished: [] })
   for (const subject of ['ada', 'bob']) expect(await store.holdings(subject)).toEqual({ ticket: 1 })
-  expect(await store.column(`select event_key from inbox_dead union all select event_key from inbox_delayed`)).toEqual([])
+  expect(
+    await store.column(
+      `select event_key from inbox_dead union all select event_key from inbox_delayed`,
+    ),
+  ).toEqual([])
 }, 180_000)

@@ -72,7 +72,8 @@ it('lets a worker finish an erasure that was requested, and no other', async () 
   await deliverTo(receiver, [probe('set', { order: 'o2', subject: 'user:bob' })])
   await workOff(worker)
   const db = createDatabase(bench.as.worker, bench.schemaName)
-  const subjects = async () => (await bench.admin.query(`select subject from orders where order_id = 'o2'`)).rows
+  const subjects = async () =>
+    (await bench.admin.query(`select subject from orders where order_id = 'o2'`)).rows
   const requesting = `select request_erasure('user:bob', 'they asked', 'app')`
   await expect(bench.as.worker.query(requesting)).rejects.toMatchObject({ code: '42501' })
   await bench.as.worker.query(`select finish_erasure('user:bob')`)

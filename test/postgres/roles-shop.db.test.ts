@@ -206,7 +206,7 @@ describe('the shop with separate roles', () => {
     expect(await status(asConsole)).toBeTruthy()
     expect(await explain(asConsole, '2001')).not.toBeNull()
     expect(await listDead(asConsole, {} as never)).toHaveLength(1)
-    expect((await listFindings(asConsole, {} as never)).length).toBeGreaterThan(0)
+    expect((await listFindings(asConsole, { limit: 100 })).length).toBeGreaterThan(0)
     expect(await refusal(bench.as.console, 'select body from payloads')).toBe('42501')
   })
 

@@ -155,6 +155,8 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
 
 /** Of these names, the columns that hold something else in one table. */
 const byTable: Readonly<Record<string, readonly string[]>> = {
+  // product names and price ids
+  credit_lots: ['aliases'],
   // two hashes
   command_events: ['catalogue'],
   // one of the reasons for which requests are refused
@@ -258,6 +260,7 @@ it('an erasure leaves the name in no column of no table, whomever a row is about
       expect([table, column, (rowCount ?? 0) > 0]).toEqual([table, column, true])
     }
     await client.query(`update customer_links set subject = $1`, [ada])
+    await client.query(`update erasure_requests set subject = $1`, [ada])
     await client.query(`update entitlement_ends set subject = $1`, [ada])
     await client.query(`update shadow_differences set subject = $1`, [ada])
     await client.query(`update subject_merges set from_subject = $1 || '-old', into_subject = $1`, [
