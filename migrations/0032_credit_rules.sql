@@ -10,6 +10,7 @@ alter table /* schema */credit_lots
   add sale_balance numeric,
   -- The returned fraction of the lot's line, if refunds name lines or tax. Otherwise it is the sale's.
   add line_returned numeric,
+  add frozen_at timestamptz,
   add omitted boolean not null default false,
   -- The sale took credits back before this migration, and keeps the rules of that time.
   add old_rules boolean not null default false;
@@ -119,6 +120,8 @@ create or replace function /* schema */revoke_credit_lots(account bigint) return
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   taken jsonb;
+  -- The entries of one take-back share their time, by which the history groups them.
+  moment constant timestamptz := /* schema */billing_time(clock_timestamp());
 begin
   perform from /* schema */credit_lots l
   where l.account_id = account and (l.sale_returned > 0 or l.refunded > 0 or l.reduces > 0 or l.omitted or l.superseded) limit 1;
@@ -132,8 +135,8 @@ begin
   changed as (
     update /* schema */credit_lots l set revoked = d.revoked from due d where l.lot_id = d.lot_id and d.revoked <> d.was
     returning l.lot_id, l.credit, d.was - d.revoked as amount)
-  insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount)
-  select account, c.credit, c.lot_id, case when c.amount < 0 then 'revoke' else 'restore' end, c.amount from changed c order by c.lot_id;
+  insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, recorded_at)
+  select account, c.credit, c.lot_id, case when c.amount < 0 then 'revoke' else 'restore' end, c.amount, moment from changed c order by c.lot_id;
 end $$;
 
 -- Makes the lots of each sale match its present state. The caller holds the locks of the orders.
@@ -162,6 +165,7 @@ begin
     select account, l.credit, l.lot_id, case when sale.frozen then 'freeze' else 'unfreeze' end, 0
     from /* schema */credit_lots l where l.order_id = sale."orderId" and l.frozen <> sale.frozen and l.granted > 0;
     update /* schema */credit_lots l set frozen = sale.frozen, sale_total = sale.total, sale_returned = sale.returned,
+      frozen_at = case when sale.frozen and not l.frozen then /* schema */billing_time(clock_timestamp()) else l.frozen_at end,
       sale_balance = coalesce(sale.balance, l.sale_balance),
       omitted = not sale.lots @> jsonb_build_array(jsonb_build_object('key', l.lot_key)),
       line_returned = case

@@ -6,7 +6,7 @@ import { HookledgerParts } from './parts.ts'
 import type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
 import type { RunOptions, ReconcileReport } from './reconciliation/report.ts'
 import { createBilling, type Billing } from './app/billing/billing-api.ts'
-import type { CatalogueNames, Products } from './billing/options.ts'
+import type { CatalogueNames, DefaultFreePlan, FreePlan, Products } from './billing/options.ts'
 import { endGiven, giveAway } from './app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from './app/subjects/subjects.ts'
 import { onEntitlementsChanged } from './engine/entitlement-changes.ts'
@@ -169,10 +169,10 @@ export function partsOf(hookledger: Hookledger): HookledgerParts {
 }
 
 /** Creates Hookledger from one configuration, for the app and the command line alike. */
-export function createHookledger<const P extends Products = Products>(
-  options: HookledgerOptions<P>,
+export function createHookledger<const P extends Products = Products, const F extends FreePlan = DefaultFreePlan<P>>(
+  options: HookledgerOptions<P, F>,
 ): Hookledger<
-  Billing<keyof P & string, CatalogueNames<P, 'entitlements'>, CatalogueNames<P, 'credits'>>
+  Billing<keyof P & string, CatalogueNames<P, 'entitlements'> | CatalogueNames<{ free: F }, 'entitlements'>, CatalogueNames<P, 'credits'> | CatalogueNames<{ free: F }, 'credits'>>
 >
 export function createHookledger(options: HookledgerOptions): Hookledger {
   const parts = new HookledgerParts(options)

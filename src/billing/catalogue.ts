@@ -2,7 +2,7 @@
 import type { Figures, Flag } from '../workflow/decision.ts'
 import type { CreditRule } from './credits/line-lots.ts'
 import type { Item, UnknownValue } from './facts.ts'
-import type { BillingOptions, Hooks } from './options.ts'
+import type { Allowance, BillingOptions, Hooks } from './options.ts'
 
 /** A product with its short forms expanded. */
 export interface CatalogueProduct extends Hooks {
@@ -20,18 +20,31 @@ export interface CatalogueProduct extends Hooks {
 /** How `Infinity` is stored. Any quantity from here up is unlimited. */
 export const unlimited = 1e15
 
+/** The free plan with its short forms expanded. */
+export interface FreeRules {
+  readonly unless: readonly string[]
+  readonly entitlements: Readonly<Record<string, number>>
+  readonly credits: Readonly<Record<string, Allowance>>
+}
+
 /** The `billing` option with every default filled in. */
 export interface Catalogue extends Hooks {
   readonly app: string
   readonly products: ReadonlyMap<string, CatalogueProduct>
   /** By source name, then by id. */
   readonly byId: ReadonlyMap<string, ReadonlyMap<string, CatalogueProduct>>
+  readonly free: FreeRules | undefined
   readonly subject: BillingOptions['subject']
   readonly graceDays: number
   readonly partialRefund: 'keep' | 'revoke'
   readonly openDispute: 'suspend' | 'keep'
   readonly sharedAccount: boolean
   readonly pausedBy: readonly string[]
+}
+
+/** The credits of all products and of the free plan. A name can occur more than once. */
+export function creditNames({ products, free }: Catalogue): string[] {
+  return [...products.values(), free].flatMap((each) => Object.keys(each?.credits ?? {}))
 }
 
 /** The product of the item's most specific listed id. */

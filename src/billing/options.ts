@@ -77,6 +77,24 @@ export interface Product extends Hooks {
 /** Products by name. */
 export type Products = Readonly<Record<string, Product>>
 
+/** What every subject gets without buying anything. */
+export interface FreePlan<Entitlement extends string = string> {
+  /** The plan applies while the subject has none of these. */
+  readonly unless: readonly Entitlement[]
+  /** Names, or quantities. Every subject has at least these, also on a paid plan. */
+  readonly entitlements?: readonly string[] | Readonly<Record<string, number>> | undefined
+  readonly credits?: Readonly<Record<string, Allowance>> | undefined
+}
+
+/** Free credits that end with the UTC day, week (from Monday) or month. */
+export interface Allowance {
+  readonly amount: number
+  readonly every: 'day' | 'week' | 'month'
+}
+
+/** The free plan of a catalogue whose type names none. */
+export type DefaultFreePlan<P extends Products> = string extends keyof P ? FreePlan : never
+
 /** The argument of `billing.subject`. */
 export interface SubjectInput {
   readonly source: string
@@ -87,10 +105,11 @@ export interface SubjectInput {
 }
 
 /** The `billing` option of `createHookledger`. */
-export interface BillingOptions<P extends Products = Products> extends Hooks<
+export interface BillingOptions<P extends Products = Products, F extends FreePlan = DefaultFreePlan<P>> extends Hooks<
   NoInfer<keyof P & string>
 > {
   readonly products: P
+  readonly free?: (F & Pick<FreePlan<NoInfer<UnlessNames<P>>>, 'unless'>) | undefined
   /** Distinguishes apps that share a provider account. No colon. Default: `app`. */
   readonly app?: string | undefined
   /** Names the subject of a sale that has no tag and no linked customer. Must be pure. */
@@ -107,9 +126,11 @@ export interface BillingOptions<P extends Products = Products> extends Hooks<
   readonly pausedBy?: readonly string[] | undefined
 }
 
+type UnlessNames<P extends Products> = CatalogueNames<P, 'entitlements'> & string
+
 type NamesIn<T> = T extends readonly (infer Name)[] ? Name & string : keyof T & string
 
 /** The entitlement or credit names that a catalogue uses. */
-export type CatalogueNames<P extends Products, Field extends 'entitlements' | 'credits'> = {
+export type CatalogueNames<P, Field extends 'entitlements' | 'credits'> = {
   [Name in keyof P]: Field extends keyof P[Name] ? NamesIn<NonNullable<P[Name][Field]>> : never
 }[keyof P]

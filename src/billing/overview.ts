@@ -1,13 +1,14 @@
 /** What a subject has bought, as plain JSON for an account page. */
 import { currentEntitlements } from '../ledger/current-entitlements.ts'
 import { presentSubject } from '../postgres/present-subject.ts'
-import type { Catalogue } from './catalogue.ts'
+import { presentName, type Catalogue } from './catalogue.ts'
+import { holdingsOf } from './credits/access.ts'
 import type { Queryable } from './credits/call.ts'
 import { creditBalances } from './credits/reads.ts'
-import type { SubscriptionStatus } from './facts.ts'
+import type { Interval, Line, SubscriptionStatus } from './facts.ts'
 import type { HookEvent } from './options.ts'
-import type { SaleStanding } from './sale/record.ts'
-import { memoSql } from './subscription/memo.ts'
+import { presentItems, type ItemData, type SaleStanding } from './sale/record.ts'
+import { memoSql, type MemoItem } from './subscription/memo.ts'
 
 /** Times are ISO 8601 strings, and lists are newest first. */
 export interface BillingOverview<
@@ -15,11 +16,19 @@ export interface BillingOverview<
   Entitlement extends string = string,
   Credit extends string = string,
 > {
+  /** Whether the free plan applies. */
+  readonly free: boolean
   readonly subscriptions: readonly {
     readonly order: string
     readonly id: string
     readonly state: SubscriptionStatus
     readonly items: HookEvent<Product>['items']
+    /** Of the first item, as the catalogue lists it. */
+    readonly price: string | null
+    readonly interval: Interval['unit'] | null
+    /** The number of intervals in a period. */
+    readonly intervalCount: number | null
+    readonly trialEnd: string | null
     readonly periodEnd: string | null
     /** Set if a cancellation is scheduled. */
     readonly endsAt: string | null
@@ -37,6 +46,7 @@ export interface BillingOverview<
   }[]
   readonly entitlements: readonly {
     readonly entitlement: Entitlement
+    /** 10^15 or more if it is unlimited, because JSON has no `Infinity`. */
     readonly quantity: number
     readonly validUntil: string | null
   }[]
@@ -49,53 +59,79 @@ export function mergedSubjectsSql(s: string, subject: string): string {
   return `array(select ${present} union all select g.from_subject from ${s}subject_merges g where g.into_subject = ${present})`
 }
 
-/** The subject's subscriptions, including ended ones. */
-export function subscriptionsOf(
+type Subscribed = BillingOverview['subscriptions'][number]
+type Purchase = BillingOverview['purchases'][number]
+
+/** The subject's subscriptions, including ended ones. With a catalogue, renamed products have their new names. */
+export async function subscriptionsOf(
   s: string,
   q: Queryable,
   subject: string,
+  catalogue?: Catalogue,
 ): Promise<BillingOverview['subscriptions']> {
-  return q.query<BillingOverview['subscriptions'][number]>({
+  const rows = await q.query<Subscribed & { readonly held: readonly MemoItem[] }>({
     text: `select o.order_id as "order", regexp_replace(o.order_id, '^[^:]+:subscription:', '') as id, o.state,
-        coalesce(l.memo -> 'items', '[]') as items, l.memo ->> 'periodEnd' as "periodEnd", l.memo ->> 'endsAt' as "endsAt"
+        coalesce(l.memo -> 'items', '[]') as held, l.memo ->> 'trialEnd' as "trialEnd",
+        l.memo ->> 'periodEnd' as "periodEnd", l.memo ->> 'endsAt' as "endsAt"
       from ${s}orders o cross join lateral (select ${memoSql(s, 'o.order_id')} as memo offset 0) l
       where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-subscription'
       order by o.opened_at desc, o.order_id`,
     values: [subject],
   })
+  return rows.map(({ held, ...row }) => {
+    const { price = null, interval } = held.find(({ isUsage }) => isUsage !== true) ?? held[0] ?? {}
+    const items = held.map(({ product, quantity, price: id = '' }) => ({
+      product: catalogue === undefined ? product : presentName(catalogue, product, [id]),
+      quantity,
+    }))
+    return { ...row, items, price, interval: interval?.unit ?? null, intervalCount: interval?.count ?? null }
+  })
 }
 
-/** Reads the overview. Every credit of the catalogue has a balance. */
-export async function overviewOf(
-  { products }: Catalogue,
+async function purchasesOf(
+  catalogue: Catalogue,
   s: string,
   q: Queryable,
   subject: string,
-): Promise<BillingOverview> {
-  const subscriptions = await subscriptionsOf(s, q, subject)
-  const purchases = await q.query<BillingOverview['purchases'][number]>({
+): Promise<Purchase[]> {
+  const rows = await q.query<Purchase & { sold: readonly ItemData[]; lines: readonly Line[] }>({
     text: `select o.order_id as "order", e.effect_reference as id, o.state,
-        (select coalesce(jsonb_agg(i.data - array['line', 'entitlements', 'lots', 'rates'] order by i.effect_reference), '[]')
-          from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item' and not i.data ? 'isSupplement') as items,
-        e.amount::float8 as amount, e.currency, e.data ->> 'paidAt' as "paidAt"
+        (select coalesce(jsonb_agg(i.data - 'lots' order by i.effect_reference), '[]')
+          from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item' and not i.data ? 'isSupplement') as sold,
+        e.data -> 'lines' as lines, e.amount::float8 as amount, e.currency, e.data ->> 'paidAt' as "paidAt"
       from ${s}orders o join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = 'sale'
       where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'
         and e.data -> 'lines' @> '[{"recurring": false}]'
       order by "paidAt" desc, o.opened_at desc, o.order_id`,
     values: [subject],
   })
-  const entitlements = await currentEntitlements({ schema: s, query: q.query.bind(q) }, subject)
-  const credits = [...products.values()].flatMap((product) => Object.keys(product.credits))
-  const balances = new Map(credits.map((credit) => [credit, 0]))
-  for (const { credit, balance } of await creditBalances(s, q, subject))
-    balances.set(credit, balance)
+  return rows.map(({ sold, lines, ...row }) => ({ ...row, items: presentItems(catalogue, sold, lines) }))
+}
+
+/** Reads the overview, which includes the free plan. Every credit of the catalogue has a balance. */
+export async function overviewOf(
+  catalogue: Catalogue,
+  s: string,
+  q: Queryable,
+  subject: string,
+): Promise<BillingOverview> {
+  const subscriptions = await subscriptionsOf(s, q, subject, catalogue)
+  const purchases = await purchasesOf(catalogue, s, q, subject)
+  const stored = await currentEntitlements({ schema: s, query: q.query.bind(q) }, subject)
+  const held = await holdingsOf(catalogue, s, q, { subject, withCredits: true })
+  // A credit that has left the catalogue stays listed, also when nothing of it is left.
+  const spent = (await creditBalances(s, q, subject)).map(({ credit }) => [credit, 0] as const)
   return {
+    free: held.isFree,
     subscriptions,
     purchases,
-    entitlements: entitlements.map((each) => ({
-      ...each,
-      validUntil: each.validUntil?.toISOString() ?? null,
-    })),
-    balances: Object.fromEntries(balances),
+    entitlements: [...held.entitlements]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([entitlement, quantity]) => ({
+        entitlement,
+        quantity,
+        validUntil: stored.find((each) => each.entitlement === entitlement)?.validUntil?.toISOString() ?? null,
+      })),
+    balances: Object.fromEntries([...spent, ...held.balances]),
   }
 }

@@ -1,6 +1,6 @@
 /** Validates the `billing` option. Every error names the product and the field. */
-import { unlimited, type Catalogue, type CatalogueProduct } from '../billing/catalogue.ts'
-import type { BillingOptions, Hook, Hooks, Product } from '../billing/options.ts'
+import { unlimited, type Catalogue, type CatalogueProduct, type FreeRules } from '../billing/catalogue.ts'
+import type { BillingOptions, FreePlan, Hook, Hooks, Product } from '../billing/options.ts'
 import type { Source } from '../providers/provider.ts'
 import { invalid, requireKnown } from './config-problem.ts'
 
@@ -23,6 +23,7 @@ const hookNames: readonly Hook[] = [
 ]
 const optionNames: readonly (keyof BillingOptions)[] = [
   'products',
+  'free',
   'app',
   'subject',
   'grace',
@@ -78,6 +79,7 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
     app,
     products: new Map(products.map((product) => [product.name, product])),
     byId: indexById(products),
+    free: options.free === undefined ? undefined : resolveFreePlan(options.free, products),
     subject,
     graceDays: grace.days,
     partialRefund,
@@ -128,6 +130,24 @@ function resolveProduct(name: string, product: Product, around: Surroundings): C
     trialDays,
     ...resolveHooks(at, product, around),
   }
+}
+
+function resolveFreePlan(free: FreePlan, products: readonly CatalogueProduct[]): FreeRules {
+  const at = 'billing.free'
+  fields(at, free, ['unless', 'entitlements', 'credits'])
+  const { unless, credits = {} } = free
+  check(Array.isArray(unless), `${at}.unless must be a list of the entitlements that end the free plan`)
+  const sold = products.flatMap(({ entitlements }) => Object.keys(entitlements))
+  for (const name of unless) requireKnown(`entitlement in ${at}.unless`, String(name), sold)
+  for (const [credit, rule] of fields(`${at}.credits`, credits)) {
+    const where = `${at}.credits.${credit}`
+    requireName(`each name in ${at}.credits`, credit)
+    const { amount, every } = Object.fromEntries(fields(where, rule, ['amount', 'every']))
+    requireInteger(`${where}.amount`, amount, 1)
+    check(['day', 'week', 'month'].includes(every as string), `${where}.every must be 'day', 'week' or 'month'`)
+  }
+  const { entitlements } = resolveEntitlements(`${at}.entitlements`, free.entitlements)
+  return { unless, entitlements, credits }
 }
 
 function resolveEntitlements(

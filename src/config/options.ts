@@ -23,7 +23,7 @@ import type { Environment } from '../workflow/event.ts'
 import { createRegistry, type PlainHandler, type Registry } from '../workflow/registry.ts'
 import { shadowed } from '../workflow/shadowed.ts'
 import type { Workflow } from '../workflow/workflow.ts'
-import type { BillingOptions, Products } from '../billing/options.ts'
+import type { BillingOptions, DefaultFreePlan, FreePlan, Products } from '../billing/options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { withBilling, type ResolvedBilling } from './billing.ts'
 import { invalid, requireKnown } from './config-problem.ts'
@@ -47,7 +47,7 @@ import {
 } from './notification-options.ts'
 
 /** What a user hands to `createHookledger`. */
-export interface HookledgerOptions<P extends Products = Products> {
+export interface HookledgerOptions<P extends Products = Products, F extends FreePlan = DefaultFreePlan<P>> {
   /** A `pg.Pool` of the app, or a connection string. Without it DATABASE_URL, or a running `hookledger dev`. */
   readonly database?: PoolLike | string | undefined
   /** The schema of Hookledger's tables. Default HOOKLEDGER_SCHEMA, else `hookledger`. */
@@ -57,7 +57,7 @@ export interface HookledgerOptions<P extends Products = Products> {
   /** By name: the name stands in URLs (`/webhooks/stripe`) and in workflows' `sources`. */
   readonly sources: Readonly<Record<string, Source>>
   /** What you sell. Payments, refunds and disputes then grant and revoke it. */
-  readonly billing?: BillingOptions<P> | undefined
+  readonly billing?: BillingOptions<P, F> | undefined
   readonly workflows?: readonly Workflow[] | undefined
   readonly handlers?: readonly PlainHandler[] | undefined
   /** Where operations go, by the name that stands in `send: [{ to }]` and in `outbox.add`. */

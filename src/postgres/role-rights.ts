@@ -163,15 +163,21 @@ const creditReads: readonly Right[] = [
     'credit_accounts',
     'credit_lots',
     'credit_entries',
+    'credit_holds',
     'credit_balances',
     'credit_history',
   ),
   ...execute('credit_balance(text, text)', 'has_entitlement(text, text)'),
+  ...execute('subject_access(text, boolean, boolean)', 'due_allowance(text, text, jsonb)'),
+  ...execute('credit_balance_after_refunds(text, text)'),
 ]
 
 /** No role writes the credit tables directly. */
 const creditWrites = execute(
   'spend_credits(text, text, bigint, text)',
+  'spend_with_allowance(text, text, bigint, text, jsonb)',
+  'reserve_credits(text, text, bigint, text, bigint, jsonb)',
+  'settle_credits(text, text, bigint, text, jsonb)',
   'unspend_credits(text, text, text)',
   'grant_credits(text, text, bigint, text, text, text, timestamptz)',
   'state_sale_credits(jsonb)',

@@ -30,6 +30,7 @@ export const promisedIndexes: readonly PromisedIndex[] = [
   ['P2', 'orders', 'orders_pkey', 'order_id'],
   ['P2', 'credit_accounts', 'credit_accounts_subject_key', 'subject'],
   ['P2', 'credit_lots', 'credit_lots_sale_key', 'order_id,lot_key'],
+  ['P2', 'credit_holds', 'credit_holds_pkey', 'account_id,credit,key'],
   ['P2', 'credit_entries', 'credit_entries_once_key', 'account_id,credit,key,kind,part'],
   ['P3', 'ledger_decisions', 'ledger_decisions_final_key', 'event_key', 'final'],
   ['P3', 'inbox_delayed', 'inbox_delayed_pkey', 'event_key'],

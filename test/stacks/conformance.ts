@@ -179,6 +179,28 @@ export function describeInApp(name: string, scene: Scene, connect) {
       expect(await billing.balance('user:1', 'tokens')).toBe(70)
     })
 
+    it('reserves, settles and reads a limit with the transaction', async () => {
+      const { billing } = scene.bench.another({
+        workflows: [],
+        sources: { stripe: stripe({ signingSecrets: [probeSecret] }) },
+        billing: {
+          products: { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } },
+          free: { unless: ['pro'], entitlements: { projects: 3 }, credits: { tokens: { amount: 100, every: 'month' } } },
+        },
+      })
+      const job = { subject: 'user:2', credit: 'tokens', key: 'job' }
+      await app.transaction(async (tx) => {
+        expect(await billing.limit('user:2', 'projects', { tx })).toBe(3)
+        expect(await billing.reserve({ tx, ...job, amount: 60 })).toMatchObject({ balance: 40 })
+      })
+      const failing = app.transaction((tx) =>
+        billing.settle({ tx, ...job, amount: 50 }).then(() => Promise.reject(new Error('planned'))),
+      )
+      await expect(failing).rejects.toThrow('planned')
+      const settled = await app.transaction((tx) => billing.settle({ tx, ...job, amount: 25 }))
+      expect(settled).toEqual({ amount: 25, balance: 75, replayed: false })
+    })
+
     it('binds and returns values as pg does', async () => {
       const { big, at, bytes, data } = sample
       const list = ['a,b', '"', 'NULL', null]

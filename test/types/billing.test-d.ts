@@ -39,3 +39,27 @@ void (createHookledger({
   sources: {},
   billing: { products: { a: { ids: {} } } },
 }) satisfies Hookledger)
+
+const { billing: freemium } = createHookledger({
+  sources: {},
+  billing: {
+    free: {
+      unless: ['pro'],
+      entitlements: { projects: 3 },
+      credits: { images: { amount: 5, every: 'day' } },
+    },
+    products: {
+      team: { ids: {}, entitlements: { pro: 1, exports: Infinity, sites: { flat: 5 } } },
+      pack: { ids: {}, credits: { tokens: 1 } },
+    },
+  },
+})
+type Access = Awaited<ReturnType<typeof freemium.access>>
+check<Equal<keyof Access['entitlements'], 'pro' | 'exports' | 'sites' | 'projects'>>()
+check<Equal<keyof Access['balances'], 'tokens' | 'images'>>()
+check<Equal<Parameters<typeof freemium.reserve>[0]['credit'], 'tokens' | 'images'>>()
+createHookledger({
+  sources: {},
+  // @ts-expect-error a misspelled entitlement
+  billing: { free: { unless: ['por'] }, products: { a: { ids: {}, entitlements: ['pro'] } } },
+})

@@ -1,11 +1,19 @@
 /** `hookledger.billing`. */
 import { appExecutor, type AppTransaction } from '../../adapters/app-transaction.ts'
+import { creditNames, type Catalogue } from '../../billing/catalogue.ts'
+import { accessOfSubject, limitOf, type SubjectAccess } from '../../billing/credits/access.ts'
 import type { Queryable } from '../../billing/credits/call.ts'
 import { hasEntitlement } from '../../billing/credits/has.ts'
-import { creditBalance } from '../../billing/credits/reads.ts'
-import { grantCredits, spend, unspend } from '../../billing/credits/spending.ts'
+import { historyOf, type HistoryPage, type HistoryRequest } from '../../billing/credits/history.ts'
+import { checkedName } from '../../billing/credits/input.ts'
+import { CreditWriter } from '../../billing/credits/own-connection.ts'
+import { creditBalance, type AllowanceRule } from '../../billing/credits/reads.ts'
+import { grantCredits, reserve, settle, spend, unspend } from '../../billing/credits/spending.ts'
 import type {
   CreditGrant,
+  ReserveRequest,
+  SettleRequest,
+  SettleResult,
   SpendRequest,
   SpendResult,
   UnspendRequest,
@@ -53,10 +61,23 @@ export interface Billing<
   overview(subject: string): Promise<BillingOverview<Product, Entitlement, Credit>>
   /** Whether the subject has the entitlement now. */
   has(subject: string, entitlement: Entitlement): Promise<boolean>
+  /**
+   * How many of the entitlement the subject may use: 0 without it, `Infinity` if it is unlimited.
+   * With `tx`, other calls for the subject wait until the commit, so that you can count and insert safely.
+   */
+  limit(subject: string, entitlement: Entitlement, options?: { readonly tx?: AppTransaction | undefined }): Promise<number>
+  /** Every limit and balance, in one statement. */
+  access(subject: string): Promise<SubjectAccess<Entitlement, Credit>>
+  /** A page of grants, spends, take-backs and expiries, newest first. */
+  history(request: HistoryRequest<Credit>): Promise<HistoryPage<Credit>>
   /** The credits that the subject can spend now. Negative if spent credits were refunded. */
   balance(subject: string, credit: Credit): Promise<number>
   /** Spends credits, all or nothing, once per key. */
   spend(request: SpendRequest & CreditCall<Credit>): Promise<SpendResult>
+  /** Holds credits for work whose cost is known only afterwards, all or nothing, once per key. */
+  reserve(request: ReserveRequest & CreditCall<Credit>): Promise<SpendResult>
+  /** Charges what the work of a hold has cost, once. An amount of 0 releases the hold. */
+  settle(request: SettleRequest & CreditCall<Credit>): Promise<SettleResult>
   /** Returns the credits of a spend, once. */
   unspend(request: UnspendRequest & CreditCall<Credit>): Promise<{ readonly balance: number }>
   /** Grants credits without a sale, once per key. */
@@ -65,30 +86,68 @@ export interface Billing<
 
 /** Creates the API. It reads the configuration on first use. */
 export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
+  const catalogue = (): Catalogue => billingOf(parts.config).catalogue
+  const transaction = (tx?: AppTransaction): Queryable | undefined =>
+    tx === undefined ? joinedTransaction(billingOf(parts.config).options) : appExecutor(tx)
   const connection = (tx?: AppTransaction): [schema: string, Queryable] => {
-    const { options } = billingOf(parts.config)
-    const db = parts.database()
-    return [db.schema, tx === undefined ? (joinedTransaction(options) ?? db) : appExecutor(tx)]
+    const q = transaction(tx)
+    return [parts.database().schema, q ?? parts.database()]
   }
-  let credits: readonly string[] | undefined
-  const forCredit = (call: CreditCall<string>): [schema: string, Queryable] => {
-    credits ??= [...billingOf(parts.config).catalogue.products.values()].flatMap((each) =>
-      Object.keys(each.credits),
-    )
-    requireKnown('credit', String(call?.credit), credits)
-    return connection(call.tx)
+  let credits: ReadonlyMap<string, AllowanceRule> | undefined
+  const allowanceOf = (credit: unknown): AllowanceRule => {
+    credits ??= allowanceRules(catalogue())
+    if (!credits.has(credit as string)) requireKnown('credit', String(credit), credits.keys())
+    return credits.get(credit as string)
   }
+  let writer: CreditWriter | undefined
+  const writing =
+    <Request extends UnspendRequest, Result>(
+      write: (s: string, q: Queryable, request: Request, rule: AllowanceRule) => Promise<Result>,
+    ) =>
+    async (request: Request & CreditCall<string>): Promise<Result> => {
+      const allowance = allowanceOf(request?.credit)
+      const db = parts.database()
+      writer ??= new CreditWriter(db, parts.config.limits.statementTimeoutMs)
+      return write(db.schema, transaction(request.tx) ?? writer.of(request.subject), request, allowance)
+    }
   return Object.freeze<Billing>({
     checkout: (request) => checkout(parts, request),
     confirm: (request) => confirmCheckout(parts, confirm, request),
     tag: (subject) => tagOf(parts, subject),
     portal: (request) => portal(parts, request),
     overview: async (subject) =>
-      overviewOf(billingOf(parts.config).catalogue, ...connection(), checkedSubject(subject)),
-    has: async (subject, entitlement) => hasEntitlement(...connection(), subject, entitlement),
-    balance: async (subject, credit) => creditBalance(...forCredit({ credit }), subject, credit),
-    spend: async (request) => spend(...forCredit(request), request),
-    unspend: async (request) => unspend(...forCredit(request), request),
-    grantCredits: async (request) => grantCredits(...forCredit(request), request),
+      overviewOf(catalogue(), ...connection(), checkedSubject(subject)),
+    async has(subject, entitlement) {
+      checkedSubject(subject)
+      const isFree = Object.hasOwn(catalogue().free?.entitlements ?? {}, entitlement)
+      return isFree || hasEntitlement(...connection(), subject, entitlement)
+    },
+    limit: async (subject, entitlement, options) =>
+      limitOf(catalogue(), ...connection(options?.tx), {
+        subject: checkedSubject(subject),
+        entitlement: checkedName(entitlement, 'entitlement', 'HKL_CONFIG_UNKNOWN_NAME'),
+        locks: options?.tx !== undefined,
+      }),
+    access: async (subject) =>
+      accessOfSubject(catalogue(), ...connection(), checkedSubject(subject)),
+    async history(request) {
+      if (request?.credit !== undefined) allowanceOf(request.credit)
+      return historyOf(...connection(), { ...request })
+    },
+    balance: async (subject, credit) => creditBalance(...connection(), subject, credit, allowanceOf(credit)),
+    spend: writing(spend),
+    reserve: writing(reserve),
+    settle: writing(settle),
+    unspend: writing(unspend),
+    grantCredits: writing(grantCredits),
   })
+}
+
+/** Every credit of the catalogue, with its rule in the free plan. */
+function allowanceRules(catalogue: Catalogue): Map<string, AllowanceRule> {
+  const { credits = {}, unless } = catalogue.free ?? {}
+  return new Map<string, AllowanceRule>([
+    ...creditNames(catalogue).map((credit) => [credit, undefined] as const),
+    ...Object.entries(credits).map(([credit, rule]) => [credit, JSON.stringify({ ...rule, unless })] as const),
+  ])
 }

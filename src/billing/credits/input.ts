@@ -21,11 +21,17 @@ export function checkedName(
   }
 }
 
-/** A positive safe integer, as text. */
-export function checkedAmount(amount: number): string {
-  if (Number.isSafeInteger(amount) && amount > 0) return String(amount)
+/** A safe integer from `least`, as text. */
+export function checkedAmount(amount: number, least: 0 | 1 = 1): string {
+  if (Number.isSafeInteger(amount) && amount >= least) return String(amount)
   const given = typeof amount === 'number' ? amount : `of type ${typeof amount}`
-  throw invalidCredit(`the amount is ${given}: pass a positive safe integer`)
+  throw invalidCredit(`the amount is ${given}: pass ${least === 0 ? '0 or ' : ''}a positive safe integer`)
+}
+
+/** How long a hold lasts, as text. */
+export function checkedHoldMs(ms: number = 15 * 60_000): string {
+  if (Number.isInteger(ms) && ms > 0 && ms <= 7 * 86_400_000) return String(ms)
+  throw invalidCredit('holdMs is not an integer from 1 to 604800000 (7 days): pass one, or omit it')
 }
 
 /** A reason or actor for the audit log. */

@@ -12,6 +12,8 @@ export interface CreditBalance {
   readonly frozen: number
   /** In lots that have not started. */
   readonly upcoming: number
+  /** Reserved by open holds, and not part of `balance`. */
+  readonly held: number
 }
 
 /** Credits that were granted together. */
@@ -45,16 +47,25 @@ export interface CreditEntry {
   readonly recorded_at: string
 }
 
+/** A credit's rule in the free plan, as the JSON text that the SQL functions take. */
+export type AllowanceRule = string | undefined
+
+/** SQL for the allowance that is due to the subject `$1` in the credit `$2`. */
+export function dueSql(schema: string, rule: string): string {
+  return `case when ${rule}::text is null then 0 else ${schema}due_allowance($1::text, $2::text, ${rule}::text::jsonb) end`
+}
+
 /** What the subject can spend now: 0 if it is unknown, negative in debt. */
 export async function creditBalance(
   schema: string,
   q: Queryable,
   subject: string,
   credit: string,
+  allowance?: AllowanceRule,
 ): Promise<number> {
   const [row] = await q.query<{ balance: string }>({
-    text: `select ${schema}credit_balance($1::text, $2::text)::text as balance`,
-    values: [checkedName(subject, 'subject'), checkedName(credit, 'credit')],
+    text: `select (${schema}credit_balance($1::text, $2::text) + ${dueSql(schema, '$3')})::text as balance`,
+    values: [checkedName(subject, 'subject'), checkedName(credit, 'credit'), allowance ?? null],
   })
   return Number(row?.balance)
 }
@@ -65,7 +76,7 @@ export function creditBalances(
   q: Queryable,
   subject: string,
 ): Promise<CreditBalance[]> {
-  const text = `select credit, balance, frozen, upcoming from ${schema}credit_balances
+  const text = `select credit, balance, frozen, upcoming, held from ${schema}credit_balances
     where subject = ${presentSubject(schema, '$1::text')} order by credit`
   return jsonRows(q, text, subject)
 }
@@ -94,9 +105,13 @@ export function creditHistory(
   return jsonRows(q, text, subject, [page.before ?? null, page.limit?.toString() ?? null])
 }
 
-/** An infinite time becomes null. */
+/** SQL for a time as ISO 8601 text. An infinite time becomes null. */
+export function isoTimeSql(time: string): string {
+  return `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
+}
+
 function iso(column: string): string {
-  return `to_char(${column} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') as ${column}`
+  return `${isoTimeSql(column)} as ${column}`
 }
 
 /** Rows travel as JSON text, because drivers parse bigint and timestamps differently. */

@@ -1,7 +1,8 @@
 /** The credit writes that an app makes. Each is one statement, idempotent by its key. */
 import { HookledgerError } from '../../core/errors.ts'
 import { callLocking, type Queryable } from './call.ts'
-import { checkedAmount, checkedExpiry, checkedName, checkedNote, invalidCredit } from './input.ts'
+import { checkedAmount, checkedExpiry, checkedHoldMs, checkedName, checkedNote, invalidCredit } from './input.ts'
+import { dueSql, type AllowanceRule } from './reads.ts'
 
 /** Identifies one spend. */
 export interface UnspendRequest {
@@ -27,6 +28,28 @@ export interface SpendResult {
   readonly replayed: boolean
 }
 
+/** Credits to set aside for work whose cost is known only afterwards. */
+export interface ReserveRequest extends SpendRequest {
+  /** At most 7 days. Default: 15 minutes. */
+  readonly holdMs?: number | undefined
+}
+
+/** What the work of a hold has cost. */
+export interface SettleRequest extends UnspendRequest {
+  /** May exceed the hold. 0 releases it. */
+  readonly amount: number
+}
+
+/** The result of a settlement. */
+export interface SettleResult {
+  /** What was charged: the first positive amount that was settled with this key. */
+  readonly amount: number
+  /** The balance after the call. */
+  readonly balance: number
+  /** True if an earlier call with this key made the charge. */
+  readonly replayed: boolean
+}
+
 /** Credits granted without a sale. */
 export interface CreditGrant extends SpendRequest {
   readonly reason: string
@@ -44,14 +67,47 @@ export async function spend(
   schema: string,
   q: Queryable,
   request: SpendRequest,
+  allowance?: AllowanceRule,
 ): Promise<SpendResult> {
-  const { outcome, balance } = await write(
-    q,
-    `${schema}spend_credits($1::text, $2::text, $4::text::bigint, $3::text)`,
-    request,
-    [checkedAmount(request.amount)],
+  const amount = checkedAmount(request.amount)
+  return spendResult(
+    await (allowance === undefined
+      ? write(q, `${schema}spend_credits(${amountAndKey})`, request, [amount])
+      : write(q, `${schema}spend_with_allowance(${amountAndKey}, $5::text::jsonb)`, request, [amount, allowance])),
   )
-  return { ok: outcome !== 'refused', balance, replayed: outcome === 'replayed' }
+}
+
+/**
+ * Holds credits until they are settled or the hold expires. Repeating it extends an open hold.
+ *
+ * @throws HookledgerError HKL_CREDIT_INVALID, or HKL_CREDIT_KEY if the key is a spend's or holds another amount
+ */
+export async function reserve(
+  schema: string,
+  q: Queryable,
+  request: ReserveRequest,
+  allowance?: AllowanceRule,
+): Promise<SpendResult> {
+  const call = `${schema}reserve_credits(${amountAndKey}, $5::text::bigint, $6::text::jsonb)`
+  const more = [checkedAmount(request.amount), checkedHoldMs(request.holdMs), allowance ?? null]
+  return spendResult(await write(q, call, request, more))
+}
+
+/**
+ * Charges a hold in full, even into debt.
+ *
+ * @throws HookledgerError HKL_CREDIT_INVALID, or HKL_CREDIT_KEY if nothing was reserved with the key
+ */
+export async function settle(
+  schema: string,
+  q: Queryable,
+  request: SettleRequest,
+  allowance?: AllowanceRule,
+): Promise<SettleResult> {
+  const call = `${schema}settle_credits(${amountAndKey}, $5::text::jsonb)`
+  const more = [checkedAmount(request.amount, 0), allowance ?? null]
+  const { outcome, balance, amount } = await write(q, call, request, more, 'balance::text, amount::text')
+  return { amount, balance, replayed: outcome === 'replayed' }
 }
 
 /**
@@ -63,9 +119,10 @@ export async function unspend(
   schema: string,
   q: Queryable,
   request: UnspendRequest,
+  allowance?: AllowanceRule,
 ): Promise<{ readonly balance: number }> {
   const call = `${schema}unspend_credits($1::text, $2::text, $3::text)`
-  const { balance } = await write(q, call, request, [])
+  const { balance } = await write(q, call, request, [allowance ?? null], withDue(schema, '$4'))
   return { balance }
 }
 
@@ -78,19 +135,33 @@ export async function grantCredits(
   schema: string,
   q: Queryable,
   grant: CreditGrant,
+  allowance?: AllowanceRule,
 ): Promise<{ readonly balance: number }> {
   const { balance } = await write(
     q,
-    `${schema}grant_credits($1::text, $2::text, $4::text::bigint, $3::text, $5::text, $6::text, $7::text::timestamptz)`,
+    `${schema}grant_credits(${amountAndKey}, $5::text, $6::text, $7::text::timestamptz)`,
     grant,
     [
       checkedAmount(grant.amount),
       checkedNote(grant.reason, 'reason'),
       checkedNote(grant.actor, 'actor'),
       checkedExpiry(grant.expiresAt),
+      allowance ?? null,
     ],
+    withDue(schema, '$8'),
   )
   return { balance }
+}
+
+const amountAndKey = '$1::text, $2::text, $4::text::bigint, $3::text'
+
+/** A call that does not grant the allowance still reports the balance with it. */
+function withDue(schema: string, rule: string): string {
+  return `(balance + ${dueSql(schema, rule)})::text as balance`
+}
+
+function spendResult({ outcome, balance }: Written): SpendResult {
+  return { ok: outcome !== 'refused', balance, replayed: outcome === 'replayed' }
 }
 
 const keyError = (message: string): HookledgerError =>
@@ -104,8 +175,19 @@ const errorByOutcome: Readonly<Record<string, () => HookledgerError>> = {
     keyError(
       'nothing was spent with this key: pass the subject, credit and key of a successful spend',
     ),
+  held: () => keyError('this key belongs to a hold: call settle, or use a new key'),
+  spent: () => keyError('this key belongs to a spend: use a new key'),
+  unheld: () =>
+    keyError('nothing was reserved with this key: pass the subject, credit and key of a successful reserve'),
   expired: () => invalidCredit('expiresAt is in the past: pass a future date, or omit it'),
   overflow: () => invalidCredit('the balance would exceed the largest safe integer: grant less'),
+}
+
+interface Written {
+  readonly outcome: string
+  readonly balance: number
+  /** Only of a settlement. */
+  readonly amount: number
 }
 
 async function write(
@@ -113,9 +195,10 @@ async function write(
   call: string,
   { subject, credit, key }: UnspendRequest,
   more: readonly (string | null)[],
-): Promise<{ outcome: string; balance: number }> {
-  const [row] = await callLocking<{ outcome: string; balance: string }>(q, {
-    text: `select outcome, balance::text as balance from ${call}`,
+  columns = 'balance::text',
+): Promise<Written> {
+  const [row] = await callLocking<Record<keyof Written, string>>(q, {
+    text: `select outcome, ${columns} from ${call}`,
     values: [
       checkedName(subject, 'subject'),
       checkedName(credit, 'credit'),
@@ -126,5 +209,5 @@ async function write(
   if (row === undefined) throw new Error('the database client returned no row for a credit call')
   const error = errorByOutcome[row.outcome]
   if (error !== undefined) throw error()
-  return { outcome: row.outcome, balance: Number(row.balance) }
+  return { outcome: row.outcome, balance: Number(row.balance), amount: Number(row.amount) }
 }

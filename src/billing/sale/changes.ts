@@ -2,12 +2,12 @@
 import { PermanentError } from '../../core/errors.ts'
 import type { Money } from '../../core/money.ts'
 import type { AnyEffectClaim } from '../../workflow/decision.ts'
-import { presentName, productOf, type Catalogue, type CatalogueProduct } from '../catalogue.ts'
+import { productOf, type Catalogue, type CatalogueProduct } from '../catalogue.ts'
 import { lotsOfLine } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, SaleFacts } from '../facts.ts'
 import type { Announcement } from '../hooks.ts'
 import type { Hook } from '../options.ts'
-import { isSplit, isTrialLine, type ItemData, type SaleData, type SaleRecord } from './record.ts'
+import { isSplit, isTrialLine, presentItems, type ItemData, type SaleData, type SaleRecord } from './record.ts'
 
 /** The changes of one decision. */
 export class SaleChanges {
@@ -111,11 +111,7 @@ export class SaleChanges {
     { id, money, status }: { id: string; money: Money; status: string },
   ): void {
     const fact = { id, amount: Number(money.amount), currency: money.currency, status }
-    const { sale, items: recorded } = this.#record
-    const items = recorded.map(({ line, product, quantity }) => {
-      const { ids } = sale.lines.find((each) => each.id === line) ?? {}
-      return { product: presentName(this.#catalogue, product, ids), quantity }
-    })
+    const items = presentItems(this.#catalogue, this.#record.items, this.#record.sale.lines)
     this.announcements.push({ hook, reference, items, fact })
   }
 

@@ -1,6 +1,6 @@
 /** A sale as its order's effects record it, and the state that follows from all of them. */
 import type { Effect } from '../../workflow/order.ts'
-import { productOf, sumEntitlements, type Catalogue } from '../catalogue.ts'
+import { presentName, productOf, sumEntitlements, type Catalogue } from '../catalogue.ts'
 import type { CreditRule, SaleLot } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, Sale } from '../facts.ts'
 import { returnedOfLine, splitOf } from './returns.ts'
@@ -106,6 +106,18 @@ export function withSupplements(items: readonly ItemData[]): ItemData[] {
           item,
         ),
     )
+}
+
+/** A sale's items, with the names that their products have now. */
+export function presentItems(
+  catalogue: Catalogue,
+  items: readonly ItemData[],
+  lines: readonly Line[],
+): Pick<ItemData, 'product' | 'quantity'>[] {
+  return items.map(({ line, product, quantity }) => ({
+    product: presentName(catalogue, product, lines.find(({ id }) => id === line)?.ids),
+    quantity,
+  }))
 }
 
 /** Whether a refund names lines or tax. */

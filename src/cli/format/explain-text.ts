@@ -31,8 +31,8 @@ export function explainText(found: Explanation, style: Style): string {
     ...section(
       'credits',
       found.credits.map(
-        ({ subject, credit, balance, frozen }) =>
-          `${subject} has ${balance} ${credit}${frozen ? `, and ${frozen} frozen by a dispute` : ''}`,
+        ({ subject, credit, balance, frozen, held }) =>
+          `${subject} has ${balance} ${credit}${frozen ? `, and ${frozen} frozen by a dispute` : ''}${held ? `, and ${held} reserved` : ''}`,
       ),
       style,
     ),
@@ -47,7 +47,7 @@ export function explainText(found: Explanation, style: Style): string {
 function creditLine(entry: Explanation['credit_history'][number]): string {
   const { subject, kind, amount, credit, key, order_id: order, actor, reason } = entry
   const isSpend = kind === 'spend' || kind === 'unspend'
-  const cause = actor === null ? (isSpend ? `key ${key}` : order) : `by ${actor}: ${reason}`
+  const cause = actor === null ? (isSpend ? `key ${key}` : (order ?? reason)) : `by ${actor}: ${reason}`
   const what = `${moment(entry.recorded_at)} ${subject} ${amount} ${credit} (${kind})`
   return cause === null ? what : `${what}, ${cause}`
 }

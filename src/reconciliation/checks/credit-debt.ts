@@ -18,7 +18,7 @@ async function debts(db: Database): Promise<Discrepancy[]> {
       from (select distinct on (account_id, credit) account_id, credit, order_id from ${s}credit_lots
         where revoked > 0 and live and remaining < 0 order by account_id, credit, lot_id desc) l
       join ${s}credit_accounts a using (account_id)
-      cross join lateral ${s}credit_balance(a.subject, l.credit) b(balance)
+      cross join lateral ${s}credit_balance_after_refunds(a.subject, l.credit) b(balance)
       where b.balance < 0`,
   })
   return rows.map(({ account_id: account, subject, credit, order_id: orderId, balance }) =>

@@ -1,7 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { applyErasure } from '../../../src/app/erase.ts'
 import { hasEntitlement } from '../../../src/billing/credits/has.ts'
-import { creditBalances, creditHistory, creditLots } from '../../../src/billing/credits/reads.ts'
+import { historyOf } from '../../../src/billing/credits/history.ts'
+import { reserve, settle, spend } from '../../../src/billing/credits/spending.ts'
+import { creditBalance, creditBalances, creditHistory, creditLots } from '../../../src/billing/credits/reads.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'
 import {
   createRoleBench,
@@ -33,6 +35,20 @@ it('lets the worker write only through the functions, and the console only read'
   await expect(account(db, a.subject).spend(1, 'new')).rejects.toMatchObject({ code: '42501' })
   expect(await refusal(bench.as.worker, 'update credit_lots set spent = 0')).toBe('42501')
   expect(await refusal(bench.admin, 'delete from credit_entries')).toBe('42501')
+})
+
+it('lets the worker hold credits and grant allowances, and the console read them', async () => {
+  const [worker, reader] = [as('worker'), as('console')]
+  const job = { subject: 'holder', credit: 'tokens', key: 'job', amount: 5 }
+  const rule = JSON.stringify({ amount: 100, every: 'month', unless: ['pro'] })
+  await spend(worker.schema, worker, { ...job, key: 'first' }, rule)
+  await reserve(worker.schema, worker, job, rule)
+  expect(await creditBalances(reader.schema, reader, 'holder')).toMatchObject([{ held: 5 }])
+  await expect(settle(reader.schema, reader, job)).rejects.toMatchObject({ code: '42501' })
+  await settle(worker.schema, worker, job, rule)
+  expect(await creditBalance(reader.schema, reader, 'holder', 'tokens', rule)).toBe(90)
+  expect((await historyOf(reader.schema, reader, job)).entries).toHaveLength(3)
+  expect(await refusal(bench.as.worker, 'delete from credit_holds')).toBe('42501')
 })
 
 it('erases a subject that has only credits, with its keys, and keeps the amounts', async () => {

@@ -176,7 +176,7 @@ describe('sales', () => {
     await a.spend(30)
     await a.sale('a', [lot(100)], { frozen: true })
     expect(await creditBalances(db.schema, db, a.subject)).toEqual([
-      { credit: 'tokens', balance: 0, frozen: 70, upcoming: 9 },
+      { credit: 'tokens', balance: 0, frozen: 70, upcoming: 9, held: 0 },
     ])
     expect(await a.sale('a', [lot(100)], refunded)).toBe(-30)
     expect(await a.spend(1, 'more')).toEqual({ ok: false, balance: -30, replayed: false })
