@@ -13,7 +13,8 @@ import type { BillingSetup, OrderKind } from './routing.ts'
 import { decideSale, type SaleInput } from './sale/decide.ts'
 import { afterErasure, buyerSearch } from './subject.ts'
 import { withRecordedBills } from './subscription/bills.ts'
-import { decideSubscription, standings, type SubscriptionInput } from './subscription/decide.ts'
+import { decideSubscription, standings } from './subscription/decide.ts'
+import type { SubscriptionInput } from './subscription/input.ts'
 
 /** An account has payments that are not sales. Their events are ignored until a sale has their name. */
 const unclaimed = { unclaimed: 'ignore', unclaimedAfterMs: 60_000 } as const

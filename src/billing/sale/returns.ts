@@ -1,5 +1,13 @@
 /** Splits what a sale has returned over its lines. Pure and exact. */
-import type { SaleRecord } from './record.ts'
+import type { Refund, Sale } from '../facts.ts'
+
+/** The part of a sale's record that the split follows from. */
+interface Returns {
+  readonly sale: Pick<Sale, 'lines'>
+  readonly total: bigint
+  readonly refunds: ReadonlyMap<string, { readonly amount: bigint | null; readonly failed: boolean }>
+  readonly splits: ReadonlyMap<string, Pick<Refund, 'lines' | 'tax'>>
+}
 
 /** The money that went back, by what bears it. */
 export interface Split {
@@ -14,7 +22,7 @@ const digits = 36
 const whole = 10n ** BigInt(digits)
 
 /** A part that names an unknown line, or a line without a total, stays with the whole sale. */
-export function splitOf({ sale, refunds, splits }: SaleRecord): Split {
+export function splitOf({ sale, refunds, splits }: Returns): Split {
   let tax = 0n
   const named = new Map<string, { amount: bigint; total: bigint }>()
   for (const [id, split] of splits) {
@@ -41,7 +49,7 @@ export function splitOf({ sale, refunds, splits }: SaleRecord): Split {
 
 /** The returned fraction of a line, as a decimal number from 0 to 1. `returned` includes the split. */
 export function returnedOfLine(
-  { total }: SaleRecord,
+  { total }: Returns,
   { tax, named }: Split,
   returned: bigint,
   line: string,

@@ -2,9 +2,7 @@
 import { PermanentError } from '../../core/errors.ts'
 import { mirrored, type MirrorDecision } from '../../workflow/decision.ts'
 import { withExtras } from '../../workflow/extras.ts'
-import type { Name } from '../../workflow/order.ts'
 import { name } from '../../workflow/resolution.ts'
-import type { MirrorInput } from '../../workflow/workflow.ts'
 import {
   productOf,
   sumEntitlements,
@@ -20,13 +18,11 @@ import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { takeOverEffects } from '../take-over.ts'
 import { accessOf, type AccessInput } from './access.ts'
 import type { SubscriptionContext } from './bills.ts'
+import type { Followed, SubscriptionInput } from './input.ts'
 import { recalled } from './memo.ts'
 import { milestones } from './milestones.ts'
 import { nextMemo, productKey } from './next-memo.ts'
 import { isNeverPaid } from './paid-time.ts'
-
-/** The input of {@link decideSubscription}. */
-export type SubscriptionInput = MirrorInput & { readonly context?: SubscriptionContext | undefined }
 
 /** The statuses that can give access. */
 export const standings: Readonly<Partial<Record<string, AccessInput<Item>['standing']>>> = {
@@ -109,17 +105,6 @@ function requireReadable(subscription: Subscription): void {
     throw new PermanentError(
       `subscription ${id} ${flaw}, so its access is unchanged: check it at the provider`,
     )
-}
-
-/** A subscription of this app, and the state that its order takes. */
-export interface Followed {
-  readonly subscription: Subscription
-  readonly source: string
-  readonly subject: string | undefined
-  readonly to: SubscriptionStatus
-  readonly learn: readonly Name[]
-  /** The decision's time on billing's clock. */
-  readonly at: Date
 }
 
 function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followed): MirrorDecision {

@@ -5,7 +5,7 @@ import { lotsOfLine } from '../credits/line-lots.ts'
 import { hookEffects, type Announcement } from '../hooks.ts'
 import type { HookEvent } from '../options.ts'
 import { commandOf, type BillingSetup } from '../routing.ts'
-import type { Followed, SubscriptionInput } from './decide.ts'
+import type { Followed, SubscriptionInput } from './input.ts'
 
 /** What the decision has found out. */
 export interface Progress extends Followed {

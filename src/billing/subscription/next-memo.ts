@@ -1,7 +1,7 @@
 /** Builds the memo of a decision about one of the catalogue's subscriptions. Pure. */
 import { productOf, type Catalogue } from '../catalogue.ts'
 import type { Item } from '../facts.ts'
-import type { Followed } from './decide.ts'
+import type { Followed } from './input.ts'
 import { recalled, rememberedKeys, type Memo, type MemoItem } from './memo.ts'
 import { countedItems, firstUnpaidBill, oldestFirst, priceKey, type ItemKey } from './paid-time.ts'
 
