@@ -169,10 +169,17 @@ export function partsOf(hookledger: Hookledger): HookledgerParts {
 }
 
 /** Creates Hookledger from one configuration, for the app and the command line alike. */
-export function createHookledger<const P extends Products = Products, const F extends FreePlan = DefaultFreePlan<P>>(
+export function createHookledger<
+  const P extends Products = Products,
+  const F extends FreePlan = DefaultFreePlan<P>,
+>(
   options: HookledgerOptions<P, F>,
 ): Hookledger<
-  Billing<keyof P & string, CatalogueNames<P, 'entitlements'> | CatalogueNames<{ free: F }, 'entitlements'>, CatalogueNames<P, 'credits'> | CatalogueNames<{ free: F }, 'credits'>>
+  Billing<
+    keyof P & string,
+    CatalogueNames<P, 'entitlements'> | CatalogueNames<{ free: F }, 'entitlements'>,
+    CatalogueNames<P, 'credits'> | CatalogueNames<{ free: F }, 'credits'>
+  >
 >
 export function createHookledger(options: HookledgerOptions): Hookledger {
   const parts = new HookledgerParts(options)

@@ -73,7 +73,14 @@ export type {
 } from './app/billing/checkout.ts'
 export type { SubjectAccess } from './billing/credits/access.ts'
 export type { HistoryPage, HistoryRequest } from './billing/credits/history.ts'
-export type { BillingOptions, FreePlan, Hook, HookEvent, Hooks, Product } from './billing/options.ts'
+export type {
+  BillingOptions,
+  FreePlan,
+  Hook,
+  HookEvent,
+  Hooks,
+  Product,
+} from './billing/options.ts'
 export type { BillingOverview } from './billing/overview.ts'
 export type { BillingAdapter } from './billing/adapter.ts'
 export type { CreditRule } from './billing/credits/line-lots.ts'

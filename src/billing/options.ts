@@ -105,9 +105,10 @@ export interface SubjectInput {
 }
 
 /** The `billing` option of `createHookledger`. */
-export interface BillingOptions<P extends Products = Products, F extends FreePlan = DefaultFreePlan<P>> extends Hooks<
-  NoInfer<keyof P & string>
-> {
+export interface BillingOptions<
+  P extends Products = Products,
+  F extends FreePlan = DefaultFreePlan<P>,
+> extends Hooks<NoInfer<keyof P & string>> {
   readonly products: P
   readonly free?: (F & Pick<FreePlan<NoInfer<UnlessNames<P>>>, 'unless'>) | undefined
   /** Distinguishes apps that share a provider account. No colon. Default: `app`. */

@@ -84,7 +84,13 @@ export async function subscriptionsOf(
       product: catalogue === undefined ? product : presentName(catalogue, product, [id]),
       quantity,
     }))
-    return { ...row, items, price, interval: interval?.unit ?? null, intervalCount: interval?.count ?? null }
+    return {
+      ...row,
+      items,
+      price,
+      interval: interval?.unit ?? null,
+      intervalCount: interval?.count ?? null,
+    }
   })
 }
 
@@ -105,7 +111,10 @@ async function purchasesOf(
       order by "paidAt" desc, o.opened_at desc, o.order_id`,
     values: [subject],
   })
-  return rows.map(({ sold, lines, ...row }) => ({ ...row, items: presentItems(catalogue, sold, lines) }))
+  return rows.map(({ sold, lines, ...row }) => ({
+    ...row,
+    items: presentItems(catalogue, sold, lines),
+  }))
 }
 
 /** Reads the overview, which includes the free plan. Every credit of the catalogue has a balance. */
@@ -130,7 +139,9 @@ export async function overviewOf(
       .map(([entitlement, quantity]) => ({
         entitlement,
         quantity,
-        validUntil: stored.find((each) => each.entitlement === entitlement)?.validUntil?.toISOString() ?? null,
+        validUntil:
+          stored.find((each) => each.entitlement === entitlement)?.validUntil?.toISOString() ??
+          null,
       })),
     balances: Object.fromEntries([...spent, ...held.balances]),
   }

@@ -1,5 +1,10 @@
 /** Validates the `billing` option. Every error names the product and the field. */
-import { unlimited, type Catalogue, type CatalogueProduct, type FreeRules } from '../billing/catalogue.ts'
+import {
+  unlimited,
+  type Catalogue,
+  type CatalogueProduct,
+  type FreeRules,
+} from '../billing/catalogue.ts'
 import type { BillingOptions, FreePlan, Hook, Hooks, Product } from '../billing/options.ts'
 import type { Source } from '../providers/provider.ts'
 import { invalid, requireKnown } from './config-problem.ts'
@@ -136,7 +141,10 @@ function resolveFreePlan(free: FreePlan, products: readonly CatalogueProduct[]):
   const at = 'billing.free'
   fields(at, free, ['unless', 'entitlements', 'credits'])
   const { unless, credits = {} } = free
-  check(Array.isArray(unless), `${at}.unless must be a list of the entitlements that end the free plan`)
+  check(
+    Array.isArray(unless),
+    `${at}.unless must be a list of the entitlements that end the free plan`,
+  )
   const sold = products.flatMap(({ entitlements }) => Object.keys(entitlements))
   for (const name of unless) requireKnown(`entitlement in ${at}.unless`, String(name), sold)
   for (const [credit, rule] of fields(`${at}.credits`, credits)) {
@@ -144,7 +152,10 @@ function resolveFreePlan(free: FreePlan, products: readonly CatalogueProduct[]):
     requireName(`each name in ${at}.credits`, credit)
     const { amount, every } = Object.fromEntries(fields(where, rule, ['amount', 'every']))
     requireInteger(`${where}.amount`, amount, 1)
-    check(['day', 'week', 'month'].includes(every as string), `${where}.every must be 'day', 'week' or 'month'`)
+    check(
+      ['day', 'week', 'month'].includes(every as string),
+      `${where}.every must be 'day', 'week' or 'month'`,
+    )
   }
   const { entitlements } = resolveEntitlements(`${at}.entitlements`, free.entitlements)
   return { unless, entitlements, credits }

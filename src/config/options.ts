@@ -47,7 +47,10 @@ import {
 } from './notification-options.ts'
 
 /** What a user hands to `createHookledger`. */
-export interface HookledgerOptions<P extends Products = Products, F extends FreePlan = DefaultFreePlan<P>> {
+export interface HookledgerOptions<
+  P extends Products = Products,
+  F extends FreePlan = DefaultFreePlan<P>,
+> {
   /** A `pg.Pool` of the app, or a connection string. Without it DATABASE_URL, or a running `hookledger dev`. */
   readonly database?: PoolLike | string | undefined
   /** The schema of Hookledger's tables. Default HOOKLEDGER_SCHEMA, else `hookledger`. */

@@ -42,7 +42,10 @@ test.each([
   ],
   [{ free: {} }, 'billing.free.unless must be a list'],
   [{ free: { unless: ['pro'] } }, 'billing.free.unless "pro"'],
-  [{ free: { unless: [], credits: { tokens: { amount: 1 } } } }, 'billing.free.credits.tokens.every'],
+  [
+    { free: { unless: [], credits: { tokens: { amount: 1 } } } },
+    'billing.free.credits.tokens.every',
+  ],
   [{ app: 'a:b' }, 'billing.app'],
   [{ grace: { days: -1 } }, 'billing.grace.days'],
   [{ partialRefund: 'drop' }, 'billing.partialRefund'],

@@ -29,7 +29,9 @@ export const subjectsViolations: Readonly<
       `update hookledger.credit_lots set spent = 1`,
     ),
   credit_hold_differs: ({ fixture }) =>
-    fixture.sql(`insert into hookledger.credit_holds values (1, 'tokens', 'job', 5, now(), now(), 5)`),
+    fixture.sql(
+      `insert into hookledger.credit_holds values (1, 'tokens', 'job', 5, now(), now(), 5)`,
+    ),
   allowance_twice: ({ unguarded }) =>
     unguarded(
       `select hookledger.grant_credits('user:1', 'tokens', 100, n::text, 'welcome', 'app', null) from generate_series(1, 2) n`,

@@ -185,7 +185,11 @@ export function describeInApp(name: string, scene: Scene, connect) {
         sources: { stripe: stripe({ signingSecrets: [probeSecret] }) },
         billing: {
           products: { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } },
-          free: { unless: ['pro'], entitlements: { projects: 3 }, credits: { tokens: { amount: 100, every: 'month' } } },
+          free: {
+            unless: ['pro'],
+            entitlements: { projects: 3 },
+            credits: { tokens: { amount: 100, every: 'month' } },
+          },
         },
       })
       const job = { subject: 'user:2', credit: 'tokens', key: 'job' }

@@ -65,7 +65,11 @@ export interface Billing<
    * How many of the entitlement the subject may use: 0 without it, `Infinity` if it is unlimited.
    * With `tx`, other calls for the subject wait until the commit, so that you can count and insert safely.
    */
-  limit(subject: string, entitlement: Entitlement, options?: { readonly tx?: AppTransaction | undefined }): Promise<number>
+  limit(
+    subject: string,
+    entitlement: Entitlement,
+    options?: { readonly tx?: AppTransaction | undefined },
+  ): Promise<number>
   /** Every limit and balance, in one statement. */
   access(subject: string): Promise<SubjectAccess<Entitlement, Credit>>
   /** A page of grants, spends, take-backs and expiries, newest first. */
@@ -108,15 +112,19 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
       const allowance = allowanceOf(request?.credit)
       const db = parts.database()
       writer ??= new CreditWriter(db, parts.config.limits.statementTimeoutMs)
-      return write(db.schema, transaction(request.tx) ?? writer.of(request.subject), request, allowance)
+      return write(
+        db.schema,
+        transaction(request.tx) ?? writer.of(request.subject),
+        request,
+        allowance,
+      )
     }
   return Object.freeze<Billing>({
     checkout: (request) => checkout(parts, request),
     confirm: (request) => confirmCheckout(parts, confirm, request),
     tag: (subject) => tagOf(parts, subject),
     portal: (request) => portal(parts, request),
-    overview: async (subject) =>
-      overviewOf(catalogue(), ...connection(), checkedSubject(subject)),
+    overview: async (subject) => overviewOf(catalogue(), ...connection(), checkedSubject(subject)),
     async has(subject, entitlement) {
       checkedSubject(subject)
       const isFree = Object.hasOwn(catalogue().free?.entitlements ?? {}, entitlement)
@@ -134,7 +142,8 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
       if (request?.credit !== undefined) allowanceOf(request.credit)
       return historyOf(...connection(), { ...request })
     },
-    balance: async (subject, credit) => creditBalance(...connection(), subject, credit, allowanceOf(credit)),
+    balance: async (subject, credit) =>
+      creditBalance(...connection(), subject, credit, allowanceOf(credit)),
     spend: writing(spend),
     reserve: writing(reserve),
     settle: writing(settle),
@@ -148,6 +157,8 @@ function allowanceRules(catalogue: Catalogue): Map<string, AllowanceRule> {
   const { credits = {}, unless } = catalogue.free ?? {}
   return new Map<string, AllowanceRule>([
     ...creditNames(catalogue).map((credit) => [credit, undefined] as const),
-    ...Object.entries(credits).map(([credit, rule]) => [credit, JSON.stringify({ ...rule, unless })] as const),
+    ...Object.entries(credits).map(
+      ([credit, rule]) => [credit, JSON.stringify({ ...rule, unless })] as const,
+    ),
   ])
 }

@@ -3,7 +3,10 @@ import { creditNames, unlimited, type Catalogue, type FreeRules } from '../catal
 import { callLocking, type Queryable } from './call.ts'
 
 /** Every entitlement and credit of the catalogue has a number. */
-export interface SubjectAccess<Entitlement extends string = string, Credit extends string = string> {
+export interface SubjectAccess<
+  Entitlement extends string = string,
+  Credit extends string = string,
+> {
   /** 0 without the entitlement, and `Infinity` if it is unlimited. */
   readonly entitlements: { readonly [Name in Entitlement]: number }
   readonly balances: { readonly [Name in Credit]: number }
@@ -35,7 +38,9 @@ export async function holdingsOf(
   })
   const entitlements = new Map<string, number>()
   const balances = new Map(withCredits ? creditNames(catalogue).map((name) => [name, 0]) : [])
-  const due = new Map(Object.entries(free?.credits ?? {}).map(([name, { amount }]) => [name, amount]))
+  const due = new Map(
+    Object.entries(free?.credits ?? {}).map(([name, { amount }]) => [name, amount]),
+  )
   for (const { kind, name, amount } of rows) {
     if (kind === 'allowance') due.delete(name)
     else add(kind === 'credit' ? balances : entitlements, name, Number(amount))

@@ -25,7 +25,9 @@ export function checkedName(
 export function checkedAmount(amount: number, least: 0 | 1 = 1): string {
   if (Number.isSafeInteger(amount) && amount >= least) return String(amount)
   const given = typeof amount === 'number' ? amount : `of type ${typeof amount}`
-  throw invalidCredit(`the amount is ${given}: pass ${least === 0 ? '0 or ' : ''}a positive safe integer`)
+  throw invalidCredit(
+    `the amount is ${given}: pass ${least === 0 ? '0 or ' : ''}a positive safe integer`,
+  )
 }
 
 /** How long a hold lasts, as text. */

@@ -1,7 +1,14 @@
 /** The credit writes that an app makes. Each is one statement, idempotent by its key. */
 import { HookledgerError } from '../../core/errors.ts'
 import { callLocking, type Queryable } from './call.ts'
-import { checkedAmount, checkedExpiry, checkedHoldMs, checkedName, checkedNote, invalidCredit } from './input.ts'
+import {
+  checkedAmount,
+  checkedExpiry,
+  checkedHoldMs,
+  checkedName,
+  checkedNote,
+  invalidCredit,
+} from './input.ts'
 import { dueSql, type AllowanceRule } from './reads.ts'
 
 /** Identifies one spend. */
@@ -73,7 +80,10 @@ export async function spend(
   return spendResult(
     await (allowance === undefined
       ? write(q, `${schema}spend_credits(${amountAndKey})`, request, [amount])
-      : write(q, `${schema}spend_with_allowance(${amountAndKey}, $5::text::jsonb)`, request, [amount, allowance])),
+      : write(q, `${schema}spend_with_allowance(${amountAndKey}, $5::text::jsonb)`, request, [
+          amount,
+          allowance,
+        ])),
   )
 }
 
@@ -106,7 +116,13 @@ export async function settle(
 ): Promise<SettleResult> {
   const call = `${schema}settle_credits(${amountAndKey}, $5::text::jsonb)`
   const more = [checkedAmount(request.amount, 0), allowance ?? null]
-  const { outcome, balance, amount } = await write(q, call, request, more, 'balance::text, amount::text')
+  const { outcome, balance, amount } = await write(
+    q,
+    call,
+    request,
+    more,
+    'balance::text, amount::text',
+  )
   return { amount, balance, replayed: outcome === 'replayed' }
 }
 
@@ -178,7 +194,9 @@ const errorByOutcome: Readonly<Record<string, () => HookledgerError>> = {
   held: () => keyError('this key belongs to a hold: call settle, or use a new key'),
   spent: () => keyError('this key belongs to a spend: use a new key'),
   unheld: () =>
-    keyError('nothing was reserved with this key: pass the subject, credit and key of a successful reserve'),
+    keyError(
+      'nothing was reserved with this key: pass the subject, credit and key of a successful reserve',
+    ),
   expired: () => invalidCredit('expiresAt is in the past: pass a future date, or omit it'),
   overflow: () => invalidCredit('the balance would exceed the largest safe integer: grant less'),
 }

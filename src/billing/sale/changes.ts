@@ -7,7 +7,14 @@ import { lotsOfLine } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, SaleFacts } from '../facts.ts'
 import type { Announcement } from '../hooks.ts'
 import type { Hook } from '../options.ts'
-import { isSplit, isTrialLine, presentItems, type ItemData, type SaleData, type SaleRecord } from './record.ts'
+import {
+  isSplit,
+  isTrialLine,
+  presentItems,
+  type ItemData,
+  type SaleData,
+  type SaleRecord,
+} from './record.ts'
 
 /** The changes of one decision. */
 export class SaleChanges {

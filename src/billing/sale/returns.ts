@@ -5,7 +5,10 @@ import type { Refund, Sale } from '../facts.ts'
 interface Returns {
   readonly sale: Pick<Sale, 'lines'>
   readonly total: bigint
-  readonly refunds: ReadonlyMap<string, { readonly amount: bigint | null; readonly failed: boolean }>
+  readonly refunds: ReadonlyMap<
+    string,
+    { readonly amount: bigint | null; readonly failed: boolean }
+  >
   readonly splits: ReadonlyMap<string, Pick<Refund, 'lines' | 'tax'>>
 }
 

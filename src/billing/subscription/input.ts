@@ -17,4 +17,3 @@ export interface Followed {
   /** The decision's time on billing's clock. */
   readonly at: Date
 }
-

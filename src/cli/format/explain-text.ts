@@ -47,7 +47,8 @@ export function explainText(found: Explanation, style: Style): string {
 function creditLine(entry: Explanation['credit_history'][number]): string {
   const { subject, kind, amount, credit, key, order_id: order, actor, reason } = entry
   const isSpend = kind === 'spend' || kind === 'unspend'
-  const cause = actor === null ? (isSpend ? `key ${key}` : (order ?? reason)) : `by ${actor}: ${reason}`
+  const cause =
+    actor === null ? (isSpend ? `key ${key}` : (order ?? reason)) : `by ${actor}: ${reason}`
   const what = `${moment(entry.recorded_at)} ${subject} ${amount} ${credit} (${kind})`
   return cause === null ? what : `${what}, ${cause}`
 }

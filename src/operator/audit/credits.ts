@@ -38,7 +38,9 @@ export const creditChecks: readonly AuditCheck[] = [
     promise: 'P3',
     name: 'allowance_twice',
     holds: 'no account has two free allowances for one period',
-    sql: (s) => `select 'lot:' || max(l.lot_id) as key, format('%s allowances of %s end at %s', count(*), l.credit, l.expires_at) as detail
+    sql: (
+      s,
+    ) => `select 'lot:' || max(l.lot_id) as key, format('%s allowances of %s end at %s', count(*), l.credit, l.expires_at) as detail
       from ${s}credit_lots l join ${s}credit_entries e on e.lot_id = l.lot_id and e.kind = 'grant'
       where l.free group by e.account_id, l.credit, l.expires_at having count(*) > 1`,
   },

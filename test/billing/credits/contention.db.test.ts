@@ -15,16 +15,22 @@ function billingOn(pool: object, limits = {}) {
     sources: { stripe: stripe({ signingSecrets: ['whsec_0123456789abcdef'] }) },
     billing: { products: { pack: { ids: { stripe: 'pack' }, credits: { tokens: 1 } } } },
   })
-  const call = (subject: string, key: string, amount = 1) => ({ subject, credit: 'tokens', key, amount }) as const
+  const call = (subject: string, key: string, amount = 1) =>
+    ({ subject, credit: 'tokens', key, amount }) as const
   return {
     billing,
     grant: (subject: string) => billing.grantCredits({ ...call(subject, 'gift', 100), ...by }),
-    spend: (subject: string, key: string, tx?: never) => billing.spend({ ...call(subject, key), tx }),
+    spend: (subject: string, key: string, tx?: never) =>
+      billing.spend({ ...call(subject, key), tx }),
   }
 }
 
 /** Runs `during` while a transaction of the app holds the subject's account. */
-async function whileLocked<T>(app: ReturnType<typeof billingOn>, subject: string, during: () => Promise<T>) {
+async function whileLocked<T>(
+  app: ReturnType<typeof billingOn>,
+  subject: string,
+  during: () => Promise<T>,
+) {
   const client = await database.pool({ max: 1 }).connect()
   try {
     await client.query('begin')
@@ -46,20 +52,29 @@ it.each([1, 3])('serves other subjects while one is locked, with a pool of %i', 
     expect(await app.spend(other, 'job')).toMatchObject({ ok: true })
     return { waiting: Promise.all(calls) }
   })
-  expect((await waiting).map(({ balance }) => balance)).toEqual(Array.from({ length: 20 }, (_, index) => 98 - index))
+  expect((await waiting).map(({ balance }) => balance)).toEqual(
+    Array.from({ length: 20 }, (_, index) => 98 - index),
+  )
 })
 
 it('gives up after the statement timeout, having spent nothing', async () => {
   const app = billingOn({ max: 2 }, { statementTimeoutMs: 1000 })
   await app.grant('stuck')
-  await whileLocked(app, 'stuck', () => expect(app.spend('stuck', 'job')).rejects.toMatchObject({ code: '55P03' }))
+  await whileLocked(app, 'stuck', () =>
+    expect(app.spend('stuck', 'job')).rejects.toMatchObject({ code: '55P03' }),
+  )
   expect(await app.spend('stuck', 'job')).toEqual({ ok: true, balance: 98, replayed: false })
 })
 
-it.each(['repeatable\\ read', 'serializable'])('spends under the default isolation %s', async (level) => {
-  const options = `-c default_transaction_isolation=${level}`
-  const apps = Array.from({ length: 5 }, () => billingOn({ max: 1, options }))
-  await apps[0]!.grant(level)
-  const results = await Promise.all(Array.from({ length: 30 }, (_, index) => apps[index % 5]!.spend(level, `job${index}`)))
-  expect(Math.min(...results.map(({ balance }) => balance))).toBe(70)
-})
+it.each(['repeatable\\ read', 'serializable'])(
+  'spends under the default isolation %s',
+  async (level) => {
+    const options = `-c default_transaction_isolation=${level}`
+    const apps = Array.from({ length: 5 }, () => billingOn({ max: 1, options }))
+    await apps[0]!.grant(level)
+    const results = await Promise.all(
+      Array.from({ length: 30 }, (_, index) => apps[index % 5]!.spend(level, `job${index}`)),
+    )
+    expect(Math.min(...results.map(({ balance }) => balance))).toBe(70)
+  },
+)

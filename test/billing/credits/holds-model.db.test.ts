@@ -44,13 +44,24 @@ class World {
   }
 
   pick = <T>(list: T[]) => list.filter((each) => !this.busy.has(each))[this.roll(list.length)]
-  ownerOf = (subject: string): string => (this.owner.has(subject) ? this.ownerOf(this.owner.get(subject)!) : subject)
+  ownerOf = (subject: string): string =>
+    this.owner.has(subject) ? this.ownerOf(this.owner.get(subject)!) : subject
   own = (subject: string) =>
     sum(this.sales.filter((each) => each.subject === subject).map(kept)) -
-    sum(this.jobs.filter((each) => each.subject === subject).map(({ held, charged }) => held + charged))
+    sum(
+      this.jobs
+        .filter((each) => each.subject === subject)
+        .map(({ held, charged }) => held + charged),
+    )
 
   async admit(call: typeof reserve) {
-    const job = { subject: this.pick(this.subjects)!, key: `job${++this.keys}`, held: 0, charged: 0, isHold: call === reserve }
+    const job = {
+      subject: this.pick(this.subjects)!,
+      key: `job${++this.keys}`,
+      held: 0,
+      charged: 0,
+      isHold: call === reserve,
+    }
     const request = { ...job, credit: 'tokens', amount: 1 + this.roll(60), holdMs: 86_400_000 }
     const results = await twice(() => call(db.schema, db, request))
     const fresh = results.filter(({ ok, replayed }) => ok && !replayed).length
@@ -68,12 +79,15 @@ class World {
     this.busy.add(job)
     const amounts = [this.roll(3) * this.roll(40), this.roll(2) * this.roll(40)]
     this.freed.push([job.subject, job.held])
-    const results = await twice((index) => settle(db.schema, db, { ...job, credit: 'tokens', amount: amounts[index]! }))
+    const results = await twice((index) =>
+      settle(db.schema, db, { ...job, credit: 'tokens', amount: amounts[index]! }),
+    )
     const charges = results.filter(({ amount, replayed }) => amount > 0 && !replayed)
     expect(charges).toHaveLength(Number(job.charged === 0 && sum(amounts) > 0))
     job.charged ||= charges[0]?.amount ?? 0
     job.held = 0
-    for (const [index, { amount }] of results.entries()) if (amounts[index]) expect(amount).toBe(job.charged)
+    for (const [index, { amount }] of results.entries())
+      if (amounts[index]) expect(amount).toBe(job.charged)
   }
 
   async state(sale = this.pick(this.sales), returned = this.roll(3) * 500) {
@@ -87,7 +101,9 @@ class World {
   }
 
   async merge() {
-    const [from, into] = [this.pick(this.subjects)!, this.pick(this.subjects)!].map(this.ownerOf) as [string, string]
+    const [from, into] = [this.pick(this.subjects)!, this.pick(this.subjects)!].map(
+      this.ownerOf,
+    ) as [string, string]
     if (from === into || this.busy.has('merge')) return
     this.busy.add('merge')
     this.owner.set(from, into)
@@ -109,7 +125,14 @@ class World {
     if (action < 31) return this.state({ subject, size: 1 + this.roll(150), returned: 0 }, 0)
     if (action < 35) return this.state()
     if (action < 38)
-      return twice(() => spend(db.schema, db, { subject, credit: 'daily', amount: 1, key: `k${++this.keys}` }, daily))
+      return twice(() =>
+        spend(
+          db.schema,
+          db,
+          { subject, credit: 'daily', amount: 1, key: `k${++this.keys}` },
+          daily,
+        ),
+      )
     return action < 39 ? this.tick() : this.merge()
   }
 }
@@ -129,9 +152,13 @@ it.each([1, 2, 3, 4])('charges nothing twice and oversells nothing (seed %i)', a
       const total = (pairs: Iterable<[string, number]>, part = (n: number) => n) =>
         sum([...pairs].map(([subject, n]) => (world.ownerOf(subject) === owner ? part(n) : 0)))
       // Before a merge, one side's debt does not limit the other.
-      const available = world.busy.has('merge') ? total(before, (n) => Math.max(0, n)) : total(before)
+      const available = world.busy.has('merge')
+        ? total(before, (n) => Math.max(0, n))
+        : total(before)
       expect(total(world.admitted)).toBeLessThanOrEqual(Math.max(0, available + total(world.freed)))
-      const stored = (await creditBalances(db.schema, db, owner)).find(({ credit }) => credit === 'tokens')
+      const stored = (await creditBalances(db.schema, db, owner)).find(
+        ({ credit }) => credit === 'tokens',
+      )
       const expected = total(world.subjects.map((subject) => [subject, world.own(subject)]))
       expect((stored?.balance ?? 0) + (stored?.frozen ?? 0), `round ${round}`).toBe(expected)
     }

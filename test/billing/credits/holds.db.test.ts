@@ -56,8 +56,10 @@ async function scene(billing = {}) {
     now,
     ada: of('ada'),
     wait: (days: number) => advance(db, days),
-    merge: (from: string, into: string) => db.transaction((tx) => writeMerge(db, tx, { from, into, ...by })),
-    erase: (subject: string) => store.work().then(() => applyErasure(db, { subject, confirm: subject, ...by })),
+    merge: (from: string, into: string) =>
+      db.transaction((tx) => writeMerge(db, tx, { from, into, ...by })),
+    erase: (subject: string) =>
+      store.work().then(() => applyErasure(db, { subject, confirm: subject, ...by })),
     audit: async () => expect(await auditViolations(db)).toEqual([]),
   }
 }
@@ -70,9 +72,15 @@ describe('holds', () => {
     expect(await ada.reserve(60)).toEqual({ ok: true, balance: 40, replayed: false })
     expect(await ada.spend(41)).toEqual({ ok: false, balance: 40, replayed: false })
     await expect(ada.reserve(61)).rejects.toMatchObject(keyError)
-    expect(await ada.reserve(60, 'job', 2 * 86_400_000)).toEqual({ ok: true, balance: 40, replayed: true })
+    expect(await ada.reserve(60, 'job', 2 * 86_400_000)).toEqual({
+      ok: true,
+      balance: 40,
+      replayed: true,
+    })
     await wait(1)
-    expect((await explain(store.bench.db, 'ada'))?.credits).toMatchObject([{ balance: 40, held: 60 }])
+    expect((await explain(store.bench.db, 'ada'))?.credits).toMatchObject([
+      { balance: 40, held: 60 },
+    ])
     await wait(1)
     expect(await ada.balance()).toBe(100)
     expect(await ada.reserve(70)).toEqual({ ok: true, balance: 30, replayed: false })
@@ -134,7 +142,9 @@ describe('holds', () => {
   it('end at the same balance whether a refund or dispute comes before the settlement or after', async () => {
     const { ada, store } = await scene()
     const dispute = (status: string) =>
-      store.state('a', { disputes: [{ id: 'dp', payment: 'pay', money: { amount: 1000n, currency: 'USD' }, status }] })
+      store.state('a', {
+        disputes: [{ id: 'dp', payment: 'pay', money: { amount: 1000n, currency: 'USD' }, status }],
+      })
     await store.sell('a', pack)
     await ada.reserve(60)
     await dispute('open')
@@ -163,18 +173,29 @@ describe('holds', () => {
     await ada.grant(100)
     await ada.spend(1, 'spent')
     await ada.reserve(1)
-    for (const call of [() => ada.reserve(1, 'spent'), () => ada.settle(1, 'spent'), () => ada.spend(1, 'job')])
+    for (const call of [
+      () => ada.reserve(1, 'spent'),
+      () => ada.settle(1, 'spent'),
+      () => ada.spend(1, 'job'),
+    ])
       await expect(call()).rejects.toMatchObject(keyError)
     await ada.settle(1)
     await expect(ada.spend(1, 'job')).rejects.toMatchObject(keyError)
-    for (const call of [() => ada.reserve(0), () => ada.settle(-1), () => ada.reserve(1, 'a', 8 * 86_400_000)])
+    for (const call of [
+      () => ada.reserve(0),
+      () => ada.settle(-1),
+      () => ada.reserve(1, 'a', 8 * 86_400_000),
+    ])
       await expect(call()).rejects.toMatchObject({ code: 'HKL_CREDIT_INVALID' })
   })
 
   it('count on both sides of a merge, and end with an erasure', async () => {
     const { ada, of, merge, erase, store, audit } = await scene()
     const bob = of('bob')
-    for (const [each, amount] of [[ada, 10], [bob, 20]] as const) {
+    for (const [each, amount] of [
+      [ada, 10],
+      [bob, 20],
+    ] as const) {
       await each.grant(100)
       await each.reserve(amount)
     }
@@ -201,7 +222,10 @@ describe('the free plan', () => {
       entitlements: { projects: 3, hooks: 9, pro: 0, seats: 0, exports: 0 },
       balances: { tokens: 100 },
     })
-    expect([await billing.has('ada', 'projects'), await billing.has('ada', 'pro')]).toEqual([true, false])
+    expect([await billing.has('ada', 'projects'), await billing.has('ada', 'pro')]).toEqual([
+      true,
+      false,
+    ])
     expect(await store.column('select count(*)::int from credit_accounts')).toEqual([0])
     await store.sell('a', [line('add_on', { recurring: false })])
     expect(await billing.limit('ada', 'projects')).toBe(8)
@@ -214,32 +238,40 @@ describe('the free plan', () => {
     await store.mirror([{ ...team[0]!, interval }], { trialEnd: at(9) })
     const entitlements = { projects: 55, hooks: 9, pro: 2, seats: 2, exports: Infinity }
     expect(await billing.access('ada')).toEqual({ entitlements, balances: { tokens: 0 } })
-    for (const [name, limit] of Object.entries(entitlements)) expect(await billing.limit('ada', name)).toBe(limit)
+    for (const [name, limit] of Object.entries(entitlements))
+      expect(await billing.limit('ada', name)).toBe(limit)
     expect(await billing.overview('ada')).toMatchObject({
       free: false,
       subscriptions: [{ price: 'team', interval: 'year', intervalCount: 1, trialEnd: at(9) }],
     })
   })
 
-  it.each(['read committed', 'repeatable read'])('admits no more than the limit at %s', async (level) => {
-    const { store } = await scene({ free })
-    const { pool, db } = store.bench
-    await pool.query('drop table if exists public.projects; create table public.projects (id int)')
-    const add = (): Promise<unknown> =>
-      db
-        .transaction(
-          async (tx) => {
-            const limit = await store.billing.limit('ada', 'projects', {
-              tx: { query: (text, values) => tx.execute({ text, values }) },
-            })
-            await tx.query({ text: `insert into public.projects select 1 having (select count(*) from public.projects) < ${limit}` })
-          },
-          { setup: `set transaction isolation level ${level}` },
-        )
-        .catch((error) => (error.code === '40001' ? add() : Promise.reject(error)))
-    await times(8, add)
-    expect((await pool.query('table public.projects')).rowCount).toBe(3)
-  })
+  it.each(['read committed', 'repeatable read'])(
+    'admits no more than the limit at %s',
+    async (level) => {
+      const { store } = await scene({ free })
+      const { pool, db } = store.bench
+      await pool.query(
+        'drop table if exists public.projects; create table public.projects (id int)',
+      )
+      const add = (): Promise<unknown> =>
+        db
+          .transaction(
+            async (tx) => {
+              const limit = await store.billing.limit('ada', 'projects', {
+                tx: { query: (text, values) => tx.execute({ text, values }) },
+              })
+              await tx.query({
+                text: `insert into public.projects select 1 having (select count(*) from public.projects) < ${limit}`,
+              })
+            },
+            { setup: `set transaction isolation level ${level}` },
+          )
+          .catch((error) => (error.code === '40001' ? add() : Promise.reject(error)))
+      await times(8, add)
+      expect((await pool.query('table public.projects')).rowCount).toBe(3)
+    },
+  )
 
   it('grants one allowance per period, which no upgrade or cancellation refills', async () => {
     const { ada, store, wait, audit } = await scene({ free })
@@ -248,7 +280,10 @@ describe('the free plan', () => {
     await store.mirror(team)
     expect(await ada.spend(50)).toMatchObject({ ok: true, balance: 5 })
     await store.mirror(team, { status: 'paused' })
-    await store.redeploy({ products, free: { ...free, credits: { tokens: { amount: 7, every: 'day' } } } })
+    await store.redeploy({
+      products,
+      free: { ...free, credits: { tokens: { amount: 7, every: 'day' } } },
+    })
     expect(await ada.balance()).toBe(5)
     await wait(1)
     expect(await ada.reserve(12)).toMatchObject({ ok: true, balance: 0 })
@@ -262,7 +297,9 @@ describe('the free plan', () => {
     ['week', (end: Date) => end.getUTCDay()],
     ['month', (end: Date) => end.getUTCDate()],
   ])('ends with the UTC %s', async (every, dayOf) => {
-    const { ada, store } = await scene({ free: { ...free, credits: { tokens: { amount: 9, every } } } })
+    const { ada, store } = await scene({
+      free: { ...free, credits: { tokens: { amount: 9, every } } },
+    })
     await ada.spend(1)
     const [end] = (await store.column('select expires_at from credit_lots')) as [Date]
     expect([dayOf(end), end.getTime() % 86_400_000]).toEqual([1, 0])
@@ -291,18 +328,23 @@ describe('the free plan', () => {
 })
 
 it('lists one entry per event, newest first, in pages that add up to the balance', async () => {
-  const { ada, store, wait, now } = await scene({ free: { ...free, unless: [] }, grace: { days: 0 } })
+  const { ada, store, wait, now } = await scene({
+    free: { ...free, unless: [] },
+    grace: { days: 0 },
+  })
   const start = await now()
   const end = new Date(start.getTime() + 365 * 86_400_000)
   await ada.grant(5)
-  await store.sell('a', [line('yearly', { period: { start: start.toISOString(), end: end.toISOString() } })])
+  await store.sell('a', [
+    line('yearly', { period: { start: start.toISOString(), end: end.toISOString() } }),
+  ])
   await ada.spend(112)
   await ada.unspend('spend')
   await store.refund('a', 're_1', 875)
   await wait(35)
   await store.refund('a', 're_2', 125)
   const entries = []
-  for (let cursor: string | null | undefined; cursor !== null; ) {
+  for (let cursor: string | null | undefined; cursor !== null;) {
     const page = await store.billing.history({ subject: 'ada', credit: 'tokens', limit: 2, cursor })
     entries.push(...page.entries)
     cursor = page.cursor
@@ -320,5 +362,7 @@ it('lists one entry per event, newest first, in pages that add up to the balance
   expect(await store.billing.history({ subject: 'ada' })).toEqual({ entries, cursor: null })
   expect(await store.billing.history({ subject: 'nobody' })).toEqual({ entries: [], cursor: null })
   for (const bad of [{ cursor: '1; --' }, { limit: 0 }])
-    await expect(store.billing.history({ subject: 'ada', ...bad })).rejects.toMatchObject({ code: 'HKL_CREDIT_INVALID' })
+    await expect(store.billing.history({ subject: 'ada', ...bad })).rejects.toMatchObject({
+      code: 'HKL_CREDIT_INVALID',
+    })
 })

@@ -3,7 +3,12 @@ import { applyErasure } from '../../../src/app/erase.ts'
 import { hasEntitlement } from '../../../src/billing/credits/has.ts'
 import { historyOf } from '../../../src/billing/credits/history.ts'
 import { reserve, settle, spend } from '../../../src/billing/credits/spending.ts'
-import { creditBalance, creditBalances, creditHistory, creditLots } from '../../../src/billing/credits/reads.ts'
+import {
+  creditBalance,
+  creditBalances,
+  creditHistory,
+  creditLots,
+} from '../../../src/billing/credits/reads.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'
 import {
   createRoleBench,
