@@ -31,6 +31,15 @@ module.exports = {
       from: { path: '^src/dev/drill/oracle/' },
       to: { path: '^src/', pathNot: ['^src/dev/drill/oracle/'] },
     },
+    {
+      name: 'money-checks-apart',
+      comment: 'the money checks share no code with what they check',
+      severity: 'error',
+      from: { path: '^src/reconciliation/checks/money/' },
+      to: {
+        path: '^src/(billing|providers|config|ledger|engine)/|^src/reconciliation/checks/billing',
+      },
+    },
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {
       name: 'no-orphans',

@@ -29,7 +29,8 @@ export interface BillingSetup {
 
 /** What `billing import` and `billing sync` add to the events that they store. */
 export interface Command {
-  readonly action: 'import' | 'sync'
+  /** Reconciliation uses `history` to fetch a recorded sale's refunds and disputes. */
+  readonly action: 'import' | 'sync' | 'history'
   /** Distinguishes runs. */
   readonly run: string
   /** The app's order that this one replaces. */

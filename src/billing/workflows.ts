@@ -47,7 +47,7 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
         events.fetch({
           ...input,
           ...buyerSearch(setup.catalogue, input.source, input.subject),
-          withBills: input.state === 'unpaid',
+          withBills: input.state === 'unpaid' || input.isSuspect === true,
         }),
     },
     customer: ({ event }) =>

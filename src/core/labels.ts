@@ -22,6 +22,9 @@ const labels = new Map([
   ['endpoint_unfit', 'endpoint misconfigured'],
   ['source_silent', 'no recent webhooks'],
   ['mirror_differs', 'out of sync with provider'],
+  ['access_unpaid', 'access without payment'],
+  ['access_missing', 'paid, but no access'],
+  ['deleted_there', 'deleted at provider'],
   ['database_went_back', 'database lost commits'],
 ])
 

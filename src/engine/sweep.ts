@@ -8,9 +8,9 @@ import type { Ledger } from '../ledger/ledger.ts'
 import { customerKind } from '../ledger/link-customer.ts'
 import type { Database, Executor, Row, Statement } from '../postgres/executor.ts'
 import type { Environment, InboxEvent } from '../workflow/event.ts'
-import { finding } from '../workflow/finding-kinds.ts'
 import { emptyOutcome } from '../workflow/outcome.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
+import { coveredEvents, readSubjectWaits, waitFinding } from './subject-waits.ts'
 import { notGathered } from './ask-parts.ts'
 import type { SourceLookup } from '../config/sources.ts'
 import type { SourceName } from '../workflow/order.ts'
@@ -270,6 +270,8 @@ export async function expireDeferrals(ctx: SweepContext): Promise<number> {
       )
       const ignored = heads.filter(({ event }) => waits.get(event.key)?.at_deadline === 'ignore')
       const overdue = heads.filter(({ event }) => waits.get(event.key)?.at_deadline !== 'ignore')
+      const covered = coveredEvents(overdue.length === 0 ? [] : await readSubjectWaits(s, tx))
+      const reported = overdue.filter(({ event }) => !covered.has(event.key))
       await ctx.ledger.apply(
         tx,
         {
@@ -286,11 +288,12 @@ export async function expireDeferrals(ctx: SweepContext): Promise<number> {
           })),
           before: new Map(),
           after: new Map(),
-          findings: overdue.map(({ event }) => ({
-            draft: finding('wait_overdue', `event:${event.key}`, {
-              event: event.eventId,
+          findings: reported.map(({ event }) => ({
+            draft: waitFinding({
+              key: event.key,
+              id: event.eventId,
               type: event.eventType,
-              waits_for: waits.get(event.key)?.waits_for ?? '',
+              waitsFor: waits.get(event.key)?.waits_for ?? '',
             }),
             source: sourceText(event),
             orderId: null,

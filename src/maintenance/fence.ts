@@ -250,6 +250,7 @@ export class Fence {
       commits: at.lost ? 'lost' : 'perhaps lost',
       known_until: row?.until ?? null,
       noticed_at: row?.noticed ?? null,
+      not_recoverable: `credit spends, grants, erasures, merges and customer links ${row?.until == null ? 'since the backup' : `from ${row.until}`} to ${row?.noticed}: repeat them, then dismiss this finding`,
       before: nameOf(before),
       now: nameOf(at.here),
       sources_without_records: named(unaskedSources),

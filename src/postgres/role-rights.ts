@@ -198,7 +198,7 @@ const worker: readonly Right[] = [
   ...creditWrites,
   ['insert, delete, update (overdue)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],
-  ['insert, delete, update (overdue)', 'table', 'inbox_deferred'],
+  ['insert, delete, update (overdue, at_deadline, deadline_at)', 'table', 'inbox_deferred'],
   ['insert, delete', 'table', 'inbox_waits'],
   ['insert, delete, update (ignored_at)', 'table', 'inbox_ignored'],
   ['insert, delete, update (died_at)', 'table', 'inbox_dead'],
@@ -221,7 +221,7 @@ const worker: readonly Right[] = [
     'inbox_gathers',
   ],
   [
-    'insert, delete, update (sent, answered, applied, evidence_id, answered_at, applied_by, checked_at)',
+    'insert, delete, update (sent, answered, applied, evidence_id, answered_at, applied_by, checked_at, suspected_at)',
     'table',
     'looked_at',
   ],
@@ -315,6 +315,8 @@ const worker: readonly Right[] = [
     'reconciliation_runs',
   ],
   ['select, insert, update (progress), delete', 'table', 'reconciliation_continuations'],
+  ['select, insert, update (after_order)', 'table', 'check_rotations'],
+  ['select, delete', 'table', 'late_sales'],
   [
     'insert (repair_id, finding_id, plan, reason, actor, order_id, previous_state, new_state, decision_id), update (verified_at)',
     'table',

@@ -6,7 +6,7 @@ import { reach } from '../core/failpoints.ts'
 import { runChecks } from './checks/checks.ts'
 import { compare } from './compare/compare.ts'
 import { escalateOverdue } from './findings/escalate.ts'
-import { startRecovery } from './recover/recover.ts'
+import { startRecovery, verifySuspects, type Recovery } from './recover/recover.ts'
 import type { ReconcileReport, RunOptions } from './report.ts'
 import { retryTransient } from './retry-transient.ts'
 import { scan } from './scan/scan.ts'
@@ -28,25 +28,33 @@ export async function reconcile(
 ): Promise<ReconcileReport> {
   // 1. Schedule: record one run per source, and keep its heartbeat until the stages end.
   const reports = await withSourceRuns(setup, options, scheduled, async (runs) => {
-    await Promise.all(runs.map((run) => run.guard(() => reconcileSource(setup, run))))
+    const sources = runs.map((run) => ({ run, recovery: startRecovery(setup, run) }))
+    await Promise.all(
+      sources.map(({ run, recovery }) => run.guard(() => reconcileSource(setup, run, recovery))),
+    )
     // The remaining stages belong to no source, so the first one reports them.
     const [first] = runs
     if (first === undefined || first.signal.aborted) return
     const from = new Date(Math.min(...runs.map(({ plan }) => plan.newFrom.getTime())))
-    await first.guard(() => reconcileDatabase(setup, first, from))
+    const recoveries = sources.map(({ recovery }) => recovery)
+    await first.guard(() => reconcileDatabase(setup, first, from, recoveries))
   })
   await reach('C7')
   return { complete: reports.every(({ state }) => state === 'complete'), runs: reports }
 }
 
-async function reconcileSource(setup: ReconcileSetup, run: SourceRun): Promise<void> {
+async function reconcileSource(
+  setup: ReconcileSetup,
+  run: SourceRun,
+  recovery: Recovery,
+): Promise<void> {
   await run.plan.resume()
 
   // 2. Scan the provider's lists, and 3. recover what each page shows to be missing. These two
   // interleave, because a page's events commit together with its checkpoint.
-  const recovery = startRecovery(setup, run)
   const accounts = await scan(setup, run, recovery)
   await recovery.refreshStale(accounts)
+  await recovery.revisitSales()
 
   if (!run.steps.isStopped) {
     // A comparison before the recovered events are decided would report lag as a contradiction.
@@ -71,10 +79,16 @@ async function compareSource(setup: ReconcileSetup, run: SourceRun): Promise<voi
   })
 }
 
-async function reconcileDatabase(setup: ReconcileSetup, run: SourceRun, from: Date): Promise<void> {
+async function reconcileDatabase(
+  setup: ReconcileSetup,
+  run: SourceRun,
+  from: Date,
+  recoveries: readonly Recovery[],
+): Promise<void> {
   const { now: to, signal } = run
   // 5. Check what the database alone shows. A new check goes into the list in checks/checks.ts.
-  run.count(await runChecks(setup, { from, to, signal }))
+  const verify = verifySuspects.bind(null, setup, recoveries)
+  run.count(await runChecks(setup, { from, to, signal, verifySuspects: verify }))
   // 6. Act on the findings: apply the automatic repairs, and escalate what is overdue.
   run.counts.repaired += (await setup.autoRepair?.(signal)) ?? 0
   await escalateOverdue(setup)

@@ -65,7 +65,6 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     preview: createPreview({ db, ledger, registry, environment, outbox }),
     addOperation: operationAdder(db.schema, installed.id, destinations),
     parse: (bytes) => contentOf(bytes, limits),
-    rotation: { after: '' },
   }
 }
 

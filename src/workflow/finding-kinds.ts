@@ -50,6 +50,11 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   unknown_proration: { class: 'contradiction', severity: 'medium' },
   refunded_but_running: { class: 'contradiction', severity: 'medium' },
   unknown_price: { class: 'contradiction', severity: 'medium' },
+  access_unpaid: { class: 'contradiction', severity: 'high' },
+  access_missing: { class: 'contradiction', severity: 'high' },
+  quantity_differs: { class: 'contradiction', severity: 'medium' },
+  credits_differ: { class: 'contradiction', severity: 'medium' },
+  deleted_there: { class: 'contradiction', severity: 'high' },
   database_went_back: { class: 'lag', severity: 'high' },
 }
 
@@ -99,6 +104,11 @@ export type FindingKind =
   | 'unknown_price'
   | 'unknown_proration'
   | 'refunded_but_running'
+  | 'access_unpaid'
+  | 'access_missing'
+  | 'quantity_differs'
+  | 'credits_differ'
+  | 'deleted_there'
   | 'database_went_back'
 
 /** The kinds that the engine makes by itself, for documentation. */

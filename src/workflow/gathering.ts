@@ -13,6 +13,8 @@ export interface FetchInput<Api = unknown> {
   readonly subject?: string | undefined
   /** The order's state, if the order exists. */
   readonly state?: string | undefined
+  /** True if reconciliation doubts the order's access, so that further requests are worth their cost. */
+  readonly isSuspect?: boolean | undefined
   /** The source's name in the configuration. */
   readonly source: string
   /** The provider account that the event belongs to. */

@@ -45,12 +45,12 @@ async function firstLife({ shop }: Scene): Promise<SimulationResult> {
 interface Finding {
   readonly state: string
   readonly commits: string
-  readonly closed_because: string | null
+  readonly provider_events: string | null
 }
 
 const findingsOn = (cluster: Cluster): Promise<Finding[]> =>
   cluster.ask<Finding>(
-    `select state, evidence ->> 'commits' as commits, closed_because from hookledger.findings
+    `select state, evidence ->> 'commits' as commits, evidence ->> 'provider_events' as provider_events from hookledger.findings
      where kind = 'database_went_back' order by first_seen_at`,
   )
 
@@ -110,16 +110,11 @@ describe('a database that went back', () => {
     expect(said).toHaveLength(1)
     expect(said[0]).toMatchObject({ commits: 'lost' })
     await expectWhole(shop, together(first, second))
-    const ended = await until(
+    const recovered = await until(
       () => findingsOn(standby),
-      ([finding]) => finding?.state === 'closed',
+      ([finding]) => finding?.provider_events === 'recovered',
     )
-    expect(ended).toMatchObject([
-      {
-        state: 'closed',
-        closed_because: expect.stringContaining('covered the lost period') as string,
-      },
-    ])
+    expect(recovered).toMatchObject([{ state: 'open' }])
   })
 
   it('as an older backup that was restored under running processes: said, and made whole', async () => {

@@ -8,7 +8,7 @@ import { fenceFileProblem } from '../../src/maintenance/fence-file.ts'
 import { Fence } from '../../src/maintenance/fence.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { identityOf } from '../../src/postgres/database-identity.ts'
-import { checkRestore } from '../../src/reconciliation/checks/restore.ts'
+import { trackRestores } from '../../src/reconciliation/checks/restore.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
 import { firstThings } from '../../src/operator/status/overview-parts.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
@@ -476,12 +476,16 @@ describe('what is said of a database that went back', () => {
       [started, Object.fromEntries(kinds.slice(0, most).map(({ kind }) => [kind, {}]))],
     )
   }
-  const context = (): Parameters<typeof checkRestore>[0] => ({
+  const context = (): Parameters<typeof trackRestores>[0] => ({
     db: bench.db,
     sources: [...partsOf(bench.hookledger).config.sources.values()],
     settings: { lagMs: 120_000, stuckAfterMs: 0 },
   })
-  const over = async (): Promise<number> => (await checkRestore(context())).resolved.length
+  const over = async (): Promise<number> => {
+    await trackRestores(context())
+    return (await found()).filter(({ evidence }) => evidence['provider_events'] === 'recovered')
+      .length
+  }
 
   const lostNow = async (): Promise<number | undefined> =>
     (await gauges(bench.db)).find(({ name }) => name === 'database_lost_commits')?.values[0]?.value
@@ -493,7 +497,7 @@ describe('what is said of a database that went back', () => {
     await look(fence)
   }
 
-  it('is over when a whole pass began after all that is missing was older than the lag', async () => {
+  it('has its events recovered when a whole pass began after all that is missing was older than the lag', async () => {
     await goBack()
     expect(await over()).toBe(0)
     await whole('-1 minutes')
@@ -503,7 +507,7 @@ describe('what is said of a database that went back', () => {
     expect(await over()).toBe(1)
   })
 
-  it('is not over after a pass over some kinds of record', async () => {
+  it('has not recovered them after a pass over some kinds of record', async () => {
     await goBack()
     await whole('10 minutes', 1)
     expect(await over()).toBe(0)
@@ -511,10 +515,20 @@ describe('what is said of a database that went back', () => {
     expect(await over()).toBe(1)
   })
 
-  it('is never over by itself where a source has no records to go through', async () => {
-    await goBack(['other'])
+  it.each([[[]], [['other']]])('stays open until it is dismissed (no API: %j)', async (unasked) => {
+    await goBack(unasked)
     await whole('10 minutes')
-    expect(await over()).toBe(0)
+    expect(await over()).toBe(1)
+    const [{ state, evidence }] = await found()
+    expect(state).toBe('open')
+    expect(evidence['not_recoverable']).toContain(
+      `spends, grants, erasures, merges and customer links from ${evidence['known_until']} to ${evidence['noticed_at']}`,
+    )
+    await bench.rows(
+      `update findings set state = 'dismissed', dismissed_evidence = evidence, dismissed_until = now() + interval '1 day'`,
+    )
+    expect(await trackRestores(context())).toBe(1)
+    expect(await found()).toMatchObject([{ state: 'closed' }])
   })
 
   it('is said by audit, by doctor and by the first page', async () => {

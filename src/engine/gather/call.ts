@@ -117,6 +117,7 @@ async function run(
       object: Object.freeze({ kind, value: objectId }),
       subject: order?.subject ?? undefined,
       state: order?.state,
+      ...(fetch.isSuspect === true && { isSuspect: true }),
       ...input,
     })
   if (event === null) throw new Error("the event's payload has expired or is unreadable")

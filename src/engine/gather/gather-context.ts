@@ -45,6 +45,8 @@ export interface GatherContext {
 
 /** A request in this gatherer's hands. */
 export interface LeasedFetch extends LookedAt {
+  /** True if the money checks asked for this fetch. */
+  readonly isSuspect?: boolean
   /** The number of this very request: no other has it. */
   readonly number: bigint
   readonly workflow: string

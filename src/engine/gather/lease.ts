@@ -179,6 +179,7 @@ interface TakenRow extends LockedRow {
   readonly event_key: string
   readonly attempts: number
   readonly priority: Priority
+  readonly is_suspect: boolean
   readonly age_ms: number
   readonly asked_at: Date | string
   readonly requested_at: Date | string
@@ -198,13 +199,13 @@ export function takeStatement(s: string): string {
       select * from unnest($1::text[], $2::integer[], $3::text[], $4::text[]) as n(order_id, source_id, kind, object_id)),
     numbered as (
       update ${s}looked_at l set sent = l.sent + 1 from k where ${key('l', 'k')}
-      returning l.order_id, l.source_id, l.kind, l.object_id, l.sent),
+      returning l.order_id, l.source_id, l.kind, l.object_id, l.sent, (l.suspected_at > l.answered_at) is true as is_suspect),
     leased as (
       update ${s}fetches f set leased_until = statement_timestamp() + $5::double precision * interval '1 millisecond',
         due_at = statement_timestamp() + $5::double precision * interval '1 millisecond'
       from k where ${key('f', 'k')}
       returning f.order_id, f.source_id, f.kind, f.object_id, f.workflow, f.event_type, f.event_key, f.attempts, f.asked_at, f.priority)
-    select n.order_id, n.source_id, n.kind, n.object_id, n.sent as number, f.workflow, f.event_type, f.event_key, f.attempts, f.priority,
+    select n.order_id, n.source_id, n.kind, n.object_id, n.sent as number, n.is_suspect, f.workflow, f.event_type, f.event_key, f.attempts, f.priority,
       (extract(epoch from statement_timestamp() - f.asked_at) * 1000)::double precision as age_ms, f.asked_at,
       statement_timestamp() as requested_at, o.version as order_version, o.workflow as order_workflow, o.state, o.subject,
       o.expected_amount, o.currency
@@ -247,6 +248,7 @@ async function takeNumbers(
       handler,
       attempts: row.attempts,
       priority: row.priority,
+      isSuspect: row.is_suspect,
       ageMs: Number(row.age_ms),
       askedAt: new Date(row.asked_at).toISOString(),
       requestedAt: new Date(row.requested_at).toISOString(),

@@ -47,6 +47,14 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   },
   tampered: { cause: 'The order was changed directly in the database.', fix: 'repair' },
   order_stuck: { cause: 'The order has been waiting for payment for too long.', fix: 'repair' },
+  access_unpaid: { cause: 'The customer has {has}, but paid for {paid_for}.', fix: null },
+  access_missing: { cause: 'The customer paid for {paid_for}, but has {has}.', fix: 'grant' },
+  quantity_differs: { cause: 'The subscription has {has}, but billed {paid_for}.', fix: null },
+  credits_differ: { cause: 'The customer got {has}, but paid for {paid_for}.', fix: null },
+  deleted_there: {
+    cause: 'The provider has deleted the subscription, but it still gives access.',
+    fix: 'repair',
+  },
   unknown_proration: {
     cause: 'A plan change granted no credits, because its prorated share is unknown.',
     fix: null,
@@ -60,7 +68,7 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
     fix: 'grant',
   },
   unknown_status: {
-    cause: 'The subscription has a status that this version does not know.',
+    cause: 'A subscription or sale has a status that this version does not know.',
     fix: 'grant',
   },
   fetch_overdue: {

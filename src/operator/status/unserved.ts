@@ -60,13 +60,20 @@ const withholding: Readonly<Record<string, string>> = {
   environment_differs: 'live events reach a test schema: nothing was granted',
   fetch_overdue: 'the fetch from the provider keeps failing',
   unknown_price: 'a price is not in the catalogue, so it granted nothing',
+  access_missing: 'has less access than was paid for',
   tampered: 'was changed outside Hookledger',
   operation_dead: 'its outbox operation could not be sent',
   operation_uncertain: 'the outcome of its outbox operation is unknown',
 }
 
 /** Of those, the ones that matter also where the order entitles. */
-const evenEntitled = ['tampered', 'unknown_price', 'operation_dead', 'operation_uncertain']
+const evenEntitled = [
+  'access_missing',
+  'tampered',
+  'unknown_price',
+  'operation_dead',
+  'operation_uncertain',
+]
 
 /** Reads who may not be served. */
 export async function readUnserved(db: Database): Promise<UnservedReport> {

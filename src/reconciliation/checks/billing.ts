@@ -16,7 +16,7 @@ export function isBillingFinding(kind: string, evidence: object): boolean {
 
 /** Checks those of the orders that are billing's. */
 export async function checkBillingOrders(
-  { db, registry }: CheckDeps,
+  { db, registry, billing }: CheckDeps,
   tx: Executor,
   ids: readonly string[],
 ): Promise<Discrepancy[]> {
@@ -25,10 +25,24 @@ export async function checkBillingOrders(
   )
   if (workflows.length === 0) return []
   const values = [ids, workflows]
-  const twice = await tx.query<{ order: string; earlier_order: string }>({
+  const twice = await tx.query<{ order: string; earlier_order: string; fix?: string }>({
     text: `${twiceSql(db.schema)} union all ${subscribedTwiceSql(db.schema)}`,
     values,
   })
+  const products = [...(billing?.catalogue.products.values() ?? [])]
+  const groups = products.flatMap(({ name, group }) => (group === undefined ? [] : [[name, group]]))
+  const sameProduct = await tx.query<
+    Record<'order' | 'earlier_order' | 'subject' | 'product', string>
+  >({
+    text: sameProductSql(db.schema),
+    values: [...values, JSON.stringify(Object.fromEntries(groups))],
+  })
+  // Where both rules apply, the older one keeps its evidence, so that a dismissal holds.
+  for (const row of sameProduct.filter(({ order }) => !twice.some((each) => each.order === order)))
+    twice.push({
+      ...row,
+      fix: 'cancel and refund one of the subscriptions, or dismiss this finding if both are intended',
+    })
   const running = await tx.query<{ order: string; subscription: string }>({
     text: runningSql(db.schema),
     values,
@@ -37,7 +51,7 @@ export async function checkBillingOrders(
     'cancel the subscription at the provider, or dismiss this finding if the period is a gift'
   return [
     ...twice.map((row) =>
-      discrepancy(finding('paid_twice', `order:${row.order}`, row), { orderId: row.order }),
+      discrepancy(finding('paid_twice', `order:${row.order}`, { ...row }), { orderId: row.order }),
     ),
     ...running.map((row) =>
       discrepancy(finding('refunded_but_running', `order:${row.order}`, { ...row, fix }), {
@@ -84,6 +98,24 @@ function subscribedTwiceSql(s: string): string {
     where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and o.state = 'active'
       and ${memoSql(s, 'o.order_id')} -> 'givesOnlyAccess' = 'true'
     group by o.order_id having bool_and(earlier.order_id is not null)`
+}
+
+/** Running subscriptions to a product or group that an earlier one of the subject also has. $3 maps products to groups. */
+function sameProductSql(s: string): string {
+  const renewing = (
+    order: string,
+  ): string => `cross join lateral (select ${memoSql(s, `${order}.order_id`)} as memo offset 0) ${order}_memo
+    cross join lateral jsonb_array_elements(case when not ${order}_memo.memo ? 'endsAt' then ${order}_memo.memo -> 'items' end) ${order}_item`
+  const sold = (order: string): string =>
+    `coalesce('group ' || ($3::text::jsonb ->> (${order}_item ->> 'product')), 'product ' || (${order}_item ->> 'product'))`
+  return `select o.order_id as "order", min(p.order_id) as earlier_order, o.subject, min(o_item ->> 'product') as product
+    from unnest($1::text[]) k(id) cross join lateral (select * from ${s}orders where order_id = k.id collate "C"
+      and workflow = any ($2::text[]) and state in ('active', 'trialing') offset 0) o
+    cross join lateral (select p.order_id from ${s}orders p where p.subject = any (${mergedSubjectsSql(s, 'o.subject')})
+      and p.workflow = any ($2::text[]) and p.state in ('active', 'trialing')
+      and (p.opened_at, p.order_id) < (o.opened_at, o.order_id) offset 0) p
+    ${renewing('p')} ${renewing('o')}
+    where ${sold('o')} = ${sold('p')} group by o.order_id, o.subject`
 }
 
 /** Refunded or lost invoices whose subscription still runs. Imported past periods do not count. */

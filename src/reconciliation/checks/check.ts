@@ -1,4 +1,5 @@
 /** What a check receives and returns. */
+import type { ResolvedBilling } from '../../config/billing.ts'
 import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -19,8 +20,7 @@ export interface CheckDeps {
   readonly lockTimeoutMs: number
   /** How long a finding of each class may stay open. */
   readonly dueMs: Readonly<Record<'lag' | 'contradiction', number>>
-  /** The last order id that this process checked in rotation. */
-  readonly rotation: { after: string }
+  readonly billing: ResolvedBilling | null
 }
 
 /** The period that is new to the run, by the database's clock. */
@@ -28,6 +28,8 @@ export interface CheckWindow {
   readonly from: Date
   readonly to: Date
   readonly signal: AbortSignal
+  /** Has these subscriptions fetched, at most daily, and returns those that are now up to date. */
+  readonly verifySuspects: (orderIds: readonly string[]) => Promise<ReadonlySet<string>>
 }
 
 export interface CheckResult {

@@ -13,7 +13,9 @@ import { checkDuplicates } from './duplicates.ts'
 import { checkOverdueWaits, closeDecidedEvents } from './events.ts'
 import { checkOperations } from './operations.ts'
 import { checkSelectedOrders } from './select-orders.ts'
-import { checkRestore } from './restore.ts'
+import { checkMoney } from './money/money.ts'
+import { trackRestores } from './restore.ts'
+import { checkSubjects } from './subjects.ts'
 import { checkSilence } from './silence.ts'
 
 const checks: readonly Check[] = [
@@ -23,7 +25,8 @@ const checks: readonly Check[] = [
   checkSilence,
   checkOverdueWaits,
   checkOperations,
-  checkRestore,
+  checkSubjects,
+  checkMoney,
 ]
 
 export async function runChecks(
@@ -31,6 +34,7 @@ export async function runChecks(
   window: CheckWindow,
 ): Promise<WrittenFindings & { readonly compared: number }> {
   const { db, findings } = deps
+  const closedRestores = await trackRestores(deps)
   const reopened = await reopenDismissed(db, deps.dueMs)
   const closedEvents = await closeDecidedEvents(deps)
   const results: CheckResult[] = []
@@ -40,5 +44,10 @@ export async function runChecks(
     resolved: results.flatMap(({ resolved = [] }) => resolved),
   })
   const compared = results.reduce((sum, result) => sum + (result.compared ?? 0), 0)
-  return { compared, openedIds, opened: opened + reopened, closed: closed + closedEvents }
+  return {
+    compared,
+    openedIds,
+    opened: opened + reopened,
+    closed: closed + closedEvents + closedRestores,
+  }
 }

@@ -1,6 +1,6 @@
 /** Closes findings about events that are decided by now, and reports overdue waits that no worker reported. */
 import { toldAgainSql } from '../../inbox/mended-event.ts'
-import { finding } from '../../workflow/finding-kinds.ts'
+import { coveredEvents, readSubjectWaits, waitFinding } from '../../engine/subject-waits.ts'
 import { discrepancy } from '../findings/discrepancy.ts'
 import type { CheckDeps, CheckResult } from './check.ts'
 
@@ -80,10 +80,11 @@ export async function checkOverdueWaits({ db }: CheckDeps): Promise<CheckResult>
       where not w.overdue and w.at_deadline = 'finding' and w.deadline_at < now() - interval '${graceMinutes} minutes'
       order by w.deadline_at limit ${batchSize}`,
   })
-  const found = rows.map((row) => {
-    const figures = { event: row.event_id, type: row.event_type, waits_for: row.waits_for }
-    const draft = finding('wait_overdue', `event:${row.event_key}`, figures)
-    return discrepancy(draft, { source: row.source, eventKey: BigInt(row.event_key) })
+  const covered = coveredEvents(rows.length === 0 ? [] : await readSubjectWaits(s, db))
+  const found = rows.flatMap(({ event_key, event_id: id, event_type: type, waits_for, source }) => {
+    const key = BigInt(event_key)
+    const draft = waitFinding({ key, id, type, waitsFor: waits_for })
+    return covered.has(key) ? [] : discrepancy(draft, { source, eventKey: key })
   })
   return { found }
 }

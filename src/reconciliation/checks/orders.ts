@@ -11,6 +11,7 @@ import { checkBillingOrders } from './billing.ts'
 import { judgeOrder, presentName } from './judge-order.ts'
 import { decisionsOf } from './order-decisions.ts'
 import { stuckOrders } from './stuck-orders.ts'
+import { unappliedDeletions } from './unapplied-deletions.ts'
 import { suspiciousOrders } from './suspicious-orders.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import type { CheckDeps } from './check.ts'
@@ -21,6 +22,7 @@ export const orderKinds: readonly string[] = [
   'entitlement_without_state',
   'effect_without_event',
   'order_stuck',
+  'deleted_there',
 ]
 
 /** `tx` must be a snapshot, or an order that changes meanwhile would seem tampered with. */
@@ -61,6 +63,7 @@ export async function checkOrders(
   }
   found.push(...(await effectsWithoutEvent(deps, tx, orders, days)))
   found.push(...(await stuckOrders(deps, tx, ids)))
+  found.push(...(await unappliedDeletions(schema, tx, ids)))
   found.push(...(await checkBillingOrders(deps, tx, ids)))
   return found
 }

@@ -1,48 +1,43 @@
 /**
- * A database that went back is whole again when every source was gone through from there: checkpoints went back with the
- * rest, so that a pass that began afterwards looks at everything that is missing. Where some source has no records to
- * go through, only a person can say that it is over.
+ * Follows the recovery from a restore or failover. Providers can replay only their own events, so the
+ * finding never closes by itself: an operator has to repeat the app's lost writes, and dismiss it.
  */
-import { openFindings } from '../findings/read.ts'
-import type { CheckDeps, CheckResult } from './check.ts'
-
-/** Open findings of a database that went back whose gap was gone through. */
-export async function checkRestore(
-  deps: Pick<CheckDeps, 'db' | 'sources' | 'settings'>,
-): Promise<CheckResult> {
-  const sources = deps.sources.flatMap(({ name, source: { records } }) =>
-    records === undefined ? [] : [{ source: name, kinds: records.kinds.map(({ kind }) => kind) }],
-  )
-  const resolved: { id: string; because: string }[] = []
-  for await (const page of openFindings(deps.db, ['database_went_back'])) {
-    for (const { id, evidence } of page) {
-      const { noticed_at: noticed, sources_without_records: unasked } = evidence
-      if (typeof noticed !== 'string' || unasked !== null) continue
-      if (sources.length > 0 && (await isCovered(deps, sources, noticed)))
-        resolved.push({
-          id,
-          because: 'reconciliation has covered the lost period for every source',
-        })
-    }
-  }
-  return { resolved }
-}
+import type { CheckDeps } from './check.ts'
 
 /**
- * Whether a whole pass over each source began when all that was missing was older than the lag. One that a person limited
- * to some kinds of record is none.
+ * Notes in the evidence that the providers' events are recovered, and closes the finding if it is also
+ * dismissed. That takes a complete run over every kind of each source, begun after the lag had passed.
+ * Returns the number of findings that were closed.
  */
-async function isCovered(
-  { db, settings }: Pick<CheckDeps, 'db' | 'settings'>,
-  sources: readonly { readonly source: string; readonly kinds: readonly string[] }[],
-  noticed: string,
-): Promise<boolean> {
-  const [row] = await db.query<{ done: boolean }>({
-    text: `select bool_and(exists (
-        select from ${db.schema}reconciliation_runs r where r.source = n.source and r.state = 'complete' and r.how <> 'range'
-          and r.coverage ?& n.kinds and r.started_at >= $2::timestamptz + $3::bigint * interval '1 millisecond')) as done
-      from jsonb_to_recordset($1::text::jsonb) n(source text, kinds text[])`,
-    values: [JSON.stringify(sources), noticed, settings.lagMs],
+export async function trackRestores({
+  db,
+  sources,
+  settings,
+}: Pick<CheckDeps, 'db' | 'sources' | 'settings'>): Promise<number> {
+  const s = db.schema
+  const listed = sources.flatMap(({ name, source: { records } }) =>
+    records === undefined ? [] : [{ source: name, kinds: records.kinds.map(({ kind }) => kind) }],
+  )
+  const restores = (states: string): string =>
+    `select finding_id, evidence from ${s}findings where kind = 'database_went_back' and ${states}`
+  const rows = await db.query<{ id: string }>({
+    text: `select f.finding_id::text as id
+      from (${restores(`state in ('open', 'repairing') and not evidence ? 'provider_events'`)} union all ${restores(`state = 'dismissed'`)}) f
+      where (select bool_and(exists (
+          select from ${s}reconciliation_runs r where r.source = n.source and r.state = 'complete' and r.how <> 'range'
+            and r.coverage ?& n.kinds
+            and r.started_at >= (f.evidence ->> 'noticed_at')::timestamptz + $2::bigint * interval '1 millisecond'))
+        from jsonb_to_recordset($1::text::jsonb) n(source text, kinds text[]))`,
+    values: [JSON.stringify(listed), settings.lagMs],
   })
-  return row?.done === true
+  if (rows.length === 0) return 0
+  const updated = await db.query<{ state: string }>({
+    text: `update ${s}findings set evidence = evidence || '{"provider_events": "recovered"}',
+        state = case state when 'dismissed' then 'closed' else state end,
+        closed_at = case state when 'dismissed' then now() end,
+        closed_because = case state when 'dismissed' then 'it was dismissed, and reconciliation has covered the lost period for every source' end
+      where finding_id = any ($1::uuid[]) and state <> 'closed' returning state`,
+    values: [rows.map(({ id }) => id)],
+  })
+  return updated.filter(({ state }) => state === 'closed').length
 }

@@ -2,7 +2,7 @@
  * Selects the orders that a run checks: those of its window, a share of all others in rotation, and
  * those with open findings.
  */
-import type { Executor } from '../../postgres/executor.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Discrepancy, Resolution } from '../findings/discrepancy.ts'
 import { openFindings } from '../findings/read.ts'
 import { IdSet } from '../id-set.ts'
@@ -13,10 +13,11 @@ import { billingKinds, isBillingFinding } from './billing.ts'
 import type { CheckDeps, CheckResult, CheckWindow } from './check.ts'
 import { checkOrders, orderKinds } from './orders.ts'
 
-const batchSize = 500
+export const batchSize: number = 500
 const rotatedPerRun = 5000
 
-type CheckBatch = (tx: Executor, ids: readonly string[]) => Promise<void>
+/** Receives a batch of order ids in a read-only snapshot. */
+export type Visit = (tx: Executor, ids: readonly string[]) => Promise<void>
 
 export async function checkSelectedOrders(
   deps: CheckDeps,
@@ -25,7 +26,7 @@ export async function checkSelectedOrders(
   const found = new Map<string, Discrepancy>()
   const checked = new IdSet()
   let compared = 0
-  const check: CheckBatch = async (tx, ids) => {
+  const check: Visit = async (tx, ids) => {
     const unchecked = [...new Set(ids)].filter((id) => !checked.has('', id))
     for (const batch of inSlices(unchecked, batchSize)) {
       for (const each of await checkOrders(deps, tx, batch))
@@ -34,8 +35,16 @@ export async function checkSelectedOrders(
       compared += batch.length
     }
   }
-  await checkRecent(deps, window, check)
-  deps.rotation.after = await checkInRotation(deps, window.signal, check)
+  await visitDecided(deps, window, check)
+  // These orders became old enough in the window to be stuck.
+  await visitPeriod(
+    deps,
+    window,
+    openedStatement(deps.db.schema),
+    deps.settings.stuckAfterMs,
+    check,
+  )
+  await visitInRotation(deps, window, 'orders', check)
 
   const resolved: Resolution[] = []
   for await (const page of openFindings(deps.db, [...orderKinds, ...billingKinds])) {
@@ -50,30 +59,55 @@ export async function checkSelectedOrders(
   return { found: [...found.values()], resolved, compared }
 }
 
-/** Checks the orders with a decision in the window, and those that became old enough in it to be stuck. */
-async function checkRecent(
-  { db, settings }: CheckDeps,
+/** Visits the orders with a decision in the window. An order may be visited more than once. */
+export function visitDecided(deps: CheckDeps, window: CheckWindow, visit: Visit): Promise<void> {
+  return visitPeriod(deps, window, decidedStatement(deps.db.schema), 0, visit)
+}
+
+function visitPeriod(
+  { db }: CheckDeps,
   { from, to, signal }: CheckWindow,
-  check: CheckBatch,
+  statement: string,
+  backMs: number,
+  visit: Visit,
 ): Promise<void> {
-  const period = (backMs: number): string[] =>
-    [from, to].map((time) => new Date(time.getTime() - backMs).toISOString())
-  const take = async (rows: readonly { order_id: string }[], tx: Executor): Promise<boolean> => {
+  const period = [from, to].map((time) => new Date(time.getTime() - backMs).toISOString())
+  return readByTime<{ order_id: string }>(db, statement, period, async (rows, tx) => {
     const ids = rows.map((row) => row.order_id)
-    await check(tx, ids)
+    await visit(tx, ids)
     return !signal.aborted
-  }
-  await readByTime(db, decidedStatement(db.schema), period(0), take)
-  await readByTime(db, openedStatement(db.schema), period(settings.stuckAfterMs), take)
+  })
+}
+
+/** Visits the next share of all orders. Each `name` has its own position, which concurrent runs may repeat. */
+export async function visitInRotation(
+  { db }: CheckDeps,
+  { signal }: CheckWindow,
+  name: string,
+  visit: Visit,
+): Promise<void> {
+  const table = `${db.schema}check_rotations`
+  const [saved] = await db.query<{ after_order: string }>({
+    text: `select after_order from ${table} where name = $1`,
+    values: [name],
+  })
+  const start = saved?.after_order ?? ''
+  const after = await visitAfter(db, start, signal, visit)
+  if (after === start) return
+  await db.query({
+    text: `insert into ${table} values ($1, $2) on conflict (name) do update set after_order = excluded.after_order`,
+    values: [name, after],
+  })
 }
 
 /** Returns the order id after which the next run continues. */
-async function checkInRotation(
-  { db, rotation }: CheckDeps,
+async function visitAfter(
+  db: Database,
+  start: string,
   signal: AbortSignal,
-  check: CheckBatch,
+  visit: Visit,
 ): Promise<string> {
-  let { after } = rotation
+  let after = start
   for (let left = rotatedPerRun; left > 0; left -= batchSize) {
     const ids = await db.transaction(
       async (tx) => {
@@ -82,7 +116,7 @@ async function checkInRotation(
           values: [after],
         })
         const batch = rows.map((row) => row.order_id)
-        await check(tx, batch)
+        await visit(tx, batch)
         return batch
       },
       { setup: readOnlySetup },

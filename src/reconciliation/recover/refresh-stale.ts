@@ -41,6 +41,9 @@ export interface RefreshRun {
 
 const maxPerRun = 100
 
+/** The column of `looked_at` that records why a fetch was queued. */
+type Mark = 'checked_at' | 'suspected_at'
+
 interface Stale {
   readonly orderId: string
   readonly sourceId: number
@@ -72,7 +75,50 @@ export async function refreshStale(
   ids: ReadonlyMap<string, number>,
   recovered: RecoveredEvents,
 ): Promise<void> {
-  const stale = await findStale(deps, run, ids)
+  await queueFetches(deps, run, await findStale(deps, run, ids), recovered, 'checked_at')
+}
+
+/** Queues a fetch, with its bills, of each suspect subscription that had none in the last day. */
+export async function refreshSuspects(
+  deps: RefreshDeps,
+  run: RefreshRun,
+  { sourceId, orderIds }: { readonly sourceId: number; readonly orderIds: readonly string[] },
+  recovered: RecoveredEvents,
+): Promise<void> {
+  const rows = await deps.db.query<StaleRow>({
+    text: `select l.order_id, l.source_id, l.kind, l.object_id, l.evidence_id, false as passed_over
+      from unnest($2::text[]) k(id) cross join lateral (
+        select * from ${deps.db.schema}looked_at where order_id = k.id collate "C" and kind = 'subscription' offset 0) l
+      where l.source_id = $1 and (l.suspected_at > now() - interval '1 day') is not true
+      order by l.suspected_at nulls first limit ${maxPerRun}`,
+    values: [sourceId, orderIds],
+  })
+  const suspects = rows.map((row) => toStale(row, run.source.account))
+  await queueFetches(deps, run, suspects, recovered, 'suspected_at')
+}
+
+/** The suspects whose fetch is applied. One that has been failing for an hour is judged without it. */
+export async function verifiedSuspects(
+  db: Database,
+  orderIds: readonly string[],
+): Promise<Set<string>> {
+  const rows = await db.query<{ order_id: string }>({
+    text: `select l.order_id from unnest($1::text[]) k(id) cross join lateral (
+        select * from ${db.schema}looked_at where order_id = k.id collate "C" offset 0) l
+      where l.suspected_at > now() - interval '1 day'
+        and (l.answered_at > l.suspected_at and l.applied = l.answered or l.suspected_at < now() - interval '1 hour')`,
+    values: [orderIds],
+  })
+  return new Set(rows.map((row) => row.order_id))
+}
+
+async function queueFetches(
+  deps: RefreshDeps,
+  run: RefreshRun,
+  stale: readonly Stale[],
+  recovered: RecoveredEvents,
+  mark: Mark,
+): Promise<void> {
   if (stale.length === 0) return
   const events: InjectedEvent[] = []
   for (const each of stale) {
@@ -82,7 +128,7 @@ export async function refreshStale(
   const { db, lockTimeoutMs } = deps
   const inserted = await db.transaction(
     async (tx) => {
-      await markChecked(tx, db.schema, stale)
+      await markQueued(tx, db.schema, stale, mark)
       return recovered.insert(tx, events)
     },
     { setup: `set local lock_timeout = ${lockTimeoutMs}; ${keyedPlans}` },
@@ -130,20 +176,29 @@ async function findStale(
     ],
   }
   const rows = await db.transaction((tx) => tx.query<StaleRow>(read), { setup: keyedPlans })
-  return rows.map((row) => ({
+  return rows.map((row) => toStale(row, accounts.get(row.source_id) ?? ''))
+}
+
+function toStale(row: StaleRow, account: string): Stale {
+  return {
     orderId: row.order_id,
     sourceId: row.source_id,
-    account: accounts.get(row.source_id) ?? '',
+    account,
     object: { kind: row.kind, value: row.object_id },
     evidenceId: row.evidence_id,
     isSkipped: row.passed_over,
-  }))
+  }
 }
 
 /** Moves the objects to the end of the queue. A locked row is left for the next run. */
-async function markChecked(tx: Executor, s: string, stale: readonly Stale[]): Promise<void> {
+async function markQueued(
+  tx: Executor,
+  s: string,
+  stale: readonly Stale[],
+  mark: Mark,
+): Promise<void> {
   await tx.query({
-    text: `update ${s}looked_at set checked_at = now() where (order_id, source_id, kind, object_id) in (
+    text: `update ${s}looked_at set ${mark} = now() where (order_id, source_id, kind, object_id) in (
         select l.order_id, l.source_id, l.kind, l.object_id
         from unnest($1::text[], $2::integer[], $3::text[], $4::text[]) as k(order_id, source_id, kind, object_id)
         join ${s}looked_at l on l.order_id = k.order_id collate "C" and l.source_id = k.source_id
@@ -186,7 +241,7 @@ function mayReappear({ source }: RefreshRun): boolean {
   return source.source.records.checkKey !== undefined
 }
 
-function skipMalformed(error: unknown): null {
+export function skipMalformed(error: unknown): null {
   if (error instanceof MalformedRecord) return null
   throw error
 }

@@ -132,14 +132,14 @@ export class RunPlan implements ScanPlan {
     return Math.min(this.#run.settledBefore.getTime(), ...starts)
   }
 
-  /** After a restore, objects are needed too. */
+  /** After a restore, objects are needed too, until one run has covered them. */
   async #maySkipObjects(): Promise<boolean> {
     const { db, settings } = this.#deps
     const { source, options } = this.#run
     const { isMetered = false } = source.source.records
     if (options.how !== 'scheduled' || settings.objects !== 'deep' || !isMetered) return false
     for await (const page of openFindings(db, ['database_went_back']))
-      if (page.some(({ evidence }) => evidence['sources_without_records'] === null)) return false
+      if (page.some(({ evidence }) => evidence['provider_events'] === undefined)) return false
     return true
   }
 

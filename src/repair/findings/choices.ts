@@ -25,6 +25,7 @@ const byKind: Readonly<Record<string, KindChoices>> = {
   amount_differs: { plain: 'provider', others: ['refund', 'compensate', 'target', 'keep'] },
   over_refunded: { plain: 'provider', others: ['compensate', 'target', 'keep'] },
   payment_without_order: { plain: 'provider', others: ['accept', 'refund', 'keep'] },
+  deleted_there: { plain: null, others: ['target', 'keep'] },
   paid_twice: twice,
   fulfilled_twice: twice,
   tampered: { plain: 'restore', others: ['target', 'keep'] },
@@ -68,7 +69,11 @@ const elsewhere: Readonly<Record<string, string>> = {
     'call billing.grantCredits if credits are due, then: hookledger findings dismiss',
   refunded_but_running: 'cancel the subscription at the provider, or: hookledger findings dismiss',
   database_went_back:
-    'it closes when reconciliation has recovered the missing events; for sources without an API, follow docs/runbooks/database-went-back.md, then: hookledger findings dismiss',
+    'repeat the lost spends, grants, erasures, merges and links as docs/runbooks/database-went-back.md describes, then: hookledger findings dismiss',
+  access_unpaid: 'collect the payment or cancel at the provider, or: hookledger findings dismiss',
+  access_missing: 'refund the payment, or run hookledger grant, then: hookledger findings dismiss',
+  quantity_differs: 'correct the subscription at the provider, or: hookledger findings dismiss',
+  credits_differ: 'call billing.grantCredits if credits are due, then: hookledger findings dismiss',
   beyond_reach: "compare manually with the provider's reports, then: hookledger findings dismiss",
 }
 

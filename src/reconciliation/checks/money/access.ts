@@ -1,0 +1,220 @@
+/** Compares a subscription's access with its paid lines. Pure. */
+import {
+  addUnits,
+  buysTime,
+  covers,
+  entitlementsOf,
+  productOf,
+  returnedAmount,
+  signOf,
+  type Units,
+} from './lines.ts'
+import {
+  dayMs,
+  type Bill,
+  type Held,
+  type Mismatch,
+  type Sale,
+  type Subscription,
+  type Terms,
+} from './records.ts'
+
+/** The entitlements that are paid until each time, latest first. */
+type PaidTime = { readonly untilMs: number; readonly entitlements: Map<string, number> }[]
+
+type Figures = Pick<Mismatch, 'has' | 'paidFor'>
+
+export function accessMismatches(terms: Terms, of: Subscription, nowMs: number): Mismatch[] {
+  const key = of.memo.periodEnd ?? ''
+  const bills = allBills(of)
+  const held = of.held.filter(({ untilMs }) => (untilMs ?? Infinity) > nowMs)
+  let unpaid: Figures | undefined
+  let missing: Figures | undefined
+  if (of.state === 'active') {
+    unpaid = activeButFailed(of, bills, held, nowMs)
+  } else if (of.state === 'ended') {
+    missing = paidAfterEnd(terms, of, nowMs)
+  } else if (isStopped(terms, of, bills, nowMs)) {
+    unpaid = beyondPaidTime(terms, of, bills, held, nowMs)
+    missing = belowPaidTime(terms, of, bills, held, nowMs)
+  }
+  return [
+    ...(unpaid ? [{ kind: 'access_unpaid', key, ...unpaid } as const] : []),
+    ...(missing ? [{ kind: 'access_missing', key, ...missing } as const] : []),
+  ]
+}
+
+/** True if a paying subscription renewed over a day ago, and no sale or bill shows how. Its bills will tell. */
+export function lacksBill(of: Subscription, nowMs: number): boolean {
+  const { periodStart = '', periodEnd = '', pause, items = [] } = of.memo
+  const startMs = Date.parse(periodStart)
+  return (
+    of.state === 'active' &&
+    pause === undefined &&
+    startMs > of.openedMs &&
+    startMs < nowMs - dayMs &&
+    Date.parse(periodEnd) > nowMs &&
+    items.some(({ isUsage }) => isUsage !== true) &&
+    of.sales.some(({ total }) => total > 0) &&
+    !allBills(of).some(({ lines }) => lines.some((line) => covers(line, nowMs)))
+  )
+}
+
+/** The fetched bills and the recorded sales, oldest first. A sale proves that its bill was paid since. */
+function allBills({ memo, sales }: Subscription): Bill[] {
+  const bills = new Map(memo.bills?.map((bill) => [bill.id, bill]))
+  for (const sale of sales) bills.set(sale.id, billOf(sale, bills.get(sale.id)))
+  return [...bills.values()].sort((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt))
+}
+
+function billOf(sale: Sale, fetched?: Bill): Bill {
+  const { id, lines, total, paidAt } = sale
+  const isReturned = fetched?.isReturned === true || (total > 0 && returnedAmount(sale) >= total)
+  // Without its bill, a change of unknown share may add to the earlier lines or replace them.
+  const isEstimate = fetched === undefined && lines.some(({ share }) => share === null)
+  return { createdAt: paidAt, ...fetched, id, status: 'paid', lines, isReturned, isEstimate }
+}
+
+function isStopped({ graceDays }: Terms, of: Subscription, bills: Bill[], nowMs: number): boolean {
+  if (of.state !== 'past_due') return of.state === 'paused' || of.state === 'unpaid'
+  const failedAt = bills.findLast(({ status }) => status === 'failed')?.createdAt
+  const sinceMs = Math.max(
+    ...[failedAt, of.memo.periodStart].map((at) => Date.parse(at ?? '') || 0),
+  )
+  return nowMs > sinceMs + (graceDays + 1) * dayMs
+}
+
+function statusesToday(bills: readonly Bill[], nowMs: number): Bill['status'][] {
+  const today = bills.filter(({ lines }) =>
+    lines.some((line) => line.quantity > 0 && covers(line, nowMs)),
+  )
+  return today.map(({ status }) => status)
+}
+
+function activeButFailed(
+  of: Subscription,
+  bills: Bill[],
+  held: Held[],
+  nowMs: number,
+): Figures | undefined {
+  const statuses = statusesToday(bills, nowMs)
+  if (of.memo.pause !== undefined || held.length === 0 || statuses.length === 0) return undefined
+  if (!statuses.every((status) => status === 'failed')) return undefined
+  return { has: describe(held), paidFor: 'nothing: the bill for the current period failed' }
+}
+
+function beyondPaidTime(
+  terms: Terms,
+  of: Subscription,
+  bills: Bill[],
+  held: Held[],
+  nowMs: number,
+): Figures | undefined {
+  const statuses = statusesToday(bills, nowMs)
+  if (of.memo.bills === undefined || statuses.includes('pending') || statuses.includes('waived'))
+    return undefined
+  const paid = paidTime(terms, bills, nowMs - dayMs)
+  if (paid === undefined) return undefined
+  const excess = held.filter(({ entitlement, quantity, untilMs }) =>
+    paid.every(
+      (each) =>
+        (each.entitlements.get(entitlement) ?? 0) < quantity ||
+        each.untilMs + dayMs < (untilMs ?? Infinity),
+    ),
+  )
+  return excess.length === 0
+    ? undefined
+    : { has: describe(excess), paidFor: describe(latest(paid)) }
+}
+
+function belowPaidTime(
+  terms: Terms,
+  of: Subscription,
+  bills: Bill[],
+  held: Held[],
+  nowMs: number,
+): Figures | undefined {
+  const { returnsUnusedTime, endsAt } = of.memo
+  const today = bills.filter(({ lines }) =>
+    lines.some((line) => !line.period || covers(line, nowMs)),
+  )
+  const isDisputed = ({ id }: Bill): boolean =>
+    of.sales.some((sale) => sale.id === id && sale.state !== 'paid')
+  const isUncertain = (bill: Bill): boolean => bill.isEstimate === true && bill.status === 'paid'
+  if (returnsUnusedTime === true || today.some(isDisputed) || today.some(isUncertain))
+    return undefined
+  const endMs = Date.parse(endsAt ?? '') || Infinity
+  const owed = latest(paidTime(terms, bills, nowMs) ?? []).filter(
+    ({ entitlement, quantity, untilMs }) => {
+      const dueMs = Math.min(untilMs ?? Infinity, endMs) - dayMs
+      const given = held.find((each) => each.entitlement === entitlement)
+      if (dueMs <= nowMs) return false
+      return given === undefined || given.quantity < quantity || (given.untilMs ?? Infinity) < dueMs
+    },
+  )
+  return owed.length === 0 ? undefined : { has: describe(held), paidFor: describe(owed) }
+}
+
+/** A final invoice is paid moments after the end, but only credits unused time or bills the past. */
+function paidAfterEnd(
+  terms: Terms,
+  { memo, sales }: Subscription,
+  nowMs: number,
+): Figures | undefined {
+  const late = sales.filter(
+    ({ paidAt, state, total, lines }) =>
+      state === 'paid' &&
+      total > 0 &&
+      Date.parse(paidAt) > Date.parse(memo.endedAt ?? '') &&
+      lines.some((line) => covers(line, nowMs)),
+  )
+  const owed = latest(
+    paidTime(
+      terms,
+      late.map((sale) => billOf(sale)),
+      nowMs,
+    ) ?? [],
+  )
+  if (owed.length === 0) return undefined
+  return { has: `nothing: the subscription ended on ${memo.endedAt}`, paidFor: describe(owed) }
+}
+
+/** Undefined if a paid line has no product, because billing then keeps the access that it had. */
+function paidTime(terms: Terms, bills: readonly Bill[], afterMs: number): PaidTime | undefined {
+  const byEnd = new Map<number, Units>()
+  for (const { status, isReturned, replacesEarlier, lines } of bills) {
+    if (status !== 'paid' || isReturned === true) continue
+    const earlierEndMs = replacesEarlier === true ? Math.max(...byEnd.keys()) : -Infinity
+    if (replacesEarlier === true) byEnd.clear()
+    for (const line of lines.filter(buysTime)) {
+      const endMs = line.period === undefined ? earlierEndMs : Date.parse(line.period.end)
+      const sign = replacesEarlier === true ? Number((line.share ?? 1) >= 0) : signOf(line)
+      if (endMs <= afterMs) continue
+      const product = productOf(terms, line)
+      if (product === undefined) return undefined
+      const units = byEnd.get(endMs) ?? new Map<string, number>()
+      addUnits(units, product.name, sign * line.quantity)
+      byEnd.set(endMs, units)
+    }
+  }
+  return [...byEnd]
+    .sort(([a], [b]) => b - a)
+    .map(([untilMs, units]) => ({ untilMs, entitlements: entitlementsOf(terms, units) }))
+}
+
+/** Each entitlement with the latest time until which it is paid. */
+function latest(paid: PaidTime): Held[] {
+  const found = new Map<string, Held>()
+  for (const { untilMs, entitlements } of paid)
+    for (const [entitlement, quantity] of entitlements)
+      if (!found.has(entitlement)) found.set(entitlement, { entitlement, quantity, untilMs })
+  return [...found.values()]
+}
+
+function describe(held: readonly Held[]): string {
+  const texts = held.map(({ entitlement, quantity, untilMs }) => {
+    const end = untilMs === null ? 'without an end' : `until ${new Date(untilMs).toISOString()}`
+    return `${entitlement} × ${quantity} ${end}`
+  })
+  return texts.sort().join(', ') || 'nothing'
+}

@@ -1,0 +1,191 @@
+/** Reads subscriptions and purchases with their money, by key, in three statements per batch. */
+import type { Executor } from '../../../postgres/executor.ts'
+import { reversedSuffix } from '../../../workflow/order.ts'
+import type { Account, Line, Lot, Return, Sale, Subscription } from './records.ts'
+
+type Query = Pick<Executor, 'query'>
+
+const iso = (time: string): string =>
+  `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
+const ms = (time: string): string => `extract(epoch from ${time})::float8 * 1000`
+/** Decision ids are drawn before the order is locked, so only request numbers give the true order. */
+const newestFirst = `(d.evidence #>> '{fetch,number}')::bigint desc nulls last, d.decision_id desc`
+
+/** Billing's clock, which tests can move. */
+export async function readClock(s: string, tx: Query): Promise<number> {
+  const [row] = await tx.query<{ ms: number }>({ text: `select ${ms(`${s}billing_time()`)} as ms` })
+  return Number(row?.ms)
+}
+
+/** The order that each of these is checked under: a sale's subscription, or else the order itself. */
+export async function accountIds(s: string, tx: Query, ids: readonly string[]): Promise<string[]> {
+  const sales = ids.filter((id) => /^[^:]+:sale:/.test(id))
+  const subscriptions = ids.filter((id) => /^[^:]+:subscription:/.test(id))
+  if (sales.length === 0) return subscriptions
+  const rows = await tx.query<{ id: string }>({
+    text: `select ${accountOf('f')} as id from unnest($1::text[]) k(id) cross join lateral (
+      select * from ${s}fulfillment_effects where order_id = k.id collate "C" and effect_type = 'sale' offset 0) f`,
+    values: [sales],
+  })
+  return [...subscriptions, ...rows.map(({ id }) => id)]
+}
+
+function accountOf(sale: string): string {
+  return `coalesce(split_part(${sale}.order_id, ':', 1) || ':subscription:' || (${sale}.data ->> 'subscription'), ${sale}.order_id)`
+}
+
+/** Omits the orders that serve nobody, or an erased subject. */
+export async function readAccounts(
+  s: string,
+  tx: Query,
+  ids: readonly string[],
+): Promise<(Account | Subscription)[]> {
+  const orders = await tx.query<
+    Omit<Subscription, 'sales' | 'lots' | 'memo'> & { memo: object | null }
+  >({
+    text: `select o.order_id as "orderId", o.subject, o.state, ${ms('o.opened_at')} as "openedMs",
+        (select d.evidence -> 'memo' from ${s}ledger_decisions d
+          where o.workflow like '%-subscription' and d.order_id = o.order_id and d.evidence ? 'memo' order by ${newestFirst} limit 1) as memo,
+        (select coalesce(json_agg(json_build_object('entitlement', e.entitlement, 'quantity', e.quantity, 'untilMs', round(${ms('e.valid_until')}))), '[]')
+          from ${s}entitlements e where e.order_id = o.order_id and e.active) as held,
+        exists (select from ${s}fetches g where g.order_id = o.order_id offset 0) or exists (select from ${s}findings f
+          where f.order_id = o.order_id and f.kind || '' in ('unknown_price', 'unknown_status') and f.state <> 'closed' offset 0) as "isUnsettled"
+      from unnest($1::text[]) k(id) cross join lateral (select * from ${s}orders where order_id = k.id collate "C" offset 0) o
+      where o.workflow like 'billing-%' and o.subject not like 'erased:%'`,
+    values: [ids],
+  })
+  if (orders.length === 0) return []
+  const sales = await readSales(s, tx, orders)
+  const owners = new Map(orders.map(({ orderId }) => [orderId, orderId]))
+  for (const [account, own] of sales) for (const { orderId } of own) owners.set(orderId, account)
+  const lots = groupBy(
+    await readLots(s, tx, [...owners.keys()]),
+    (lot) => owners.get(lot.orderId) ?? '',
+  )
+  return orders.map(({ memo, ...order }) => ({
+    ...order,
+    ...(memo !== null && { memo }),
+    sales: sales.get(order.orderId) ?? [],
+    lots: lots.get(order.orderId) ?? [],
+  }))
+}
+
+interface SaleRow extends Pick<Sale, 'orderId' | 'state' | 'total'> {
+  readonly account: string
+  readonly data: Omit<Sale, 'orderId' | 'state' | 'total' | 'returns'>
+  readonly effects: readonly Effect[]
+}
+
+interface Effect {
+  readonly type: string
+  readonly reference: string
+  readonly amount: number | null
+  readonly data: Pick<Line, 'product' | 'rates'> &
+    Omit<Return, 'amount'> &
+    Partial<Record<'line' | 'id' | 'status' | 'payment', string>> & {
+      readonly turn?: number
+      readonly cumulative?: boolean
+      readonly isSupplement?: boolean
+    }
+}
+
+/** A subscription's sales have its subject, whose index finds them. Each list is oldest first. */
+async function readSales(
+  s: string,
+  tx: Query,
+  accounts: readonly Pick<Account, 'orderId' | 'subject'>[],
+): Promise<Map<string, Sale[]>> {
+  const isPurchase = ({ orderId }: { orderId: string }): boolean => /^[^:]+:sale:/.test(orderId)
+  const subjects = new Set(accounts.flatMap((each) => (isPurchase(each) ? [] : each.subject)))
+  const rows = await tx.query<SaleRow>({
+    text: `select o.order_id as "orderId", o.state, f.amount::float8 as total, f.data, ${accountOf('f')} as account,
+        (select coalesce(json_agg(json_build_object('type', e.effect_type, 'reference', e.effect_reference, 'amount', e.amount,
+            'data', coalesce(e.data - 'lots' - 'entitlements', '{}'))), '[]')
+          from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type not in ('sale', 'hook')) as effects
+      from (select o.* from unnest($1::text[]) k(subject) cross join lateral (
+            select order_id, state from ${s}orders where subject = k.subject collate "C" and workflow like 'billing-%-sale' offset 0) o
+          union select o.* from unnest($2::text[]) k(id) cross join lateral (
+            select order_id, state from ${s}orders where order_id = k.id collate "C" offset 0) o) o
+      cross join lateral (select * from ${s}fulfillment_effects where order_id = o.order_id and effect_type = 'sale' offset 0) f
+      where ${accountOf('f')} = any ($3::text[]) order by f.data ->> 'paidAt', f.decision_id`,
+    values: [
+      [...subjects],
+      accounts.filter(isPurchase).map(({ orderId }) => orderId),
+      accounts.map(({ orderId }) => orderId),
+    ],
+  })
+  return new Map([...groupBy(rows, (row) => row.account)].map(([id, own]) => [id, own.map(saleOf)]))
+}
+
+function saleOf({ orderId, state, total, data, effects }: SaleRow): Sale {
+  const isReversed = ({ type, reference }: Effect): boolean =>
+    effects.some((each) => each.type === type + reversedSuffix && each.reference === reference)
+  const standing = (type: string): Effect[] =>
+    effects.filter((each) => each.type === type && !isReversed(each))
+  const items = standing('item').filter((each) => each.data.isSupplement !== true)
+  const lines = data.lines.map((line): Line => {
+    const item = items.find((each) => each.data.line === line.id)?.data
+    const trial = line.trial ?? (data.reason === 'trial' && line.recurring)
+    return {
+      ...line,
+      trial,
+      ...(item?.product && { product: item.product }),
+      rates: item?.rates ?? {},
+    }
+  })
+  // A cumulative refund and a dispute add an effect with each change, of which the last counts.
+  const returns = new Map<string, Return>()
+  for (const { reference, amount, data: refund } of standing('refund')) {
+    const split = standing('split').find((each) => each.reference === reference)?.data
+    const key = refund.cumulative === true ? `total ${refund.payment}` : reference
+    if ((amount ?? 0) > (returns.get(key)?.amount ?? 0))
+      returns.set(key, { ...refund, ...split, amount: amount ?? 0 })
+  }
+  const disputes = standing('dispute').sort((a, b) => (a.data.turn ?? 0) - (b.data.turn ?? 0))
+  for (const { amount, data: dispute } of disputes)
+    returns.set(`dispute ${dispute.id}`, { amount: dispute.status === 'lost' ? (amount ?? 0) : 0 })
+  return { ...data, orderId, state, total, lines, returns: [...returns.values()] }
+}
+
+function readLots(s: string, tx: Query, orderIds: readonly string[]): Promise<Lot[]> {
+  return tx.query<Lot>({
+    text: `select l.order_id as "orderId", l.lot_key as key, l.credit, ${iso('l.period_end')} as "periodEnd",
+        (l.granted - l.revoked)::float8 as kept, (l.granted - l.reduces - sign(l.granted - l.reduces) * l.refunded)::float8 as stated
+      from unnest($1::text[]) k(id) cross join lateral (
+        select * from ${s}credit_lots where order_id = k.id collate "C" and not trial offset 0) l`,
+    values: [orderIds],
+  })
+}
+
+/**
+ * Whether the items are known to have stayed the same since the period was billed: the subscription was
+ * seen by then, and every fetch of the period, and the last one before it, shows the same items.
+ */
+export async function hasSteadyItems(
+  s: string,
+  tx: Query,
+  { orderId, memo, sales }: Subscription,
+): Promise<boolean> {
+  const rows = await tx.query<{ items: string; end: string | null; ms: number }>({
+    text: `select (select jsonb_agg(jsonb_build_array(i -> 'product', i -> 'quantity') order by i ->> 'product', i -> 'quantity')
+          from jsonb_array_elements(d.evidence #> '{memo,items}') i)::text as items,
+        d.evidence #>> '{memo,periodEnd}' as "end", ${ms('d.decided_at')} as ms
+      from ${s}ledger_decisions d where d.order_id = $1 and d.evidence ? 'memo' order by ${newestFirst}`,
+    values: [orderId],
+  })
+  const earlier = rows.findIndex(({ end }) => end !== memo.periodEnd)
+  const seen = earlier === -1 ? rows : rows.slice(0, earlier + 1)
+  const billedMs = Date.parse(sales.at(-1)?.paidAt ?? '')
+  const wasSeen = rows.some((row) => row.ms < billedMs + 15 * 60_000)
+  return wasSeen && new Set(seen.map(({ items }) => items)).size === 1
+}
+
+function groupBy<T>(list: readonly T[], keyOf: (each: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>()
+  for (const each of list) {
+    const group = groups.get(keyOf(each)) ?? []
+    group.push(each)
+    groups.set(keyOf(each), group)
+  }
+  return groups
+}

@@ -1,0 +1,123 @@
+/**
+ * What the money checks read. These types describe the stored JSON again instead of importing billing's,
+ * because a check that shared billing's code would share its mistakes. Times are ISO 8601 strings.
+ */
+
+export interface Product {
+  readonly name: string
+  readonly ids: ReadonlyMap<string, readonly string[]>
+  readonly entitlements: Readonly<Record<string, number>>
+  readonly flat: readonly string[]
+}
+
+export interface Terms {
+  readonly products: ReadonlyMap<string, Product>
+  readonly graceDays: number
+}
+
+export interface Line {
+  readonly id: string
+  readonly ids: readonly string[]
+  readonly product?: string
+  readonly quantity: number
+  readonly recurring: boolean
+  readonly period?: { readonly start: string; readonly end: string }
+  readonly share: number | null
+  readonly trial?: boolean
+  readonly amount?: number
+  readonly unitAmount?: number
+  readonly total?: number
+  /** The credits per unit that the catalogue listed at the time of the sale. */
+  readonly rates?: Readonly<Record<string, { readonly amount: number; readonly every?: string }>>
+}
+
+/** A refund that succeeded, or a dispute that is lost. */
+export interface Return {
+  readonly amount: number
+  readonly tax?: number
+  readonly lines?: readonly { line: string; amount: number; isFull?: boolean }[]
+}
+
+export interface Sale {
+  readonly id: string
+  readonly orderId: string
+  readonly state: string
+  readonly reason: string
+  readonly paidAt: string
+  readonly imported: boolean
+  readonly total: number
+  readonly balance?: number
+  readonly lines: readonly Line[]
+  readonly returns: readonly Return[]
+}
+
+export interface Bill {
+  readonly id: string
+  readonly status: 'paid' | 'pending' | 'failed' | 'waived'
+  readonly createdAt: string
+  readonly lines: readonly Line[]
+  readonly isReturned?: boolean
+  readonly isEstimate?: boolean
+  readonly replacesEarlier?: boolean
+}
+
+export interface Item {
+  readonly product: string
+  readonly quantity: number
+  readonly isUsage?: boolean
+  readonly interval?: { readonly unit: string; readonly count: number }
+}
+
+export interface Lot {
+  readonly orderId: string
+  readonly key: string
+  readonly credit: string
+  readonly periodEnd: string | null
+  /** Granted minus revoked. */
+  readonly kept: number
+  /** The lot's signed size after its own sale's refunds. */
+  readonly stated: number
+}
+
+export interface Held {
+  readonly entitlement: string
+  readonly quantity: number
+  readonly untilMs: number | null
+}
+
+/** A subscription with its sales, or a single purchase. */
+export interface Account {
+  readonly orderId: string
+  readonly subject: string
+  readonly sales: readonly Sale[]
+  readonly lots: readonly Lot[]
+}
+
+export interface Subscription extends Account {
+  readonly state: string
+  readonly openedMs: number
+  /** True while a fetch is pending, or an unknown price or status keeps access as it was. */
+  readonly isUnsettled: boolean
+  readonly held: readonly Held[]
+  readonly memo: {
+    readonly items?: readonly Item[]
+    readonly periodStart?: string
+    readonly periodEnd?: string
+    readonly endsAt?: string
+    readonly endedAt?: string
+    readonly pause?: string
+    readonly returnsUnusedTime?: boolean
+    readonly bills?: readonly Bill[]
+  }
+}
+
+/** Two figures that disagree, in words. */
+export interface Mismatch {
+  readonly kind: 'access_unpaid' | 'access_missing' | 'quantity_differs' | 'credits_differ'
+  /** Distinguishes the findings of one order: the period, and for credits their name. */
+  readonly key: string
+  readonly has: string
+  readonly paidFor: string
+}
+
+export const dayMs: number = 86_400_000
