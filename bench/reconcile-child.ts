@@ -3,7 +3,9 @@
  * the provider, it tells the records, the time, and how much was alive on its heap at the most.
  */
 import { partsOf } from '../src/hookledger.ts'
-import { reconcileHookledger } from './reconcile-license.ts'
+import { checkMoney } from '../src/reconciliation/checks/money/money.ts'
+import { createSetup } from '../src/reconciliation/setup.ts'
+import { reconcileHookledger, subscriptionsHookledger } from './reconcile-license.ts'
 import { createBenchPool } from './server.ts'
 
 /** What a pass came to. */
@@ -17,9 +19,13 @@ export interface MeasuredPass {
   readonly seconds: number
   /** Alive after a collection, at the most, in MiB, beyond what was alive before the pass. */
   readonly heapMb: number
+  /** The peak of the whole process, in MiB. */
+  readonly residentMb: number
+  /** How long the money checks take when they are repeated alone. */
+  readonly moneySeconds: number
 }
 
-const [databaseUrl = '', schema = '', apiBase = ''] = process.argv.slice(2)
+const [databaseUrl = '', schema = '', apiBase = '', shop = ''] = process.argv.slice(2)
 const mebibyte = 1024 * 1024
 
 function alive(): number {
@@ -29,16 +35,34 @@ function alive(): number {
 
 async function measure(): Promise<MeasuredPass> {
   const pool = createBenchPool(databaseUrl, 8)
-  const parts = partsOf(reconcileHookledger(pool, schema, apiBase))
+  const create = shop === 'subscriptions' ? subscriptionsHookledger : reconcileHookledger
+  const parts = partsOf(create(pool, schema, apiBase))
   await parts.register()
   const reconciler = await parts.reconciler()
   const before = alive()
   let most = before
-  const watch = setInterval(() => (most = Math.max(most, alive())), 250)
+  // Forced collections would slow down only the run, and so flatter the checks.
+  const watch = shop === '' ? setInterval(() => (most = Math.max(most, alive())), 250) : undefined
   const startedAt = performance.now()
   const report = await reconciler.run({ how: 'manual', actor: 'bench' })
   const seconds = (performance.now() - startedAt) / 1000
   clearInterval(watch)
+  const { config, signals } = parts
+  const setup = createSetup({
+    db: parts.database(),
+    installed: await parts.installation(),
+    config,
+    signals,
+  })
+  const checksAt = performance.now()
+  await checkMoney(setup, {
+    from: new Date(0),
+    to: new Date(),
+    signal: new AbortController().signal,
+    verifySuspects: ({ length }) =>
+      Promise.reject(new Error(`${length} subscriptions are suspects`)),
+  })
+  const moneySeconds = (performance.now() - checksAt) / 1000
   await pool.end()
   const kinds = report.runs.flatMap(({ coverage }) => Object.values(coverage))
   const sum = (of: (kind: (typeof kinds)[number]) => number): number =>
@@ -51,6 +75,8 @@ async function measure(): Promise<MeasuredPass> {
     injected: sum(({ injected }) => injected),
     opened: report.runs.reduce((total, { opened }) => total + opened, 0),
     seconds,
+    moneySeconds,
+    residentMb: process.resourceUsage().maxRSS / 1024,
     heapMb: (most - before) / mebibyte,
   }
 }

@@ -51,3 +51,25 @@ export function reconcileHookledger(pool: PoolLike, schema: string, apiBase: str
     reconcile: { callsPerSecond: 100_000, callsPerPass: 1_000_000 },
   })
 }
+
+/** The same with a catalogue of one subscription, which gives seats and credits. */
+export function subscriptionsHookledger(
+  pool: PoolLike,
+  schema: string,
+  apiBase: string,
+): Hookledger {
+  const team = {
+    ids: { stripe: 'price_team' },
+    entitlements: { seats: 1 },
+    credits: { tokens: 900 },
+  }
+  return createHookledger({
+    database: pool,
+    schema,
+    sources: {
+      stripe: stripe({ signingSecrets: [benchSecret], apiKey: 'sk_test_bench', apiBase }),
+    },
+    billing: { products: { team } },
+    reconcile: { callsPerSecond: 100_000, callsPerPass: 1_000_000 },
+  })
+}

@@ -1,7 +1,8 @@
 /**
  * `reconcile`: one pass over 100,000 payments and their events at the provider, against 100,000 orders,
  * and the same with a tenth of both: records a second, memory that must not grow with the count, and how
- * many rows of the big tables were read by going through all of them.
+ * many rows of the big tables were read by going through all of them. Then one run over 50,000
+ * subscriptions, for the share of its time that the money checks take.
  */
 import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -12,6 +13,7 @@ import { median, rounded } from './figures.ts'
 import type { MeasuredPass } from './reconcile-child.ts'
 import { reconcileHookledger } from './reconcile-license.ts'
 import type { ProviderSettings } from './reconcile-provider.ts'
+import { sellSubscriptions } from './reconcile-subscriptions.ts'
 import type { BenchContext, Report } from './report.ts'
 import { createBenchPool, dropSchemas, settle, withClient } from './server.ts'
 
@@ -50,6 +52,12 @@ export async function benchReconcile({ server, options, log }: BenchContext): Pr
       )
     }
   }
+  const subscriptions = Math.ceil(many / 2)
+  const money = await measureMoney(server.url, `reconcile_${process.pid}_money`, subscriptions)
+  const restSeconds = money.seconds - money.moneySeconds
+  log(
+    `${subscriptions} subscriptions: the money checks add ${money.moneySeconds.toFixed(1)} s to ${restSeconds.toFixed(1)} s (${money.records} records), ${Math.round(money.residentMb)} MiB resident, ${money.fetches} fetches`,
+  )
   const of = (orders: number, figure: (each: Measured) => number): number =>
     median((measured.get(orders) ?? []).map(figure))
   const rate = (each: Measured): number => each.records / each.seconds
@@ -73,8 +81,18 @@ export async function benchReconcile({ server, options, log }: BenchContext): Pr
         (base + of(few, (each) => each.heapMb)) / (base + of(many, (each) => each.heapMb)),
       ),
       no_table_scan: scanned === 0 ? 1 : 0,
+      without_vs_with_money_checks: rounded(restSeconds / money.seconds),
+      money_checks_under_300_mb: money.residentMb * 1.048576 < 300 ? 1 : 0,
+      money_checks_fetch_nothing: money.fetches === 0 ? 1 : 0,
     },
-    floors: { many_vs_few: 0.8, memory_flat: 0.8, no_table_scan: 1 },
+    floors: {
+      many_vs_few: 0.8,
+      memory_flat: 0.8,
+      no_table_scan: 1,
+      without_vs_with_money_checks: 0.8,
+      money_checks_under_300_mb: 1,
+      money_checks_fetch_nothing: 1,
+    },
   }
 }
 
@@ -105,6 +123,30 @@ async function measure(url: string, schema: string, orders: number): Promise<Mea
     return { ...result, orders, scanned }
   } finally {
     provider.kill('SIGKILL')
+    await dropSchemas(url, [schema])
+  }
+}
+
+async function measureMoney(
+  url: string,
+  schema: string,
+  count: number,
+): Promise<MeasuredPass & { readonly fetches: number }> {
+  const pool = createBenchPool(url, 4)
+  try {
+    const provider = await sellSubscriptions(pool, schema, count)
+    await settle(url)
+    const child = forked('reconcile-child.js', [url, schema, provider.apiBase, 'subscriptions'])
+    const result = await told<MeasuredPass>(child).finally(() => provider.close())
+    if (!result.complete) throw new Error(`the run was not complete: ${result.error}`)
+    if (result.records < 2 * count) throw new Error(`only ${result.records} records were seen`)
+    if (result.injected + result.opened > 0)
+      throw new Error(
+        `${result.injected} events and ${result.opened} findings for healthy subscriptions`,
+      )
+    return { ...result, fetches: provider.fetches() }
+  } finally {
+    await pool.end()
     await dropSchemas(url, [schema])
   }
 }
