@@ -52,18 +52,6 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
   const keyMode = /^[rs]k_(?:org_)?(live|test)_/.exec(key)?.[1]
   const keyAccount = new KeyAccount(api, options.account)
   const header = (account: string): string | null => headerAccount(options, account)
-  const toRecord = (kind: StripeKind, object: StripeObject, account: string): ProviderRecord => {
-    const { livemode } = object
-    if (typeof livemode === 'boolean') requireMode(livemode ? 'live' : 'test', environment)
-    return {
-      kind: kind.kind,
-      id: object.id,
-      createdAt: new Date(object.created * 1000),
-      // an event that names its account belongs there, whichever list it came from
-      account: (kind.kind === 'event' ? textIn(object, 'account') : null) ?? account,
-      object,
-    }
-  }
   return Object.freeze<Records>({
     isMetered: true,
     async checkKey(check: KeyCheck): Promise<void> {
@@ -90,7 +78,10 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
       const { objects, ...page } = await listStripe(api, kind, { ...query, stripeAccount })
       // Records of another account must never reach the inbox.
       if (objects.length > 0) await keyAccount.verify(query.signal)
-      return { records: objects.map((object) => toRecord(kind, object, query.account)), ...page }
+      return {
+        records: objects.map((object) => toRecord(kind, object, query.account, environment)),
+        ...page,
+      }
     },
     async fetch(
       reference: RecordReference,
@@ -112,7 +103,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
         throw new RecordsError('garbage', `Stripe returned a different record from ${id}`)
       const { requireShape } = await import('./stripe-shapes.ts')
       requireShape(kind.kind, checked)
-      return toRecord(kind, checked, account)
+      return toRecord(kind, checked, account, environment)
     },
     eventsOf: (record: ProviderRecord) =>
       stripeEventsOf(record, {
@@ -128,6 +119,24 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
       webhookEndpoints(api, signal, options.endpoint),
     refundCall,
   })
+}
+
+function toRecord(
+  kind: StripeKind,
+  object: StripeObject,
+  account: string,
+  environment: Environment | undefined,
+): ProviderRecord {
+  const { livemode } = object
+  if (typeof livemode === 'boolean') requireMode(livemode ? 'live' : 'test', environment)
+  return {
+    kind: kind.kind,
+    id: object.id,
+    createdAt: new Date(object.created * 1000),
+    // an event that names its account belongs there, whichever list it came from
+    account: (kind.kind === 'event' ? textIn(object, 'account') : null) ?? account,
+    object,
+  }
 }
 
 function referenceOf(id: string, account: string): RecordReference | null {
