@@ -163,7 +163,7 @@ it.each([
       order('next', 'cycle', 'small', [renewed], { status: 'pending' }),
       subscription('small', 2, { ...next, status: 'unpaid' }),
     ],
-    { access: { small: 2 }, until: 'now+20d', tokens: 200 },
+    { access: {}, tokens: 200 },
   ],
   [
     'the closing order of a cancellation grants nothing for usage',
