@@ -249,11 +249,7 @@ export function createHookledger(options: HookledgerOptions): Hookledger {
         reconciler?.stop(timeoutMs),
       ])
       await heartbeat?.stop()
-      worker = undefined
-      dispatcher = undefined
-      gatherer = undefined
-      reconciler = undefined
-      heartbeat = undefined
+      worker = dispatcher = gatherer = reconciler = heartbeat = undefined
       await parts.close()
     },
   })
