@@ -1,4 +1,5 @@
 /** An explanation as a person reads it: what it is now, then the story, then what is still open. */
+import { unlimited } from '../../billing/catalogue.ts'
 import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
 import type { CustomerProblem } from '../../operator/customers/problems.ts'
 import {
@@ -28,6 +29,7 @@ export function explainText(found: Explanation, style: Style): string {
       ...(index > 0 ? [''] : []),
       recordText(found, record, style),
     ]),
+    ...section('free plan', found.free_plan.map(freePlanLine), style),
     ...section(
       'credits',
       found.credits.map(
@@ -42,6 +44,14 @@ export function explainText(found: Explanation, style: Style): string {
       style,
     ),
   ].join('\n')
+}
+
+function freePlanLine({ subject, entitlements, due }: Explanation['free_plan'][number]): string {
+  const parts = [
+    ...Object.entries(entitlements).map(([name, n]) => `${n >= unlimited ? 'unlimited' : n} ${name}`),
+    ...Object.entries(due).map(([credit, amount]) => `${amount} ${credit} not yet drawn`),
+  ]
+  return [`${subject} is on it`, ...parts].join(', ')
 }
 
 function creditLine(entry: Explanation['credit_history'][number]): string {

@@ -2,6 +2,8 @@
  * What happened to an order, an event, a name, an operation or a finding: the record and its story. Read-only, and
  * by index for everything that it reads.
  */
+import type { Catalogue } from '../../billing/catalogue.ts'
+import { holdingsOf } from '../../billing/credits/access.ts'
 import {
   creditBalances,
   creditHistory,
@@ -36,6 +38,13 @@ export interface Explanation {
   readonly problems: readonly CustomerProblem[]
   /** The current balances of the customer, or of the subjects of those orders. */
   readonly credits: readonly (CreditBalance & { readonly subject: string })[]
+  /** Those of the subjects that are on the free plan, which is configured and not stored. */
+  readonly free_plan: readonly {
+    readonly subject: string
+    readonly entitlements: Readonly<Record<string, number>>
+    /** Allowances that the next spend grants. They are not part of `credits`. */
+    readonly due: Readonly<Record<string, number>>
+  }[]
   /** The latest entries of each of those subjects, oldest first. */
   readonly credit_history: readonly (CreditEntry & { readonly subject: string })[]
 }
@@ -53,6 +62,7 @@ export async function explain(
   db: Database,
   id: string,
   sequenced: Sequenced = noneInSequence,
+  catalogue?: Catalogue,
 ): Promise<Explanation | null> {
   const { asked, customer } = await findAnything(db, id)
   if (asked === null) return null
@@ -67,16 +77,20 @@ export async function explain(
   }
   const credits = []
   const history = []
+  const free = []
   const owners = records.flatMap(({ order }) => order?.subject ?? [])
   for (const subject of new Set([...(customer?.subjects ?? []), ...owners])) {
     for (const balance of await creditBalances(db.schema, db, subject))
       credits.push({ subject, ...balance })
     const entries = await creditHistory(db.schema, db, subject, { limit: creditEntryLimit })
     history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
+    if (catalogue?.free === undefined) continue
+    const { isFree, due } = await holdingsOf(catalogue, db.schema, db, { subject, withCredits: true })
+    if (isFree) free.push({ subject, entitlements: catalogue.free.entitlements, due: Object.fromEntries(due) })
   }
   const problems = customer === undefined ? [] : await customerProblems(db, customer)
   const acts = await actsAboutSubjects(db, asked)
-  return { asked, subject_acts: acts, records, problems, credits, credit_history: history }
+  return { asked, subject_acts: acts, records, problems, credits, free_plan: free, credit_history: history }
 }
 
 /** An operation that belongs to no order is explained by itself, and so is a finding about one. */

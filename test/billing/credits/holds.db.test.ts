@@ -229,6 +229,10 @@ describe('the free plan', () => {
     expect(await store.column('select count(*)::int from credit_accounts')).toEqual([0])
     await store.sell('a', [line('add_on', { recurring: false })])
     expect(await billing.limit('ada', 'projects')).toBe(8)
+    const { catalogue } = store.parts.config.billing!
+    expect((await explain(store.bench.db, 'ada', undefined, catalogue))?.free_plan).toEqual([
+      { subject: 'ada', entitlements: free.entitlements, due: { tokens: 100 } },
+    ])
     expect(await billing.overview('ada')).toMatchObject({
       free: true,
       entitlements: [{ entitlement: 'hooks', quantity: 9 }, { quantity: 8 }],
