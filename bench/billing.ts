@@ -1,10 +1,13 @@
-/** `billing`: `has` and `spend` beside hand-written SQL on the same pool, and again with ten times the rows. */
+/** `billing`: the app's calls beside hand-written SQL and schema 28 on the same pool, and again with ten times the rows. */
 import { randomInt, randomUUID } from 'node:crypto'
 import type pg from 'pg'
+import type { Billing } from '../src/app/billing/billing-api.ts'
 import { hasEntitlement } from '../src/billing/credits/has.ts'
 import { spend } from '../src/billing/credits/spending.ts'
+import { createHookledger, stripe } from '../src/index.ts'
 import type { Database } from '../src/postgres/executor.ts'
-import { migrate } from '../src/postgres/migrate.ts'
+import { migrate, migrationSql } from '../src/postgres/migrate.ts'
+import { migrations } from '../src/postgres/migrations.generated.ts'
 import { createDatabase } from '../src/postgres/pool.ts'
 import { median, rounded } from './figures.ts'
 import type { BenchContext, Report } from './report.ts'
@@ -14,7 +17,19 @@ const subjects = 1000
 const callers = 8
 /** Contestants take turns this often, so that a noisy moment affects all of them. */
 const turnMs = 100
-const schemas = ['bench_billing', 'bench_billing_10x'] as const
+const schemas = ['bench_billing', 'bench_billing_10x', 'bench_billing_28'] as const
+
+/** Each ratio's name, its two rates and its floor. */
+const targets = [
+  ['has_vs_select', 'has', 'select', 0.7],
+  ['has_vs_schema_28', 'has', 'has_28', 0.9],
+  ['spend_vs_transaction', 'spend', 'transaction', 1],
+  ['spend_vs_schema_28', 'spend', 'spend_28', 0.9],
+  ['access_vs_select', 'access', 'select', 0.5],
+  ['hold_vs_two_transactions', 'hold', 'two_transactions', 0.8],
+  ['has_beside_locked_subject', 'has_locked', 'has_unlocked', 0.8],
+  ...['has', 'spend', 'access', 'hold'].map((name) => [`${name}_at_10x`, `${name}_10x`, name, 0.8] as const),
+] as const
 
 /** One call for the subject with this number; returns whether the result was right. */
 type Call = (n: number) => Promise<boolean>
@@ -24,17 +39,21 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
   const pool = createBenchPool(server.url, callers)
   try {
     await dropSchemas(server.url, schemas)
-    const small = await seed(pool, schemas[0], options.events)
-    const large = await seed(pool, schemas[1], options.events * 10)
-    await seedByHand(pool, small.schema)
+    const [small, large] = schemas.map((schema) => billingOn(pool, schema)) as [Billing, Billing]
+    const db = await seed(pool, schemas[0], options.events)
+    await seed(pool, schemas[1], options.events * 10)
+    const released = await seed(pool, schemas[2], options.events, 28)
+    await seedByHand(pool, db.schema)
     await settle(server.url)
-    const calls = Object.entries({
-      select: selectByHand(pool, small.schema),
-      has: hasOn(small),
-      has_10x: hasOn(large),
-      transaction: spendByHand(pool, small.schema),
-      spend: spendOn(small),
-      spend_10x: spendOn(large),
+    const byHand = spendByHand(pool, db.schema)
+    const calls = Object.entries<Call>({
+      select: selectByHand(pool, db.schema),
+      transaction: byHand,
+      two_transactions: async (n) => (await byHand(n)) && byHand(n),
+      has_28: async (n) => (await hasEntitlement(released.schema, released, `user:${n}`, 'pro')) === (n % 2 === 0),
+      spend_28: async (n) => (await spend(released.schema, released, charge(`user:${n}`))).ok,
+      ...callsOn(small, ''),
+      ...callsOn(large, '_10x'),
     })
     for (const [, call] of calls) await rateOf(call)
     const rates: Record<string, number[]> = {}
@@ -44,7 +63,7 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       while (performance.now() < until)
         for (const [name, call] of calls.reverse()) (rates[name] ??= []).push(await rateOf(call))
     }
-    return report(rates, options.events)
+    return report({ ...rates, ...(await besideLock(server.url, small)) }, options.events)
   } finally {
     await pool.end()
     await dropSchemas(server.url, schemas)
@@ -63,13 +82,8 @@ function report(rates: Record<string, number[]>, entries: number): Report {
     results: Object.keys(rates)
       .sort()
       .map((name) => ({ name, median: Math.round(rate(name)) })),
-    ratios: {
-      has_vs_select: rounded(rate('has') / rate('select')),
-      spend_vs_transaction: rounded(rate('spend') / rate('transaction')),
-      has_at_10x: rounded(rate('has_10x') / rate('has')),
-      spend_at_10x: rounded(rate('spend_10x') / rate('spend')),
-    },
-    floors: { has_vs_select: 0.7, spend_vs_transaction: 1, has_at_10x: 0.8, spend_at_10x: 0.8 },
+    ratios: Object.fromEntries(targets.map(([name, of, to]) => [name, rounded(rate(of) / rate(to))])),
+    floors: Object.fromEntries(targets.map(([name, , , floor]) => [name, floor])),
   }
 }
 
@@ -84,14 +98,49 @@ async function rateOf(call: Call): Promise<number> {
   return (done * 1000) / (performance.now() - started)
 }
 
-function hasOn(db: Database): Call {
-  return async (n) => (await hasEntitlement(db.schema, db, `user:${n}`, 'pro')) === (n % 2 === 0)
+function billingOn(pool: pg.Pool, schema: string): Billing {
+  const products = { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'], credits: { tokens: 1 } } }
+  const sources = { stripe: stripe({ signingSecrets: ['whsec_bench_0123456789abcdef'] }) }
+  return createHookledger({ database: pool, schema, sources, billing: { products } }).billing
 }
 
-function spendOn(db: Database): Call {
-  return async (n) => {
-    const request = { subject: `user:${n}`, credit: 'tokens', amount: 1, key: randomUUID() }
-    return (await spend(db.schema, db, request)).ok
+function charge(subject: string): Parameters<Billing['spend']>[0] {
+  return { subject, credit: 'tokens', amount: 1, key: randomUUID() }
+}
+
+/** Holds have their own subjects, so that `spend` stays a plain one. */
+function callsOn(billing: Billing, suffix: string): Record<string, Call> {
+  return {
+    [`has${suffix}`]: async (n) => (await billing.has(`user:${n}`, 'pro')) === (n % 2 === 0),
+    [`spend${suffix}`]: async (n) => (await billing.spend(charge(`user:${n}`))).ok,
+    [`access${suffix}`]: async (n) => (await billing.access(`user:${n}`)).entitlements['pro'] === 1 - (n % 2),
+    async [`hold${suffix}`](n) {
+      const job = charge(`user:${subjects + n}`)
+      return (await billing.reserve(job)).ok && (await billing.settle(job)).amount === 1
+    },
+  }
+}
+
+/** The rate of `has` with and without a transaction that holds one account, for which 50 spends wait. */
+async function besideLock(url: string, billing: Billing): Promise<Record<string, number[]>> {
+  const has = callsOn(billing, '')['has'] as Call
+  const rates = { has_locked: [] as number[], has_unlocked: [] as number[] }
+  const pool = createBenchPool(url, 1)
+  const tx = await pool.connect()
+  try {
+    for (let round = 0; round < 3; round++) {
+      for (let turn = 0; turn < 5; turn++) rates.has_unlocked.push(await rateOf(has))
+      await tx.query('begin')
+      await billing.spend({ ...charge('user:0'), tx })
+      const waiting = Array.from({ length: 50 }, () => billing.spend(charge('user:0')))
+      for (let turn = 0; turn < 5; turn++) rates.has_locked.push(await rateOf(has))
+      await tx.query('commit')
+      await Promise.all(waiting)
+    }
+    return rates
+  } finally {
+    tx.release()
+    await pool.end()
   }
 }
 
@@ -123,14 +172,19 @@ function spendByHand(pool: pg.Pool, s: string): Call {
   }
 }
 
-async function seed(pool: pg.Pool, schema: string, entries: number): Promise<Database> {
+/** With `version`, the schema is that of an earlier release. */
+async function seed(pool: pg.Pool, schema: string, entries: number, version?: number): Promise<Database> {
   const db = createDatabase(pool, schema)
-  await migrate(db, { environment: 'test' })
   const s = db.schema
-  const each = Math.ceil(entries / subjects)
+  if (version === undefined) await migrate(db, { environment: 'test' })
+  else {
+    await pool.query(`create schema ${schema}; create table ${s}migrations (like ${schemas[0]}.migrations)`)
+    for (const { sql } of migrations.filter(({ id }) => id <= version)) await pool.query(migrationSql(sql, schema))
+  }
+  const each = Math.ceil(entries / subjects / 2)
   await pool.query(`
     select ${s}grant_credits('user:' || n, 'tokens', 1000000000, 'opening', 'benchmark', 'bench', null)
-      from generate_series(0, ${subjects - 1}) n;
+      from generate_series(0, ${2 * subjects - 1}) n;
     insert into ${s}credit_entries (account_id, credit, lot_id, kind, amount, key)
       select account_id, credit, lot_id, 'spend', -1, gen_random_uuid() from generate_series(1, ${each}), ${s}credit_lots;
     update ${s}credit_lots set spent = ${each};
