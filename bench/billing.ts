@@ -28,7 +28,9 @@ const targets = [
   ['access_vs_select', 'access', 'select', 0.5],
   ['hold_vs_two_transactions', 'hold', 'two_transactions', 0.8],
   ['has_beside_locked_subject', 'has_locked', 'has_unlocked', 0.8],
-  ...['has', 'spend', 'access', 'hold'].map((name) => [`${name}_at_10x`, `${name}_10x`, name, 0.8] as const),
+  ...['has', 'spend', 'access', 'hold'].map(
+    (name) => [`${name}_at_10x`, `${name}_10x`, name, 0.8] as const,
+  ),
 ] as const
 
 /** One call for the subject with this number; returns whether the result was right. */
@@ -50,7 +52,8 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       select: selectByHand(pool, db.schema),
       transaction: byHand,
       two_transactions: async (n) => (await byHand(n)) && byHand(n),
-      has_28: async (n) => (await hasEntitlement(released.schema, released, `user:${n}`, 'pro')) === (n % 2 === 0),
+      has_28: async (n) =>
+        (await hasEntitlement(released.schema, released, `user:${n}`, 'pro')) === (n % 2 === 0),
       spend_28: async (n) => (await spend(released.schema, released, charge(`user:${n}`))).ok,
       ...callsOn(small, ''),
       ...callsOn(large, '_10x'),
@@ -82,7 +85,9 @@ function report(rates: Record<string, number[]>, entries: number): Report {
     results: Object.keys(rates)
       .sort()
       .map((name) => ({ name, median: Math.round(rate(name)) })),
-    ratios: Object.fromEntries(targets.map(([name, of, to]) => [name, rounded(rate(of) / rate(to))])),
+    ratios: Object.fromEntries(
+      targets.map(([name, of, to]) => [name, rounded(rate(of) / rate(to))]),
+    ),
     floors: Object.fromEntries(targets.map(([name, , , floor]) => [name, floor])),
   }
 }
@@ -99,7 +104,9 @@ async function rateOf(call: Call): Promise<number> {
 }
 
 function billingOn(pool: pg.Pool, schema: string): Billing {
-  const products = { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'], credits: { tokens: 1 } } }
+  const products = {
+    pro: { ids: { stripe: 'pro' }, entitlements: ['pro'], credits: { tokens: 1 } },
+  }
   const sources = { stripe: stripe({ signingSecrets: ['whsec_bench_0123456789abcdef'] }) }
   return createHookledger({ database: pool, schema, sources, billing: { products } }).billing
 }
@@ -113,7 +120,8 @@ function callsOn(billing: Billing, suffix: string): Record<string, Call> {
   return {
     [`has${suffix}`]: async (n) => (await billing.has(`user:${n}`, 'pro')) === (n % 2 === 0),
     [`spend${suffix}`]: async (n) => (await billing.spend(charge(`user:${n}`))).ok,
-    [`access${suffix}`]: async (n) => (await billing.access(`user:${n}`)).entitlements['pro'] === 1 - (n % 2),
+    [`access${suffix}`]: async (n) =>
+      (await billing.access(`user:${n}`)).entitlements['pro'] === 1 - (n % 2),
     async [`hold${suffix}`](n) {
       const job = charge(`user:${subjects + n}`)
       return (await billing.reserve(job)).ok && (await billing.settle(job)).amount === 1
@@ -173,13 +181,21 @@ function spendByHand(pool: pg.Pool, s: string): Call {
 }
 
 /** With `version`, the schema is that of an earlier release. */
-async function seed(pool: pg.Pool, schema: string, entries: number, version?: number): Promise<Database> {
+async function seed(
+  pool: pg.Pool,
+  schema: string,
+  entries: number,
+  version?: number,
+): Promise<Database> {
   const db = createDatabase(pool, schema)
   const s = db.schema
   if (version === undefined) await migrate(db, { environment: 'test' })
   else {
-    await pool.query(`create schema ${schema}; create table ${s}migrations (like ${schemas[0]}.migrations)`)
-    for (const { sql } of migrations.filter(({ id }) => id <= version)) await pool.query(migrationSql(sql, schema))
+    await pool.query(
+      `create schema ${schema}; create table ${s}migrations (like ${schemas[0]}.migrations)`,
+    )
+    for (const { sql } of migrations.filter(({ id }) => id <= version))
+      await pool.query(migrationSql(sql, schema))
   }
   const each = Math.ceil(entries / subjects / 2)
   await pool.query(`

@@ -48,7 +48,9 @@ export function explainText(found: Explanation, style: Style): string {
 
 function freePlanLine({ subject, entitlements, due }: Explanation['free_plan'][number]): string {
   const parts = [
-    ...Object.entries(entitlements).map(([name, n]) => `${n >= unlimited ? 'unlimited' : n} ${name}`),
+    ...Object.entries(entitlements).map(
+      ([name, n]) => `${n >= unlimited ? 'unlimited' : n} ${name}`,
+    ),
     ...Object.entries(due).map(([credit, amount]) => `${amount} ${credit} not yet drawn`),
   ]
   return [`${subject} is on it`, ...parts].join(', ')

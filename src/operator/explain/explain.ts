@@ -85,12 +85,28 @@ export async function explain(
     const entries = await creditHistory(db.schema, db, subject, { limit: creditEntryLimit })
     history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
     if (catalogue?.free === undefined) continue
-    const { isFree, due } = await holdingsOf(catalogue, db.schema, db, { subject, withCredits: true })
-    if (isFree) free.push({ subject, entitlements: catalogue.free.entitlements, due: Object.fromEntries(due) })
+    const { isFree, due } = await holdingsOf(catalogue, db.schema, db, {
+      subject,
+      withCredits: true,
+    })
+    if (isFree)
+      free.push({
+        subject,
+        entitlements: catalogue.free.entitlements,
+        due: Object.fromEntries(due),
+      })
   }
   const problems = customer === undefined ? [] : await customerProblems(db, customer)
   const acts = await actsAboutSubjects(db, asked)
-  return { asked, subject_acts: acts, records, problems, credits, free_plan: free, credit_history: history }
+  return {
+    asked,
+    subject_acts: acts,
+    records,
+    problems,
+    credits,
+    free_plan: free,
+    credit_history: history,
+  }
 }
 
 /** An operation that belongs to no order is explained by itself, and so is a finding about one. */
