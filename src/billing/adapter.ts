@@ -7,6 +7,7 @@
  */
 import type { FetchInput } from '../workflow/gathering.ts'
 import type { Name } from '../workflow/order.ts'
+import type { MadeEvent } from '../workflow/records.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
 import type { Buyer, Sale, SaleFacts, Subscription } from './facts.ts'
 import type { SellerSimulator } from './simulator.ts'
@@ -52,6 +53,12 @@ export interface SaleEvents<Api = unknown> {
   gather?(input: SaleGatherInput<Api>): Promise<unknown>
   /** True if this event lacks nothing. It then skips `gather` and its rate limit, and `fetched` is undefined. */
   isComplete?(event: AnyEvent, search: BuyerSearch): boolean
+  /** For renewals that lack only their prices. Billing decides whether such an event skips `gather`. */
+  readonly renewal?: {
+    matches(event: AnyEvent): boolean
+    /** What `gather` would return, given the subscription's `prices`. Undefined if one is missing. */
+    complete(event: AnyEvent, prices: NonNullable<Subscription['prices']>): unknown
+  }
   /**
    * Instead of `gather`, for what can change back and forth, such as a dispute. An older response
    * never replaces a newer one. `fetch` returns the shape of the provider's own record, and its
@@ -79,6 +86,13 @@ export interface SubscriptionEvents<Api = unknown> {
   fetch(input: SubscriptionFetchInput<Api>): Promise<unknown>
   /** Translates a result of `fetch`, or a record that reconciliation listed. */
   read(current: unknown, event: AnyEvent): Subscription
+  /**
+   * The subscription in the event, if it may report a mere renewal. Implement it only if `read`
+   * finds the same items and period there, and in a list entry, as in a result of `fetch`.
+   */
+  snapshot?(event: AnyEvent): unknown
+  /** An event that has this subscription fetched. For providers that send none when its first payment succeeds. */
+  hint?(id: string): Pick<MadeEvent, 'eventType' | 'body'>
   /** The values that `pausedBy` accepts. */
   readonly pauses?: readonly string[] | undefined
 }

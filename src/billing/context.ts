@@ -38,6 +38,8 @@ export interface BillingContext {
   /** Of the subscription's order. */
   readonly subject: string | null
   readonly memo: Memo | null
+  /** For the subscription's own order: the number of the memo's fetch, unless a later one is open or left no memo. */
+  readonly settledFetch?: string | null
   /** Those of the names that no order has. */
   readonly freeNames: readonly Name[]
   /** Whether another order has recorded the payment. */
@@ -62,6 +64,11 @@ function contextSql(s: string): string {
       k.key in (select ${s}reserved_events($5::bigint[], $4)) as "isReserved",
       (select subject from ${s}orders where order_id = k.parent) as subject,
       ${memoSql(s, 'k.parent')} as memo,
+      case when k.own = k.parent then (select l.applied::text from ${s}looked_at l
+        where l.order_id = k.own and l.source_id = k.source and l.kind = 'subscription' and l.sent = l.applied
+          and not exists (select from ${s}fetches f where f.order_id = l.order_id offset 0)
+          and exists (select from ${s}ledger_decisions d
+            where d.decision_id = l.applied_by and d.evidence -> 'memo' is not null offset 0) limit 1) end as "settledFetch",
       (select coalesce(jsonb_agg(n), '[]') from jsonb_array_elements(k.names) n where not exists (
         select from ${s}order_names b where b.source_id = k.source and b.kind = n ->> 'kind'
           and b.name = n ->> 'value' and b.order_id is not null offset 0)) as "freeNames",

@@ -186,6 +186,10 @@ export interface Subscription extends SubscriptionTerms {
   readonly isTrialEnding?: boolean | undefined
   /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */
   readonly unbilled?: readonly Line[] | undefined
+  /** Plain JSON for `SaleEvents.renewal`, by price. It is stored permanently, so keep it short and impersonal. */
+  readonly prices?: Readonly<Record<string, unknown>> | undefined
+  /** True if its latest invoice is known to be paid, although `bills` were not fetched. */
+  readonly isPaidUp?: boolean | undefined
   /** Values in its bills or items that the adapter does not list. Access is not reduced meanwhile. */
   readonly unknown?: readonly UnknownValue[] | undefined
 }

@@ -1,4 +1,6 @@
 /** Generates a provider's two workflows from the catalogue and the provider's adapter. */
+import type { Projection } from '../workflow/built-in.ts'
+import type { AnyDecision } from '../workflow/decision.ts'
 import { defineUntypedWorkflow } from '../workflow/define-workflow.ts'
 import type { FetchInput } from '../workflow/gathering.ts'
 import { name, present } from '../workflow/resolution.ts'
@@ -11,6 +13,7 @@ import { hookEffectOptions } from './hooks.ts'
 import { billingOrderId, commandOf, orderResolver, workflowName } from './routing.ts'
 import type { BillingSetup, OrderKind } from './routing.ts'
 import { decideSale, type SaleInput } from './sale/decide.ts'
+import { refetchProjection, saleShortcut, subscriptionShortcut } from './shortcuts.ts'
 import { afterErasure, buyerSearch } from './subject.ts'
 import { withRecordedBills } from './subscription/bills.ts'
 import { decideSubscription, standings } from './subscription/decide.ts'
@@ -41,6 +44,7 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
     ...unclaimed,
     order: orderResolver(setup, 'subscription', events),
     urgentStates: interruptedStates,
+    shortcut: subscriptionShortcut(setup),
     mirror: {
       object: ({ event }) => name('subscription', idOf(event)),
       fetch: (input: FetchInput) =>
@@ -55,6 +59,7 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
     lookup: withRecordedBills(
       setup,
       contextLookup(setup, (event, current) => {
+        if (current === undefined) return { names: [], items: [], subscription: idOf(event) }
         const { id, items, buyer, createdAt: at } = events.read(current, event)
         const purchase = { buyer, at, customer: events.route(event).customer }
         return { names: [name('subscription', id)], items, subscription: id, purchase }
@@ -82,9 +87,16 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
     if (opens === undefined || paidAt === null) return false
     return event.receivedAt.getTime() - new Date(paidAt).getTime() > lateAfterMs
   }
+  const decide = (input: SubscriptionInput, fetched: unknown): AnyDecision => {
+    const decision = decideSale(setup, { ...withErasure(input), ...read(input.event, fetched) })
+    return mirror !== undefined && decision.kind === 'fulfill'
+      ? { ...decision, kind: 'mirror' }
+      : decision
+  }
   return {
     ...unclaimed,
     order: orderResolver(setup, 'sale', events),
+    shortcut: saleShortcut(setup, events, isLate, decide),
     gather:
       gather &&
       ((input) =>
@@ -108,6 +120,10 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
       return customer ?? (opens && billingOrderId(setup.provider, 'sale', opens))
     },
     lookup: contextLookup(setup, (event, fetched) => {
+      if (fetched === undefined && events.renewal?.matches(event) === true) {
+        const { names, subscription } = events.route(event)
+        return { names, items: [], subscription }
+      }
       const { facts, names } = read(event, fetched)
       const { sale, payment } = facts
       return {
@@ -122,13 +138,7 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
         },
       }
     }),
-    decide(input: SubscriptionInput) {
-      const fetched = mirror === undefined ? input.evidence : input.current
-      const decision = decideSale(setup, { ...withErasure(input), ...read(input.event, fetched) })
-      return mirror !== undefined && decision.kind === 'fulfill'
-        ? { ...decision, kind: 'mirror' }
-        : decision
-    },
+    decide: (input: SubscriptionInput) => decide(input, mirror ? input.current : input.evidence),
   }
 }
 
@@ -148,7 +158,10 @@ interface Shape {
 function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow {
   const { catalogue, schema, version } = setup
   const { entitling, others, final } = shape
-  const project = creditProjection(catalogue)
+  const projections = [creditProjection(catalogue), refetchProjection(setup)]
+  const project: Projection = async (sql, changes) => {
+    for (const each of projections) await each(sql, changes)
+  }
   const later = [...entitling, ...others, ...final]
   const states = ['pending', ...later]
   const base = defineUntypedWorkflow(workflowName(setup.provider, kind), {

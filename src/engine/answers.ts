@@ -91,7 +91,11 @@ export async function readAnswers(
   }
   const states = await lockLookedAt(db, tx, [...wanted.values()])
   const asked = await readAsked(db, tx, states.size === 0 ? [] : [...wanted.keys()])
-  const evidence = await readEvidence(db, tx, [...states.values()], evidenceMs)
+  // An event that has not asked yet cannot use any response.
+  const awaited = [...wanted].flatMap(([{ event }, at]) =>
+    asked.has(event.key) ? (states.get(lookKey(at)) ?? []) : [],
+  )
+  const evidence = await readEvidence(db, tx, [...new Set(awaited)], evidenceMs)
   const seen = new Map<string, Content>()
   const looked = new Map<bigint, Look>()
   const failed = new Set(failures.map((each) => each.claim))

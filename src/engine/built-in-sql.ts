@@ -38,7 +38,8 @@ export async function withLookups(
 }
 
 function isReady(claim: Claim): boolean {
-  return !looks(claim) || (claim.inputs?.mirror ?? claim.inputs?.gather) !== undefined
+  if (!looks(claim) || (claim.inputs?.mirror ?? claim.inputs?.gather) !== undefined) return true
+  return claim.candidate.handler.shortcut?.applies(claim.body) === true
 }
 
 /** Runs after the ledger's write. Workflows in shadow mode project nothing. */

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { toJson } from '../core/json.ts'
-import { priority } from '../core/priority.ts'
+import { priority, type Priority } from '../core/priority.ts'
 import type { Executor } from '../postgres/executor.ts'
 import type { MadeEvent } from '../workflow/records.ts'
 
@@ -41,10 +41,11 @@ interface NewRow {
  * first and cannot deadlock with it.
  */
 export async function injectEvents(
-  tx: Executor,
+  tx: Pick<Executor, 'query'>,
   schema: string,
   events: readonly InjectedEvent[],
   door: InjectionDoor,
+  urgency: Priority = door === 'confirm' ? priority.interactive : priority.background,
 ): Promise<NewEvent[]> {
   if (events.length === 0) return []
   const bodies = events.map(({ event }) => bytesOf(event))
@@ -61,7 +62,7 @@ export async function injectEvents(
       bodies.map(({ byteLength }) => byteLength),
       door,
       door !== 'replay' && door !== 'repair',
-      door === 'confirm' ? priority.interactive : priority.background,
+      urgency,
     ],
   })
   return rows.map((row) => ({

@@ -1,5 +1,6 @@
 /** Database access that the engine gives to built-in workflows. It is not part of the public API. */
 import type { OrderLedger } from './order.ts'
+import type { Outcome } from './outcome.ts'
 
 /** The deciding transaction. */
 export interface BuiltInSql {
@@ -19,7 +20,7 @@ export interface LookupInput<Event> {
   readonly key: bigint
   readonly sourceId: number
   readonly orderId: string
-  /** The result of `gather` or `fetch`. */
+  /** The result of `gather` or `fetch`. Undefined for an event that may take its handler's shortcut. */
   readonly fetched: unknown
 }
 
@@ -36,7 +37,7 @@ export type Lookup<Event = unknown> = (
 export type Projection = (
   sql: BuiltInSql,
   changes: readonly {
-    readonly outcome: { readonly effects: Readonly<OrderLedger['effects']> }
+    readonly outcome: Pick<Outcome, 'effects' | 'event' | 'evidence'>
     readonly order: OrderLedger
   }[],
 ) => Promise<void>

@@ -18,8 +18,8 @@ import { checkedDecision } from './checked-decision.ts'
 import type { AnyDecision, Missing } from './decision.ts'
 import { describeMissing } from './describe-missing.ts'
 import type { Outcome } from './outcome.ts'
-import type { Claim } from './resolve-event.ts'
-import type { DecideInput } from './workflow.ts'
+import { looks, type Claim } from './resolve-event.ts'
+import type { DecideInput, Shortcut } from './workflow.ts'
 
 /** An event whose `decide` threw: it is tried again or ends dead; it changed nothing. */
 export interface FoldFailure {
@@ -238,6 +238,9 @@ function answer(
   const at = { decisionId, claim, ledger }
   const { handler } = claim.candidate
   const { mirror, gather } = claim.inputs ?? {}
+  const isUnfetched = mirror === undefined && gather === undefined
+  if (isUnfetched && looks(claim) && handler.shortcut?.applies(claim.body) === true)
+    return decided(at, context, handler.shortcut)
   if (handler.mirror !== undefined) {
     if (mirror === undefined) throw needsAnswer
     const { kind, value } = mirror.object
@@ -256,11 +259,13 @@ function answer(
 /** Thrown where an event cannot be decided before the provider has answered (again); one for all, it is no fault. */
 const needsAnswer = new Error('the provider must be asked')
 
-function decided(at: At, context: FoldContext): Outcome {
+function decided(at: At, context: FoldContext, shortcut?: Shortcut): Outcome {
   const { claim, ledger } = at
   const { workflow, handler } = claim.candidate
   const effects = viewEffects(ledger.effects, ledger.operations)
-  const answered: unknown = handler.decide(inputOf(ledger, claim, context, effects) as never)
+  const input = inputOf(ledger, claim, context, effects)
+  const answered: unknown = (shortcut ?? handler).decide(input as never)
+  if (answered === undefined && shortcut !== undefined) throw needsAnswer
   const mirrors = handler.mirror !== undefined
   const { outbox } = context
   const { eventType } = claim.event

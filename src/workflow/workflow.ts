@@ -211,6 +211,8 @@ export interface AnyHandler {
     ((input: GatherInput<AnyEvent, string, string | null, never>) => Promise<unknown>) | undefined
   /** Built-in workflows only: true for an event that is decided without `gather`. */
   readonly skipsGather?: ((event: AnyEvent) => boolean) | undefined
+  /** Built-in workflows only. */
+  readonly shortcut?: Shortcut | undefined
   /** Built-in workflows only: states of the order in which a webhook's fetch can restore access. */
   readonly urgentStates?: readonly string[] | undefined
   readonly mirror?: MirrorLook | undefined
@@ -224,6 +226,14 @@ export interface AnyHandler {
   readonly decide: (input: never) => AnyDecision
   readonly unclaimed?: 'finding' | 'ignore' | undefined
   readonly unclaimedAfterMs?: number | undefined
+}
+
+/** Decides an event from its `lookup` alone, before anything is fetched for it. */
+export interface Shortcut {
+  /** Whether the event is worth the lookup. Never throws. */
+  readonly applies: (event: AnyEvent) => boolean
+  /** Undefined if the event needs its fetch after all. */
+  readonly decide: (input: never) => AnyDecision | undefined
 }
 
 /** What a mirror looks at, and how. */

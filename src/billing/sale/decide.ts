@@ -199,6 +199,9 @@ function apply(
       ...takeOverEffects(command, names, sale.subscription === undefined),
     ],
     entitle: entitlementClaims(catalogue, record, assessment),
+    // The subscription was never paid before, and its provider may not report that this has changed.
+    ...(isNew &&
+      context?.memo?.needsBills === true && { evidence: { refetches: sale.subscription ?? null } }),
   })
   const isOver = to !== 'paid' && to !== 'disputed'
   const flags = grants && !isOver ? flagsOf(catalogue, source, record) : []

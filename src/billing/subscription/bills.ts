@@ -34,6 +34,7 @@ export function withRecordedBills(setup: BillingSetup, lookup: Lookup<AnyEvent>)
 }
 
 function billsIn({ adapter }: BillingSetup, current: unknown, event: AnyEvent): readonly Bill[] {
+  if (current === undefined) return []
   try {
     return adapter.subscriptions.read(current, event).bills ?? []
   } catch {

@@ -131,7 +131,7 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
           before: { state: order.state, entitlements, memo: context?.memo },
           at,
         })
-  const memo = nextMemo(catalogue, followed, context?.memo, access?.hasPaidTime === true)
+  const memo = nextMemo(setup, followed, context?.memo, access?.hasPaidTime === true)
   const graceUntil = access?.graceUntil ?? null
   const items = memo.items ?? []
   const isFlagged = unknown.length > 0 && standing !== undefined

@@ -1,7 +1,7 @@
 /** What a subscription's latest decision remembers for later ones, and for `overview`. */
 import type { Lookup } from '../../workflow/built-in.ts'
 import { clockOffsetSql } from '../clock.ts'
-import type { Bill, Interval, Item, Line } from '../facts.ts'
+import type { Bill, Interval, Item, Line, Subscription } from '../facts.ts'
 
 /** Stored in the decision's evidence. */
 export interface Memo {
@@ -24,6 +24,14 @@ export interface Memo {
   readonly bills?: readonly Bill<Line & { readonly product?: string | undefined }>[] | undefined
   /** Whether the first bill is pending or failed and none is paid. `active` then proves nothing. */
   readonly needsBills?: boolean | undefined
+  /** See `termsOf`. Absent if only a fetch can confirm the state. */
+  readonly terms?: string | undefined
+  /** The version of the catalogue that access was computed with. */
+  readonly catalogue?: string | undefined
+  readonly createdAt?: string | undefined
+  readonly prices?: Subscription['prices']
+  /** Set if the period comes from an event: the number of the fetch that the rest comes from. */
+  readonly afterFetch?: string | null | undefined
 }
 
 /** A listed item of the subscription. */
@@ -40,9 +48,11 @@ export interface MemoItem {
 /** SQL for the latest memo of an order. */
 export function memoSql(s: string, order: string): string {
   // Decision ids are drawn before the order is locked; request numbers give the true order.
+  // Between two fetches, periods only advance.
   return `(select d.evidence -> 'memo' from ${s}ledger_decisions d
     where d.order_id = ${order} and d.evidence -> 'memo' is not null
-    order by (d.evidence #>> '{fetch,number}')::bigint desc nulls last, d.decision_id desc limit 1)`
+    order by coalesce(d.evidence #>> '{fetch,number}', d.evidence #>> '{memo,afterFetch}')::bigint desc nulls last,
+      d.evidence #>> '{memo,periodEnd}' desc nulls last, d.decision_id desc limit 1)`
 }
 
 /** Gives `decide` the `{ memo, clockOffsetMs }` of its own order. */

@@ -2,8 +2,10 @@
 import { productOf, type Catalogue } from '../catalogue.ts'
 import type { Item } from '../facts.ts'
 import type { Followed } from './input.ts'
+import type { BillingSetup } from '../routing.ts'
 import { recalled, rememberedKeys, type Memo, type MemoItem } from './memo.ts'
 import { countedItems, firstUnpaidBill, oldestFirst, priceKey, type ItemKey } from './paid-time.ts'
+import { termsOf } from './renewal.ts'
 
 /** Items of one product have the same key. */
 export function productKey(catalogue: Catalogue, source: string): ItemKey<Item> {
@@ -12,7 +14,7 @@ export function productKey(catalogue: Catalogue, source: string): ItemKey<Item> 
 
 /** What this decision could not see stays as `before` has it. */
 export function nextMemo(
-  catalogue: Catalogue,
+  { catalogue, adapter, version }: BillingSetup,
   followed: Followed,
   before: Memo | null | undefined,
   hasPaidTime: boolean,
@@ -28,13 +30,22 @@ export function nextMemo(
     if (product === undefined) return []
     return [{ product, quantity, price: ids.find(isListed), interval, isUsage }]
   })
+  const bills = rememberedBills(catalogue, followed, before)
+  const isPlain =
+    adapter.subscriptions.snapshot !== undefined &&
+    followed.to === subscription.status &&
+    followed.subject !== undefined &&
+    bills.needsBills !== true
+  const { createdAt, prices } = subscription
   return {
     keys: rememberedKeys(items, before, isListed),
     hasPaidTime,
     items: known.length > 0 ? known : (before?.items ?? []),
     givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
     ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },
-    ...rememberedBills(catalogue, followed, before),
+    ...bills,
+    prices,
+    ...(isPlain && { terms: termsOf(subscription), catalogue: version, createdAt }),
   }
 }
 
@@ -45,7 +56,7 @@ function rememberedBills(
   before: Memo | null | undefined,
 ): Pick<Memo, 'bills' | 'needsBills'> {
   if (subscription.bills === undefined)
-    return { bills: before?.bills, needsBills: before?.needsBills }
+    return { bills: before?.bills, needsBills: before?.needsBills && subscription.isPaidUp !== true }
   const sorted = oldestFirst(subscription.bills)
   const lastPaid = sorted.findLast(({ status }) => status === 'paid')
   const bills = sorted

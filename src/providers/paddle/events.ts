@@ -162,6 +162,7 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
     'imported',
   ].map((each) => `subscription.${each}`),
   route: (event) => opening('subscription', read(owned, event['data'])),
+  snapshot: (event) => (event['event_type'] === 'subscription.updated' ? event['data'] : undefined),
   async fetch({ api, object, withBills, ...search }) {
     const { data } = await api.get<{ data: Json }>(path`/subscriptions/${object.value}`)
     const needsBills = withBills || data['status'] === 'past_due' || data['status'] === 'paused'

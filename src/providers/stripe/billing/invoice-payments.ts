@@ -16,16 +16,21 @@ export async function fetchPayments(
   api: Stripe,
   invoice: Json & { readonly id: string },
 ): Promise<Json[]> {
-  const { id, amount_paid, currency, payment_intent, charge } = invoice
-  if (amount_paid === 0) return []
-  if (paymentNames(invoice).length > 0)
-    return [{ amount_paid, currency, payment: { payment_intent, charge } }]
-  if (!('parent' in invoice)) return []
+  const { id, amount_paid } = invoice
+  const own = ownPayments(invoice)
+  if (amount_paid === 0 || own.length > 0 || !('parent' in invoice)) return own
   const path = 'GET /v1/invoice_payments'
   const found = await allOf({ path, ask: (page) => listPayments(api, id, page) })
   return matching(path, { invoice: id }, found).filter(
     (each) => each['status'] === 'paid' && idIn(each, 'invoice') === id,
   )
+}
+
+/** Before 2025-03-31, an invoice names its payment. */
+export function ownPayments(invoice: Json): Json[] {
+  const { amount_paid, currency, payment_intent, charge } = invoice
+  if (amount_paid === 0 || paymentNames(invoice).length === 0) return []
+  return [{ amount_paid, currency, payment: { payment_intent, charge } }]
 }
 
 /** Version 17 of the SDK has no method for this list, and its API version does not have the list. */

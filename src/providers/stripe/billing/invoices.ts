@@ -14,8 +14,9 @@ import { fetchSubscriber } from './buyer.ts'
 import { creditNoteFacts, fetchCreditNotes, type FetchedNote } from './credit-notes.ts'
 import { metadataIn, moneyIn, objectOf, timeIn, unexpected } from './fields.ts'
 import { readInvoiceLine, unknownOfInvoice } from './invoice-lines.ts'
-import { fetchPayments, paymentFacts, paymentNames } from './invoice-payments.ts'
+import { fetchPayments, ownPayments, paymentFacts, paymentNames } from './invoice-payments.ts'
 import { balanceAdded } from './line-amounts.ts'
+import { isPlainRenewal, withKnownPrices } from './renewals.ts'
 import { fetchReturns, returnFacts, type Returns } from './returns.ts'
 
 interface Fetched extends Returns {
@@ -57,6 +58,16 @@ export const invoiceEvents: readonly SaleEvents<Stripe>[] = [
       }
     },
     gather,
+    // The payment follows with `invoice_payment.paid`.
+    renewal: {
+      matches: (event) => isPlainRenewal(objectOf(event)),
+      complete(event, prices): Fetched | undefined {
+        const invoice = objectOf(event)
+        const lines = withKnownPrices(invoice, prices)
+        const buyer = { metadata: subscriptionMetadataOf(invoice) }
+        return lines && { subscription: {}, buyer, lines, payments: ownPayments(invoice) }
+      },
+    },
     facts: (event, fetched) => invoiceFacts(objectOf(event), fetched as Fetched),
   },
   {

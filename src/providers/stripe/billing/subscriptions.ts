@@ -14,6 +14,9 @@ import {
 } from '../subscription/states.ts'
 import { fetchSubscriber } from './buyer.ts'
 import { metadataIn, objectOf, unexpected, wholeNumber } from './fields.ts'
+import { pricesOf } from './renewals.ts'
+
+const updated = 'customer.subscription.updated'
 
 const statuses = new Map<string, SubscriptionStatus>([
   ['incomplete', 'pending'],
@@ -56,8 +59,11 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       customer: idIn(object, 'customer') ?? undefined,
     }
   },
+  snapshot: (event) =>
+    event['type'] === updated ? recordIn(event, 'data')?.['object'] : undefined,
+  hint: (id) => ({ eventType: updated, body: { type: updated, data: { object: { id } } } }),
   async fetch({ api, object, withBills, ...search }) {
-    const { found: subscription, isInDoubt } = await retrieveSubscription(api, object.value)
+    const { found: subscription, isInDoubt, isPaidUp } = await retrieveSubscription(api, object.value)
     const found = { ...subscription }
     if (found.id !== object.value || !hasItems(found)) return found
     const isStopped =
@@ -65,6 +71,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     return {
       ...(await withDetails(api, found, withBills === true || isStopped || isInDoubt)),
       buyer: await fetchSubscriber(api, found, search),
+      is_paid_up: isPaidUp,
     }
   },
   read(current, event) {
@@ -79,6 +86,8 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       ...terms,
       isSummary: found.buyer === undefined,
       id: found.id,
+      prices: pricesOf(found),
+      isPaidUp: found['is_paid_up'] === true,
       buyer: found.buyer ?? { metadata: metadataIn(found) },
       createdAt: timeOf(found.created),
       endedAt: timeOf(found.ended_at),

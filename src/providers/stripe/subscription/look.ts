@@ -36,7 +36,7 @@ export async function fetchSubscription(
 export async function retrieveSubscription(
   api: Stripe,
   id: string,
-): Promise<{ readonly found: Stripe.Subscription; readonly isInDoubt: boolean }> {
+): Promise<{ readonly found: Stripe.Subscription; readonly isInDoubt: boolean; readonly isPaidUp?: boolean }> {
   const found = { ...(await api.subscriptions.retrieve(id, { expand: ['latest_invoice'] })) }
   const latest = found.latest_invoice
   if (typeof latest !== 'object' || latest === null) return { found, isInDoubt: false }
@@ -47,6 +47,7 @@ export async function retrieveSubscription(
   return {
     found: { ...found, latest_invoice: latest.id },
     isInDoubt: isDoubtful && found.status === 'active',
+    isPaidUp: latest.status === 'paid',
   }
 }
 

@@ -1,0 +1,100 @@
+/** Decides ordinary renewals from their events and the subscription's memo, without a request. */
+import { injectEvents } from '../inbox/inject.ts'
+import { priority } from '../core/priority.ts'
+import type { Projection } from '../workflow/built-in.ts'
+import { skip, type AnyDecision } from '../workflow/decision.ts'
+import { withExtras } from '../workflow/extras.ts'
+import type { AnyEvent, Shortcut } from '../workflow/workflow.ts'
+import type { SaleEvents } from './adapter.ts'
+import { productOf, unknownIds } from './catalogue.ts'
+import type { SaleFacts } from './facts.ts'
+import type { BillingSetup } from './routing.ts'
+import type { SubscriptionInput } from './subscription/input.ts'
+import { recalled } from './subscription/memo.ts'
+import { judgePayload } from './subscription/renewal.ts'
+
+/** For a subscription that has only renewed. It changes the memo's period and nothing else. */
+export function subscriptionShortcut({ adapter, catalogue }: BillingSetup): Shortcut | undefined {
+  const events = adapter.subscriptions
+  if (events.snapshot === undefined) return undefined
+  return {
+    applies: (event) => !event.synthetic && events.snapshot?.(event) !== undefined,
+    decide({ event, order, effects, context }: SubscriptionInput): AnyDecision | undefined {
+      const { memo, settledFetch = null } = context ?? {}
+      // An import can leave the first hook to the subscription's next event.
+      const hasStarted = effects.some(({ type }) => type === 'subscribed')
+      if (memo == null || order.state !== 'active' || !hasStarted) return undefined
+      const payload = attempt(() => events.read(events.snapshot?.(event), event))
+      if (payload === undefined) return undefined
+      const verdict = judgePayload(memo, payload, settledFetch !== null)
+      const unknown = unknownIds(catalogue, event.source.name ?? '', recalled(payload.items, memo))
+      if (verdict === 'fetch' || unknown.length > 0) return undefined
+      if (verdict === 'unchanged') return skip('the event shows the state that is stored')
+      const { periodStart, periodEnd } = payload
+      return withExtras(skip(`it renewed until ${periodEnd}, and nothing else changed`), {
+        memo: { ...memo, periodStart, periodEnd, afterFetch: settledFetch },
+      })
+    },
+  }
+}
+
+/**
+ * For a renewal of a subscription that has a subject, in whole periods of listed prices. A lookup
+ * key can have moved, so only a fetch may find a price unknown.
+ */
+export function saleShortcut(
+  { catalogue }: BillingSetup,
+  events: SaleEvents,
+  isLate: (event: AnyEvent) => boolean,
+  decide: (input: SubscriptionInput, fetched: unknown) => AnyDecision,
+): Shortcut | undefined {
+  const { renewal } = events
+  if (renewal === undefined) return undefined
+  const isPlain = ({ sale, unknown = [] }: SaleFacts, { event, context }: SubscriptionInput) =>
+    unknown.length === 0 &&
+    sale?.reason === 'period' &&
+    recalled(sale.lines, context?.memo).every(
+      (line) => line.share === 1 && productOf(catalogue, event.source.name ?? '', line),
+    )
+  return {
+    applies: (event) =>
+      !event.synthetic && attempt(() => renewal.matches(event) && !isLate(event)) === true,
+    decide(input: SubscriptionInput): AnyDecision | undefined {
+      const { event, order, context } = input
+      const prices = context?.memo?.prices
+      if (prices === undefined || context?.subject == null || order.state !== 'pending')
+        return undefined
+      const fetched = attempt(() => renewal.complete(event, prices))
+      const facts = fetched === undefined ? undefined : attempt(() => events.facts(event, fetched))
+      return facts !== undefined && isPlain(facts, input) ? decide(input, fetched) : undefined
+    },
+  }
+}
+
+/**
+ * Queues a fetch of each subscription that a sale has paid for the first time. The sale must not
+ * restore access itself, because the subscription may have ended since.
+ */
+export function refetchProjection({ adapter }: BillingSetup): Projection {
+  return async (sql, changes) => {
+    const events = changes.flatMap(({ outcome: { event, evidence }, order }) => {
+      const id = evidence['refetches']
+      const made = typeof id === 'string' ? adapter.subscriptions.hint?.(id) : undefined
+      if (made === undefined) return []
+      const eventId = `object:subscription:paid-by:${order.id}`
+      const body = { ...made.body, id: eventId }
+      const hint = { ...made, eventId, body, occurredAt: event.occurredAt, apiVersion: null }
+      return { sourceId: event.sourceId, event: hint }
+    })
+    await injectEvents(sql, sql.schema, events, 'reconciliation', priority.access)
+  }
+}
+
+/** The usual path reports what cannot be read. */
+function attempt<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
+}
