@@ -7,7 +7,7 @@
  */
 import type { FetchInput } from '../workflow/gathering.ts'
 import type { Name } from '../workflow/order.ts'
-import type { MadeEvent } from '../workflow/records.ts'
+import type { MadeEvent, ProviderRecord } from '../workflow/records.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
 import type { Buyer, Sale, SaleFacts, Subscription } from './facts.ts'
 import type { SellerSimulator } from './simulator.ts'
@@ -36,6 +36,8 @@ export interface BuyerSearch {
   readonly needsBuyer: boolean
   /** Whether the buyer's email address is worth another request. */
   readonly needsEmail: (buyer: Buyer) => boolean
+  /** What `billing import` has already read about the buyer, so that it is not requested again. */
+  readonly known?: Buyer | undefined
 }
 
 /** The input of {@link SaleEvents.gather}. */
@@ -97,6 +99,14 @@ export interface SubscriptionEvents<Api = unknown> {
   readonly pauses?: readonly string[] | undefined
 }
 
+/** Replaces the requests that `billing import` would make for each listed record. */
+export interface BulkReader<Api = unknown> {
+  /** The buyer of a subscription. */
+  buyer(api: Api, record: ProviderRecord, search: BuyerSearch): Promise<Buyer>
+  /** What {@link SaleEvents.gather} would return with `withHistory`. Undefined leaves it to that function. */
+  gather(input: SaleGatherInput<Api>, record: ProviderRecord): Promise<unknown>
+}
+
 /** A checkout to create. */
 export interface CheckoutInput {
   /** The catalogue id to sell. */
@@ -149,6 +159,8 @@ export interface BillingAdapter<Api = unknown> {
   readonly kindOf?: ((type: string, body: unknown) => EventKind) | undefined
   /** The kinds of the source's `records` that `billing import` lists. */
   readonly records: { readonly sales: readonly string[]; readonly subscription: string }
+  /** Called once by an import of many subscriptions. `list` yields all records of a kind. */
+  bulk?(list: (kind: string) => AsyncIterable<ProviderRecord>): Promise<BulkReader<Api>>
   /** What a restricted key needs beyond reconciliation. `write` is for `checkout` and `portal`. */
   readonly permissions?: { readonly read: readonly string[]; readonly write: readonly string[] }
   /** True if only a price can have a trial. The option `trialDays` is then refused. */

@@ -15,7 +15,7 @@ import {
   type BillingSetup,
 } from './routing.ts'
 import { claimOf } from './subject.ts'
-import { memoSql, recalled, type Memo } from './subscription/memo.ts'
+import { isSettledSql, memoSql, recalled, type Memo } from './subscription/memo.ts'
 
 /** What an event is about. */
 export interface ContextQuery {
@@ -65,10 +65,8 @@ function contextSql(s: string): string {
       (select subject from ${s}orders where order_id = k.parent) as subject,
       ${memoSql(s, 'k.parent')} as memo,
       case when k.own = k.parent then (select l.applied::text from ${s}looked_at l
-        where l.order_id = k.own and l.source_id = k.source and l.kind = 'subscription' and l.sent = l.applied
-          and not exists (select from ${s}fetches f where f.order_id = l.order_id offset 0)
-          and exists (select from ${s}ledger_decisions d
-            where d.decision_id = l.applied_by and d.evidence -> 'memo' is not null offset 0) limit 1) end as "settledFetch",
+        where l.order_id = k.own and l.source_id = k.source and l.kind = 'subscription' and ${isSettledSql(s)}
+        limit 1) end as "settledFetch",
       (select coalesce(jsonb_agg(n), '[]') from jsonb_array_elements(k.names) n where not exists (
         select from ${s}order_names b where b.source_id = k.source and b.kind = n ->> 'kind'
           and b.name = n ->> 'value' and b.order_id is not null offset 0)) as "freeNames",

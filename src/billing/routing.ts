@@ -6,6 +6,7 @@ import { name, notOurs, type Resolution } from '../workflow/resolution.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
 import type { BillingAdapter, Route } from './adapter.ts'
 import type { Catalogue } from './catalogue.ts'
+import type { Buyer } from './facts.ts'
 import { readTag } from './subject.ts'
 
 /** The two kinds of order. */
@@ -36,6 +37,9 @@ export interface Command {
   /** The app's order that this one replaces. */
   readonly replaces?: string | undefined
   readonly subject?: string | undefined
+  /** From the import's lists: a subscription's buyer, and what would be gathered for a sale. */
+  readonly buyer?: Buyer | undefined
+  readonly fetched?: unknown
   /** `--grant-credits`. */
   readonly grantsCredits?: boolean | undefined
 }

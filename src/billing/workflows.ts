@@ -47,9 +47,10 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
     shortcut: subscriptionShortcut(setup),
     mirror: {
       object: ({ event }) => name('subscription', idOf(event)),
-      fetch: (input: FetchInput) =>
+      fetch: ({ event, ...input }: FetchInput & { readonly event?: AnyEvent }) =>
         events.fetch({
           ...input,
+          known: event && commandOf(event)?.buyer,
           ...buyerSearch(setup.catalogue, input.source, input.subject),
           withBills: input.state === 'unpaid' || input.isSuspect === true,
         }),
@@ -79,13 +80,19 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
 function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
   const { gather, isComplete, mirror } = events
   const read = (event: AnyEvent, fetched: unknown): Pick<SaleInput, 'facts' | 'names'> => {
-    const facts = mirror !== undefined && fetched === null ? {} : events.facts(event, fetched)
+    const facts = mirror !== undefined && fetched === null ? {} : events.facts(event, commandOf(event)?.fetched ?? fetched)
     return { facts, names: present([...events.route(event).names, ...(facts.names ?? [])]) }
   }
   const isLate = (event: AnyEvent): boolean => {
     const { opens, paidAt = event.occurredAt } = events.route(event)
     if (opens === undefined || paidAt === null) return false
     return event.receivedAt.getTime() - new Date(paidAt).getTime() > lateAfterMs
+  }
+  const skipsGather = (event: AnyEvent): boolean => {
+    const command = commandOf(event)
+    if (command !== undefined) return command.fetched !== undefined
+    const search = buyerSearch(setup.catalogue, event.source.name ?? '', null)
+    return isComplete !== undefined && !isLate(event) && isComplete(event, search)
   }
   const decide = (input: SubscriptionInput, fetched: unknown): AnyDecision => {
     const decision = decideSale(setup, { ...withErasure(input), ...read(input.event, fetched) })
@@ -107,12 +114,7 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
             commandOf(input.event) !== undefined ||
             ((input.order?.state ?? 'pending') === 'pending' && isLate(input.event)),
         })),
-    skipsGather:
-      isComplete &&
-      ((event) =>
-        commandOf(event) === undefined &&
-        !isLate(event) &&
-        isComplete(event, buyerSearch(setup.catalogue, event.source.name ?? '', null))),
+    skipsGather: (isComplete ?? events.renewal) && skipsGather,
     mirror: mirror && { object: ({ event }) => mirror.object(event), fetch: mirror.fetch },
     customer({ event }) {
       const { opens, customer } = events.route(event)
@@ -120,7 +122,7 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
       return customer ?? (opens && billingOrderId(setup.provider, 'sale', opens))
     },
     lookup: contextLookup(setup, (event, fetched) => {
-      if (fetched === undefined && events.renewal?.matches(event) === true) {
+      if (fetched === undefined && !event.synthetic && events.renewal?.matches(event) === true) {
         const { names, subscription } = events.route(event)
         return { names, items: [], subscription }
       }

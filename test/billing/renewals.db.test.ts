@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { createGatherer } from '../../src/engine/gather/gatherer.ts'
 import { decideUntil } from '../../src/engine/run-once.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
@@ -10,6 +10,15 @@ const soon = () => performance.now() + 30_000
 const requests = (store) => store.stripe.log.entries('api_call').length
 const decide = async ({ parts }) =>
   decideUntil({ work: (await parts.contexts()).work, signals: parts.signals }, soon())
+
+function at(ms, act) {
+  vi.setSystemTime(ms)
+  try {
+    return act()
+  } finally {
+    vi.useRealTimers()
+  }
+}
 
 async function subscribed(options = {}, input = {}) {
   const store = await open(options)
@@ -53,7 +62,7 @@ it('records the same sale from the memo as from a fetch', async () => {
   const [, remembered, fetched] = await store.bench.rows(
     `select d.evidence ? 'fetch' as fetch, (e.data #> '{lines,0}') - 'id' - 'period' as line,
         e.data - 'id' - 'lines' - 'paidAt' as sale
-      from ledger_effects e join ledger_decisions d using (decision_id)
+      from fulfillment_effects e join ledger_decisions d using (decision_id)
       where e.effect_type = 'sale' order by decision_id`,
   )
   expect([remembered.fetch, fetched.fetch]).toEqual([false, true])
@@ -118,7 +127,7 @@ it('restores a never-paid subscription by a fetch when an invoice alone reports 
 
 it('needs no fetch for renewals once a first bank debit has succeeded', async () => {
   const { store, id } = await subscribed({}, { outcome: 'processing' })
-  store.stripe.settleDebit(store.stripe.find('subscription', id).latest_invoice, 'paid')
+  store.stripe.settleDebit(store.stripe.find('subscription', id).latest_invoice, 'succeeded')
   await store.deliver()
   const before = requests(store)
   store.stripe.renewSubscription(id)
@@ -134,14 +143,16 @@ it.each([
 ])('follows a renewal on %s, with a fetch only if its events have no period', async (source, mock, fetches) => {
   const seller = await mock()
   const shop = await sellerShop({ [source]: seller })
-  const { subscription } = seller.pay((await shop.checkout(source, 'monthly')).id)
+  const { id } = await shop.checkout(source, 'monthly')
+  const start = Date.now()
+  const { subscription } = at(start, () => seller.pay(id))
   await shop.settle()
   const state = async () => ({
     responses: (await shop.rows('select from evidence')).length,
     end: (await shop.billing.overview('user:42')).subscriptions[0].periodEnd,
   })
   const before = await state()
-  seller.renew(subscription, true)
+  at(start + 30 * 86_400_000, () => seller.renew(subscription, true))
   expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 200 })
   const after = await state()
   expect(after.end > before.end).toBe(true)

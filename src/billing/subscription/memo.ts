@@ -55,6 +55,13 @@ export function memoSql(s: string, order: string): string {
       d.evidence #>> '{memo,periodEnd}' desc nulls last, d.decision_id desc limit 1)`
 }
 
+/** SQL for whether the `looked_at` row `l` has no fetch waiting, in flight or unapplied, and its last one left a memo. */
+export function isSettledSql(s: string): string {
+  return `l.sent = l.applied and not exists (select from ${s}fetches f where f.order_id = l.order_id offset 0)
+    and exists (select from ${s}ledger_decisions d
+      where d.decision_id = l.applied_by and d.evidence -> 'memo' is not null offset 0)`
+}
+
 /** Gives `decide` the `{ memo, clockOffsetMs }` of its own order. */
 export const memoLookup: Lookup = (sql, inputs) =>
   sql.query({

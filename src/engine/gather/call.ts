@@ -117,6 +117,7 @@ async function run(
       object: Object.freeze({ kind, value: objectId }),
       subject: order?.subject ?? undefined,
       state: order?.state,
+      ...(event !== null && { event }),
       ...(fetch.isSuspect === true && { isSuspect: true }),
       ...input,
     })

@@ -65,7 +65,7 @@ export interface LeasedFetch extends LookedAt {
   /** The order's version before the request; null: there is no order. */
   readonly orderVersion: string | null
   readonly order: Order | null
-  /** For a gathering; null for a mirror, and where the event's body is no longer there. */
+  /** For a gathering, and for billing's background fetches. Null if the event's body is no longer there. */
   readonly event: AnyEvent | null
   /** Whether it is the lone request that finds out whether its source, or its account, is there again. */
   readonly probes: { readonly source: boolean; readonly account: boolean }

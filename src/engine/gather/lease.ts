@@ -3,7 +3,7 @@
  * answered can be told from what was asked before and after it. At most one of an object is under way.
  */
 import { reach } from '../../core/failpoints.ts'
-import { priorities, type Priority } from '../../core/priority.ts'
+import { priorities, priority, type Priority } from '../../core/priority.ts'
 import type { Executor, Value } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
@@ -231,7 +231,10 @@ async function takeNumbers(
     repeated: true,
     values: [...keyValues(looked), ctx.settings.leaseMs],
   })
-  const keys = rows.flatMap(({ kind, event_key: key }) => (kind === gatheredEvent ? [key] : []))
+  // An import's event can tell billing's fetch what it need not request.
+  const mayBeImport = (row: TakenRow): boolean =>
+    row.priority === priority.background && ctx.workflows.get(row.workflow)?.generated !== undefined
+  const keys = rows.flatMap((row) => (row.kind === gatheredEvent || mayBeImport(row) ? [row.event_key] : []))
   const events = await readEvents(ctx, tx, keys)
   return rows.flatMap((row) => {
     const source = identities.get(row.source_id)?.identity

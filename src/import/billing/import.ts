@@ -2,16 +2,18 @@
  * `billing import`: current subscriptions, and sales from before the cutover. Each object is one
  * event with a fixed id, so a second run skips what is done and continues with the rest.
  */
-import type { SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
+import type { BulkReader, BuyerSearch, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
 import { productOf, unknownIds } from '../../billing/catalogue.ts'
 import { readCutover } from '../../billing/context.ts'
 import type { Item, Sale } from '../../billing/facts.ts'
 import { findOpening, type Opening } from '../../billing/openings.ts'
+import type { Command } from '../../billing/routing.ts'
 import { afterErasure, buyerSearch, ownershipOf, subjectOf } from '../../billing/subject.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
 import { retry } from '../../runtime/retry.ts'
+import type { FetchInput } from '../../workflow/gathering.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { name } from '../../workflow/resolution.ts'
 import { linkCustomer } from '../../app/subjects/subjects.ts'
@@ -46,8 +48,15 @@ export interface ImportReport {
   readonly unfinished: Unfinished[]
 }
 
-type Candidate = Opening<SaleEvents | SubscriptionEvents>
-type Inspected = Pick<Sale, 'buyer' | 'isAdHoc'> & { readonly items: readonly Item[] }
+type Candidate = Opening<SaleEvents | SubscriptionEvents> & { readonly record: ProviderRecord }
+type Inspected = Pick<Sale, 'buyer' | 'isAdHoc'> & {
+  readonly items: readonly Item[]
+  /** What the workflow need not fetch again. */
+  readonly listed?: Pick<Command, 'buyer' | 'fetched'> | undefined
+}
+
+/** With fewer subscriptions, their own requests may cost less than the whole account's lists. */
+const bulkFrom = 50
 
 /** Imports from every seller. It grants access only: no credits, and no hooks. */
 export async function importBilling(
@@ -93,6 +102,7 @@ class SourceImport {
   /** The subjects of each unlinked customer. */
   readonly #subjects = new Map<string, Set<string>>()
   #cutoverMs = 0
+  #bulk: BulkReader | undefined
   #paidLater: Promise<Set<string>> | undefined
 
   constructor(parts: BillingParts, seller: Seller, options: ImportOptions, report: ImportReport) {
@@ -107,19 +117,30 @@ class SourceImport {
     this.#cutoverMs = await readCutover(this.#parts.database(), provider)
     const asker = askerOf(this.#parts, this.#seller)
     const window = { account, from: new Date(0), to: new Date(Date.now() + 60_000) }
-    const keys: bigint[] = []
-    // Subscriptions come first, because their invoices inherit their subjects.
-    for (const kind of [adapter.records.subscription, ...adapter.records.sales]) {
+    async function* pagesOf(kind: string): AsyncGenerator<readonly ProviderRecord[]> {
       let cursor: string | null = null
       do {
         const page = await asker.list({ ...window, kind, cursor })
-        const events = await this.#planPage(page.records, kind === adapter.records.subscription)
-        if (this.#options.apply !== undefined)
-          keys.push(...(await submit(this.#parts, this.#seller, events)))
-        this.#report.checked += page.records.length
-        this.#options.onProgress?.(this.#report.checked)
+        yield page.records
         cursor = page.next
       } while (cursor !== null)
+    }
+    async function* recordsOf(kind: string): AsyncGenerator<ProviderRecord> {
+      for await (const records of pagesOf(kind)) yield* records
+    }
+    const keys: bigint[] = []
+    // Subscriptions come first, because their invoices inherit their subjects.
+    for (const kind of [adapter.records.subscription, ...adapter.records.sales]) {
+      const areSubscriptions = kind === adapter.records.subscription
+      for await (const records of pagesOf(kind)) {
+        if (areSubscriptions && records.length >= bulkFrom)
+          this.#bulk ??= await adapter.bulk?.(recordsOf)
+        const events = await this.#planPage(records, areSubscriptions)
+        if (this.#options.apply !== undefined)
+          keys.push(...(await submit(this.#parts, this.#seller, events)))
+        this.#report.checked += records.length
+        this.#options.onProgress?.(this.#report.checked)
+      }
     }
     if (this.#options.link === true) await this.#link()
     for (const each of await finish(this.#parts, keys)) this.#report.unfinished.push(each)
@@ -137,7 +158,7 @@ class SourceImport {
         const found = findOpening(groups, seller, seller.records.eventsOf(record))
         const status =
           found && areSubscriptions && subscriptions.read(record.object, found.event).status
-        return found === undefined || status === 'ended' || status === 'expired' ? [] : [found]
+        return found === undefined || status === 'ended' || status === 'expired' ? [] : [{ ...found, record }]
       } catch (error) {
         return this.#setAside(record.id, error)
       }
@@ -180,7 +201,7 @@ class SourceImport {
     const source = this.#seller.name
     const inspected = await this.#inspect(candidate)
     if (inspected === undefined) return []
-    const { buyer, items, isAdHoc } = inspected
+    const { buyer, items, isAdHoc, listed } = inspected
     const ownership = ownershipOf(
       catalogue,
       buyer,
@@ -226,13 +247,14 @@ class SourceImport {
         reason: 'it has no subject: link its customer, or set billing.subject',
       })
     report[isSale ? 'sales' : 'subscriptions']++
-    if (owner === null) return [commandEvent(candidate, { action: 'import', run: 'new' })]
+    if (owner === null) return [commandEvent(candidate, { action: 'import', run: 'new', ...listed })]
     report.taken_over++
     return [
       commandEvent(candidate, {
         action: 'import',
         run: 'take-over',
         replaces: owner.order,
+        ...listed,
         subject,
       }),
     ]
@@ -250,26 +272,35 @@ class SourceImport {
   }
 
   /** Fetches what the workflow will fetch, to report it beforehand. Undefined for a receipt. */
-  async #inspect({ id, event, events }: Candidate): Promise<Inspected | undefined> {
+  async #inspect({ id, event, events, record }: Candidate): Promise<Inspected | undefined> {
     const { name: source, account, call } = this.#seller
     const common = {
       source,
       account,
       ...buyerSearch(billingOf(this.#parts.config).catalogue, source, null),
     }
-    const fetch = async (api: unknown, signal: AbortSignal): Promise<unknown> =>
-      'facts' in events
-        ? events.gather?.({ ...common, api, signal, event, withHistory: false })
-        : events.fetch({ ...common, api, signal, object: name('subscription', id) })
-    const fetched = await retry(() => call(fetch), {
-      when: (error) => error instanceof HookledgerError && error.retryable,
-      forMs: 90_000,
-      maxPauseMs: 10_000,
-    })
-    if (!('facts' in events)) return events.read(fetched, event)
+    const bulk = this.#bulk
+    const request = <T>(run: (input: Omit<FetchInput, 'object'> & BuyerSearch) => Promise<T>): Promise<T> =>
+      retry(() => call((api, signal) => run({ ...common, api, signal })), {
+        when: (error) => error instanceof HookledgerError && error.retryable,
+        forMs: 90_000,
+        maxPauseMs: 10_000,
+      })
+    if (!('facts' in events)) {
+      const entry = events.read(record.object, event)
+      if (bulk !== undefined && entry.hasMoreItems !== true) {
+        const buyer = await request(({ api }) => bulk.buyer(api, record, common))
+        return { buyer, items: entry.items, listed: { buyer } }
+      }
+      const object = name('subscription', id)
+      return events.read(await request((input) => events.fetch({ ...input, object })), event)
+    }
+    const whole = bulk && (await request((input) => bulk.gather({ ...input, event, withHistory: true }, record)))
+    const fetched =
+      whole ?? (await request(async (input) => events.gather?.({ ...input, event, withHistory: false })))
     const { sale, receipt } = events.facts(event, fetched)
     if (receipt !== undefined) return undefined
-    return { buyer: { metadata: {} }, ...sale, items: sale?.lines ?? [] }
+    return { buyer: { metadata: {} }, ...sale, items: sale?.lines ?? [], listed: whole === undefined ? undefined : { fetched: whole } }
   }
 
   #note(

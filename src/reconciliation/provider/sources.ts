@@ -1,5 +1,6 @@
 /** Configured sources, and the rows of their accounts in the `sources` table. */
 import { registerSources } from '../../inbox/source.ts'
+import type { BillingAdapter } from '../../billing/adapter.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Environment } from '../../workflow/event.ts'
 import type { Records } from '../../workflow/records.ts'
@@ -13,6 +14,7 @@ export interface ConfiguredSourceLike {
     readonly provider: string
     readonly allowsAccount: (account: string) => boolean
     readonly records?: Records | undefined
+    readonly billing?: BillingAdapter | undefined
   }
 }
 

@@ -11,6 +11,7 @@ import { retryTransient } from '../retry-transient.ts'
 import type { PageHandler } from '../scan/page.ts'
 import { createCutoverFilter, type CutoverDeps } from './cutover.ts'
 import { eventPages, type EventPagesDeps } from './event-pages.ts'
+import { checkListedSubscriptions } from './listed-subscriptions.ts'
 import { objectPages, type ObjectPagesRun } from './object-pages.ts'
 import { RecoveredEvents, type RecoveredDeps, type RecoveredRun } from './recovered-events.ts'
 import { completeLateSales } from './late-sales.ts'
@@ -76,6 +77,8 @@ export function startRecovery(deps: RecoverDeps, run: RecoverRun): Recovery {
     async refreshStale(sourceIds) {
       const isPartial = options.kinds !== undefined || options.how === 'range'
       if (sourceIds === null || isPartial || !steps.mayList) return
+      await steps.attempt('listing subscriptions', () => checkListedSubscriptions(deps, run, recovered))
+      if (!steps.mayList) return
       await steps.attempt('looking again', () => refreshStale(deps, run, sourceIds, recovered))
     },
     async revisitSales() {

@@ -44,7 +44,7 @@ const maxPerRun = 100
 /** The column of `looked_at` that records why a fetch was queued. */
 type Mark = 'checked_at' | 'suspected_at'
 
-interface Stale {
+export interface Stale {
   readonly orderId: string
   readonly sourceId: number
   readonly account: string
@@ -112,7 +112,7 @@ export async function verifiedSuspects(
   return new Set(rows.map((row) => row.order_id))
 }
 
-async function queueFetches(
+export async function queueFetches(
   deps: RefreshDeps,
   run: RefreshRun,
   stale: readonly Stale[],
@@ -148,7 +148,7 @@ function finalStates({
     .map((state) => ({ workflow: name, state }))
 }
 
-interface StaleRow {
+export interface StaleRow {
   readonly order_id: string
   readonly source_id: number
   readonly kind: string
@@ -179,7 +179,7 @@ async function findStale(
   return rows.map((row) => toStale(row, accounts.get(row.source_id) ?? ''))
 }
 
-function toStale(row: StaleRow, account: string): Stale {
+export function toStale(row: StaleRow, account: string): Stale {
   return {
     orderId: row.order_id,
     sourceId: row.source_id,

@@ -1,6 +1,7 @@
 /** Billing on Stripe. */
 import type Stripe from 'stripe'
 import type { BillingAdapter } from '../../../billing/adapter.ts'
+import { readInBulk } from './bulk.ts'
 import {
   checkSetup,
   createCheckout,
@@ -21,6 +22,7 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   subscriptions: subscriptionEvents,
   kindOf: stripeEventKind,
   records: { sales: ['checkout.session', 'invoice'], subscription: 'subscription' },
+  bulk: readInBulk,
   permissions: {
     read: ['Customers', 'Prices', 'Products', 'Credit notes'],
     write: ['Checkout Sessions', 'Customers', 'Customer portal'],

@@ -33,12 +33,12 @@ export async function fetchSessionBuyer(api: Stripe, subscription: string): Prom
 export async function fetchSubscriber(
   api: Stripe,
   subscription: Json & { readonly id: string },
-  { needsBuyer, needsEmail }: BuyerSearch,
+  { needsBuyer, needsEmail, known }: BuyerSearch,
   knownEmail?: string,
 ): Promise<Buyer> {
   const metadata = metadataIn(subscription)
   if (!needsBuyer || metadata['hookledger'] !== undefined) return { metadata }
-  const session = await fetchSessionBuyer(api, subscription.id)
+  const session = known ?? (await fetchSessionBuyer(api, subscription.id))
   const buyer = {
     ...session,
     metadata: { ...session.metadata, ...metadata },

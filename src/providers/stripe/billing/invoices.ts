@@ -19,7 +19,8 @@ import { balanceAdded } from './line-amounts.ts'
 import { isPlainRenewal, withKnownPrices } from './renewals.ts'
 import { fetchReturns, returnFacts, type Returns } from './returns.ts'
 
-interface Fetched extends Returns {
+/** What an invoice's event lacks. */
+export interface FetchedInvoice extends Returns {
   /** The Checkout Session that created the invoice for a purchase. */
   readonly checkout?: string | undefined
   /** Empty if the invoice has none. */
@@ -61,14 +62,14 @@ export const invoiceEvents: readonly SaleEvents<Stripe>[] = [
     // The payment follows with `invoice_payment.paid`.
     renewal: {
       matches: (event) => isPlainRenewal(objectOf(event)),
-      complete(event, prices): Fetched | undefined {
+      complete(event, prices): FetchedInvoice | undefined {
         const invoice = objectOf(event)
         const lines = withKnownPrices(invoice, prices)
         const buyer = { metadata: subscriptionMetadataOf(invoice) }
         return lines && { subscription: {}, buyer, lines, payments: ownPayments(invoice) }
       },
     },
-    facts: (event, fetched) => invoiceFacts(objectOf(event), fetched as Fetched),
+    facts: (event, fetched) => invoiceFacts(objectOf(event), fetched as FetchedInvoice),
   },
   {
     types: ['invoice_payment.paid'],
@@ -77,7 +78,7 @@ export const invoiceEvents: readonly SaleEvents<Stripe>[] = [
   },
 ]
 
-async function gather(input: SaleGatherInput<Stripe>): Promise<Fetched> {
+async function gather(input: SaleGatherInput<Stripe>): Promise<FetchedInvoice> {
   const { api, withHistory } = input
   const invoice = objectOf(input.event)
   const data = await invoiceLines(api, invoice)
@@ -133,7 +134,7 @@ function billedSubscriptions(invoice: Json, lines: readonly Json[]): string[] {
   return [...new Set(named)]
 }
 
-function invoiceFacts(invoice: Json & { readonly id: string }, fetched: Fetched): SaleFacts {
+function invoiceFacts(invoice: Json & { readonly id: string }, fetched: FetchedInvoice): SaleFacts {
   const { subscription, buyer, checkout } = fetched
   if (checkout !== undefined) return { receipt: { id: invoice.id, of: checkout } }
   const unknown = unknownOfInvoice(invoice, fetched.lines)
