@@ -29,12 +29,12 @@ export function signedBytes(body: Uint8Array, signed: object): Buffer {
 /** Sends all requests over so many connections, each its next one when the last was answered 200. */
 export async function sendAll(
   port: number,
-  requests: readonly Buffer[],
+  requests: readonly Buffer[] | Iterator<Buffer>,
   connections: number,
 ): Promise<void> {
-  let next = 0
+  const pending = 'next' in requests ? requests : requests.values()
   const lanes = Array.from({ length: connections }, async () =>
-    runLane(await open(port), () => requests[next++]),
+    runLane(await open(port), () => pending.next().value as Buffer | undefined),
   )
   await Promise.all(lanes)
 }

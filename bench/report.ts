@@ -4,7 +4,7 @@ import type { BenchServer } from './server.ts'
 /** Options of the command line. */
 export interface BenchOptions {
   readonly json: boolean
-  /** The routes that `end-to-end` and `workers` run. */
+  /** The routes that `end-to-end` and `workers` run, or the parts of `renewal-day`. */
   readonly only: readonly string[] | undefined
   readonly events: number
   readonly rounds: number
@@ -14,6 +14,9 @@ export interface BenchOptions {
   readonly backlog: number
   /** Orders in `reconcile`, each with a payment and an event at the provider. */
   readonly records: number
+  /** App processes in `renewal-day`, and its provider. */
+  readonly workers: number
+  readonly provider: string
   /** Whether the competitors' statements are prepared by name. */
   readonly prepared: boolean
 }

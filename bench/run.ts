@@ -11,6 +11,7 @@ import { benchHotOrder } from './hot-order.ts'
 import { benchLatency } from './latency.ts'
 import { benchProcess } from './process.ts'
 import { benchReconcile } from './reconcile.ts'
+import { benchRenewalDay } from './renewal-day/renewal-day.ts'
 import { belowFloor, type BenchContext, type BenchOptions, type Report } from './report.ts'
 import { startBenchServer } from './server.ts'
 import { benchEndToEnd, benchWorkers } from './end-to-end/end-to-end.ts'
@@ -36,12 +37,14 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   console: benchConsole,
   support: benchSupport,
   billing: benchBilling,
+  'renewal-day': benchRenewalDay,
 }
 
 /** Defaults that keep a run to about five minutes. */
 const smaller: Readonly<Record<string, { events?: string; rounds?: string; backlog?: string }>> = {
   'end-to-end': { events: '3000', rounds: '1' },
   workers: { events: '3000' },
+  'renewal-day': { events: '2000', rounds: '1' },
   dispatch: { events: '6000' },
   backlog: { backlog: '100000' },
 }
@@ -58,6 +61,8 @@ async function main(): Promise<number> {
       seconds: { type: 'string', default: '8' },
       backlog: { type: 'string' },
       records: { type: 'string', default: '100000' },
+      workers: { type: 'string', default: '1' },
+      provider: { type: 'string', default: 'stripe' },
     },
   })
   const run = benches[positionals[0] ?? '']
@@ -77,6 +82,8 @@ async function main(): Promise<number> {
     seconds: positive(values.seconds),
     backlog: positive(values.backlog ?? defaults?.backlog ?? '1000000'),
     records: positive(values.records),
+    workers: positive(values.workers),
+    provider: values.provider,
   }
   const server = await startBenchServer()
   try {

@@ -160,15 +160,16 @@ async function numberOf(pool: pg.Pool, selection: string): Promise<number> {
 
 function statesOf(apps: readonly ChildProcess[]): Promise<AppState[]> {
   for (const app of apps) app.send('report')
-  return Promise.all(apps.map(nextState))
+  return Promise.all(apps.map((app) => nextState(app)))
 }
 
-function nextState(app: ChildProcess): Promise<AppState> {
+/** The child's next message. Rejects if it exits first. */
+export function nextState<State = AppState>(app: ChildProcess): Promise<State> {
   return new Promise((resolve, reject) => {
     const exited = (): void => reject(new Error('the app process exited'))
     app.once('exit', exited).once('message', (state) => {
       app.off('exit', exited)
-      resolve(state as AppState)
+      resolve(state as State)
     })
   })
 }

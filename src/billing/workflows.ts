@@ -80,7 +80,10 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
 function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
   const { gather, isComplete, mirror } = events
   const read = (event: AnyEvent, fetched: unknown): Pick<SaleInput, 'facts' | 'names'> => {
-    const facts = mirror !== undefined && fetched === null ? {} : events.facts(event, commandOf(event)?.fetched ?? fetched)
+    const facts =
+      mirror !== undefined && fetched === null
+        ? {}
+        : events.facts(event, commandOf(event)?.fetched ?? fetched)
     return { facts, names: present([...events.route(event).names, ...(facts.names ?? [])]) }
   }
   const isLate = (event: AnyEvent): boolean => {

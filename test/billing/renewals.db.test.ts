@@ -140,21 +140,24 @@ it.each([
   ['paddle', mockPaddle, false],
   ['polar', mockPolar, false],
   ['lemon', mockLemonSqueezy, true],
-])('follows a renewal on %s, with a fetch only if its events have no period', async (source, mock, fetches) => {
-  const seller = await mock()
-  const shop = await sellerShop({ [source]: seller })
-  const { id } = await shop.checkout(source, 'monthly')
-  const start = Date.now()
-  const { subscription } = at(start, () => seller.pay(id))
-  await shop.settle()
-  const state = async () => ({
-    responses: (await shop.rows('select from evidence')).length,
-    end: (await shop.billing.overview('user:42')).subscriptions[0].periodEnd,
-  })
-  const before = await state()
-  at(start + 30 * 86_400_000, () => seller.renew(subscription, true))
-  expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 200 })
-  const after = await state()
-  expect(after.end > before.end).toBe(true)
-  expect(after.responses > before.responses).toBe(fetches)
-})
+])(
+  'follows a renewal on %s, with a fetch only if its events have no period',
+  async (source, mock, fetches) => {
+    const seller = await mock()
+    const shop = await sellerShop({ [source]: seller })
+    const { id } = await shop.checkout(source, 'monthly')
+    const start = Date.now()
+    const { subscription } = at(start, () => seller.pay(id))
+    await shop.settle()
+    const state = async () => ({
+      responses: (await shop.rows('select from evidence')).length,
+      end: (await shop.billing.overview('user:42')).subscriptions[0].periodEnd,
+    })
+    const before = await state()
+    at(start + 30 * 86_400_000, () => seller.renew(subscription, true))
+    expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 200 })
+    const after = await state()
+    expect(after.end > before.end).toBe(true)
+    expect(after.responses > before.responses).toBe(fetches)
+  },
+)

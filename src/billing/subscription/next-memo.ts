@@ -56,7 +56,10 @@ function rememberedBills(
   before: Memo | null | undefined,
 ): Pick<Memo, 'bills' | 'needsBills'> {
   if (subscription.bills === undefined)
-    return { bills: before?.bills, needsBills: before?.needsBills && subscription.isPaidUp !== true }
+    return {
+      bills: before?.bills,
+      needsBills: before?.needsBills && subscription.isPaidUp !== true,
+    }
   const sorted = oldestFirst(subscription.bills)
   const lastPaid = sorted.findLast(({ status }) => status === 'paid')
   const bills = sorted

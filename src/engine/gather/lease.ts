@@ -234,7 +234,9 @@ async function takeNumbers(
   // An import's event can tell billing's fetch what it need not request.
   const mayBeImport = (row: TakenRow): boolean =>
     row.priority === priority.background && ctx.workflows.get(row.workflow)?.generated !== undefined
-  const keys = rows.flatMap((row) => (row.kind === gatheredEvent || mayBeImport(row) ? [row.event_key] : []))
+  const keys = rows.flatMap((row) =>
+    row.kind === gatheredEvent || mayBeImport(row) ? [row.event_key] : [],
+  )
   const events = await readEvents(ctx, tx, keys)
   return rows.flatMap((row) => {
     const source = identities.get(row.source_id)?.identity

@@ -2,7 +2,12 @@
  * `billing import`: current subscriptions, and sales from before the cutover. Each object is one
  * event with a fixed id, so a second run skips what is done and continues with the rest.
  */
-import type { BulkReader, BuyerSearch, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
+import type {
+  BulkReader,
+  BuyerSearch,
+  SaleEvents,
+  SubscriptionEvents,
+} from '../../billing/adapter.ts'
 import { productOf, unknownIds } from '../../billing/catalogue.ts'
 import { readCutover } from '../../billing/context.ts'
 import type { Item, Sale } from '../../billing/facts.ts'
@@ -158,7 +163,9 @@ class SourceImport {
         const found = findOpening(groups, seller, seller.records.eventsOf(record))
         const status =
           found && areSubscriptions && subscriptions.read(record.object, found.event).status
-        return found === undefined || status === 'ended' || status === 'expired' ? [] : [{ ...found, record }]
+        return found === undefined || status === 'ended' || status === 'expired'
+          ? []
+          : [{ ...found, record }]
       } catch (error) {
         return this.#setAside(record.id, error)
       }
@@ -247,7 +254,8 @@ class SourceImport {
         reason: 'it has no subject: link its customer, or set billing.subject',
       })
     report[isSale ? 'sales' : 'subscriptions']++
-    if (owner === null) return [commandEvent(candidate, { action: 'import', run: 'new', ...listed })]
+    if (owner === null)
+      return [commandEvent(candidate, { action: 'import', run: 'new', ...listed })]
     report.taken_over++
     return [
       commandEvent(candidate, {
@@ -280,7 +288,9 @@ class SourceImport {
       ...buyerSearch(billingOf(this.#parts.config).catalogue, source, null),
     }
     const bulk = this.#bulk
-    const request = <T>(run: (input: Omit<FetchInput, 'object'> & BuyerSearch) => Promise<T>): Promise<T> =>
+    const request = <T>(
+      run: (input: Omit<FetchInput, 'object'> & BuyerSearch) => Promise<T>,
+    ): Promise<T> =>
       retry(() => call((api, signal) => run({ ...common, api, signal })), {
         when: (error) => error instanceof HookledgerError && error.retryable,
         forMs: 90_000,
@@ -295,12 +305,20 @@ class SourceImport {
       const object = name('subscription', id)
       return events.read(await request((input) => events.fetch({ ...input, object })), event)
     }
-    const whole = bulk && (await request((input) => bulk.gather({ ...input, event, withHistory: true }, record)))
+    const whole =
+      bulk &&
+      (await request((input) => bulk.gather({ ...input, event, withHistory: true }, record)))
     const fetched =
-      whole ?? (await request(async (input) => events.gather?.({ ...input, event, withHistory: false })))
+      whole ??
+      (await request(async (input) => events.gather?.({ ...input, event, withHistory: false })))
     const { sale, receipt } = events.facts(event, fetched)
     if (receipt !== undefined) return undefined
-    return { buyer: { metadata: {} }, ...sale, items: sale?.lines ?? [], listed: whole === undefined ? undefined : { fetched: whole } }
+    return {
+      buyer: { metadata: {} },
+      ...sale,
+      items: sale?.lines ?? [],
+      listed: whole === undefined ? undefined : { fetched: whole },
+    }
   }
 
   #note(

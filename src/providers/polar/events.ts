@@ -249,7 +249,9 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
   ].map((each) => `subscription.${each}`),
   route: (event) => opening('subscription', read(bought, event['data'])),
   snapshot: (event) =>
-    /^subscription\.(updated|active|cycled)$/.test(String(event['type'])) ? event['data'] : undefined,
+    /^subscription\.(updated|active|cycled)$/.test(String(event['type']))
+      ? event['data']
+      : undefined,
   async fetch({ api, object, withBills }) {
     const current = await api.get<Json>(path`/v1/subscriptions/${object.value}`)
     return withBills || isStopped(current['status'])

@@ -77,7 +77,9 @@ export function startRecovery(deps: RecoverDeps, run: RecoverRun): Recovery {
     async refreshStale(sourceIds) {
       const isPartial = options.kinds !== undefined || options.how === 'range'
       if (sourceIds === null || isPartial || !steps.mayList) return
-      await steps.attempt('listing subscriptions', () => checkListedSubscriptions(deps, run, recovered))
+      await steps.attempt('listing subscriptions', () =>
+        checkListedSubscriptions(deps, run, recovered),
+      )
       if (!steps.mayList) return
       await steps.attempt('looking again', () => refreshStale(deps, run, sourceIds, recovered))
     },

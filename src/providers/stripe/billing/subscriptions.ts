@@ -63,7 +63,11 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     event['type'] === updated ? recordIn(event, 'data')?.['object'] : undefined,
   hint: (id) => ({ eventType: updated, body: { type: updated, data: { object: { id } } } }),
   async fetch({ api, object, withBills, ...search }) {
-    const { found: subscription, isInDoubt, isPaidUp } = await retrieveSubscription(api, object.value)
+    const {
+      found: subscription,
+      isInDoubt,
+      isPaidUp,
+    } = await retrieveSubscription(api, object.value)
     const found = { ...subscription }
     if (found.id !== object.value || !hasItems(found)) return found
     const isStopped =

@@ -36,7 +36,11 @@ export async function fetchSubscription(
 export async function retrieveSubscription(
   api: Stripe,
   id: string,
-): Promise<{ readonly found: Stripe.Subscription; readonly isInDoubt: boolean; readonly isPaidUp?: boolean }> {
+): Promise<{
+  readonly found: Stripe.Subscription
+  readonly isInDoubt: boolean
+  readonly isPaidUp?: boolean
+}> {
   const found = { ...(await api.subscriptions.retrieve(id, { expand: ['latest_invoice'] })) }
   const latest = found.latest_invoice
   if (typeof latest !== 'object' || latest === null) return { found, isInDoubt: false }
