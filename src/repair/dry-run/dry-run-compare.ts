@@ -2,6 +2,7 @@
  * What a dry run compares: what a decision recorded with what the present code decides. Reasons are
  * words, and words may change; what counts is what was done. Pure.
  */
+import { withoutAddedFacts } from '../../billing/added-facts.ts'
 import { differences } from '../../workflow/difference.ts'
 import type { LedgerEffect, LedgerEntitlement } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
@@ -37,6 +38,7 @@ export function outcomeDifference(
   step: RecordedStep,
   effects: readonly LedgerEffect[],
   outcome: Outcome,
+  isBilling: boolean,
 ): Pick<DryRunDifference, 'recorded' | 'now' | 'details'> | null {
   const said = {
     recorded: stepText(step),
@@ -47,10 +49,10 @@ export function outcomeDifference(
     return isSilent ? null : { ...said, details: [] }
   }
   if (!changing.has(step.kind)) return null
-  const details = differences(
-    figures(outcome.to, outcome.evidence, outcome.effects),
-    figures(step.to, step.evidence, effects),
-  )
+  const recorded = figures(step.to, step.evidence, effects)
+  const now = figures(outcome.to, outcome.evidence, outcome.effects)
+  if (isBilling) now['effects'] = withoutAddedFacts(now['effects'], recorded['effects'])
+  const details = differences(now, recorded)
   return details.length === 0 ? null : { ...said, details }
 }
 
