@@ -21,6 +21,8 @@ const corrected = [
   // The list of operations never showed what blocks one.
   /^GET \/api\/operations\S* \S+\.blocked_by: null became /,
   /^GET \/api\/export\/operations\.csv\S* \S+ blocked_by: "" became /,
+  // The release ignored the fixture's one unpaid checkout, so it missed a late capture. It now opens an order.
+  /^replay --dry-run --since 1d \S+(status: 0 became 3|orders: 25 became 26|differences: 0 became 2)$/,
 ]
 
 /** Stops the database's clock, by putting functions of the same names before the built-in ones. */
