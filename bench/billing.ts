@@ -2,7 +2,6 @@
 import { randomInt, randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import type { Billing } from '../src/app/billing/billing-api.ts'
-import { hasEntitlement } from '../src/billing/credits/has.ts'
 import { spend } from '../src/billing/credits/spending.ts'
 import { createHookledger, stripe } from '../src/index.ts'
 import type { Database } from '../src/postgres/executor.ts'
@@ -52,8 +51,7 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       select: selectByHand(pool, db.schema),
       transaction: byHand,
       two_transactions: async (n) => (await byHand(n)) && byHand(n),
-      has_28: async (n) =>
-        (await hasEntitlement(released.schema, released, `user:${n}`, 'pro')) === (n % 2 === 0),
+      has_28: callsOn(billingOn(pool, schemas[2]), '')['has'] as Call,
       spend_28: async (n) => (await spend(released.schema, released, charge(`user:${n}`))).ok,
       ...callsOn(small, ''),
       ...callsOn(large, '_10x'),

@@ -161,13 +161,18 @@ begin
     select h.account_id into holder from /* schema */credit_holds h
     where h.account_id = any (account.merged_ids || account.account_id) and h.credit = credit_name and h.key = spend_key;
   end if;
-  -- Two accounts may have used the same key before they were merged.
-  select case when bool_or(e.kind = 'unspend') then 'unspent' when sum(e.amount) = -wanted then 'replayed' else 'used' end
-  into outcome from /* schema */credit_entries e
-  where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name and e.kind <> 'grant'
-    and e.account_id is distinct from holder
-  group by e.account_id order by 1 limit 1;
-  if found then return; end if;
+  -- Most keys are new, and this probe is much cheaper than the aggregate.
+  perform from /* schema */credit_entries e
+  where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name;
+  if found then
+    -- Two accounts may have used the same key before they were merged.
+    select case when bool_or(e.kind = 'unspend') then 'unspent' when sum(e.amount) = -wanted then 'replayed' else 'used' end
+    into outcome from /* schema */credit_entries e
+    where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name and e.kind <> 'grant'
+      and e.account_id is distinct from holder
+    group by e.account_id order by 1 limit 1;
+    if found then return; end if;
+  end if;
   if holder is not null or balance < wanted then
     outcome := case when holder is null then 'refused' else 'held' end;
     return;
@@ -180,7 +185,7 @@ begin
   loop
     taken := least(missing, lot.remaining);
     parts := parts + 1;
-    update /* schema */credit_lots l set spent = l.spent + taken where l.lot_id = lot.lot_id;
+    with drawn as (update /* schema */credit_lots l set spent = l.spent + taken where l.lot_id = lot.lot_id)
     insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, key, part)
     values (account.account_id, credit_name, lot.lot_id, 'spend', -taken, spend_key, parts);
     missing := missing - taken;

@@ -126,9 +126,10 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     portal: (request) => portal(parts, request),
     overview: async (subject) => overviewOf(catalogue(), ...connection(), checkedSubject(subject)),
     async has(subject, entitlement) {
+      if (!Object.hasOwn(catalogue().free?.entitlements ?? {}, entitlement))
+        return hasEntitlement(...connection(), subject, entitlement)
       checkedSubject(subject)
-      const isFree = Object.hasOwn(catalogue().free?.entitlements ?? {}, entitlement)
-      return isFree || hasEntitlement(...connection(), subject, entitlement)
+      return true
     },
     limit: async (subject, entitlement, options) =>
       limitOf(catalogue(), ...connection(options?.tx), {

@@ -63,9 +63,14 @@ export async function creditBalance(
   credit: string,
   allowance?: AllowanceRule,
 ): Promise<number> {
+  const due = allowance === undefined ? '0' : dueSql(schema, '$3')
   const [row] = await q.query<{ balance: string }>({
-    text: `select (${schema}credit_balance($1::text, $2::text) + ${dueSql(schema, '$3')})::text as balance`,
-    values: [checkedName(subject, 'subject'), checkedName(credit, 'credit'), allowance ?? null],
+    text: `select (${schema}credit_balance($1::text, $2::text) + ${due})::text as balance`,
+    values: [
+      checkedName(subject, 'subject'),
+      checkedName(credit, 'credit'),
+      ...(allowance === undefined ? [] : [allowance]),
+    ],
   })
   return Number(row?.balance)
 }
