@@ -62,7 +62,7 @@ async function start() {
   }
 }
 
-describe("the README's example", () => {
+describe('the catalogue example', () => {
   let target: Awaited<ReturnType<typeof start>>
 
   beforeAll(async () => {

@@ -1,4 +1,4 @@
-/** A first sale without a Stripe account: `dev` on the README's catalogue, used in a browser. */
+/** A first sale without a Stripe account: `dev` on the catalogue example, used in a browser. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { exampleBlocks, root, type Page } from './pages.ts'
+import { blocks, root, type Page } from './pages.ts'
 
 /** The files of one document in a directory of their own. */
 export interface ExampleProject {
@@ -18,7 +18,7 @@ export interface ExampleProject {
 export function writeExamples(document: Page): ExampleProject {
   const directory = mkdtempSync(join(tmpdir(), 'hookledger-docs-'))
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'))
-  const files = exampleBlocks(document).filter((block) => block.file !== null)
+  const files = blocks(document).filter((block) => block.file !== null)
   for (const { file, text } of files) {
     const path = join(directory, file ?? '')
     mkdirSync(dirname(path), { recursive: true })

@@ -2,11 +2,11 @@ import { dirname, join } from 'node:path'
 import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { writeExamples, type ExampleProject } from './example-project.ts'
-import { blocks, exampleBlocks, pages, root } from './pages.ts'
+import { blocks, pages, root } from './pages.ts'
 
 const documents = pages()
 const examples = documents
-  .flatMap(exampleBlocks)
+  .flatMap(blocks)
   .filter((block) => block.language === 'ts')
   .map((block) => ({ ...block, file: block.file ?? `line-${block.line}.ts` }))
 const withRunnable = documents.filter((document) => blocks(document).some((block) => block.run))

@@ -57,6 +57,17 @@ async function closePool(of: ExampleProject): Promise<void> {
   closing.push(() => pool.end())
 }
 
+/** A document's files, with its configuration connected to a simulated Stripe. */
+async function withStripe(path: string) {
+  const simulated = await simulateStripe()
+  closing.push(() => simulated.close())
+  for (const [name, value] of Object.entries(simulated.env)) vi.stubEnv(name, value)
+  const files = await open(path)
+  const hookledger = await configuration(files)
+  simulated.connect(hookledger)
+  return { simulated, files, hookledger }
+}
+
 function delivery(order: string): RequestInit {
   const body = stripeBody(checkoutSessionCompleted({ order, email: 'ada@example.com' }))
   return { method: 'POST', body, headers: signStripe(body, secret) }
@@ -161,8 +172,21 @@ describe('docs/guides/frameworks.md', () => {
 })
 
 describe('README.md', () => {
-  it('shows the catalogue example', () => {
-    expect(page('README.md').text).toContain(page('examples/catalogue/hookledger.config.ts').text)
+  it('has a free plan, a paid plan and a hold that work as it says', async () => {
+    const { simulated, files, hookledger } = await withStripe('README.md')
+    const { generate, subscribe } = await files.load('hookledger.config.ts')
+    const balance = () => hookledger.billing.balance('user:42', 'tokens')
+    await generate('user:42', 'job-1', async () => {
+      expect(await balance()).toBe(50)
+      return 70
+    })
+    await expect(generate('user:42', 'job-2', async () => 1)).rejects.toThrow('Not enough tokens')
+    const { id } = await subscribe('user:42', 'https://example.com/thanks')
+    await simulated.pay(id)
+    expect(await hookledger.billing.has('user:42', 'pro')).toBe(true)
+    expect(await balance()).toBe(2030)
+    await simulated.refund(id)
+    expect(await balance()).toBe(30)
   })
 
   it('has a handler that writes one row for three deliveries', async () => {
@@ -181,13 +205,46 @@ describe('README.md', () => {
   })
 })
 
+describe('docs/guides/saas.md', () => {
+  it('limits projects, warns once of a low balance and starts a trial', async () => {
+    const { simulated, files, hookledger } = await withStripe('docs/guides/saas.md')
+    const { createProject } = await files.load('projects.ts')
+    const { charge } = await files.load('charge.ts')
+    const { subscribe } = await files.load('subscribe.ts')
+    const printed = vi.spyOn(console, 'log').mockImplementation(() => {})
+    const tx = await database.pool().connect()
+    closing.push(
+      () => tx.release(),
+      () => printed.mockRestore(),
+    )
+    await tx.query('begin; create table projects (owner text)')
+    for (let count = 0; count < 3; count++) await createProject(tx, 'user:1')
+    await expect(createProject(tx, 'user:1')).rejects.toThrow('Upgrade')
+    const charged = []
+    for (const job of ['a', 'b', 'c', 'c', 'd', 'e'])
+      charged.push(await charge(tx, 'user:1', job, 12))
+    await tx.query('commit')
+    expect(charged).toEqual([true, true, true, true, true, false])
+
+    await simulated.pay((await subscribe('user:1', 'ada@example.com', true)).id)
+    await hookledger.runOnce({ budgetMs: 60_000, checks: false })
+    expect(printed.mock.calls).toEqual([['user:1', 'low-balance', expect.any(String)]])
+    expect(await hookledger.billing.limit('user:1', 'projects')).toBe(Infinity)
+    expect(await hookledger.billing.overview('user:1')).toMatchObject({
+      subscriptions: [{ state: 'trialing', price: 'pro_yearly' }],
+      balances: { tokens: 202 },
+    })
+  })
+})
+
 describe('docs/getting-started.md', () => {
+  it('shows the catalogue example', () => {
+    const example = page('examples/catalogue/hookledger.config.ts').text
+    expect(page('docs/getting-started.md').text).toContain(example)
+  })
+
   it('has an app that grants a purchase and revokes it after a refund', async () => {
-    const simulated = await simulateStripe()
-    closing.push(() => simulated.close())
-    for (const [name, value] of Object.entries(simulated.env)) vi.stubEnv(name, value)
-    const files = await open('docs/getting-started.md')
-    simulated.connect(await configuration(files))
+    const { simulated, files } = await withStripe('docs/getting-started.md')
     const url = await listening((await files.load('app.ts')).server)
     const get = (path: string) =>
       fetch(url + path, { redirect: 'manual', headers: { connection: 'close' } })

@@ -114,13 +114,6 @@ export function blocks({ path, text }: Page): Block[] {
   return found
 }
 
-/** A page's blocks. Getting started also uses the file that `init` writes, which the README shows. */
-export function exampleBlocks(document: Page): Block[] {
-  const given = document.path === 'docs/getting-started.md' ? blocks(page('README.md')) : []
-  const config = given.filter(({ file }) => file === 'hookledger.config.ts')
-  return [...config.map((block) => ({ ...block, page: document.path })), ...blocks(document)]
-}
-
 /** Text without the marks of code, emphasis and links. */
 function plain(text: string): string {
   return text

@@ -1,4 +1,4 @@
-/** The README's catalogue with both kinds of hook and no histories. HOOK_FAULT makes a hook ignore its transaction. */
+/** The catalogue example with both kinds of hook and no histories. HOOK_FAULT makes a hook ignore its transaction. */
 import { createHookledger } from 'hookledger'
 import pg from 'pg'
 import { hookledger as example } from '../../../examples/catalogue/hookledger.config.ts'
