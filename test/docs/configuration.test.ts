@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { defaultLimits } from '../../src/core/limits.ts'
+import { defaultGatherSettings } from '../../src/config/gather-options.ts'
 import { resolveOptions } from '../../src/config/options.ts'
 import { defaultContract } from '../../src/outbox/destination.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
@@ -63,6 +64,11 @@ describe('docs/reference/configuration.md', () => {
       JSON.parse(value.replaceAll("'", '"')) as unknown,
     ])
     expect(Object.fromEntries(told)).toEqual(defaultReconcileSettings)
+  })
+
+  it('gives every option of gather with its default', () => {
+    const told = documented('Gather').map(([name, value]) => [name, Number(value)])
+    expect(Object.fromEntries(told)).toEqual(defaultGatherSettings)
   })
 
   it('gives every limit with its default', () => {

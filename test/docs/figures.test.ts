@@ -1,0 +1,51 @@
+/** A figure that a page repeats must agree with its source. */
+import { expect, it } from 'vitest'
+import { version } from '../../src/config/version.ts'
+import { headings, page, pages, section, tableRows } from './pages.ts'
+
+const number = (text = '') => Number(text.replaceAll(',', ''))
+
+/** The numbers in the row that starts with this label. */
+function row(path, heading, label) {
+  const rows = tableRows(section(page(path).text, heading))
+  return rows
+    .find(([first]) => first === label)
+    .slice(1)
+    .map(number)
+}
+
+const defaultOf = (heading, option) => row('docs/reference/configuration.md', heading, option)[0]
+
+/** Every distinct capture of the pattern. The changelog describes earlier releases too. */
+function stated(pattern) {
+  const current = pages().filter(({ path }) => path !== 'CHANGELOG.md')
+  const found = current.flatMap(({ text }) => [...text.matchAll(pattern)].map(([, each]) => each))
+  return [...new Set(found)]
+}
+
+it('names the current version in the tarball, the changelog and the upgrade guide', () => {
+  expect(stated(/hookledger-([\d.]+)\.tgz/g)).toEqual([version])
+  expect(headings(page('CHANGELOG.md').text)[1].title).toBe(version)
+  expect(page('docs/operations/upgrading.md').text).toContain(`to ${version}\n`)
+})
+
+it('repeats the default fetch limit', () => {
+  expect(stated(/(\d+) fetches a second/g).map(number)).toEqual([
+    defaultOf('Gather', 'callsPerSecondPerAccount'),
+  ])
+})
+
+it('repeats the reconciliation interval, and adds the lag for a lost webhook', () => {
+  const minutes = (option) => defaultOf('Reconciliation', option) / 60_000
+  expect(stated(/runs every (\w+) minutes/g).map(number)).toEqual([minutes('everyMs')])
+  expect(stated(/recovered in about (\d+) minutes/g).map(number)).toEqual([
+    minutes('everyMs') + minutes('lagMs'),
+  ])
+})
+
+it("rounds the benchmark's rate of a handler in the README", () => {
+  const [baseline, handler] = row('docs/benchmarks.md', 'End to end', 'Local database')
+  expect(stated(/processes about ([\d,]+) events a second/g).map(number)).toEqual([
+    Math.round((baseline * handler) / 100) * 100,
+  ])
+})
