@@ -231,7 +231,7 @@ async function reconcile(site: Site, count: number): Promise<Figures> {
   await site.multiply(count)
   await site.pool
     .query(`update ${site.schema}.looked_at set answered_at = now() - interval '25 hours';
-    analyze`)
+    update ${site.schema}.installation set created_at = now() - interval '4 days'; analyze`)
   const reconciler = await partsOf(shop.hookledger).reconciler({ decides: true })
   const readsOf = async (how: 'deep' | 'scheduled'): Promise<number> => {
     await shop.api({ period: -1, listed: count })

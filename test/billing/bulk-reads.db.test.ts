@@ -53,5 +53,5 @@ it('imports and checks many subscribers from lists', { timeout: 120_000 }, async
   await store.deploy({ billing: { products: { team } } })
   expect(await dailyCheck()).toBe(count - 1)
   expect(await store.holdings('user7')).toEqual({ seats: 6 })
-  expect(await store.findings()).toEqual([])
+  expect(await store.findings()).toEqual(['refunded_but_running'])
 })

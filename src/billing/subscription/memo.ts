@@ -45,14 +45,17 @@ export interface MemoItem {
   readonly isUsage?: boolean | undefined
 }
 
+/**
+ * Sorts the decisions `d` by their memos. Decision ids are drawn before the order is locked, so request
+ * numbers give the true order. Between two fetches, periods only advance.
+ */
+export const newestMemoFirst: string = `coalesce(d.evidence #>> '{fetch,number}', d.evidence #>> '{memo,afterFetch}')::bigint desc nulls last,
+  d.evidence #>> '{memo,periodEnd}' desc nulls last, d.decision_id desc`
+
 /** SQL for the latest memo of an order. */
 export function memoSql(s: string, order: string): string {
-  // Decision ids are drawn before the order is locked; request numbers give the true order.
-  // Between two fetches, periods only advance.
   return `(select d.evidence -> 'memo' from ${s}ledger_decisions d
-    where d.order_id = ${order} and d.evidence -> 'memo' is not null
-    order by coalesce(d.evidence #>> '{fetch,number}', d.evidence #>> '{memo,afterFetch}')::bigint desc nulls last,
-      d.evidence #>> '{memo,periodEnd}' desc nulls last, d.decision_id desc limit 1)`
+    where d.order_id = ${order} and d.evidence -> 'memo' is not null order by ${newestMemoFirst} limit 1)`
 }
 
 /** SQL for whether the `looked_at` row `l` has no fetch waiting, in flight or unapplied, and its last one left a memo. */

@@ -44,7 +44,8 @@ export function nextMemo(
     givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
     ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },
     ...bills,
-    prices,
+    // A dry run reads past renewals again, which may bill earlier prices.
+    prices: prices && { ...before?.prices, ...prices },
     ...(isPlain && { terms: termsOf(subscription), catalogue: version, createdAt }),
   }
 }

@@ -179,7 +179,11 @@ export class OrderHistory {
     if (now.kind === 'claim') {
       // what belongs to another order now is told where that one is decided
       if (now.orderId !== orderId) return run.differs()
-      const claim = withKept(now, this.#kept.get(evidenceOf(recorded) ?? ''))
+      const { shortcut, mirror } = now.candidate.handler
+      const wasUnfetched = evidenceOf(recorded) === null && shortcut?.applies(now.body) === true
+      // A mirror's shortcut depends on the state at that time, and changes no order.
+      if (wasUnfetched && mirror !== undefined) return run.act(recorded)
+      const claim = wasUnfetched ? now : withKept(now, this.#kept.get(evidenceOf(recorded) ?? ''))
       if (claim !== null) return run.decide({ recorded, at, claim, source: historic.source })
       this.#untold(historic)
       return run.act(recorded)

@@ -73,7 +73,7 @@ export class HistoryResolver {
       made += 1n
       const id = made
       const ledgers = new Map([[order.id, order]])
-      const [{ outcomes, failures, after }] = await foldClaims(
+      const [{ outcomes, failures, asks, after }] = await foldClaims(
         this.#ctx,
         this.#tx,
         [{ claims: [claim], ledgers, names: names(), decisionId: () => id }],
@@ -81,6 +81,8 @@ export class HistoryResolver {
       )
       Object.assign(order, after.get(order.id))
       const [outcome] = outcomes
+      if (asks.length > 0)
+        return { ok: false, message: 'it was decided without a fetch, and would now need one' }
       if (outcome === undefined) return { ok: false, message: messageOf(failures[0]?.error) }
       if (isFinal(outcome.kind)) answers.decided(claim)
       return { ok: true, outcome }

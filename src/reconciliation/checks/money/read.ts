@@ -1,4 +1,5 @@
 /** Reads subscriptions and purchases with their money, by key, in three statements per batch. */
+import { newestMemoFirst } from '../../../billing/subscription/memo.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 import { reversedSuffix } from '../../../workflow/order.ts'
 import type { Account, Line, Lot, Return, Sale, Subscription } from './records.ts'
@@ -8,8 +9,6 @@ type Query = Pick<Executor, 'query'>
 const iso = (time: string): string =>
   `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
 const ms = (time: string): string => `extract(epoch from ${time})::float8 * 1000`
-/** Decision ids are drawn before the order is locked, so only request numbers give the true order. */
-const newestFirst = `(d.evidence #>> '{fetch,number}')::bigint desc nulls last, d.decision_id desc`
 
 /** Billing's clock, which tests can move. */
 export async function readClock(s: string, tx: Query): Promise<number> {
@@ -45,7 +44,7 @@ export async function readAccounts(
   >({
     text: `select o.order_id as "orderId", o.subject, o.state, ${ms('o.opened_at')} as "openedMs",
         (select d.evidence -> 'memo' from ${s}ledger_decisions d
-          where o.workflow like '%-subscription' and d.order_id = o.order_id and d.evidence ? 'memo' order by ${newestFirst} limit 1) as memo,
+          where o.workflow like '%-subscription' and d.order_id = o.order_id and d.evidence ? 'memo' order by ${newestMemoFirst} limit 1) as memo,
         (select coalesce(json_agg(json_build_object('entitlement', e.entitlement, 'quantity', e.quantity, 'untilMs', round(${ms('e.valid_until')}))), '[]')
           from ${s}entitlements e where e.order_id = o.order_id and e.active) as held,
         exists (select from ${s}fetches g where g.order_id = o.order_id offset 0) or exists (select from ${s}findings f
@@ -170,7 +169,7 @@ export async function hasSteadyItems(
     text: `select (select jsonb_agg(jsonb_build_array(i -> 'product', i -> 'quantity') order by i ->> 'product', i -> 'quantity')
           from jsonb_array_elements(d.evidence #> '{memo,items}') i)::text as items,
         d.evidence #>> '{memo,periodEnd}' as "end", ${ms('d.decided_at')} as ms
-      from ${s}ledger_decisions d where d.order_id = $1 and d.evidence ? 'memo' order by ${newestFirst}`,
+      from ${s}ledger_decisions d where d.order_id = $1 and d.evidence ? 'memo' order by ${newestMemoFirst}`,
     values: [orderId],
   })
   const earlier = rows.findIndex(({ end }) => end !== memo.periodEnd)
