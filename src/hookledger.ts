@@ -14,6 +14,7 @@ import type { EntitlementListener } from './config/entitlement-changes-option.ts
 import { eraseSubject, type EraseRequest } from './app/erase.ts'
 import { createConfirm, type ConfirmRequest } from './app/confirm/create-confirm.ts'
 import type { HookledgerOptions } from './config/options.ts'
+import { version } from './config/version.ts'
 import { HookledgerError } from './core/errors.ts'
 import type { Limits } from './core/limits.ts'
 import { nearest } from './core/nearest.ts'
@@ -25,6 +26,7 @@ import type { GrantEnding } from './ledger/grant.ts'
 import { openOrder } from './ledger/open-order.ts'
 import { logSignals } from './observe/log.ts'
 import { appExecutor, type AppTransaction } from './adapters/app-transaction.ts'
+import { processWide } from './runtime/process-wide.ts'
 import type { StripeEvents } from './providers/stripe/stripe-event-types.ts'
 import type { GrantEnd, GrantRequest } from './workflow/grant.ts'
 import type {
@@ -154,7 +156,11 @@ export interface Hookledger<B = Billing> {
   stop(options?: { readonly timeoutMs?: number }): Promise<void>
 }
 
-const partsByHookledger = new WeakMap<object, HookledgerParts>()
+// tsx loads the package twice if an ES module imports a configuration from a CommonJS project.
+const partsByHookledger = processWide(
+  `parts.${version}`,
+  () => new WeakMap<object, HookledgerParts>(),
+)
 
 /** The wired parts behind a Hookledger, for its own server, command line and testing kit. */
 export function partsOf(hookledger: Hookledger): HookledgerParts {
@@ -162,7 +168,7 @@ export function partsOf(hookledger: Hookledger): HookledgerParts {
   if (parts === undefined) {
     throw new HookledgerError(
       'HKL_CONFIG_INVALID',
-      'this is not an object made by createHookledger: export it from hookledger.config.ts',
+      'this is not an object made by createHookledger: export it from hookledger.config.ts. If you do, check that only one version of hookledger is installed, and set "type": "module" in package.json',
     )
   }
   return parts

@@ -116,7 +116,7 @@ export class DevSession {
     if (this.#shutdown.signal.aborted) return
     const project = await this.#openProject(options)
     const databaseUrl = this.#world.environment.databaseUrl ?? ''
-    const hasStore = provider.openStore(project)
+    const hasStore = await provider.openStore(project)
     if (!hasStore && project.parts.config.billing)
       this.#out.warn(
         'checkouts are not simulated: that needs a stripe() source with apiBase: process.env.STRIPE_API_BASE, and that variable unset or equal to the provider address below',

@@ -17,6 +17,7 @@ import {
   deliverEvents,
   type WebhookSender,
 } from '../../dev/testing/stripe/double/webhook-sender.ts'
+import { SharedClock } from '../../dev/testing/stripe/shared-clock.ts'
 import { sourceAt } from '../../dev/testing/stripe/simulate-stripe.ts'
 import type { Project } from '../project.ts'
 import { storefront, type Store } from './storefront.ts'
@@ -30,7 +31,7 @@ export interface Provider {
   /** Its API: `STRIPE_API_BASE`. */
   readonly url: string
   /** Creates the catalogue's prices and sells them at `url`. False if no product is sold through this provider. */
-  openStore(project: Project): boolean
+  openStore(project: Project): Promise<boolean>
 }
 
 /** Opens the provider of a data directory and serves its API; it delivers nothing yet. */
@@ -38,7 +39,8 @@ export async function openProvider(environment: Environment, closing: Closing): 
   const dataDir = join(environment.dataDir, 'provider')
   mkdirSync(dataDir, { recursive: true })
   const signingSecret = environment.value('STRIPE_WEBHOOK_SECRET') ?? developmentSecret
-  const double = createStripeDouble({ signingSecret, dataDir })
+  const clock = new SharedClock()
+  const double = createStripeDouble({ signingSecret, dataDir, clock: clock.now })
   closing.add('simulated provider', () => double.close())
   let store: Store | undefined
   const withStore: StripeDouble = {
@@ -56,12 +58,14 @@ export async function openProvider(environment: Environment, closing: Closing): 
   return {
     double,
     url: served.url,
-    openStore({ parts, loaded: { hookledger, simulatedPrices } }) {
+    async openStore({ parts, loaded: { hookledger, simulatedPrices } }) {
       const source = sourceAt(hookledger, served.url)
       const { billing } = parts.options
       if (source === undefined || billing === undefined) return false
+      await clock.read(parts.database())
       store = {
         hookledger,
+        clock,
         source,
         prices: stockCatalogue(double, billing.products, source, simulatedPrices),
       }

@@ -3,8 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { html } from 'hono/html'
 import type Stripe from 'stripe'
 import { partsOf, type Hookledger } from '../../hookledger.ts'
-import { checkoutList, priceText } from '../../dev/testing/stripe/double/hosted-pages.ts'
-import type { PageResult } from '../../dev/testing/stripe/double/page-frame.ts'
+import { checkoutList } from '../../dev/testing/stripe/double/hosted-pages.ts'
+import { dateText, priceText } from '../../dev/testing/stripe/double/page-text.ts'
+import type { SharedClock } from '../../dev/testing/stripe/shared-clock.ts'
+import type { Markup, PageResult } from '../../dev/testing/stripe/double/page-frame.ts'
 import type { StripeDouble } from '../../dev/testing/stripe/double/stripe-double.ts'
 import { isWorkedOff } from '../../dev/demo/summary.ts'
 
@@ -12,14 +14,15 @@ import { isWorkedOff } from '../../dev/demo/summary.ts'
 export interface Store {
   readonly hookledger: Hookledger
   readonly source: string
+  readonly clock: SharedClock
   /** By product name. */
   readonly prices: ReadonlyMap<string, Stripe.Price>
 }
 
-/** Renders the page, or starts the checkout that its form requests. */
+/** Renders the page, or starts the checkout or moves the clock as its form requests. */
 export async function storefront(
   double: StripeDouble,
-  { hookledger, source, prices }: Store,
+  { hookledger, source, prices, clock }: Store,
   url: URL,
   form: URLSearchParams | null,
 ): Promise<PageResult> {
@@ -27,6 +30,7 @@ export async function storefront(
   const subject = (form ?? url.searchParams).get('subject') || 'user:1'
   if (form !== null) {
     const here = `${url.origin}/?subject=${encodeURIComponent(subject)}`
+    if (form.has('days')) await advance(double, hookledger, clock, Number(form.get('days')))
     const product = form.get('product')
     if (product === null) return new URL(here)
     const quantity = Number(form.get('quantity') || 1)
@@ -71,6 +75,7 @@ export async function storefront(
       To change a price or whether it recurs, export <code>simulatedPrices</code> from your
       configuration.
     </p>
+    ${clockForm(clock, subject)}
     <h2>What ${subject} has</h2>
     ${!isCurrent && html`<p role="alert">Some events are not processed yet. Reload, or run <code>hookledger status</code>.</p>`}
     <p>Access: ${access.join(', ') || 'none'}</p>
@@ -84,9 +89,34 @@ export async function storefront(
   return { title: 'Your catalogue', body }
 }
 
+function clockForm(clock: SharedClock, subject: string): Markup {
+  return html`<h2>Today is ${dateText(clock.now() / 1000)}</h2>
+    <form method="post">
+      <input type="hidden" name="subject" value="${subject}" />
+      <label>Days <input name="days" type="number" min="1" max="3660" value="31" required /></label>
+      <button>Advance the clock</button>
+    </form>
+    <p>Trials end, subscriptions renew and credits expire. This database's clock cannot go back.</p>`
+}
+
+function advance(
+  double: StripeDouble,
+  hookledger: Hookledger,
+  clock: SharedClock,
+  days: number,
+): Promise<void> {
+  const settle = async (): Promise<void> => {
+    if (await caughtUp(double, hookledger, 600)) return
+    throw new Error(
+      `The clock stopped on ${dateText(clock.now() / 1000)}, because some events are not processed. Check that their receiver is running, and run "hookledger status".`,
+    )
+  }
+  return clock.advance({ stripe: double, db: partsOf(hookledger).database(), settle }, days)
+}
+
 /** Waits a few seconds for the events of the last click, so that the page shows their result. */
-async function caughtUp(double: StripeDouble, hookledger: Hookledger): Promise<boolean> {
-  for (let attempt = 0; attempt < 50; attempt++) {
+async function caughtUp(double: StripeDouble, hookledger: Hookledger, attempts = 50): Promise<boolean> {
+  for (let attempt = 0; attempt < attempts; attempt++) {
     if (double.unacknowledged().length === 0 && (await isWorkedOff(partsOf(hookledger).database())))
       return true
     await sleep(100)

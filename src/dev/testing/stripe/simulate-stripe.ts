@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type Stripe from 'stripe'
 import { HookledgerError } from '../../../core/errors.ts'
 import { partsOf, type Hookledger } from '../../../hookledger.ts'
+import type { Database } from '../../../postgres/executor.ts'
 import type { StripeSource } from '../../../providers/stripe/stripe.ts'
 import { signStripe } from '../sign.ts'
 import { stockCatalogue, type SimulatedPrices } from './catalogue-prices.ts'
@@ -15,6 +16,7 @@ import {
 import { pagePath } from './double/hosted-pages.ts'
 import { serveStripeDouble } from './double/serve.ts'
 import { createStripeDouble, type StripeDouble } from './double/stripe-double.ts'
+import { SharedClock } from './shared-clock.ts'
 
 type Actions = Record<CheckoutAction, (checkoutId: string, input?: ActionInput) => Promise<void>>
 
@@ -28,9 +30,25 @@ export interface SimulatedStripe extends Actions {
   readonly double: StripeDouble
   /** Creates the prices of the catalogue, and delivers events to this Hookledger from now on. */
   connect(hookledger: Hookledger, prices?: SimulatedPrices): void
+  /** Starts a new period now, while the old one's credits and access remain. To let a period end, use `advance`. */
+  renew: Actions['renew']
+  /** Like `renew`, but the payment fails. To test the grace period, use `declineCard` and `advance`. */
+  failRenewal: Actions['failRenewal']
+  /**
+   * Moves the simulated Stripe and billing's clock forward. In time order, trials end, subscriptions renew or
+   * fail, and credits, holds and grace periods expire. The schema keeps its clock. A live schema refuses.
+   */
+  advance(by: { readonly days: number }): Promise<void>
+  /** The simulated time. */
+  now(): Date
   /** Delivers and processes all new events. Rejects with the error of an event that failed. */
   settle(): Promise<void>
   close(): Promise<void>
+}
+
+interface Target {
+  readonly hookledger: Hookledger
+  readonly source: string
 }
 
 const signingSecret = 'whsec_simulated_0123456789abcdef'
@@ -47,20 +65,17 @@ const settleMs = 60_000
  * await simulated.pay((await hookledger.billing.checkout({ subject, product, successUrl })).id)
  */
 export async function simulateStripe(): Promise<SimulatedStripe> {
-  const double = createStripeDouble({ signingSecret })
+  const clock = new SharedClock()
+  const double = createStripeDouble({ signingSecret, clock: clock.now })
   const events: Stripe.Event[] = []
   double.onEvent((event) => events.push(event))
-  let target: { hookledger: Hookledger; source: string } | undefined
+  let target: Target | undefined
   let queue = Promise.resolve()
+  const database = (): Database => partsOf(connected(target).hookledger).database()
+  // An earlier simulation may have moved this schema's clock. Delivery reports a schema that is not migrated.
+  const readClock = async (): Promise<unknown> => target && clock.read(database()).catch(() => {})
   const enqueue = (): Promise<void> =>
-    (queue = queue.then(() => {
-      if (!target)
-        throw new HookledgerError(
-          'HKL_CONFIG_INVALID',
-          'the simulated Stripe has no receiver: call connect(hookledger) first',
-        )
-      return deliver(target.hookledger, target.source, events.splice(0))
-    }))
+    (queue = queue.then(() => deliver(connected(target), events.splice(0))))
   const settle = (): Promise<void> =>
     enqueue().catch((error: unknown) => {
       queue = Promise.resolve()
@@ -69,15 +84,17 @@ export async function simulateStripe(): Promise<SimulatedStripe> {
   const served = await serveStripeDouble({
     ...double,
     async handleRequest(request, response) {
+      const isClick = request.method === 'POST' && pagePath.test(request.url ?? '')
+      if (isClick) await readClock()
       await double.handleRequest(request, response)
       // A failure after a click on a page stays in the queue, so the next settle() reports it.
-      if (request.method === 'POST' && pagePath.test(request.url ?? ''))
-        await enqueue().catch(() => {})
+      if (isClick) await enqueue().catch(() => {})
     },
   })
   const actions = Object.keys(actionLabels).map((name) => [
     name,
     async (id: string, input?: ActionInput) => {
+      await readClock()
       runAction(double, id, name, input)
       await settle()
     },
@@ -92,6 +109,8 @@ export async function simulateStripe(): Promise<SimulatedStripe> {
     },
     double,
     settle,
+    advance: async (by) => clock.advance({ stripe: double, db: database(), settle }, by?.days),
+    now: () => new Date(clock.now()),
     connect(hookledger, prices) {
       const source = sourceAt(hookledger, served.url)
       if (source === undefined)
@@ -118,9 +137,16 @@ export function sourceAt(hookledger: Hookledger, apiBase: string): string | unde
   )?.name
 }
 
+function connected(target: Target | undefined): Target {
+  if (target) return target
+  throw new HookledgerError(
+    'HKL_CONFIG_INVALID',
+    'the simulated Stripe has no receiver: call connect(hookledger) first',
+  )
+}
+
 async function deliver(
-  hookledger: Hookledger,
-  source: string,
+  { hookledger, source }: Target,
   events: readonly Stripe.Event[],
 ): Promise<void> {
   for (const event of events) {

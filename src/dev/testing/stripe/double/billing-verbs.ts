@@ -43,7 +43,7 @@ export interface CreateSubscriptionInput extends NewItem {
 
 /** How the billing of a period goes. */
 export interface RenewInput {
-  /** `paid` when absent; `failed` leaves the invoice open and the subscription past due. */
+  /** Default: as the card decides. `failed` leaves the invoice open and the subscription past due. */
   outcome?: 'paid' | 'failed'
   invoiceMetadata?: Metadata
   /** Starts the new period now, instead of at the end of the current one. */
@@ -125,9 +125,15 @@ export function renewSubscription(
     throw refused(`A subscription that is ${status} is not renewed.`)
   if (subscription.cancel_at_period_end) return end(tx, subscription, 'cancellation_requested')
   const start = input.early ? tx.now : periodOf(subscription).end
+  const anchor = input.early || status === 'trialing' ? start : subscription.billing_cycle_anchor
+  const { price } = subscription.items.data[0]!
   const moved = tx.change(subscription, {
-    ...inPeriod(subscription, { start, end: after(start, subscription.items.data[0]!.price) }),
-    ...(status === 'trialing' && { status: 'active' as const, trial_end: start }),
+    ...inPeriod(subscription, { start, end: after(start, price, anchor) }),
+    ...(status === 'trialing' && {
+      status: 'active' as const,
+      trial_end: start,
+      billing_cycle_anchor: start,
+    }),
   })
   if (input.outcome === 'failed') tx.emit('customer.subscription.updated', moved)
   // Usage is billed for the period that has ended.

@@ -1,7 +1,9 @@
 /** What can happen to a checkout. The local checkout page and `simulateStripe` share these actions. */
 import type Stripe from 'stripe'
 import { invalidRequest, missing, refused } from './api-error.ts'
+import { declines } from './cards.ts'
 import { defined } from './parameter-readers.ts'
+import { openInvoices } from './timeline.ts'
 import type { StripeVerbs } from './verbs.ts'
 
 /** A checkout, its subscription, and its latest successful payment with what became of it. */
@@ -32,6 +34,8 @@ export const actionLabels = {
   loseDispute: 'Lose the dispute',
   renew: 'Renew',
   failRenewal: 'Fail the renewal',
+  declineCard: 'Decline future payments',
+  fixCard: 'Fix the card',
   cancel: 'Cancel the subscription',
 } as const
 
@@ -121,15 +125,24 @@ function paymentActions(stripe: StripeVerbs, { charge, refund, dispute }: Checko
 
 function subscriptionActions(
   stripe: StripeVerbs,
-  { id, status, latest_invoice }: Stripe.Subscription,
+  { id, status, latest_invoice, customer }: Stripe.Subscription,
 ): Actions {
+  const fixCard = (): void => {
+    stripe.setCard(customer as string, 'works')
+    if (status !== 'past_due') return
+    for (const invoice of openInvoices(stripe, id)) stripe.payInvoice(invoice.id)
+  }
+  const card: Actions = declines(stripe, customer as string)
+    ? { fixCard }
+    : { declineCard: () => stripe.setCard(customer as string, 'declines') }
   const cancel = (): unknown => stripe.cancelSubscription(id)
   if (status === 'past_due')
-    return { renew: () => stripe.payInvoice(latest_invoice as string), cancel }
-  if (status !== 'active' && status !== 'trialing') return {}
+    return { renew: () => stripe.payInvoice(latest_invoice as string), ...card, fixCard, cancel }
+  if (status !== 'active' && status !== 'trialing') return card.fixCard ? card : {}
   return {
-    renew: () => stripe.renewSubscription(id, { early: true }),
+    renew: () => stripe.renewSubscription(id, { early: true, outcome: 'paid' }),
     failRenewal: () => stripe.renewSubscription(id, { early: true, outcome: 'failed' }),
+    ...card,
     cancel,
   }
 }

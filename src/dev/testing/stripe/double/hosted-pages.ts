@@ -1,7 +1,6 @@
-/** Local replacements for Stripe's checkout page and customer portal. */
+/** Local replacements for Stripe's checkout page, invoice page and customer portal. */
 import { html } from 'hono/html'
 import type Stripe from 'stripe'
-import { formatMoney, money } from '../../../../core/money.ts'
 import { missing } from './api-error.ts'
 import {
   actionLabels,
@@ -12,27 +11,41 @@ import {
   type CheckoutState,
 } from './checkout-actions.ts'
 import type { Markup, PageResult } from './page-frame.ts'
-import { sessionLines } from './session-lines.ts'
+import { amountText, priceText } from './page-text.ts'
+import { invoicePage, portalPage, runPortalAction } from './portal-page.ts'
+import { planId, sessionLines } from './session-lines.ts'
 import type { StripeVerbs } from './verbs.ts'
 
 /** Matches the request targets that are pages rather than API calls. */
-export const pagePath: RegExp = /^\/(?:c\/pay\/|p\/session\/|\?|$)/
+export const pagePath: RegExp = /^\/(?:c\/pay\/|p\/session\/|i\/|\?|$)/
 
-/** Renders the list of checkouts, a checkout or a portal session, or runs a checkout's action. */
+/** Renders the list of checkouts, a checkout, an invoice or a portal session, or runs a page's action. */
 export function hostedPage(
   stripe: StripeVerbs,
   url: URL,
   form: URLSearchParams | null,
 ): PageResult {
-  const [, kind, , id = ''] = url.pathname.split('/')
+  const [, kind, ...rest] = url.pathname.split('/')
+  const id = rest.at(-1) ?? ''
   if (kind === '') return { title: 'Checkouts', body: checkoutList(stripe, () => true) }
+  if (kind === 'i') {
+    const invoice = stripe.find('invoice', id)
+    if (!invoice) throw missing('invoice', id, 'id')
+    if (form === null) return { title: `Invoice ${invoice.number}`, body: invoicePage(invoice) }
+    stripe.payInvoice(id)
+    return url
+  }
   if (kind === 'p') {
     const portal = stripe.find('billing_portal.session', id)
     if (!portal) throw missing('portal session', id, 'id')
+    if (form !== null) {
+      runPortalAction(stripe, portal.customer, form)
+      return url
+    }
     const list = checkoutList(stripe, ({ customer }) => customer === portal.customer)
     return {
       title: 'Customer portal',
-      body: html`${list}${backLink(webUrl(portal.return_url, id))}`,
+      body: html`${portalPage(stripe, portal.customer)}<h2>Checkouts</h2>${list}${backLink(webUrl(portal.return_url, id))}`,
     }
   }
   const state = checkoutState(stripe, id)
@@ -72,13 +85,10 @@ export function checkoutList(
     </table>`
 }
 
-/** A price such as `20.00 USD a month`. */
-export function priceText({ unit_amount, currency, recurring }: Stripe.Price): string {
-  return `${amountText(unit_amount, currency)} ${recurring ? `a ${recurring.interval}` : 'once'}`
-}
-
 function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boolean): Markup {
-  const { id, amount_total, currency, cancel_url, success_url, customer_email } = state.session
+  const { id, amount_total, currency, cancel_url, success_url, customer, customer_email } = state.session
+  const email = customer_email ?? stripe.find('customer', customer as string)?.email
+  const trialDays = stripe.find('session_plan', planId(id))?.subscription?.trialDays
   const actions = possibleActions(stripe, state)
   const lines = sessionLines(stripe, id)?.map(
     (line) =>
@@ -97,6 +107,7 @@ function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boole
         <td>${amountText(amount_total, currency!)}</td>
       </tr>
     </table>
+    ${trialDays && html`<p>Free trial of ${trialDays} days. The first payment is due when it ends.</p>`}
     <p role="status">${statusText(state)}</p>
     ${declined && actions.pay && html`<p role="alert">Your card was declined. You can try again.</p>`}
     <form method="post" action="/c/pay/${id}">
@@ -108,7 +119,7 @@ function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boole
             <input
               name="email"
               type="email"
-              value="${customer_email}"
+              value="${email}"
               placeholder="buyer@example.com"
           /></label>
         </p>`
@@ -141,10 +152,6 @@ function statusText({ session, subscription, charge, dispute }: CheckoutState): 
 
 function lineText({ quantity, description }: Stripe.LineItem): string {
   return `${quantity} × ${description ?? 'item'}`
-}
-
-function amountText(amount: number | null, currency: string): string {
-  return formatMoney(money(amount ?? 0, currency))
 }
 
 function webUrl(template: string | null, id: string): URL | undefined {

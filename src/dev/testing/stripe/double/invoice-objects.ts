@@ -51,7 +51,7 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     ...billedCustomer(customer),
     due_date: days === null ? null : input.period.start + days * 86_400,
     effective_at: tx.now,
-    hosted_invoice_url: null,
+    hosted_invoice_url: tx.origin === undefined ? null : `${tx.origin}/i/${id}`,
     invoice_pdf: null,
     lines: list(`/v1/invoices/${id}/lines`, lines),
     livemode: tx.livemode,

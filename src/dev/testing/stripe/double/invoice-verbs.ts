@@ -6,6 +6,7 @@ import type Stripe from 'stripe'
 import { refused } from './api-error.ts'
 import { firstPage } from './billing-objects.ts'
 import { periodOf } from './billing-period.ts'
+import { declines } from './cards.ts'
 import {
   buildInvoice,
   buildInvoicePayment,
@@ -22,7 +23,7 @@ type Outcome = 'paid' | 'failed' | 'processing'
 /** What an invoice is made for, and how its first payment goes. */
 export interface BillInput {
   reason: BillingReason
-  /** `paid` when absent; `failed` leaves it open, and so does a bank debit that is `processing`. */
+  /** Default: as the card decides. `failed` leaves it open, and so does a bank debit that is `processing`. */
   outcome?: Outcome
   invoiceMetadata?: Metadata
   /** What it bills; every item for the whole period when absent. */
@@ -117,9 +118,10 @@ export function bill(
   const paused = subscription.pause_collection?.behavior
   if (paused === 'void') voidInvoice(tx, invoice.id)
   if (paused === 'mark_uncollectible') markUncollectible(tx, invoice.id)
+  const byCard = declines(tx, subscription.customer as string) ? 'failed' : 'paid'
   if (paused || (invoice.due_date !== null && invoice.amount_due > 0))
     tx.emit('customer.subscription.updated', billed)
-  else settleInvoice(tx, invoice, input.outcome ?? 'paid')
+  else settleInvoice(tx, invoice, input.outcome ?? byCard)
   return tx.get('subscription', subscription.id)
 }
 

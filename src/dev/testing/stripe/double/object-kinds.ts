@@ -22,6 +22,8 @@ export interface ObjectKinds {
   'billing_portal.session': Stripe.BillingPortal.Session
   coupon: { id: string; object: 'coupon'; amount_off: number | null; percent_off: number | null }
   session_plan: SessionPlan
+  /** The id is `card_<customer>`. */
+  saved_card: { id: string; object: 'saved_card'; declines: boolean }
   /** All lines of an invoice that has more than it embeds. The id is `lines_<invoice>`. */
   invoice_lines: { id: string; object: 'invoice_lines'; data: Stripe.InvoiceLineItem[] }
   /** Prorations that the next invoice will include. The id is `pending_<subscription>`. */

@@ -70,6 +70,7 @@ function layout(title: string, body: Markup): Markup {
             text-align: right;
           }
           input,
+          select,
           button {
             font: inherit;
             padding: 0.3rem 0.8rem;

@@ -47,7 +47,7 @@ export function defaultPortal(livemode: boolean): Stripe.BillingPortal.Configura
     default_return_url: null,
     features: {
       customer_update: { allowed_updates: [], enabled: false },
-      invoice_history: { enabled: false },
+      invoice_history: { enabled: true },
       payment_method_update: { enabled: false, payment_method_configuration: null },
       subscription_cancel: {
         cancellation_reason: { enabled: false, feedback_options: null, options: [] },
@@ -61,11 +61,11 @@ export function defaultPortal(livemode: boolean): Stripe.BillingPortal.Configura
       },
       subscription_update: {
         billing_cycle_anchor: null,
-        default_allowed_updates: [],
-        enabled: false,
-        proration_behavior: 'none',
+        default_allowed_updates: ['price', 'quantity'],
+        enabled: true,
+        proration_behavior: 'always_invoice',
         schedule_at_period_end: { conditions: [] },
-        trial_update_behavior: 'end_trial',
+        trial_update_behavior: 'continue_trial',
       },
     },
     is_default: true,

@@ -7,6 +7,7 @@ import { invalidRequest, refused } from './api-error.ts'
 import { buildSubscriptionItem, itemPrice } from './billing-objects.ts'
 import { after, inPeriod, periodOf } from './billing-period.ts'
 import { hasEnded, newItem } from './billing-verbs.ts'
+import { wholePeriod } from './invoice-objects.ts'
 import { bill } from './invoice-verbs.ts'
 import { mergeMetadata } from './metadata.ts'
 import type { LineInput, Metadata } from './object-kinds.ts'
@@ -43,7 +44,8 @@ export interface ChangeInput {
 
 /**
  * Changes price, seats or items: `customer.subscription.updated`, and where the difference is billed, the
- * invoice's and the payment's events and a second `customer.subscription.updated`.
+ * invoice's and the payment's events and a second `customer.subscription.updated`. Outside a trial, another
+ * interval starts a new period and bills it at once, whatever `proration` is.
  */
 export function changeSubscription(
   tx: Transaction,
@@ -71,6 +73,8 @@ export function changeSubscription(
       metadata: mergeMetadata(before.metadata, input.metadata),
     }),
   })
+  if (before.status !== 'trialing' && intervalOf(before) !== intervalOf(changed))
+    return restart(tx, before, changed, input)
   tx.emit('customer.subscription.updated', changed)
   if ((input.proration ?? 'none') === 'none' || before.status === 'trialing') return changed
   const lines = prorationLines(before, changed, momentOf(tx, before, input.elapsed))
@@ -81,6 +85,38 @@ export function changeSubscription(
   }
   const { outcome } = input
   return bill(tx, changed, { reason: 'subscription_update', lines, ...(outcome && { outcome }) })
+}
+
+function intervalOf({ items }: Stripe.Subscription): string {
+  const { recurring } = items.data[0]!.price
+  return `${recurring?.interval_count} ${recurring?.interval}`
+}
+
+/** Starts a new period. The unused time of the old one is credited unless `proration` is `none`. */
+function restart(
+  tx: Transaction,
+  before: Stripe.Subscription,
+  changed: Stripe.Subscription,
+  { proration = 'none', elapsed, outcome }: ChangeInput,
+): Stripe.Subscription {
+  const start = momentOf(tx, before, elapsed)
+  const end = after(start, changed.items.data[0]!.price)
+  const moved = tx.change(changed, {
+    ...inPeriod(changed, { start, end }),
+    billing_cycle_anchor: start,
+    ...(changed.cancel_at_period_end && { cancel_at: end }),
+  })
+  tx.emit('customer.subscription.updated', moved)
+  const lines = [
+    ...(proration === 'none' ? [] : unusedTime(before, start)),
+    ...moved.items.data.map(wholePeriod),
+  ]
+  return bill(tx, moved, { reason: 'subscription_update', lines, ...(outcome && { outcome }) })
+}
+
+function unusedTime(subscription: Stripe.Subscription, from: number): LineInput[] {
+  const emptied = { ...subscription, items: { ...subscription.items, data: [] } }
+  return prorationLines(subscription, emptied, from)
 }
 
 /** It will end with its period, or (`false`) go on after all: `customer.subscription.updated`. */
@@ -120,9 +156,8 @@ export function pauseSubscription(tx: Transaction, id: string): Stripe.Subscript
   if (subscription.status !== 'active' && subscription.status !== 'trialing')
     throw refused(`A subscription that is ${subscription.status} is not paused.`)
   const paused = tx.change(subscription, { status: 'paused' })
-  const emptied = { ...paused, items: { ...paused.items, data: [] } }
   if (subscription.status === 'active')
-    addPending(tx, id, prorationLines(subscription, emptied, momentOf(tx, subscription)))
+    addPending(tx, id, unusedTime(subscription, momentOf(tx, subscription)))
   tx.emit('customer.subscription.updated', paused)
   tx.emit('customer.subscription.paused', paused)
   return paused

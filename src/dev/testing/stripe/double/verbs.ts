@@ -4,6 +4,7 @@
  */
 import type Stripe from 'stripe'
 import * as billing from './billing-verbs.ts'
+import { setCard } from './cards.ts'
 import * as catalog from './catalog-verbs.ts'
 import * as checkout from './checkout-verbs.ts'
 import * as creditNotes from './credit-note-verbs.ts'
@@ -31,6 +32,7 @@ export interface StripeVerbs {
   all<K extends ObjectKind>(kind: K): ObjectKinds[K][]
   createCustomer: Bound<typeof catalog.createCustomer>
   updateCustomer: Bound<typeof catalog.updateCustomer>
+  setCard: Bound<typeof setCard>
   createProduct: Bound<typeof catalog.createProduct>
   createPrice: Bound<typeof catalog.createPrice>
   updatePrice: Bound<typeof catalog.updatePrice>
@@ -86,6 +88,7 @@ type Verb = (tx: Transaction, ...rest: never[]) => unknown
 const verbs: { [Name in Exclude<keyof StripeVerbs, 'account' | 'find' | 'all'>]: Verb } = {
   createCustomer: catalog.createCustomer,
   updateCustomer: catalog.updateCustomer,
+  setCard,
   createProduct: catalog.createProduct,
   createPrice: catalog.createPrice,
   updatePrice: catalog.updatePrice,

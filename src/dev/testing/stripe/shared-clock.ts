@@ -1,0 +1,80 @@
+/** One clock for the simulated Stripe and for billing. The database keeps it, so it survives a restart. */
+import { clockOffsetSql } from '../../../billing/clock.ts'
+import { HookledgerError } from '../../../core/errors.ts'
+import type { Database } from '../../../postgres/executor.ts'
+import { timeline } from './double/timeline.ts'
+import type { StripeVerbs } from './double/verbs.ts'
+
+/** The two sides that a clock moves. */
+export interface Simulation {
+  readonly stripe: StripeVerbs
+  readonly db: Database
+  /** Resolves once Hookledger has processed every event so far. */
+  settle(): Promise<void>
+}
+
+const dayMs = 86_400_000
+const mostDays = 3660
+
+/** Real time plus an offset that only grows. */
+export class SharedClock {
+  #aheadMs = 0
+  #moving: Promise<unknown> = Promise.resolve()
+
+  /** Milliseconds since 1970. */
+  readonly now = (): number => Date.now() + this.#aheadMs
+
+  /** Adopts the database's offset, which an earlier run may have moved. */
+  async read(db: Database): Promise<void> {
+    const [row] = await db.query<{ ms: number }>({
+      text: `select ${clockOffsetSql(db.schema)} as ms`,
+    })
+    this.#aheadMs = Math.max(this.#aheadMs, Math.round(row!.ms))
+  }
+
+  /** Moves forward, and stops wherever something happens. Concurrent calls add up. */
+  advance(simulation: Simulation, days: number): Promise<void> {
+    const moved = this.#moving.then(() => this.#advance(simulation, days))
+    this.#moving = moved.catch(() => {})
+    return moved
+  }
+
+  async #advance({ stripe, db, settle }: Simulation, days: number): Promise<void> {
+    if (typeof days !== 'number' || !(days >= 0 && days <= mostDays))
+      throw new HookledgerError(
+        'HKL_CONFIG_INVALID',
+        `advance needs a number of days from 0 to ${mostDays}, such as { days: 30 }: the clock cannot go back`,
+      )
+    await this.#moveBy(db, 0)
+    const targetMs = this.#aheadMs + Math.round(days * dayMs)
+    await settle()
+    for (;;) {
+      const dueMs = (timeline(stripe)[0]?.at ?? Infinity) * 1000 - this.now()
+      const leftMs = Math.max(0, targetMs - this.#aheadMs)
+      const stepMs = Math.max(0, Math.min(dueMs, await untilAccessEnds(db)))
+      await this.#moveBy(db, Math.min(stepMs, leftMs))
+      for (const due of timeline(stripe)) if (due.at * 1000 <= this.now()) due.run()
+      await settle()
+      if (stepMs > leftMs) return
+    }
+  }
+
+  async #moveBy(db: Database, ms: number): Promise<void> {
+    await db
+      .query({ text: `select ${db.schema}advance_billing_clock($1::bigint)`, values: [ms] })
+      .catch((error: { code?: unknown; message: string }) => {
+        if (error.code !== '55000') throw error
+        throw new HookledgerError('HKL_CONFIG_INVALID', error.message, { cause: error })
+      })
+    await this.read(db)
+  }
+}
+
+/** Milliseconds until access next ends without an event, as after a grace period. Stopping there keeps notifications in order. */
+async function untilAccessEnds(db: Database): Promise<number> {
+  const [row] = await db.query<{ ms: number | null }>({
+    text: `select ceil(extract(epoch from min(valid_until) - ${db.schema}billing_time()) * 1000)::float8 as ms
+      from ${db.schema}entitlements where active and valid_until > ${db.schema}billing_time()`,
+  })
+  return row?.ms ?? Infinity
+}
