@@ -62,7 +62,8 @@ export function readInvoiceLine(
     return { ...common, quantity: isCreditLine(line) ? 0 : quantity, recurring: false, share: 1 }
 
   const period = required(recordIn(line, 'period'), 'period')
-  const periods = shareOf(period, recordIn(price, 'recurring') ?? {}, subscription)
+  const billed = Math.abs(Number(common.amount)) / (Number(common.unitAmount) * quantity)
+  const periods = shareByAnchor(period, recordIn(price, 'recurring') ?? {}, subscription, billed)
   // A line that is no proration bills one period, unless its dates and its amount both say more.
   const isPrebilled =
     (periods ?? 0) > 1.5 && Number(common.amount) > Number(common.unitAmount) * quantity
@@ -107,6 +108,26 @@ function isTrialLine(line: Json, invoice: Json, subscription: Json): boolean {
 function isRecurring(line: Json, price: Json): boolean {
   if (recordIn(price, 'recurring') !== null) return true
   return price['type'] !== 'one_time' && recordIn(line, 'period') !== null
+}
+
+/**
+ * A change of interval replaces the anchor. Without the old one, a month that ends on February 28 may
+ * have started on January 28 to 31, so the share that was billed chooses among those days.
+ */
+function shareByAnchor(
+  period: Json,
+  interval: Json,
+  subscription: Json,
+  billed: number,
+): number | null {
+  const anchor = Number(subscription['billing_cycle_anchor'])
+  const isReplaced = Number(period['start']) <= anchor && anchor < Number(period['end'])
+  if (!isReplaced || !Number.isFinite(billed)) return shareOf(period, interval, subscription)
+  const distance = (share: number | null): number => Math.abs(Number(share) - billed)
+  return [28, 29, 30, 31]
+    .map((day) => ({ ...subscription, billing_cycle_anchor: Date.UTC(2001, 0, day) / 1000 }))
+    .map((anchored) => shareOf(period, interval, anchored))
+    .reduce((best, share) => (distance(share) < distance(best) ? share : best))
 }
 
 /**

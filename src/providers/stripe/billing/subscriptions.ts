@@ -36,6 +36,7 @@ const statuses = new Map<string, SubscriptionStatus>([
 export const subscriptionEvents: SubscriptionEvents<Stripe> = {
   types: [
     ...subscriptionEventTypes,
+    'customer.subscription.trial_will_end',
     'checkout.session.completed',
     'checkout.session.async_payment_failed',
     'invoice.voided',
