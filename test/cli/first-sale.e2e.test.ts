@@ -10,7 +10,7 @@ import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { Spawned } from './spawned-dev.ts'
 
-test('buys, renews and refunds, then forwards webhooks to the app after a restart', async () => {
+test('buys, renews, refunds and advances, then forwards webhooks to the app after a restart', async () => {
   const dataDir = makeTestDir()
   const database = await createTestDatabase()
   onTestFinished(() => database.drop().finally(() => removeDataDir(dataDir)))
@@ -55,6 +55,11 @@ test('buys, renews and refunds, then forwards webhooks to the app after a restar
   await expect.poll(storeText).toContain('Credits: 4000 tokens')
   await manage('Refund')
   await expect.poll(storeText).toContain('Credits: 2000 tokens')
+  await page.getByLabel('Days').fill('40')
+  await click('Advance the clock')
+  const today = await page.getByRole('heading', { name: 'Today is' }).innerText()
+  expect(Date.parse(today.slice(-10))).toBeGreaterThan(Date.now() + 38 * 86_400_000)
+  expect(await storeText()).toMatch(/Access: pro\s+Credits: 2000 tokens/)
 
   await stop()
   const forwarded: unknown[] = []
@@ -63,6 +68,7 @@ test('buys, renews and refunds, then forwards webhooks to the app after a restar
       void json(request).then((event) => response.end(() => forwarded.push(event))),
   )
   expect(await storeText((await startDev('--forward-to', app.url)).store)).toContain('Access: pro')
+  expect(await page.locator('main').innerText()).toContain(today)
   await manage('Cancel the subscription')
   await expect
     .poll(() => forwarded)

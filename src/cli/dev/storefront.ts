@@ -96,7 +96,9 @@ function clockForm(clock: SharedClock, subject: string): Markup {
       <label>Days <input name="days" type="number" min="1" max="3660" value="31" required /></label>
       <button>Advance the clock</button>
     </form>
-    <p>Trials end, subscriptions renew and credits expire. This database's clock cannot go back.</p>`
+    <p>
+      Trials end, subscriptions renew and credits expire. This database's clock cannot go back.
+    </p>`
 }
 
 function advance(
@@ -115,7 +117,11 @@ function advance(
 }
 
 /** Waits a few seconds for the events of the last click, so that the page shows their result. */
-async function caughtUp(double: StripeDouble, hookledger: Hookledger, attempts = 50): Promise<boolean> {
+async function caughtUp(
+  double: StripeDouble,
+  hookledger: Hookledger,
+  attempts = 50,
+): Promise<boolean> {
   for (let attempt = 0; attempt < attempts; attempt++) {
     if (double.unacknowledged().length === 0 && (await isWorkedOff(partsOf(hookledger).database())))
       return true

@@ -48,7 +48,8 @@ async function open(options = {}) {
     billing,
     hooks,
     to,
-    checkout: (more = {}) => billing.checkout({ subject, product: 'pro', successUrl: url, ...more }),
+    checkout: (more = {}) =>
+      billing.checkout({ subject, product: 'pro', successUrl: url, ...more }),
     /** Clicks a button of the portal, and returns the page. */
     async portal(action: string, key = 'pro_monthly', quantity = '1') {
       const { double } = simulated
@@ -89,24 +90,26 @@ test('a year with a trial, plan changes and a failed renewal', async () => {
   await to('03-10')
   expect(await holdings()).toEqual([1, 1000])
 
-  // Two more seats for the last 10 of 30 days.
+  // For the last 237 of 720 hours, three seats give 987 and the old one returns 329.
   await to('04-20')
+  await simulated.advance({ days: 3 / 24 })
   await portal('change', 'pro_monthly', '3')
-  expect(await holdings()).toEqual([3, 1667])
+  expect(await holdings()).toEqual([3, 1658])
 
   await simulated.declineCard(id)
   await to('05-02')
-  expect(await holdings()).toEqual([3, 1667])
+  expect(await holdings()).toEqual([3, 1658])
   await to('05-05')
   expect(await holdings()).toEqual([0, 50])
   await simulated.fixCard(id)
   await to('06-05')
   expect(await holdings()).toEqual([3, 3000])
 
-  // Half of June is returned, and the year's first installment starts.
+  // The unused 357 of 720 hours since May 31 return 1,487, and the year's first 2,000 start.
   await to('06-15')
-  expect(await portal('change', 'pro_yearly', '2')).toMatch(/renews on\s+\d+-06-15.*370\.00 USD/s)
-  expect(await holdings()).toEqual([2, 3500])
+  await simulated.advance({ days: 3 / 24 })
+  expect(await portal('change', 'pro_yearly', '2')).toMatch(/renews on\s+\d+-06-15.*370\.25 USD/s)
+  expect(await holdings()).toEqual([2, 3513])
   await to('12-25')
   expect(await holdings()).toEqual([2, 2000])
 

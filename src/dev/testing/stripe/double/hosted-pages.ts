@@ -45,7 +45,9 @@ export function hostedPage(
     const list = checkoutList(stripe, ({ customer }) => customer === portal.customer)
     return {
       title: 'Customer portal',
-      body: html`${portalPage(stripe, portal.customer)}<h2>Checkouts</h2>${list}${backLink(webUrl(portal.return_url, id))}`,
+      body: html`${portalPage(stripe, portal.customer)}
+        <h2>Checkouts</h2>
+        ${list}${backLink(webUrl(portal.return_url, id))}`,
     }
   }
   const state = checkoutState(stripe, id)
@@ -86,7 +88,8 @@ export function checkoutList(
 }
 
 function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boolean): Markup {
-  const { id, amount_total, currency, cancel_url, success_url, customer, customer_email } = state.session
+  const { id, amount_total, currency, cancel_url, success_url, customer, customer_email } =
+    state.session
   const email = customer_email ?? stripe.find('customer', customer as string)?.email
   const trialDays = stripe.find('session_plan', planId(id))?.subscription?.trialDays
   const actions = possibleActions(stripe, state)
@@ -116,11 +119,7 @@ function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boole
         html`<p>
           <label
             >Email
-            <input
-              name="email"
-              type="email"
-              value="${email}"
-              placeholder="buyer@example.com"
+            <input name="email" type="email" value="${email}" placeholder="buyer@example.com"
           /></label>
         </p>`
       }
