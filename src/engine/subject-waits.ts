@@ -29,17 +29,10 @@ export function waitFinding({ key, id, type, waitsFor }: WaitingEvent): FindingD
 }
 
 /** Wait descriptions are stored data, so their wording identifies billing and `stripeSubscription`. */
-export async function readSubjectWaits(
-  s: string,
-  tx: Pick<Executor, 'query'>,
-): Promise<SubjectWait[]> {
+function groupsSql(s: string): string {
   const named = (kinds: string): string =>
     `(select min(name) from ${s}inbox_waits where event_key = w.event_key and kind in (${kinds}))`
-  const rows = await tx.query<
-    Omit<SubjectWait, 'first' | 'keys'> &
-      Omit<SubjectWait['first'], 'key'> & { key: string; keys: string[] }
-  >({
-    text: `with waits as materialized (
+  return `with waits as materialized (
         select w.event_key, w.source_id, ${named(`'order'`)} as order_id, ${named(`'subscriber', 'subscription'`)} as subscription,
           (select least(occurred_at, received_at) from ${s}inbox_events where event_key = w.event_key) as paid_at
         from ${s}inbox_waits w cross join lateral (select from ${s}inbox_deferred d where d.event_key = w.event_key
@@ -47,7 +40,18 @@ export async function readSubjectWaits(
         where w.kind = '${customerKind}'),
       groups as (
         select source_id, min(event_key) as event_key, array_agg(distinct order_id) as orders, min(paid_at) as paid_at from waits
-        group by source_id, coalesce(subscription, regexp_replace(order_id, '^[^:]+:subscription:', ''), event_key::text))
+        group by source_id, coalesce(subscription, regexp_replace(order_id, '^[^:]+:subscription:', ''), event_key::text))`
+}
+
+export async function readSubjectWaits(
+  s: string,
+  tx: Pick<Executor, 'query'>,
+): Promise<SubjectWait[]> {
+  const rows = await tx.query<
+    Omit<SubjectWait, 'first' | 'keys'> &
+      Omit<SubjectWait['first'], 'key'> & { key: string; keys: string[] }
+  >({
+    text: `${groupsSql(s)}
       select g.event_key::text as key, e.event_id as id, e.event_type as type, g.source_id as "sourceId", g.orders as "orderIds",
         (select waits_for from ${s}inbox_deferred where event_key = g.event_key) as "waitsFor",
         (select concat_ws(':', provider, provider_account, environment) from ${s}sources where source_id = g.source_id) as source,
@@ -68,4 +72,10 @@ export async function readSubjectWaits(
 /** The events that need no finding, because that of an older event covers them. */
 export function coveredEvents(waits: readonly SubjectWait[]): Set<bigint> {
   return new Set(waits.flatMap(({ keys, first }) => keys.filter((key) => key !== first.key)))
+}
+
+/** SQL that selects the keys of the {@link coveredEvents}. */
+export function coveredEventsSql(s: string): string {
+  return `${groupsSql(s)} select w.event_key from groups g
+    join ${s}inbox_waits w on w.kind = 'order' and w.source_id = 0 and w.name = any (g.orders) and w.event_key <> g.event_key`
 }

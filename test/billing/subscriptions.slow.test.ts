@@ -252,16 +252,16 @@ describe('credits of a subscription', () => {
   })
 })
 
-test('a second subscription that adds nothing raises a finding until one is canceled', async () => {
+test('a second subscription to a product raises a finding until one is canceled', async () => {
   const gold = { ids: { stripe: 'gold' }, entitlements: ['gold'] }
   const store = await open({ billing: { products: { ...products, gold } } })
-  const [first] = ['gold', 'gold', 'solo', 'solo', 'team', 'team'].map((price) =>
+  const [gold1, , solo1, , team1] = ['gold', 'gold', 'solo', 'solo', 'team', 'team'].map((price) =>
     store.subscribe(price),
   )
   await store.deliver()
   await store.reconcile()
-  expect(await store.findings()).toEqual(['paid_twice'])
-  store.stripe.cancelAtPeriodEnd(first!.id)
+  expect(await store.findings()).toEqual(['paid_twice', 'paid_twice', 'paid_twice'])
+  for (const each of [gold1, solo1, team1]) store.stripe.cancelAtPeriodEnd(each!.id)
   await store.reconcile()
   expect(await store.findings()).toEqual([])
 })

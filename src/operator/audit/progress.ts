@@ -1,4 +1,5 @@
 /** P5: unfinished work has a deadline and, after it, a finding with an owner. */
+import { coveredEventsSql } from '../../engine/subject-waits.ts'
 import { milliseconds, type AuditCheck } from './check.ts'
 
 export const progressChecks: readonly AuditCheck[] = [
@@ -65,7 +66,8 @@ export const progressChecks: readonly AuditCheck[] = [
     ) => `select 'event:' || w.event_key as key, 'overdue, waits for ' || w.waits_for || ', no finding' as detail
       from ${s}inbox_deferred w
       where w.overdue and w.deadline_at < now() - ${milliseconds('$1')}
-        and not exists (select 1 from ${s}findings f where f.event_key = w.event_key)`,
+        and not exists (select 1 from ${s}findings f where f.event_key = w.event_key)
+        and w.event_key not in (${coveredEventsSql(s)})`,
     values: (limits) => [String(limits.graceMs)],
   },
   {

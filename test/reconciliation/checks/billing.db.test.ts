@@ -87,6 +87,17 @@ describe('the money checks', () => {
     expect(await store.holdings()).toMatchObject({ seats: 1 })
   })
 
+  it('accept a change of seats that the next invoice will bill, even if no fetch preceded it', async () => {
+    const store = await open()
+    const seen = store.subscribe('team')
+    await store.deliver()
+    const unseen = store.subscribe('team', { metadata: { hookledger: 'app:bob' } })
+    for (const { id } of [seen, unseen]) store.stripe.changeSubscription(id, { quantity: 5 })
+    await store.deliver()
+    await store.reconcile()
+    expect([await store.findings(), await suspects(store)]).toEqual([[], []])
+  })
+
   it('report a pause that ended paid access', async () => {
     const store = await open({
       adapter: faulty({ read: (each) => ({ ...each, status: 'paused', bills: [] }) }),
@@ -119,8 +130,7 @@ describe('the money checks', () => {
       'ada annual',
       'ada team',
     ])
-    for (const id of [later[0], later[3]])
-      store.stripe.cancelSubscription(id, { atPeriodEnd: true })
+    for (const id of [later[0], later[3]]) store.stripe.cancelAtPeriodEnd(id)
     await store.deliver()
     await store.reconcile()
     expect(await store.findings()).toEqual([])
@@ -145,6 +155,8 @@ describe('a missing subject', () => {
     expect(await store.findings()).toEqual(['wait_overdue', 'wait_overdue'])
     await aDayLater(store)
     expect(await store.findings()).toHaveLength(3)
+    await store.bench.rows(`update inbox_deferred set deadline_at = now() - interval '1 day'`)
+    expect(await store.failedChecks()).toEqual([])
     await store.link(customer as string, 'ada')
     await store.link(guest.order, 'ada')
     expect(await store.settled()).toMatchObject({ seats: 1, pro: 1 })

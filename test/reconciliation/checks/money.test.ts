@@ -229,6 +229,7 @@ describe('access_unpaid and access_missing', () => {
       'a failed upgrade',
       subscription('active', holding(4, null), { bills: [...paid.bills, ...failed.bills] }),
     ],
+    ['the grace of a bill that fell due late', subscription('past_due', holding(4, 2), failed)],
     ['a trial', subscription('trialing', holding(4, null), failed)],
     ['an import', subscription('active', holding(4, null))],
     [
@@ -289,6 +290,7 @@ describe('quantity_differs', () => {
     ['a line without amounts', [sale([seats(1, { amount: undefined })])]],
     ['usage', [sale([seats(4), seats(0)])]],
     ['a product without entitlements', [sale([seats(4), seats(2, { product: 'tokens' })])]],
+    ['a line of unknown share', [sale([seats(4), seats(1, { share: null })])]],
     ['a renamed product', [sale([seats(4, { product: 'former' })])]],
     ['a change', [sale([seats(1)], { reason: 'change' })]],
   ])('accepts %s', (_, sales) => {

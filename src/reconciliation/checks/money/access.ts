@@ -115,7 +115,10 @@ function beyondPaidTime(
     return undefined
   const paid = paidTime(terms, bills, nowMs - dayMs)
   if (paid === undefined) return undefined
-  const excess = held.filter(({ entitlement, quantity, untilMs }) =>
+  // Grace starts when a bill falls due, which can be long after it was created.
+  const graceMs = of.state === 'past_due' ? nowMs + terms.graceDays * dayMs : 0
+  const beyondGrace = held.filter(({ untilMs }) => (untilMs ?? Infinity) > graceMs)
+  const excess = beyondGrace.filter(({ entitlement, quantity, untilMs }) =>
     paid.every(
       (each) =>
         (each.entitlements.get(entitlement) ?? 0) < quantity ||

@@ -19,7 +19,7 @@ export function quantityMismatch(
       // Some providers state no period, so the computed ones of two renewals can overlap.
       if (!isMixed && Math.abs(Date.parse(line.period?.end ?? '') - endMs) > dayMs / 2) continue
       const product = productOf(terms, line)
-      const isChange = sale.reason === 'change' || signOf(line) < 0
+      const isChange = sale.reason === 'change' || signOf(line) < 0 || line.share === null
       if (isChange || sale.imported || line.amount === undefined || !product) return undefined
       addUnits(billed, product.name, line.quantity)
     }

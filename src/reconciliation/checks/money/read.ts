@@ -176,7 +176,17 @@ export async function hasSteadyItems(
   const seen = earlier === -1 ? rows : rows.slice(0, earlier + 1)
   const billedMs = Date.parse(sales.at(-1)?.paidAt ?? '')
   const wasSeen = rows.some((row) => row.ms < billedMs + 15 * 60_000)
-  return wasSeen && new Set(seen.map(({ items }) => items)).size === 1
+  if (!wasSeen || new Set(seen.map(({ items }) => items)).size !== 1) return false
+  if (earlier !== -1) return true
+  // A fetch shows only the present, so in the first period an update may have come before all of them.
+  const updates = await tx.query<{ ms: number }>({
+    text: `select ${ms('coalesce(e.occurred_at, e.received_at)')} as ms from ${s}ledger_decisions d
+      cross join lateral (select * from ${s}inbox_events where event_key = d.event_key offset 0) e
+      where d.order_id = $1 and d.final and e.event_type ~ 'updated|changed' and e.event_id not like 'object:%' limit 2`,
+    values: [orderId],
+  })
+  // One update at the moment of the payment only activates the subscription.
+  return updates.length < 2 && updates.every((update) => update.ms < billedMs + 5000)
 }
 
 function groupBy<T>(list: readonly T[], keyOf: (each: T) => string): Map<string, T[]> {
