@@ -65,6 +65,7 @@ export type { Destination, DestinationContract, EncodedSend } from './outbox/des
 export type { CallOutcome, LookupOutcome, OutgoingRequest, Receipt } from './outbox/destination.ts'
 export { defaultContract } from './outbox/destination.ts'
 export type { Notification, NotificationOptions } from './config/notification-options.ts'
+export type { Action } from './app/billing/action-operations.ts'
 export type { Billing } from './app/billing/billing-api.ts'
 export type {
   CheckoutConfirmation,

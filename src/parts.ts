@@ -43,6 +43,7 @@ import { runUpkeep, upkeepOnArrival } from './maintenance/upkeep.ts'
 import { createWorker, type Worker, type WorkerOptions } from './engine/worker.ts'
 import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
+import { allDestinations } from './app/billing/action-destinations.ts'
 import { Invocations } from './app/invocations.ts'
 
 /** How long a pass decides at a time what it waits for, in milliseconds. */
@@ -230,7 +231,8 @@ export class HookledgerParts {
   }
 
   async #outboxParts(): Promise<OutboxParts> {
-    const { destinations, findings: policy, limits } = this.config
+    const { findings: policy, limits } = this.config
+    const destinations = allDestinations(this)
     const { id: installationId } = await this.installation()
     const db = this.database()
     const { signals, tracing } = this

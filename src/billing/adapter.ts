@@ -9,6 +9,7 @@ import type { FetchInput } from '../workflow/gathering.ts'
 import type { Name } from '../workflow/order.ts'
 import type { MadeEvent, ProviderRecord } from '../workflow/records.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
+import type { BillingActions } from './actions.ts'
 import type { Buyer, Sale, SaleFacts, Subscription } from './facts.ts'
 import type { SellerSimulator } from './simulator.ts'
 
@@ -178,6 +179,8 @@ export interface BillingAdapter<Api = unknown> {
   isOneTime?(api: Api, id: string): Promise<boolean>
   /** For `doctor`. `firstIds` are the ids that `checkout` sells, one per product. */
   checkSetup?(api: Api, firstIds: readonly string[]): Promise<readonly SetupRemark[]>
+  /** For `change`, `cancel`, `resume`, `refund` and `prices`. */
+  readonly actions?: BillingActions<Api> | undefined
   /** A new, empty account of the provider in memory, for `drill` and `simulateSeller`. */
   readonly simulate?: (() => Promise<SellerSimulator>) | undefined
 }

@@ -40,6 +40,7 @@ export interface Catalogue extends Hooks {
   readonly openDispute: 'suspend' | 'keep'
   readonly sharedAccount: boolean
   readonly pausedBy: readonly string[]
+  readonly operatorActions: NonNullable<BillingOptions['operatorActions']>
 }
 
 /** The credits of all products and of the free plan. A name can occur more than once. */

@@ -125,6 +125,8 @@ export interface BillingOptions<
   readonly sharedAccount?: boolean | undefined
   /** The kinds of paused collection that also pause access. Default: none. */
   readonly pausedBy?: readonly string[] | undefined
+  /** The actions that the console, the API and the CLI offer. Default: none. */
+  readonly operatorActions?: readonly ('cancel' | 'refund')[] | undefined
 }
 
 type UnlessNames<P extends Products> = CatalogueNames<P, 'entitlements'> & string

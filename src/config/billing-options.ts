@@ -36,6 +36,7 @@ const optionNames: readonly (keyof BillingOptions)[] = [
   'openDispute',
   'sharedAccount',
   'pausedBy',
+  'operatorActions',
   ...hookKinds,
 ]
 
@@ -49,7 +50,7 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
     sharedAccount = false,
     pausedBy = [],
   } = options
-  const { partialRefund = 'keep', openDispute = 'suspend' } = options
+  const { partialRefund = 'keep', openDispute = 'suspend', operatorActions = [] } = options
   requireName('billing.app', app)
   check(!app.includes(':'), 'billing.app must not contain a colon')
   check(
@@ -71,6 +72,9 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
   )
   check(typeof sharedAccount === 'boolean', 'billing.sharedAccount must be true or false')
   check(Array.isArray(pausedBy), 'billing.pausedBy must be a list')
+  check(Array.isArray(operatorActions), 'billing.operatorActions must be a list')
+  for (const each of operatorActions)
+    requireKnown('value of billing.operatorActions', String(each), ['cancel', 'refund'])
   const products = fields('billing.products', options.products).map(([name, product]) =>
     resolveProduct(name, product as Product, around),
   )
@@ -91,6 +95,7 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
     openDispute,
     sharedAccount,
     pausedBy,
+    operatorActions,
     ...resolveHooks('billing', options, around),
   }
 }

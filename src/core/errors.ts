@@ -60,6 +60,7 @@ export const errorCodes: Readonly<Record<ErrorCode, boolean>> = {
   HKL_BILLING_SUBSCRIBED: false,
   HKL_BILLING_NO_CUSTOMER: false,
   HKL_BILLING_REFUSED: false,
+  HKL_BILLING_UNSUPPORTED: false,
   HKL_BILLING_UNAVAILABLE: true,
   HKL_CREDIT_INVALID: false,
   HKL_CREDIT_KEY: false,
@@ -142,6 +143,7 @@ export type ErrorCode =
   | 'HKL_BILLING_SUBSCRIBED'
   | 'HKL_BILLING_NO_CUSTOMER'
   | 'HKL_BILLING_REFUSED'
+  | 'HKL_BILLING_UNSUPPORTED'
   | 'HKL_BILLING_UNAVAILABLE'
   | 'HKL_CREDIT_INVALID'
   | 'HKL_CREDIT_KEY'

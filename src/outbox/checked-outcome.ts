@@ -33,6 +33,7 @@ export function checkedOutcome(kind: 'call' | 'lookup', given: unknown): Attempt
       : {}),
     ...(fields['kind'] === 'refused' ? { settlesEarlier: fields['settlesEarlier'] === true } : {}),
     ...('error' in fields ? { error: String(fields['error']) } : {}),
+    ...(fields['needsOperator'] === true ? { needsOperator: true } : {}),
     ...(isStatus(status) ? { status } : {}),
     ...(answer instanceof Uint8Array ? { answer } : {}),
     ...(typeof retryAfterMs === 'number' ? { retryAfterMs } : {}),

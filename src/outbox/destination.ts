@@ -92,7 +92,13 @@ export type LookupOutcome =
   /** It was not done, by proof: the destination's complete record does not have it. */
   | { readonly kind: 'absent' }
   /** The destination did not say. */
-  | { readonly kind: 'no_answer'; readonly error: string; readonly retryAfterMs?: number }
+  | {
+      readonly kind: 'no_answer'
+      readonly error: string
+      readonly retryAfterMs?: number
+      /** True if further lookups cannot tell either. An operator is asked at once. */
+      readonly needsOperator?: boolean
+    }
 
 /** Where operations go. */
 export interface Destination<Body = unknown> {
@@ -101,6 +107,8 @@ export interface Destination<Body = unknown> {
   readonly contract: DestinationContract
   /** The contract's `idempotency: 'key'` is a default that nobody confirmed: the guarantee is at least once. */
   readonly assumesIdempotency?: boolean | undefined
+  /** True if only its first operation registers it. Until then, dispatchers must not lock its row. */
+  readonly isOnDemand?: boolean | undefined
   /** Why it cannot be used as configured; the start refuses it with this line. */
   readonly problem?: string | undefined
   /**

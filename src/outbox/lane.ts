@@ -91,7 +91,7 @@ export class Lane {
 
   /** One look: answers 0 for more at once, null for the usual pause, else milliseconds. */
   async #turn(stopping: boolean): Promise<number | null> {
-    const isAwake = this.#woken
+    const isAwake = this.#woken && this.#ctx.destination.isOnDemand !== true
     this.#woken = false
     // results of the same turn of the loop come together
     await nextTurn()

@@ -163,6 +163,7 @@ interface Failure {
   readonly kind: string
   readonly error: string
   readonly retryAfterMs?: number
+  readonly needsOperator?: boolean
 }
 
 /** Certainly not done: again, as long as a person need not be asked. */
@@ -213,6 +214,7 @@ function stillUncertain(
   const plan = planOf({ ...standing, uncertain: true, keyAgeMs: then }, traits)
   const lookups = failure.kind === 'no_answer' || failure.kind === 'died' ? standing.lookups : 0
   const step = { ...nothing, state: 'uncertain' as const, error: failure.error, lookups }
+  if (failure.needsOperator === true) return { ...step, finding: 'operation_uncertain' }
   if (plan.act === 'ask')
     return { ...step, error: `${plan.reason}: ${failure.error}`, finding: 'operation_uncertain' }
   if (plan.act === 'wait')

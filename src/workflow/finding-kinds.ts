@@ -49,6 +49,7 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   unknown_status: { class: 'contradiction', severity: 'medium' },
   unknown_proration: { class: 'contradiction', severity: 'medium' },
   refunded_but_running: { class: 'contradiction', severity: 'medium' },
+  late_cancellation: { class: 'contradiction', severity: 'medium' },
   unknown_price: { class: 'contradiction', severity: 'medium' },
   access_unpaid: { class: 'contradiction', severity: 'high' },
   access_missing: { class: 'contradiction', severity: 'high' },
@@ -104,6 +105,7 @@ export type FindingKind =
   | 'unknown_price'
   | 'unknown_proration'
   | 'refunded_but_running'
+  | 'late_cancellation'
   | 'access_unpaid'
   | 'access_missing'
   | 'quantity_differs'

@@ -23,8 +23,10 @@ import { overviewOf, type BillingOverview } from '../../billing/overview.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import type { Confirmation } from '../confirm/confirm.ts'
 import type { Confirm } from '../confirm/create-confirm.ts'
+import { createActions, type Actions } from './actions.ts'
 import { checkout, confirmCheckout, portal, tagOf } from './checkout.ts'
 import type { CheckoutConfirmation, CheckoutRequest, PortalRequest } from './checkout.ts'
+import { cachedPrices, type ListedPrice } from './prices.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
 
 /** The credit's name, and the app's transaction to join. */
@@ -38,7 +40,7 @@ export interface Billing<
   Product extends string = string,
   Entitlement extends string = string,
   Credit extends string = string,
-> {
+> extends Actions<Product> {
   /**
    * Creates a checkout. Redirect the buyer to its `url`.
    *
@@ -57,6 +59,8 @@ export interface Billing<
    * @throws HookledgerError HKL_BILLING_NO_CUSTOMER if no customer is linked with the subject
    */
   portal(request: PortalRequest): Promise<{ readonly url: string }>
+  /** The catalogue's prices, for a pricing page. Cached for five minutes, and longer during an outage. */
+  prices(): Promise<readonly ListedPrice<Product>[]>
   /** Returns subscriptions, purchases, entitlements and balances as plain JSON. */
   overview(subject: string): Promise<BillingOverview<Product, Entitlement, Credit>>
   /** Whether the subject has the entitlement now. */
@@ -120,6 +124,8 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
       )
     }
   return Object.freeze<Billing>({
+    ...createActions(parts),
+    prices: cachedPrices(parts),
     checkout: (request) => checkout(parts, request),
     confirm: (request) => confirmCheckout(parts, confirm, request),
     tag: (subject) => tagOf(parts, subject),

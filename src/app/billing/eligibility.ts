@@ -61,7 +61,7 @@ export async function checkEligibility(
     const group = held === product ? '' : ` of the group "${held.group}"`
     throw new HookledgerError(
       'HKL_BILLING_SUBSCRIBED',
-      `the subject already subscribes to "${held.name}"${group} (${state}): send them to billing.portal instead`,
+      `the subject already subscribes to "${held.name}"${group} (${state}): use billing.change, or send them to billing.portal instead`,
     )
   }
   return { trialDays, erasures }

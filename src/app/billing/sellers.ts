@@ -5,6 +5,7 @@ import type { ResolvedBilling } from '../../config/billing.ts'
 import { invalid, requireKnown } from '../../config/config-problem.ts'
 import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
 import { HookledgerError } from '../../core/errors.ts'
+import type { Tracing } from '../../core/tracing.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { Installation } from '../../postgres/migrate.ts'
 import type { ConfirmParts } from '../confirm/create-confirm.ts'
@@ -14,6 +15,7 @@ import type { Records } from '../../workflow/records.ts'
 export interface BillingParts extends ConfirmParts {
   database(): Database
   installation(): Promise<Installation>
+  readonly tracing: Tracing | null
   readonly registration: { ensure(): Promise<unknown> }
 }
 

@@ -1,5 +1,6 @@
 /** `hookledger doctor`: what the promises rest on, asked of the live server. Exit 3 when something is found. */
 import type { CommandDef } from 'citty'
+import { allDestinations } from '../../app/billing/action-destinations.ts'
 import { catalogueProblems } from '../../app/billing/check-ids.ts'
 import { fenceFileProblem } from '../../maintenance/fence-file.ts'
 import type { Diagnosis } from '../../postgres/diagnosis.ts'
@@ -92,7 +93,7 @@ async function fenceNotes(db: Database, { parts }: Project): Promise<string[]> {
 
 async function diagnoseDestinations(db: Database, { parts }: Project): Promise<string[]> {
   const present = await asked(db, () => destinationStatus(db))
-  return destinationProblems(parts.config.destinations, [...present])
+  return destinationProblems(allDestinations(parts), [...present])
 }
 
 function doctorText(report: DoctorReport, style: Style): string {

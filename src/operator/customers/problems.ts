@@ -63,6 +63,10 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
     cause: 'An invoice was refunded or charged back, but its subscription still runs.',
     fix: null,
   },
+  late_cancellation: {
+    cause: 'The subscription renewed before its cancellation reached the provider.',
+    fix: null,
+  },
   unknown_price: {
     cause: 'The price is missing from the configuration, so it grants nothing.',
     fix: 'grant',

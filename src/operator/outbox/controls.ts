@@ -1,4 +1,5 @@
 /** Pause, resume and resend. Each commits together with its audit record. */
+import { allDestinations, isActionDestination } from '../../app/billing/action-destinations.ts'
 import { randomUUID } from 'node:crypto'
 import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -77,6 +78,8 @@ export async function resendOperation(
 ): Promise<{ operation_id: string; destination: string; outcome: 'done' | 'unchanged' }> {
   const { destination } = original
   const refused = (why: string): Error => new HookledgerError('HKL_OUTBOX_NOT_RESENDABLE', why)
+  if (isActionDestination(destination))
+    throw refused('resending a billing action could move money twice: start a new one instead')
   requireKnown('destination', destination, configured.keys())
   if (configured.get(destination)?.kind === 'stripe')
     throw refused('resending a Stripe API call could move money twice: use the Stripe Dashboard')
@@ -96,7 +99,8 @@ export async function resendOperation(
 
 /** Retry, resolve and discard. A bulk action passes a guarded `db`. */
 export async function actsOver(parts: AdminContext, db: Database): Promise<OutboxActs> {
-  const { destinations, findings: policy, limits } = parts.config
+  const { findings: policy, limits } = parts.config
+  const destinations = allDestinations(parts)
   const { id: installationId } = await parts.installation()
   return outboxActs({ db, installationId, destinations, policy, limits, signals: parts.signals })
 }

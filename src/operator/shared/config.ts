@@ -1,4 +1,5 @@
 /** What the operator layer reads from the configuration. */
+import { actionDestinationNames } from '../../app/billing/action-destinations.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { Signals } from '../../core/signals.ts'
 import type { HookledgerParts } from '../../parts.ts'
@@ -29,5 +30,5 @@ export function sequencedOf({ config }: Pick<HookledgerParts, 'config'>): Readon
   const sequenced = [...config.destinations].filter(
     ([, { contract }]) => contract.sequence === 'order',
   )
-  return new Set(sequenced.map(([name]) => name))
+  return new Set([...sequenced.map(([name]) => name), ...actionDestinationNames(config)])
 }

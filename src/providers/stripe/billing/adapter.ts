@@ -2,6 +2,7 @@
 import type Stripe from 'stripe'
 import type { BillingAdapter } from '../../../billing/adapter.ts'
 import { readInBulk } from './bulk.ts'
+import { stripeActions } from './actions.ts'
 import {
   checkSetup,
   createCheckout,
@@ -41,4 +42,5 @@ export const stripeBilling: BillingAdapter<Stripe> = {
     return found?.object === 'price' && !found.recurring
   },
   checkSetup,
+  actions: stripeActions,
 }

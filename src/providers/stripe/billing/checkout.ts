@@ -142,7 +142,8 @@ function unlessCustomerDeleted(error: {
   throw error
 }
 
-async function priceToSell(api: Stripe, id: string): Promise<Stripe.Price> {
+/** @throws HookledgerError HKL_BILLING_INVALID if the catalogue id leads to no single price */
+export async function priceToSell(api: Stripe, id: string): Promise<Stripe.Price> {
   const found = await findPriceOrProduct(api, id)
   if (found === null)
     throw invalid(

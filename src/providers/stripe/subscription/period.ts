@@ -93,7 +93,8 @@ function itemOf(item: Stripe.SubscriptionItem): StripeItem {
   }
 }
 
-function intervalOf({ interval, interval_count: count }: Json): Interval | undefined {
+/** The interval of a price's `recurring`, or of a plan. */
+export function intervalOf({ interval, interval_count: count }: Json): Interval | undefined {
   const unit = (['day', 'week', 'month', 'year'] as const).find((each) => each === interval)
   return unit && { unit, count: Number(count ?? 1) }
 }

@@ -1,0 +1,271 @@
+/** The steps that all actions share: look up the key, record an operation, dispatch it and report. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { BillingActions, Ending, RecordName, RefusalCode } from '../../billing/actions.ts'
+import { checkedName } from '../../billing/credits/input.ts'
+import { joinedTransaction } from '../../billing/joined-transaction.ts'
+import { mergedSubjectsSql } from '../../billing/overview.ts'
+import { billingOrderId } from '../../billing/routing.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import { nameFlaw, reasonFlaw } from '../../core/recorded-text.ts'
+import { recordAction } from '../../ledger/operator-actions.ts'
+import { registerDestinations } from '../../outbox/destination-row.ts'
+import type { Destination } from '../../outbox/destination.ts'
+import { createDispatcher } from '../../outbox/dispatcher.ts'
+import { addOperation } from '../../outbox/operations-part.ts'
+import { promiseOf, windowMsOf } from '../../outbox/promise.ts'
+import type { Executor } from '../../postgres/executor.ts'
+import { permanentId } from '../../postgres/permanent-id.ts'
+import { describeDatabaseError } from '../../postgres/sqlstate.ts'
+import { within } from '../../runtime/timeout.ts'
+import { printable } from '../../workflow/checked-text.ts'
+import { createConfirm } from '../confirm/create-confirm.ts'
+import { actionDestination, allDestinations } from './action-destinations.ts'
+import { billingOf, sellersOf, type BillingParts, type Seller } from './sellers.ts'
+
+/** The status of an action. Repeat the call with the same key to get the present one. */
+export type Action = { readonly operation: string } & (
+  | { readonly status: 'done' | 'pending' }
+  | { readonly status: 'needs_payment'; readonly url: string }
+  | { readonly status: 'refused'; readonly code: RefusalCode; readonly detail?: string }
+)
+
+/** An action as it was asked for. */
+export interface Intent {
+  readonly name: 'change' | 'cancel' | 'resume' | 'refund'
+  readonly key: string
+  /** Whose order it must be. */
+  readonly subject?: string | undefined
+  /** What a repeat must pass again. */
+  readonly arguments: readonly unknown[]
+  readonly by: { readonly reason: string; readonly actor: string }
+  /** Fetches and validates. It holds no lock. */
+  prepare(): Promise<Prepared>
+}
+
+/** An action that can be recorded. */
+export interface Prepared {
+  readonly seller: Seller
+  readonly order: string
+  /** Runs while the order is locked. `details` go to the audit log. */
+  decide(tx: Executor): Promise<{ readonly request: object; readonly details: object }>
+}
+
+interface Recorded {
+  readonly order: string
+  readonly subject: string | null
+  readonly destination: string
+  readonly state: string
+  readonly receipt: Ending | null
+  /** Null if no attempt is scheduled. */
+  readonly dueInMs: number | null
+  readonly isSame: boolean
+}
+
+/** An intent with its operation's id and the digest of its arguments. */
+interface Identified extends Intent {
+  readonly operation: string
+  readonly digest: string
+}
+
+const dispatchMs = 10_000
+
+/** The error for a bad argument. */
+export function invalid(message: string): HookledgerError {
+  return new HookledgerError('HKL_BILLING_INVALID', message)
+}
+
+/** The error for what a provider cannot do. */
+export function unsupported({ name }: Seller, reason: string): HookledgerError {
+  return new HookledgerError('HKL_BILLING_UNSUPPORTED', `source "${name}": ${reason}`)
+}
+
+/** Throws that error if there is a reason. */
+export function refuseUnsupported(seller: Seller, reason: string | undefined): void {
+  if (reason !== undefined) throw unsupported(seller, reason)
+}
+
+/** @throws HookledgerError HKL_BILLING_UNSUPPORTED */
+export function actionsOf(seller: Seller): BillingActions {
+  if (seller.adapter.actions !== undefined) return seller.adapter.actions
+  throw unsupported(seller, "its billing adapter has no actions: use the provider's own API")
+}
+
+/** The source that sold an order. */
+export async function sellerOfOrder(parts: BillingParts, order: string): Promise<Seller> {
+  const db = parts.database()
+  const [row] = await db.query<Record<'provider' | 'account' | 'environment', string>>({
+    text: `select n.provider, n.provider_account as account, n.environment
+      from ${db.schema}orders o join ${db.schema}sources n using (source_id) where o.order_id = $1`,
+    values: [order],
+  })
+  const seller = sellersOf(parts.config).find(
+    ({ provider, account, environment }) =>
+      provider === row?.provider && account === row.account && environment === row.environment,
+  )
+  if (seller !== undefined) return seller
+  throw invalid(`no source of the catalogue sold order ${order}: configure its account again`)
+}
+
+/** Carries out an action once per key. Once it is recorded, a failure only makes it `pending`. */
+export async function perform(parts: BillingParts, intent: Intent): Promise<Action> {
+  if (joinedTransaction(billingOf(parts.config).options) !== undefined)
+    throw invalid(
+      `billing.${intent.name} waits for the provider, so it cannot run inside a transaction: call it from an afterCommit hook`,
+    )
+  const key = checkedName(intent.key, 'key', 'HKL_BILLING_INVALID')
+  const by = { reason: note(intent.by, 'reason'), actor: note(intent.by, 'actor') }
+  await parts.registration.ensure()
+  const { id } = await parts.installation()
+  const operation = permanentId(id, ['billing action', key])
+  const digest = permanentId(id, [intent.name, JSON.stringify(intent.arguments)])
+  const action = { ...intent, by, operation, digest }
+  const find = (): Promise<Recorded | undefined> => findRecorded(parts, action)
+  if ((await find()) === undefined)
+    await record(parts, action).catch(async (error: unknown) => {
+      // A concurrent call with this key may have changed what this one validated.
+      if ((await find()) === undefined) throw error
+    })
+  const recorded = (await find()) as Recorded
+  try {
+    return await statusOf(parts, action, await dispatch(parts, recorded, find))
+  } catch (error) {
+    report(parts, error)
+    return { operation, status: 'pending' }
+  }
+}
+
+function note(by: Intent['by'], what: 'reason' | 'actor'): string {
+  const value = by[what]
+  if (typeof value !== 'string' || value.trim() === '')
+    throw invalid(`the ${what} is missing: pass one for the audit log`)
+  const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
+  if (flaw !== null) throw invalid(`the ${what} ${flaw}`)
+  return printable(value)
+}
+
+function report({ signals }: BillingParts, error: unknown): void {
+  signals.emit('worker.loop.failed', { loop: 'action', message: describeDatabaseError(error) })
+}
+
+/** The subject is compared with the order's and not stored, so merges and erasures need no extra step. */
+async function findRecorded(
+  parts: BillingParts,
+  { operation, digest, subject }: Identified,
+): Promise<Recorded | undefined> {
+  const s = parts.database().schema
+  const [row] = await parts.database().query<Recorded>({
+    text: `select o.order_id as "order", o.subject, p.destination, p.state, p.receipt,
+        extract(epoch from p.next_attempt_at - now())::float8 * 1000 as "dueInMs",
+        ($3::text is null or o.subject = any (${mergedSubjectsSql(s, '$3::text')})) and exists (
+          select from ${s}operator_acts a where a.target = 'order:' || p.order_id
+            and a.details ->> 'operation' = p.operation_id::text and a.details ->> 'digest' = $2) as "isSame"
+      from ${s}outbox_operations p join ${s}orders o using (order_id)
+      where p.operation_id = $1::uuid`,
+    values: [operation, digest, subject ?? null],
+  })
+  if (row === undefined || row.isSame) return row
+  throw new HookledgerError(
+    'HKL_OUTBOX_CHANGED',
+    `the key was used for another action (operation ${operation}): use a new key for each request`,
+  )
+}
+
+/** The order's lock covers the decision, and puts the order's operations in sequence. */
+async function record(parts: BillingParts, action: Identified): Promise<void> {
+  const { name, operation, digest, by } = action
+  const { seller, order, decide } = await action.prepare()
+  const db = parts.database()
+  const to = actionDestination(seller.name, name === 'refund' ? 'refunds' : 'subscriptions')
+  const destination = allDestinations(parts).get(to) as Destination
+  await registerDestinations(db, new Map([[to, destination]]))
+  await db.transaction(async (tx) => {
+    await tx.query({
+      text: `select from ${db.schema}orders where order_id = $1 for no key update`,
+      values: [order],
+    })
+    const { request, details } = await decide(tx)
+    const outcome = await addOperation(db.schema, tx, {
+      operationId: operation,
+      destination: to,
+      name,
+      orderId: order,
+      request: destination.encode({ operationId: operation, orderId: order, body: request }),
+      promise: promiseOf(destination),
+      windowMs: windowMsOf(destination.contract),
+      trace: parts.tracing?.active() ?? null,
+    })
+    if (outcome !== 'added') return
+    await recordAction(db.schema, tx, {
+      action: `billing ${name}`,
+      target: `order:${order}`,
+      by,
+      details: { ...details, operation, digest },
+    })
+  })
+}
+
+/** Works on the destination until the operation has ended, here or in a worker, or the time is up. */
+async function dispatch(
+  parts: BillingParts,
+  recorded: Recorded,
+  find: () => Promise<Recorded | undefined>,
+): Promise<Recorded> {
+  const { config, signals, tracing } = parts
+  const until = performance.now() + dispatchMs
+  const dispatcher = createDispatcher({
+    db: parts.database(),
+    installationId: (await parts.installation()).id,
+    destinations: new Map([...allDestinations(parts)].filter(([to]) => to === recorded.destination)),
+    policy: config.findings,
+    limits: config.limits,
+    signals,
+    tracing,
+  })
+  for (let now = recorded, round = 0; ; round++) {
+    const waitMs = now.state === 'sending' ? 0 : now.dueInMs
+    const pauseMs = Math.max(waitMs ?? Infinity, Math.min(round * 25, 250))
+    if (performance.now() + pauseMs >= until) return now
+    await sleep(pauseMs)
+    const working = dispatcher.drain(until).catch((error: unknown) => report(parts, error))
+    await within(Math.max(0, until - performance.now()), working)
+    now = (await find()) as Recorded
+  }
+}
+
+async function statusOf(
+  parts: BillingParts,
+  { name, operation }: Identified,
+  recorded: Recorded,
+): Promise<Action> {
+  const { state, receipt, order, subject } = recorded
+  if (state === 'discarded') return { operation, status: 'refused', code: 'expired' }
+  if (state !== 'sent') return { operation, status: 'pending' }
+  if (receipt?.status === 'refused') return { operation, ...receipt }
+  const seller = await sellerOfOrder(parts, order)
+  // The webhooks bring the same facts, so a failure here only delays them.
+  const fetch = async ({ record: kind, id }: RecordName, of = order): Promise<unknown> =>
+    subject !== null &&
+    createConfirm(parts)({ source: seller.name, reference: { kind, id }, order: of, subject }).catch(
+      (error: unknown) => report(parts, error),
+    )
+  if (name !== 'refund')
+    await fetch({ record: seller.adapter.records.subscription, id: objectId(order) })
+  if (receipt?.status === 'needs_payment') {
+    // The URL lets its holder read the invoice, so it is fetched each time and never stored.
+    const payment = await seller.call(
+      async (api) => actionsOf(seller).payment?.(api, receipt.invoice),
+      dispatchMs,
+    )
+    if (typeof payment === 'object') return { operation, status: 'needs_payment', url: payment.url }
+    if (payment !== 'paid') return { operation, status: 'refused', code: 'expired' }
+  } else if (receipt?.record !== undefined && receipt.id !== undefined) {
+    const sale = name === 'refund' ? order : billingOrderId(seller.provider, 'sale', receipt.id)
+    await fetch({ record: receipt.record, id: receipt.id }, sale)
+  }
+  return { operation, status: 'done' }
+}
+
+/** The provider's id within an order's id. */
+export function objectId(order: string): string {
+  return order.replace(/^[^:]+:[^:]+:/, '')
+}
