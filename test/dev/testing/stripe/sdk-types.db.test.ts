@@ -42,6 +42,27 @@ const scenes: Record<string, (store: Store) => unknown> = {
     stripe.renewSubscription(id, { outcome: 'failed' })
     stripe.pauseSubscription(store.subscribe('team').id)
   },
+  async 'actions and prices'(store) {
+    const { billing, stripe } = store
+    const subject = 'bob'
+    const { id } = await billing.checkout({ ...request, subject, product: 'solo' })
+    const { customer, invoice } = stripe.completeSession(id)
+    await store.deliver()
+    await billing.prices()
+    await billing.previewChange({ subject, product: 'team' })
+    const actions = [await billing.change({ subject, key: 'a', product: 'team' })]
+    stripe.setCard(customer as string, 'declines')
+    actions.push(
+      await billing.change({ subject, key: 'b', quantity: 3 }),
+      await billing.cancel({ subject, key: 'c' }),
+      await billing.resume({ subject, key: 'd' }),
+      await billing.refund({ order: `stripe:sale:${invoice}`, key: 'e', ...apply }),
+      await billing.cancel({ subject, key: 'f', when: 'now' }),
+    )
+    expect(actions.filter(({ status }) => status !== 'done')).toMatchObject([
+      { status: 'needs_payment' },
+    ])
+  },
   async 'doctor, import, sync and reconciliation'(store) {
     await catalogueProblems(store.parts.config)
     await importBilling(store.parts, { apply })

@@ -21,7 +21,7 @@ import { preparePortalSession } from './portal-sessions.ts'
 import { cancelRefund, updateRefund } from './refund-verbs.ts'
 import { readSession, sessionParameters } from './session-parameters.ts'
 import { resumeSubscription } from './subscription-changes.ts'
-import { prepareSubscription, prepareSubscriptionChange } from './subscription-parameters.ts'
+import { preparePreview, prepareSubscription, prepareSubscriptionChange } from './subscription-parameters.ts'
 import {
   preparePaymentIntent,
   preparePrice,
@@ -179,7 +179,7 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
   {
     method: 'POST',
     path: '/v1/subscriptions/:id',
-    parameters: ['cancel_at_period_end', 'items', 'metadata', 'proration_behavior'],
+    parameters: ['cancel_at_period_end', 'items', 'metadata', 'payment_behavior', 'proration_behavior'],
     prepare: prepareSubscriptionChange,
   },
   {
@@ -193,6 +193,12 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
     path: '/v1/subscriptions/:id',
     parameters: [],
     prepare: (_, id) => (tx) => cancelSubscription(tx, id),
+  },
+  {
+    method: 'POST',
+    path: '/v1/invoices/create_preview',
+    parameters: ['subscription', 'subscription_details'],
+    prepare: preparePreview,
   },
   {
     method: 'POST',

@@ -16,6 +16,7 @@ import {
 } from './invoice-objects.ts'
 import type { LineInput, Metadata } from './object-kinds.ts'
 import { createPaymentIntent, payPaymentIntent, settlePaymentIntent } from './payment-verbs.ts'
+import { resolveUpdate } from './pending-updates.ts'
 import type { Transaction } from './transaction.ts'
 
 type Outcome = 'paid' | 'failed' | 'processing'
@@ -68,6 +69,7 @@ export function voidInvoice(tx: Transaction, id: string): Stripe.Invoice {
     status_transitions: { ...invoice.status_transitions, voided_at: tx.now },
   })
   tx.emit('invoice.voided', voided)
+  resolveUpdate(tx, voided)
   return voided
 }
 
@@ -216,7 +218,7 @@ function settleInvoice(tx: Transaction, invoice: Stripe.Invoice, outcome: Outcom
   const settled =
     invoice.amount_due === 0 ? markPaid(tx, attempted) : charge(tx, attempted, outcome)
   const id = invoice.parent?.subscription_details?.subscription
-  if (typeof id !== 'string') return settled
+  if (typeof id !== 'string' || resolveUpdate(tx, settled)) return settled
   const subscription = tx.get('subscription', id)
   const status = statusAfter(subscription, settled, outcome === 'processing')
   tx.emit('customer.subscription.updated', tx.change(subscription, { status }))

@@ -140,6 +140,11 @@ export class Transaction {
     return this.create(event)
   }
 
+  /** Undoes this transaction's writes of the matching objects. */
+  retract(matches: (object: StoredObject) => boolean): void {
+    for (const [id, object] of this.#puts) if (matches(object)) this.#puts.delete(id)
+  }
+
   /** Stores the answer of the request in the same step as its changes. */
   storeAnswer(answer: StoredAnswer): void {
     this.#answer = answer

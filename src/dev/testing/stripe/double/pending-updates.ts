@@ -1,0 +1,43 @@
+/** A change that applies only once its invoice is paid. Stripe gives the buyer 23 hours. */
+import type Stripe from 'stripe'
+import { periodOf } from './billing-period.ts'
+import type { Transaction } from './transaction.ts'
+
+/** Takes back a change that this transaction has made and billed, and keeps it as `pending_update`. */
+export function holdUpdate(tx: Transaction, before: Stripe.Subscription): void {
+  const { items, latest_invoice, billing_cycle_anchor: anchor } = tx.get('subscription', before.id)
+  tx.retract((each) => each.object === 'event' && each.type === 'customer.subscription.updated')
+  const pending_update: Stripe.Subscription.PendingUpdate = {
+    billing_cycle_anchor: anchor === before.billing_cycle_anchor ? null : anchor,
+    cancel_at_period_end: null,
+    discount: null,
+    discounts: null,
+    expires_at: Math.min(tx.now + 23 * 3600, periodOf(before).end),
+    metadata: null,
+    subscription_items: items.data,
+    trial_end: null,
+    trial_from_plan: false,
+  }
+  const held = tx.change(before, { ...before, latest_invoice, pending_update })
+  tx.emit('customer.subscription.updated', held)
+}
+
+/** Applies the update that waits for a paid invoice, or drops it for a voided one. False if none waits for it. */
+export function resolveUpdate(tx: Transaction, invoice: Stripe.Invoice): boolean {
+  const id = invoice.parent?.subscription_details?.subscription
+  const before = typeof id === 'string' ? tx.get('subscription', id) : undefined
+  if (!before?.pending_update || before.latest_invoice !== invoice.id) return false
+  if (invoice.status === 'open') return true
+  const { subscription_items: data, billing_cycle_anchor: anchor } = before.pending_update
+  const isPaid = invoice.status === 'paid'
+  const after = tx.change(before, {
+    pending_update: null,
+    ...(isPaid && {
+      items: { ...before.items, data: data ?? before.items.data },
+      billing_cycle_anchor: anchor ?? before.billing_cycle_anchor,
+    }),
+  })
+  tx.emit('customer.subscription.updated', after)
+  tx.emit(`customer.subscription.pending_update_${isPaid ? 'applied' : 'expired'}`, after)
+  return true
+}

@@ -1,0 +1,309 @@
+/** Actions on Stripe. The adapter conformance suite covers the other providers. */
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { refundableOf } from '../../src/app/billing/refunds.ts'
+import { installFailpoints } from '../../src/core/failpoints.ts'
+import { destinationStatus } from '../../src/operator/outbox/destinations.ts'
+import { resendOperation } from '../../src/operator/outbox/controls.ts'
+import { products, useStore, type Store } from './store.ts'
+
+const open = useStore()
+const subject = 'ada'
+const by = { reason: 'asked for it', actor: 'grace' }
+const updates = { method: 'POST', path: /^\/v1\/subscriptions\// } as const
+const refunds = { method: 'POST', path: '/v1/refunds' } as const
+const failure = (status: number, headers = {}) => ({
+  status,
+  headers,
+  body: { error: { type: 'api_error', message: 'no' } },
+})
+
+async function subscribed(options?: Parameters<typeof open>[0], input = {}) {
+  const store = await open(options)
+  const { id, customer } = store.subscribe('team', { quantity: 2, ...input })
+  await store.link(customer as string, subject)
+  await store.deliver()
+  const current = () => store.stripe.find('subscription', id)!
+  return { store, id, customer: customer as string, current, billing: store.billing }
+}
+
+async function bought() {
+  const store = await open()
+  const sale = store.buy('pack')
+  await store.deliver()
+  return { store, ...sale, billing: store.billing }
+}
+
+/** Records an action and leaves it to a worker, as a long wait for the rate limit does. */
+async function queued<T>(store: Store, act: () => Promise<T>, match: object = updates) {
+  const fault = store.stripe.fault({ match, respond: failure(429, { 'retry-after': '30' }) })
+  const action = await act()
+  fault.remove()
+  expect(action).toMatchObject({ status: 'pending' })
+  return action
+}
+
+/** Moves the open operations into the past, and lets a worker continue them. */
+async function later(store: Store, minutes = 0) {
+  await store.bench.rows(
+    `set local session_replication_role = replica;
+    update outbox_operations set created_at = created_at - interval '${minutes} min',
+      first_attempt_at = first_attempt_at - interval '${minutes} min', next_attempt_at = now()
+    where next_attempt_at is not null`,
+  )
+  await store.work()
+}
+
+describe('a subscription', () => {
+  it('is upgraded once per key, at the previewed price and without a webhook', async () => {
+    const { store, billing } = await subscribed()
+    expect(await destinationStatus(store.bench.db)).toMatchObject([{ destination: 'billing-hooks' }])
+    const request = { subject, quantity: 5 }
+    expect(await billing.previewChange(request)).toEqual({ amount: 24_000, currency: 'USD' })
+    expect(store.queued).toEqual([])
+    const change = () => billing.change({ ...request, key: 'k' })
+    const [first, second] = await Promise.all([change(), change()])
+    expect([first.status, second, await change()]).toEqual(['done', first, first])
+    expect(await store.holdings()).toEqual({ seats: 5, tokens: 20_000 })
+    expect(store.stripe.all('invoice').map(({ total }) => total)).toEqual([16_000, 24_000])
+    for (const other of [
+      billing.change({ subject, quantity: 6, key: 'k' }),
+      billing.change({ ...request, subject: 'bob', key: 'k' }),
+      billing.cancel({ subject, key: 'k' }),
+    ].map((each) => each.catch(({ code }) => code)))
+      expect(await other).toBe('HKL_OUTBOX_CHANGED')
+    expect(await billing.change({ ...request, key: 'reached' })).toMatchObject({ status: 'done' })
+    expect(store.stripe.all('invoice')).toHaveLength(2)
+    expect(await store.settled()).toEqual({ seats: 5, tokens: 20_000 })
+    expect([await store.findings(), await store.failedChecks()]).toEqual([[], []])
+  })
+
+  it('keeps its quantity and interval in another product', async () => {
+    const solo = { ...products.solo, ids: { stripe: ['annual', 'solo'] } }
+    const { billing, current } = await subscribed({
+      billing: { products: { team: products.team, solo } },
+    })
+    await billing.change({ subject, product: 'solo', key: 'a' })
+    expect(current().items.data).toMatchObject([{ price: { id: 'price_solo' }, quantity: 2 }])
+    await billing.change({ subject, price: 'annual', key: 'b' })
+    expect(current().items.data).toMatchObject([{ price: { id: 'price_annual' }, quantity: 2 }])
+  })
+
+  it.each([
+    ['payInvoice', { status: 'done' }, 5],
+    ['voidInvoice', { status: 'refused', code: 'expired' }, 2],
+  ] as const)('keeps its plan while the card fails, until %s', async (verb, ending, seats) => {
+    const { store, billing, customer, current } = await subscribed()
+    store.stripe.setCard(customer, 'declines')
+    const change = (key = 'k') => billing.change({ subject, quantity: 5, key })
+    const { operation, ...action } = await change()
+    expect(action).toEqual({ status: 'needs_payment', url: expect.stringMatching(/^http/) })
+    expect(await change('again')).toMatchObject(action)
+    expect(await store.settled()).toEqual({ seats: 2, tokens: 8000 })
+    store.stripe[verb](current().latest_invoice as string)
+    expect(await change()).toEqual({ operation, ...ending })
+    expect(await store.settled()).toEqual({ seats, tokens: seats * 4000 })
+    expect(await store.findings()).toEqual([])
+  })
+
+  it('is canceled, resumed and ended, also after a merge', async () => {
+    const { store, billing } = await subscribed()
+    const shown = async () => (await billing.overview(subject)).subscriptions[0]
+    const { operation } = await billing.cancel({ subject, key: 'a' })
+    expect((await shown())?.endsAt).toEqual(expect.any(String))
+    await store.hookledger.mergeSubjects(store.bench.pool, { from: subject, into: 'org', ...by })
+    await billing.resume({ subject: 'org', key: 'b' })
+    expect(await billing.cancel({ subject: 'org', key: 'a' })).toEqual({ operation, status: 'done' })
+    expect((await shown())?.endsAt).toBeNull()
+    await billing.cancel({ subject, key: 'c', when: 'now', ...by })
+    expect((await shown())?.state).toBe('ended')
+    expect(
+      await store.column(`select act || ' by ' || actor from operator_acts where act like 'billing%' order by act_id`),
+    ).toEqual(['billing cancel by app', 'billing resume by app', 'billing cancel by grace'])
+  })
+
+  it('records nothing for a request that cannot be carried out', async () => {
+    const { store, billing, id } = await subscribed()
+    const gift = store.subscribe('solo', { metadata: { hookledger: 'app:bob' } })
+    const several = store.subscribe('solo', { metadata: {}, more: [{ price: 'price_team' }] })
+    await store.link(several.customer as string, 'eve')
+    store.subscribe('solo')
+    await store.deliver()
+    const ours = { subject, subscription: id }
+    for (const [call, request, code] of [
+      ['change', { ...ours, quantity: 3, when: 'period_end' }, 'BILLING_UNSUPPORTED'],
+      ['change', { subject: 'eve', quantity: 3 }, 'BILLING_UNSUPPORTED'],
+      ['change', { subject: 'bob', product: 'team' }, 'BILLING_NO_CUSTOMER'],
+      ['resume', { subject: 'bob' }, 'BILLING_NO_CUSTOMER'],
+      ['change', { ...ours, product: 'solo' }, 'BILLING_SUBSCRIBED'],
+      ['change', { ...ours, product: 'pack' }, 'BILLING_INVALID'],
+      ['change', { ...ours, product: 'taem' }, 'CONFIG_UNKNOWN_NAME'],
+      ['change', { ...ours, product: 'team', price: 'solo' }, 'CONFIG_UNKNOWN_NAME'],
+      ['change', { ...ours, quantity: 1.5 }, 'BILLING_INVALID'],
+      ['change', ours, 'BILLING_INVALID'],
+      ['cancel', { subject }, 'BILLING_INVALID'],
+      ['cancel', { subject: 'nobody' }, 'BILLING_INVALID'],
+      ['cancel', { subject, subscription: gift.id }, 'BILLING_INVALID'],
+      ['cancel', { ...ours, when: 'soon' }, 'BILLING_INVALID'],
+      ['cancel', { ...ours, key: '' }, 'BILLING_INVALID'],
+      ['refund', { order: `stripe:subscription:${id}`, ...by }, 'BILLING_INVALID'],
+    ] as const)
+      await expect(billing[call]({ key: 'k', ...request }), JSON.stringify(request)).rejects.toMatchObject({ code: `HKL_${code}` })
+    expect(await store.column(`select 1 from outbox_operations where destination like 'billing:%'`)).toEqual([])
+  })
+
+  it('is not blocked by a refusal', async () => {
+    const { store, billing } = await subscribed()
+    store.stripe.fault({ match: updates, respond: failure(403), once: true })
+    expect(await billing.cancel({ subject, key: 'a' })).toMatchObject({
+      status: 'refused',
+      code: 'provider',
+      detail: expect.stringContaining('permission'),
+    })
+    expect(await billing.cancel({ subject, key: 'b' })).toMatchObject({ status: 'done' })
+    expect(await store.findings()).toEqual([])
+  })
+
+  it('gets a call that was lost again after ten minutes, and later ones in sequence', async () => {
+    const { store, billing, current } = await subscribed()
+    const lost = store.stripe.fault({
+      match: updates,
+      phase: 'during',
+      respond: failure(500, { 'retry-after': '30' }),
+      once: true,
+    })
+    expect(await billing.cancel({ subject, key: 'a' })).toMatchObject({ status: 'pending' })
+    expect(await billing.resume({ subject, key: 'b' })).toMatchObject({ status: 'pending' })
+    await later(store, 9)
+    expect([lost.hits, store.queued]).toEqual([1, []])
+    await later(store, 2)
+    expect(store.take().map(({ data }) => data.object.cancel_at_period_end)).toEqual([true, false])
+    expect(current().cancel_at).toBeNull()
+    expect(await billing.resume({ subject, key: 'b' })).toMatchObject({ status: 'done' })
+  })
+
+  it.each([
+    ['superseded', 0, 3],
+    ['expired', 61, 2],
+  ])('refuses a change as %s, and still cancels', async (code, minutes, quantity) => {
+    const { store, billing, id, current } = await subscribed()
+    const change = () => billing.change({ subject, quantity: 5, key: 'a' })
+    await queued(store, change)
+    await billing.cancel({ subject, key: 'b' })
+    store.stripe.changeSubscription(id, { quantity })
+    await later(store, minutes)
+    expect(await change()).toMatchObject({ status: 'refused', code })
+    expect(current()).toMatchObject({ cancel_at_period_end: true, items: { data: [{ quantity }] } })
+    expect(await store.findings()).toEqual([])
+  })
+
+  it('reports a cancellation that lands after a renewal', async () => {
+    const { store, billing, id, current } = await subscribed()
+    await queued(store, () => billing.cancel({ subject, key: 'a' }))
+    store.stripe.renewSubscription(id)
+    await later(store)
+    expect(current().cancel_at_period_end).toBe(true)
+    expect(await store.findings()).toEqual(['late_cancellation'])
+  })
+})
+
+describe('a refund', () => {
+  it('is made by only one of two operators', async () => {
+    const { store, order, billing } = await bought()
+    const both = await Promise.allSettled(
+      ['a', 'b'].map((key) => billing.refund({ order, key, amount: 600, ...by })),
+    )
+    expect(both.map((each) => each.value?.status ?? each.reason.code).sort()).toEqual([
+      'HKL_BILLING_INVALID',
+      'done',
+    ])
+    expect(await store.holdings()).toEqual({ tokens: 200 })
+    const { operation } = await billing.refund({ order, key: 'rest', ...by })
+    expect(store.stripe.all('refund').map(({ amount }) => amount)).toEqual([600, 400])
+    expect([await store.settled(), await store.failedChecks()]).toEqual([{}, []])
+    const sent = { operation_id: operation, destination: 'billing:stripe:refunds' }
+    await expect(resendOperation(store.bench.db, new Map(), sent, by)).rejects.toThrow('twice')
+  })
+
+  it('counts refunds in progress and those whose webhook is late', async () => {
+    const { store, order, paymentIntent, billing } = await bought()
+    await queued(store, () => billing.refund({ order, key: 'a', amount: 300, ...by }), refunds)
+    expect(await refundableOf(store.parts, order)).toEqual({ amount: 700, currency: 'USD' })
+    store.stripe.refund({ paymentIntent, amount: 200, status: 'pending' })
+    await expect(billing.refund({ order, key: 'b', amount: 501, ...by })).rejects.toThrow('only 500')
+  })
+
+  it('is refused during a dispute', async () => {
+    const { store, order, paymentIntent, billing } = await bought()
+    store.stripe.openDispute({ paymentIntent })
+    await expect(billing.refund({ order, key: 'a', ...by })).rejects.toThrow('in dispute')
+  })
+
+  it.each(['before', 'done', 'answer'] as const)('is made once after a 500 (%s)', async (phase) => {
+    const { store, order, billing } = await bought()
+    store.stripe.fault({ match: refunds, phase, respond: failure(500), once: true })
+    expect(await billing.refund({ order, key: 'a', amount: 300, ...by })).toMatchObject({
+      status: 'done',
+    })
+    expect(store.stripe.all('refund')).toHaveLength(1)
+  })
+
+  it('is continued by a worker if this process cannot dispatch', async () => {
+    const { store, order, billing } = await bought()
+    onTestFinished(() => installFailpoints(null))
+    installFailpoints((step) => {
+      if (step !== 'D0') return
+      installFailpoints(null)
+      throw new Error('not now')
+    })
+    await billing.refund({ order, key: 'a', ...by })
+    await later(store)
+    expect([await store.settled(), store.stripe.all('refund').length]).toEqual([{}, 1])
+  })
+
+  it('delays an erasure until it is made, and leaves no trace of the subject', async () => {
+    const store = await open()
+    const name = 'user:ada-4711'
+    const { order } = store.buy('pack', { metadata: { hookledger: `app:${name}` } })
+    await store.deliver()
+    const request = { order, key: `${name}-1`, reason: `${name} asked`, actor: 'grace' }
+    await queued(store, () => store.billing.refund(request), refunds)
+    expect(await store.hookledger.erase({ subject: name, ...by })).toEqual({ status: 'pending' })
+    await later(store)
+    await store.deliver()
+    expect(await store.hookledger.erase({ subject: name, ...by })).toEqual({ status: 'done' })
+    const rows = await store.column(
+      'select a::text from operator_acts a union all select o::text from outbox_operations o',
+    )
+    expect(rows.join()).not.toContain(name)
+    expect(await store.billing.refund(request)).toMatchObject({ status: 'done' })
+  })
+})
+
+it('refuses an action inside a transaction', async () => {
+  const errors: unknown[] = []
+  const paid = ({ order }) =>
+    store.billing.refund({ order, key: 'a', ...by }).catch(({ message }) => errors.push(message))
+  const store = await open({ billing: { inTransaction: { paid } } })
+  store.buy('pack')
+  await store.deliver()
+  expect(errors).toEqual([expect.stringContaining('afterCommit')])
+})
+
+it('caches prices for five minutes, and through an outage', async () => {
+  const calls = { ids: { stripe: ['price_calls', 'unknown'] }, entitlements: ['api'] }
+  const { pack, annual } = products
+  const { stripe, billing } = await open({ billing: { products: { pack, annual, calls } } })
+  stripe.createPrice({ id: 'price_calls', unitAmount: 2, interval: 'month', metered: true })
+  const prices = await billing.prices()
+  expect(prices.map(Object.values)).toEqual([
+    ['pack', 'stripe', 'price_pack', 1000, 'USD', null, null],
+    ['annual', 'stripe', 'annual', 12_000, 'USD', 'year', 1],
+    ['calls', 'stripe', 'price_calls', null, 'USD', 'month', 1],
+  ])
+  const outage = stripe.fault({ respond: failure(503) })
+  expect([await billing.prices(), outage.hits]).toEqual([prices, 0])
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 301_000)
+  onTestFinished(() => clock.mockRestore())
+  expect(await billing.prices()).toEqual(prices)
+  expect(outage.hits).toBeGreaterThan(0)
+})
