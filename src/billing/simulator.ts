@@ -27,6 +27,8 @@ export interface SellerActions {
   changeQuantity?(subscription: string, quantity: number, paid: boolean): void
   /** Stops billing now, without returning the unused time. */
   pause?(subscription: string): void
+  /** Makes the payment of every later change through the API fail. */
+  declineCards?(): void
   /** Deletes or archives a customer. */
   removeCustomer?(customer: string): void
   /** Schedules the cancellation for the end of the period. */
@@ -34,8 +36,9 @@ export interface SellerActions {
   end(subscription: string): void
 }
 
-/** An API request. The URL's path is relative to `apiBase`, and only a POST has a body. */
+/** An API request. The URL's path is relative to `apiBase`, and only a POST or PATCH has a body. */
 export interface SimulatedRequest {
+  readonly method?: string | undefined
   readonly url: URL
   readonly body?: unknown
 }

@@ -1,28 +1,19 @@
 /** The billing defaults that every adapter must meet, against a mock of its provider. */
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { linkCustomer } from '../../app/subjects/subjects.ts'
-import type { SellerActions } from '../../billing/simulator.ts'
+import type { Products } from '../../billing/options.ts'
 import type { HookledgerOptions } from '../../config/options.ts'
-import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
-import type { SignedRequest, Source } from '../../providers/provider.ts'
-
-/** A mock of a provider's account. Both of its prices cost 1000 minor units per unit, tax included. */
-export interface MockSeller extends SellerActions {
-  readonly source: Source
-  readonly ids: { readonly once: string; readonly monthly: string }
-  /** The webhooks sent since the last call. */
-  takeDeliveries(): SignedRequest[]
-}
-
-const successUrl = 'https://app.example/paid'
+import { createHookledger } from '../../hookledger.ts'
+import { checkActions } from './action-conformance.ts'
+import { Shop, successUrl, type MockSeller } from './conformance-shop.ts'
 
 /** Runs the checks on an empty, migrated database. Every webhook arrives twice and in reverse order. */
 export async function checkBilling(
   seller: MockSeller,
   database: HookledgerOptions['database'],
 ): Promise<void> {
-  const hookledger = createHookledger({
+  const { other } = seller.ids
+  const hookledger = createHookledger<Products>({
     database,
     sources: { seller: seller.source },
     reconcile: { lagMs: 0, callsPerSecond: 1000, settleMs: 5000 },
@@ -39,6 +30,7 @@ export async function checkBilling(
           entitlements: { seats: 1 },
           credits: { tokens: 100 },
         },
+        ...(other !== undefined && { other: { ids: { seller: other }, entitlements: { seats: 1 } } }),
       },
     },
   })
@@ -49,6 +41,7 @@ export async function checkBilling(
     await checkTrial(seller, shop)
     await checkPaidTime(seller, shop)
     await checkLookups(seller, shop)
+    await checkActions(seller, shop)
     await shop.reconcile()
     deepEqual(await shop.problems(), [], 'no finding is open and no event is unfinished')
   } finally {
@@ -167,90 +160,4 @@ async function checkLookups(seller: MockSeller, shop: Shop): Promise<void> {
   })
   seller.pay(id, false)
   await shop.expect("another app's sale grants nothing", 0, 0)
-}
-
-/** The app's side. Each purchase has a new subject. */
-class Shop {
-  readonly #seller: MockSeller
-  readonly #hookledger: Hookledger
-  readonly #from = new Date(Date.now() - 60_000)
-  subject: string = ''
-
-  constructor(seller: MockSeller, hookledger: Hookledger) {
-    this.#seller = seller
-    this.#hookledger = hookledger
-  }
-
-  async checkout(product: string, quantity = 1): Promise<string> {
-    const subject = (this.subject = `user:${randomUUID()}`)
-    return (await this.#hookledger.billing.checkout({ subject, product, quantity, successUrl })).id
-  }
-
-  async buy(product: string, quantity = 1, free = false): Promise<ReturnType<MockSeller['pay']>> {
-    return this.#seller.pay(await this.checkout(product, quantity), free)
-  }
-
-  /** Returns when the access ends. A proration may miss the credits by `margin`. */
-  async expect(
-    rule: string,
-    seats: number,
-    tokens: number,
-    margin = 0,
-  ): Promise<Date | null | undefined> {
-    for (const { headers, body } of this.#seller.takeDeliveries().reverse()) {
-      const request = { source: 'seller', headers, rawBody: Buffer.from(body) }
-      for (const each of [request, request])
-        equal((await this.#hookledger.ingest(each)).status, 200)
-      await this.#hookledger.runOnce({ budgetMs: 30_000 })
-    }
-    await this.#hookledger.runOnce({ budgetMs: 30_000 })
-    const [access] = await this.#hookledger.entitlements(this.subject)
-    const actual = {
-      seats: Number(access?.quantity ?? 0),
-      tokens: await this.#hookledger.billing.balance(this.subject, 'tokens'),
-    }
-    deepEqual(
-      actual,
-      { seats, tokens: Math.abs(actual.tokens - tokens) <= margin ? actual.tokens : tokens },
-      `${rule}: got ${JSON.stringify([actual, ...(await this.problems())])}`,
-    )
-    return access?.validUntil
-  }
-
-  async reconcile(): Promise<void> {
-    const reconciler = await partsOf(this.#hookledger).reconciler({ decides: true })
-    const report = await reconciler.run({
-      how: 'range',
-      actor: 'test',
-      from: this.#from,
-      to: new Date(),
-    })
-    ok(report.complete, 'reconciliation completes')
-  }
-
-  /** Where only the webhook carries the tag, a recovered sale waits for its customer to be linked. */
-  async linkIfWaiting(): Promise<void> {
-    const parts = partsOf(this.#hookledger)
-    const db = parts.database()
-    const [row] = await db.query<{ customer: string }>({
-      text: `select customer_id as customer from ${db.schema}customer_links where subject is null`,
-    })
-    if (!row || !this.#seller.losesTag) return
-    const link = {
-      ...row,
-      source: 'seller',
-      subject: this.subject,
-      reason: 'lost tag',
-      actor: 'test',
-    }
-    await db.transaction((tx) => linkCustomer({ db, config: parts.config }, tx, link))
-  }
-
-  problems(): Promise<object[]> {
-    const db = partsOf(this.#hookledger).database()
-    return db.query({
-      text: `select kind as what, evidence::text as why from ${db.schema}findings where state = 'open'
-        union all select event_type, coalesce(last_error, waits_for) from ${db.schema}webhook_inbox where state in ('dead', 'pending')`,
-    })
-  }
 }

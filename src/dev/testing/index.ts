@@ -42,4 +42,5 @@ export type { EventEntry, LogEntry, ProviderLog } from './stripe/double/provider
 export type { StripeVerbs } from './stripe/double/verbs.ts'
 export { checkSource, type SourceExample } from './source-conformance.ts'
 export { simulateSeller, type SimulatedSeller } from './simulate-seller.ts'
-export { checkBilling, type MockSeller } from './billing-conformance.ts'
+export { checkBilling } from './billing-conformance.ts'
+export type { MockSeller } from './conformance-shop.ts'

@@ -7,7 +7,7 @@ import type { SellerSimulator } from '../../billing/simulator.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
 import { Rejection } from '../../providers/seller/simulated-account.ts'
-import type { MockSeller } from './billing-conformance.ts'
+import type { MockSeller } from './conformance-shop.ts'
 
 /** A running simulator. Its `source` is the given one, pointed at it. */
 export interface SimulatedSeller extends MockSeller, SellerSimulator {
@@ -21,7 +21,7 @@ export interface SimulatedSeller extends MockSeller, SellerSimulator {
 export const simulatedSecret: string = 'd0'.repeat(32)
 
 /**
- * Starts an empty account with a one-time and a monthly price. The source's own secrets are not used.
+ * Starts an empty account with a one-time price and two monthly ones. The source's own secrets are not used.
  *
  * @example const seller = await simulateSeller(paddle({ signingSecrets: [] }))
  */
@@ -36,19 +36,27 @@ export async function simulateSeller({
       `${provider} has no simulator: give its billing adapter a simulate function`,
     )
   const simulator = await billing.simulate()
-  const ids = { once: '1001', monthly: '1002' }
+  const ids = { once: '1001', monthly: '1002', other: '1003' }
   simulator.addPrice(ids.once, 'once')
   simulator.addPrice(ids.monthly, 'month')
+  simulator.addPrice(ids.other, 'month')
+  let losesResponse = false
   const respond = async (request: IncomingMessage): Promise<object | undefined> =>
     simulator.respond({
       url: new URL(request.url ?? '/', 'http://localhost'),
-      body: request.method === 'POST' ? await json(request) : undefined,
+      method: request.method,
+      body: request.method === 'POST' || request.method === 'PATCH' ? await json(request) : undefined,
     })
   const server = createServer((request, response) => {
     seller.requests++
     response.setHeader('content-type', 'application/json')
     respond(request).then(
-      (body) => response.writeHead(body ? 200 : 404).end(JSON.stringify(body ?? {})),
+      (body) => {
+        if (!losesResponse || request.method === 'GET')
+          return response.writeHead(body ? 200 : 404).end(JSON.stringify(body ?? {}))
+        losesResponse = false
+        return response.destroy()
+      },
       (error: Error) => {
         const { status, body } =
           error instanceof Rejection ? error : new Rejection(400, { message: error.message })
@@ -74,6 +82,7 @@ export async function simulateSeller({
     source,
     ids,
     apiBase,
+    loseResponse: (isLost = true) => void (losesResponse = isLost),
     takeDeliveries: () => simulator.takeEvents().map(sign),
     async close() {
       server.closeAllConnections()

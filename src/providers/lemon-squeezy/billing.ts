@@ -7,6 +7,7 @@ import { lemonSqueezyEventKind } from '../seller/event-kinds.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { orMissing, type RestApi } from '../seller/rest-api.ts'
 import { metadata, read } from '../seller/translate.ts'
+import { lemonSqueezyActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
 import { get, pages, type Resource } from './lists.ts'
 
@@ -73,6 +74,7 @@ export const lemonSqueezyBilling: BillingAdapter<RestApi> = {
   records: { sales: ['order', 'subscription-invoice'], subscription: 'subscription' },
   trialBelongsToPrice: true,
   simulate: async () => new (await import('./simulator.ts')).LemonSqueezySimulator(),
+  actions: lemonSqueezyActions,
   checkout,
   // Nothing leads from a checkout to its order, so a confirmation stays pending.
   async findCheckout(api, id) {

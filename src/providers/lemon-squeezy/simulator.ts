@@ -11,16 +11,15 @@ import {
 
 interface Checkout {
   variant_id: string
-  checkout_data: { custom: Json; variant_quantities: [{ quantity: number }] }
+  checkout_data: { custom: Json; email?: string; variant_quantities: [{ quantity: number }] }
 }
 type Created = { data: { attributes: Json; relationships: { variant?: { data: { id: string } } } } }
 
 /** The API never returns a checkout's custom data with its order or subscription. */
-const resource = (type: string, { id, custom: _, ...attributes }: Row): Json => ({
-  type,
-  id,
-  attributes,
-})
+function resource(type: string, { id, custom: _, ...attributes }: Row): Json {
+  const item = attributes['first_subscription_item'] as Json | undefined
+  return { type, id, attributes: { ...attributes, ...(item && { first_subscription_item: { id, ...item } }) } }
+}
 
 /** An empty Lemon Squeezy store. */
 export class LemonSqueezySimulator extends SimulatedAccount implements SellerSimulator {
@@ -31,6 +30,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       interval === 'once'
         ? { category: 'one_time' }
         : { category: 'subscription', renewal_interval_unit: interval }
+    if (!this.find('stores', '9')) this.add('stores', { id: '9', currency: 'USD' })
     this.add('products', { id, store_id: 9 })
     this.add('variants', { id, product_id: id })
     this.add('prices', { id, variant_id: id, scheme: 'standard', unit_price: 1000, ...terms })
@@ -38,6 +38,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   respond(request: SimulatedRequest): object | undefined {
     const { list, id, query } = partsOfRequest(request)
+    if (request.body && id) return this.#act(list, id, (request.body as Created).data.attributes)
     if (request.body) {
       const { attributes, relationships } = (request.body as Created).data
       const made = this.add(list, { ...attributes, variant_id: relationships.variant?.data.id })
@@ -53,12 +54,27 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     return { data: items.map((each) => resource(list, each)), meta: { page: { lastPage } } }
   }
 
+  /** A subscription's item has the id of the subscription here. */
+  #act(list: string, id: string, { amount, quantity, variant_id, cancelled }: Json): object {
+    if (amount) this.refund(id, Number(amount), list)
+    else if (quantity) this.changeQuantity(id, Number(quantity), this.cardsWork)
+    else if (variant_id) {
+      const plan = { variant_id, product_id: variant_id }
+      const first_subscription_item = { ...this.#item(id), ...plan, price_id: variant_id }
+      this.#update(id, true, { ...plan, first_subscription_item })
+    } else if (cancelled) this.cancel(id)
+    else this.#emit('subscription_resumed', 'subscriptions', id, { status: 'active', ends_at: null })
+    return { data: resource(list, this.get(amount ? list : 'subscriptions', id)) }
+  }
+
   pay(id: string, free: boolean, trial_ends_at: string | null = null): SimulatedSale {
     const { variant_id, checkout_data: data } = this.get<Checkout>('checkouts', id)
     const [{ quantity }] = data.variant_quantities
     const plan = { variant_id, product_id: variant_id }
     const item = { ...plan, price_id: variant_id, quantity }
-    const buyer = { custom: data.custom, customer_id: Number(id), user_email: 'buyer@example.com' }
+    const [known] = this.filter('customers', { email: data.email })
+    const customer_id = Number(known?.id ?? id)
+    const buyer = { custom: data.custom, customer_id, user_email: 'buyer@example.com' }
     const total = free ? 0 : 1000 * quantity
     const subtotal = trial_ends_at ? 0 : 1000 * quantity
     const amounts = { subtotal, discount_total: subtotal - total, total }
@@ -76,6 +92,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       ...plan,
       order_id: Number(sale),
       status: trial_ends_at ? 'on_trial' : 'active',
+      urls: { update_payment_method: 'https://store.example/card' },
       trial_ends_at,
       renews_at: now(30),
       first_subscription_item: trial_ends_at ? null : item,
@@ -88,11 +105,12 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     return this.pay(checkout, true, now(30))
   }
 
-  refund(id: string, amount: number): string {
-    const order = this.get<{ total: number; refunded_amount: number }>('orders', id)
-    const refunded_amount = order.refunded_amount + amount
+  refund(id: string, amount: number, list = 'orders'): string {
+    const order = this.get<{ total: number; refunded_amount?: number }>(list, id)
+    const refunded_amount = (order.refunded_amount ?? 0) + amount
     const status = refunded_amount < order.total ? 'partial_refund' : 'refunded'
-    return this.#emit('order_refunded', 'orders', id, { refunded_amount, status })
+    const event = list === 'orders' ? 'order_refunded' : 'subscription_payment_refunded'
+    return this.#emit(event, list, id, { refunded_amount, status })
   }
 
   /** It sends no webhook. */

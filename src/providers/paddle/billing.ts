@@ -7,6 +7,7 @@ import { paddleEventKind } from '../seller/event-kinds.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
+import { paddleActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
 
 const started = z.object({
@@ -70,6 +71,7 @@ export const paddleBilling: BillingAdapter<RestApi> = {
   },
   trialBelongsToPrice: true,
   simulate: async () => new (await import('./simulator.ts')).PaddleSimulator(),
+  actions: paddleActions,
   checkout,
   async findCheckout(api, id) {
     const found = await find(api, 'transactions', id)

@@ -15,6 +15,9 @@ type Billed = { details: { totals: { total: string }; line_items: Row<{ totals: 
 const monthly = { interval: 'month', frequency: 1 }
 const period = (): Json => ({ starts_at: now(), ends_at: now(30) })
 
+const rejection = (code: string): Rejection =>
+  new Rejection(400, { error: { type: 'request_error', code } })
+
 /** Prices include tax, which is a fifth of the total here. */
 function totalsOf(total: number): Json {
   const tax = Math.trunc(total / 5)
@@ -37,12 +40,14 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
   }
 
   respond(request: SimulatedRequest): object | undefined {
-    const { list, id, query } = partsOfRequest(request)
-    const body = request.body as Order | undefined
+    const { list, id, verb, query } = partsOfRequest(request)
+    const body = request.body as (Order & Json) | undefined
+    if (body && list === 'subscriptions') return { data: this.#update(id, verb, body) }
+    if (body && list === 'adjustments') return { data: this.#refundAsAsked(body) }
     const general = { overview: `https://portal.example/${id}` }
     if (body && id) return { data: { urls: { general, subscriptions: [] } } }
     if (this.find('customers', body?.customer_id ?? '')?.['status'] === 'archived')
-      throw new Rejection(400, { error: { type: 'request_error', code: 'entity_archived' } })
+      throw rejection('entity_archived')
     if (body) return { data: this.add(list, list === 'transactions' ? this.#draft(body) : body) }
     if (id) return this.find(list, id) && { data: this.find(list, id) }
     const { after, order_by: _, per_page: __, ...filters } = query
@@ -51,6 +56,30 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     const data = rest.slice(0, pageSize)
     const next = `/${list}?${new URLSearchParams({ ...query, after: data.at(-1)?.id ?? '' })}`
     return { data, meta: { pagination: { has_more: rest.length > pageSize, next } } }
+  }
+
+  #update(id: string, verb: string, body: Partial<Order> & Json): Json {
+    const [item] = body.items ?? []
+    if (item && verb === 'preview') {
+      const items = this.#prorations(id, item.price_id, item.quantity)
+      const { details, currency_code } = this.#draft({ items })
+      const immediate_transaction = { billing_period: period(), details, adjustments: [] }
+      return { ...this.get('subscriptions', id), currency_code, immediate_transaction }
+    }
+    if (item && !this.cardsWork) throw rejection('subscription_payment_declined')
+    if (item) this.changeQuantity(id, item.quantity, true, item.price_id)
+    else if (verb !== 'cancel') this.#change('updated', id, body)
+    else if (body['effective_from'] === 'immediately') this.end(id)
+    else this.cancel(id)
+    return this.get('subscriptions', id)
+  }
+
+  /** A sandbox approves every refund. */
+  #refundAsAsked({ transaction_id, items, reason }: Json): Row {
+    const sale = this.get<Billed>('transactions', String(transaction_id))
+    const amount = (items as Json[] | undefined)?.[0]?.['amount'] ?? sale.details.totals.total
+    const refund = this.get('adjustments', this.refund(sale.id, Number(amount)))
+    return Object.assign(refund, { reason })
   }
 
   pay(id: string, free: boolean, trial_period: Json | null = null): SimulatedSale {
@@ -108,19 +137,25 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     this.bill(id, { origin: 'subscription_recurring', status: paid ? 'completed' : 'past_due' })
   }
 
+  changeQuantity(id: string, quantity: number, paid: boolean, to?: string): void {
+    const [item] = this.get<Order>('subscriptions', id).items
+    const price_id = to ?? String(item?.price_id)
+    const lines = this.#prorations(id, price_id, quantity)
+    const price = to === undefined ? item?.price : this.get('prices', to)
+    const status = paid ? 'active' : 'past_due'
+    this.#change('updated', id, { status, items: [{ ...item, price_id, price, quantity }] })
+    this.bill(id, { origin: 'subscription_update', status: paid ? 'completed' : 'past_due' }, lines)
+  }
+
   /** The old items are returned on the same transaction, with negative quantities. */
-  changeQuantity(id: string, quantity: number, paid: boolean): void {
+  #prorations(id: string, price_id: string, quantity: number): Order['items'] {
     const { items, current_billing_period: current } = this.get<
       Order & { current_billing_period: Json }
     >('subscriptions', id)
     const rate = shareLeft(current['starts_at'], current['ends_at']).toFixed(5)
     const proration = { rate, billing_period: { ...current, starts_at: now() } }
-    const lines = items.flatMap(({ price_id, quantity: before }) =>
-      [quantity, -before].map((quantity) => ({ price_id, quantity, proration })),
-    )
-    const status = paid ? 'active' : 'past_due'
-    this.#change('updated', id, { status, items: items.map((item) => ({ ...item, quantity })) })
-    this.bill(id, { origin: 'subscription_update', status: paid ? 'completed' : 'past_due' }, lines)
+    const returned = items.map((old) => ({ price_id: old.price_id, quantity: -old.quantity }))
+    return [{ price_id, quantity }, ...returned].map((line) => ({ ...line, proration }))
   }
 
   pause(id: string): void {

@@ -7,6 +7,7 @@ import { polarEventKind } from '../seller/event-kinds.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { orMissing, path, RestError, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
+import { polarActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
 import { pages } from './lists.ts'
 
@@ -94,6 +95,7 @@ export const polarBilling: BillingAdapter<RestApi> = {
     write: ['checkouts:write', 'customer_sessions:write', 'customers:write', 'members:read'],
   },
   simulate: async () => new (await import('./simulator.ts')).PolarSimulator(),
+  actions: polarActions,
   checkout,
   async findCheckout(api, id) {
     const found = await orMissing(api.get(path`/v1/checkouts/${id}`))

@@ -18,6 +18,10 @@ function returned(order_id: string, total: number): Json {
   return { order_id, amount: total - tax_amount, tax_amount, currency: 'usd' }
 }
 
+function proratedCost({ current_period_start, current_period_end }: Json, seats: number): number {
+  return Math.trunc(800 * seats * shareLeft(current_period_start, current_period_end))
+}
+
 function rejection(field: string, msg: string): Rejection {
   return new Rejection(422, { detail: [{ loc: ['body', field], msg, type: 'value_error' }] })
 }
@@ -33,20 +37,69 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     const prices = [
       { id: `seat${suffix}`, product_id: id, amount_type: 'seat_based', seat_tiers },
       { id: `usage${suffix}`, product_id: id, amount_type: 'metered_unit' },
-    ]
+    ].map((price) => ({ ...price, price_currency: 'usd' }))
     const recurring_interval = is_recurring ? interval : null
     this.add('products', { id, is_recurring, recurring_interval, is_archived: false, prices })
   }
 
   respond(request: SimulatedRequest): object | undefined {
     const { list, id, query } = partsOfRequest(request)
+    if (request.body && list === 'subscriptions') return this.#update(id, request.body as Json)
+    if (request.body && list === 'refunds') return this.#refundAsAsked(request.body as Json)
     if (request.body) return this.#create(list, request.body as Json)
     if (request.url.pathname.endsWith('/members'))
       return { items: this.filter('members', { customer_id: id, role: query['role'] }) }
+    if (id && list === 'orders') return this.find(list, id) && this.#withRefundable(id)
     if (id) return this.find(list, id)
     const { page, limit: _, sorting: __, ...filters } = query
     const [items, max_page] = this.page(list, filters, page)
     return { items, pagination: { max_page } }
+  }
+
+  #update(id: string, { proration_behavior, ...body }: Json): Row {
+    const subscription = this.get('subscriptions', id)
+    const { seats, product_id } = body
+    if (proration_behavior === 'invoice' && !this.cardsWork)
+      throw new Rejection(402, { error: 'PaymentFailed', detail: 'The card was declined.' })
+    if (proration_behavior === 'next_period')
+      this.#emit('subscription.updated', subscription, { pending_update: body })
+    else if (seats) this.changeQuantity(id, Number(seats), true)
+    else if (product_id) this.#switchProduct(subscription, String(product_id))
+    else if (body['revoke']) this.end(id)
+    else if (body['cancel_at_period_end']) this.cancel(id)
+    else this.#emit('subscription.updated', subscription, { ...body, ends_at: null })
+    return subscription
+  }
+
+  /** The rest of the period is credited at the old price and billed at the new one. */
+  #switchProduct(subscription: Row, product_id: string): void {
+    const seats = Number(subscription['seats'] ?? 1)
+    const items = [subscription['product_id'], product_id].map((product, isNew) => ({
+      ...this.#item(product, subscription, String(seats)),
+      proration: true,
+      start_timestamp: now(),
+      amount: (isNew ? 1 : -1) * proratedCost(subscription, seats),
+    }))
+    const { prices } = this.get('products', product_id)
+    this.#emit('subscription.updated', subscription, { product_id, prices })
+    const billing_reason = 'subscription_update'
+    this.bill(subscription, { subscription, billing_reason, items, total_amount: 0 })
+  }
+
+  #withRefundable(order_id: string): Json {
+    const order = this.get('orders', order_id)
+    const whole = returned(order_id, Number(order['total_amount']))
+    const left = (field: string): number =>
+      this.filter('refunds', { order_id, status: 'succeeded' }).reduce(
+        (rest, each) => rest - Number(each[field]),
+        Number(whole[field]),
+      )
+    return { ...order, refundable_amount: left('amount'), refundable_tax_amount: left('tax_amount') }
+  }
+
+  #refundAsAsked({ order_id, amount, metadata }: Json): Row {
+    const id = this.refund(String(order_id), Math.round(Number(amount) * 1.25))
+    return Object.assign(this.get('refunds', id), { metadata })
   }
 
   #create(list: string, body: Json): object {
@@ -135,7 +188,8 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
   renew(id: string, paid: boolean): void {
     const subscription = this.get('subscriptions', id)
     const status = paid ? { status: 'active' } : { status: 'past_due', past_due_at: now() }
-    this.#emit('subscription.updated', subscription, { ...period(), ...status })
+    const next = { ...(subscription['pending_update'] as Json), pending_update: null }
+    this.#emit('subscription.updated', subscription, { ...period(), ...status, ...next })
     const pending = !paid && { status: 'pending', paid: false, next_payment_attempt_at: now(2) }
     this.bill(subscription, { subscription, billing_reason: 'subscription_cycle', ...pending })
   }
@@ -145,8 +199,7 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     if (!paid) return
     const subscription = this.get('subscriptions', id)
     const before = Number(subscription['seats'] ?? 1)
-    const left = shareLeft(subscription['current_period_start'], subscription['current_period_end'])
-    const amount = Math.trunc(800 * (seats - before) * left)
+    const amount = proratedCost(subscription, seats - before)
     const item = this.#item(subscription['product_id'], subscription, `${before} → ${seats}`)
     const items = [{ ...item, proration: true, start_timestamp: now(), amount }]
     this.#emit('subscription.updated', subscription, { seats })

@@ -10,6 +10,7 @@ export interface RestApi {
   /** For an object that never changes. The process remembers the response. */
   getOnce<T = unknown>(path: string): Promise<T>
   post<T = unknown>(path: string, body: object): Promise<T>
+  patch<T = unknown>(path: string, body: object): Promise<T>
 }
 
 /** Where and how fast to call. */
@@ -123,6 +124,8 @@ export function restCalls(
       },
       post: (to, body) =>
         send(urlOf(to), { method: 'POST', body: JSON.stringify(body), signal }, rank),
+      patch: (to, body) =>
+        send(urlOf(to), { method: 'PATCH', body: JSON.stringify(body), signal }, rank),
     }),
     failureOf(error) {
       if (!(error instanceof RestError))

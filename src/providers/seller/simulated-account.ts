@@ -35,6 +35,12 @@ export class SimulatedAccount {
   readonly #lists = new Map<string, Row[]>()
   readonly #events: object[] = []
   #count = 0
+  /** Whether the payment of a change through the API succeeds. */
+  cardsWork = true
+
+  declineCards(): void {
+    this.cardsWork = false
+  }
 
   all(list: string): Row[] {
     if (!this.#lists.has(list)) this.#lists.set(list, [])
@@ -86,12 +92,13 @@ export class SimulatedAccount {
   }
 }
 
-/** The parts of a request for `/v1/<list>/<id>`. */
+/** The parts of a request for `/v1/<list>/<id>/<verb>`. */
 export function partsOfRequest({ url }: SimulatedRequest): {
   list: string
   id: string
+  verb: string
   query: Record<string, string>
 } {
-  const [list = '', id = ''] = url.pathname.replace(/^(?:\/v1)?\//, '').split('/')
-  return { list, id: decodeURIComponent(id), query: Object.fromEntries(url.searchParams) }
+  const [list = '', id = '', verb = ''] = url.pathname.replace(/^(?:\/v1)?\//, '').split('/')
+  return { list, id: decodeURIComponent(id), verb, query: Object.fromEntries(url.searchParams) }
 }

@@ -11,11 +11,20 @@ async function mockStripe() {
   onTestFinished(() => served.close())
   double.createPrice({ id: 'price_once', unitAmount: 1000 })
   double.createPrice({ id: 'price_monthly', unitAmount: 1000, interval: 'month' })
+  double.createPrice({ id: 'price_other', unitAmount: 1000, interval: 'month' })
+  let lost
   const bodies = []
   double.onEvent((event) => bodies.push(JSON.stringify(event)))
   return {
     source: stripe({ signingSecrets: [secret], apiKey: 'sk_test_a', apiBase: served.url }),
-    ids: { once: 'price_once', monthly: 'price_monthly' },
+    ids: { once: 'price_once', monthly: 'price_monthly', other: 'price_other' },
+    loseResponse(isLost) {
+      lost?.forEach((fault) => fault.remove())
+      lost = (isLost ? ['POST', 'DELETE'] : []).map((method) =>
+        double.fault({ match: { method }, phase: 'answer', reset: true, once: true }),
+      )
+    },
+    declineCards: () => double.all('customer').forEach(({ id }) => double.setCard(id, 'declines')),
     pay(id, free) {
       const { metadata } = double.all('checkout.session').find((each) => each.id === id)
       const session = free
