@@ -39,6 +39,8 @@ export class CaseProcesses {
   readonly faults: string[] = []
   /** When the last process was started again, in milliseconds of `performance.now()`. */
   healedAt: number | null = null
+  /** How many processes were started again. */
+  restarts = 0
   #plannedKills = new Set<DrillProcess>()
 
   constructor({ pool, ask }: ProcessesOptions) {
@@ -74,6 +76,14 @@ export class CaseProcesses {
 
   child(role: DrillRole): DrillProcess | undefined {
     return this.#children.get(role)
+  }
+
+  /** Kills a role's process as a planned fault. */
+  kill(role: DrillRole): void {
+    const child = this.#children.get(role)
+    if (child === undefined) return
+    this.#plannedKills.add(child)
+    child.signal('SIGKILL')
   }
 
   /** Begins to start again what ends. */
@@ -114,6 +124,7 @@ export class CaseProcesses {
       try {
         await this.start(role)
         this.healedAt = performance.now()
+        this.restarts++
         return
       } catch (error) {
         const child = this.#children.get(role)

@@ -1,6 +1,6 @@
 /** Histories for the workflows that a catalogue generates, recorded from the simulated Stripe. */
 import type Stripe from 'stripe'
-import type { Products } from '../../billing/options.ts'
+import type { Product, Products } from '../../billing/options.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { stripe } from '../../providers/stripe/stripe.ts'
 import { stockCatalogue, type SimulatedPrices } from '../testing/stripe/catalogue-prices.ts'
@@ -9,6 +9,8 @@ import { serveStripeDouble } from '../testing/stripe/double/serve.ts'
 import { sessionLines } from '../testing/stripe/double/session-lines.ts'
 import { createStripeDouble, type StripeDouble } from '../testing/stripe/double/stripe-double.ts'
 import type { History } from '../../workflow/workflow.ts'
+import type { Source } from '../../providers/provider.ts'
+import type { Purchase } from './world/live-account.ts'
 import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
 
 /** What is sold in a drill, and to whom. */
@@ -66,7 +68,7 @@ export async function catalogueHistories(
     const { signal } = new AbortController()
     const api = await calls!.client(source, signal)
     const tag = { hookledger: `${billing.catalogue.app}:${subject}` }
-    const histories: Record<string, History[]> = {}
+    const histories: Record<string, (History & { purchase: Purchase | undefined })[]> = {}
     const kinds = new Set<string>()
     for (const [name, price] of stocked) {
       const { credits, inTransaction, afterCommit } = products[name]!
@@ -83,7 +85,10 @@ export async function catalogueHistories(
           gathered[event.id] = await workflow.handlers
             .get(event.type)
             ?.gather?.({ event, order: null, source, account: source, api, signal } as never)
+        const [id = ''] = [products[name]!.ids[source] ?? []].flat()
+        const bought = { source, id, recurs: price.recurring !== null, tag, subject }
         ;(histories[workflow.name] ??= []).push({
+          purchase: appCalls(story.name, sources.get(source)!.source, products[name]!, bought),
           name: `${name} ${story.name}`,
           events,
           present,
@@ -96,6 +101,24 @@ export async function catalogueHistories(
   } finally {
     await served.close()
   }
+}
+
+/** The purchase with the calls that can follow it, if its story ends after the payment. */
+export function appCalls(
+  story: string,
+  { billing, provider }: Source,
+  { credits = {} }: Product,
+  bought: Omit<Purchase, 'calls'>,
+): Purchase | undefined {
+  const [credit] = Object.entries(credits).find(([, rule]) => rule !== 0) ?? []
+  const calls: Purchase['calls'][number][] = []
+  if (story === 'bought' && credit !== undefined) calls.push('hold')
+  if (story === 'bought' && billing?.actions) calls.push('refund')
+  if (story === 'subscribed' && billing?.actions) calls.push('cancel')
+  // Lemon Squeezy cannot change a product with credits.
+  if (calls.includes('cancel') && (provider !== 'lemonsqueezy' || credit === undefined))
+    calls.push('change')
+  return calls.length === 0 ? undefined : { ...bought, calls, credit }
 }
 
 function record(

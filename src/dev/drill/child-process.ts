@@ -6,6 +6,7 @@ import { fork, type ChildProcess } from 'node:child_process'
 import type { FaultAction } from '../testing/fault-plan.ts'
 import type {
   AppActs,
+  AppCall,
   ChildOrder,
   ChildReport,
   DrillRole,
@@ -120,6 +121,11 @@ export class DrillProcess {
 
   async act(acts: AppActs): Promise<void> {
     await this.#expect({ kind: 'act', acts }, 'done')
+  }
+
+  async call(call: AppCall): Promise<unknown> {
+    const report = await this.#expect({ kind: 'call', call }, 'done')
+    return report.kind === 'done' ? report.result : undefined
   }
 
   async reconcile(): Promise<void> {

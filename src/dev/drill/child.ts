@@ -78,6 +78,10 @@ class DrillChild {
       case 'act':
         await this.#act(order.acts)
         return this.#line.send({ kind: 'done' })
+      case 'call': {
+        const method = this.#product?.billing[order.call.method] as (...args: unknown[]) => unknown
+        return this.#line.send({ kind: 'done', result: await method(...order.call.args) })
+      }
       case 'reconcile':
         await this.#reconcile()
         return this.#line.send({ kind: 'done' })

@@ -20,6 +20,7 @@ export type CaseKind =
   | 'provider'
   | 'destination'
   | 'reconcile'
+  | 'app'
 
 /** Every kind that is played on a database, and what it is, for people. */
 export const caseKinds: Readonly<Record<CaseKind, string>> = {
@@ -36,6 +37,7 @@ export const caseKinds: Readonly<Record<CaseKind, string>> = {
   provider: "the provider's API fails",
   destination: 'the destination fails',
   reconcile: 'lost events are recovered by reconciliation',
+  app: 'the app is killed around an action or a hold',
 }
 
 /** The promises that a kind of case puts to the test, besides P5, P8 and P9, which every case does. */
@@ -53,6 +55,7 @@ export const promisesOfKind: Readonly<Record<CaseKind, readonly PromiseId[]>> = 
   provider: [],
   destination: ['P6'],
   reconcile: ['P7'],
+  app: ['P2'],
 }
 
 const actions = `\\.(${faultActions.join('|')})`
@@ -72,6 +75,7 @@ const detailsOfKind: Readonly<Record<CaseKind, RegExp>> = {
   provider: /^(error|limit|drop)$/,
   destination: /^(refuse|lose|silent|drop)$/,
   reconcile: new RegExp(`^(lost|C[0-7]${actions})$`),
+  app: /^(hold|(refund|cancel|change)\.D[056])$/,
 }
 
 /** One case. */

@@ -1,4 +1,5 @@
 /** The run of a drill: plays in memory, cases while there is time, and the smallest schedule of what failed. */
+import { runAppCase } from './app-case.ts'
 import type { ChildPool } from './child-process.ts'
 import { nameOf } from './drill-case.ts'
 import type { DrillFindings } from './drill-findings.ts'
@@ -84,6 +85,7 @@ export class DrillRun {
   async #play({ played, drillCase }: PlannedCase): Promise<CaseResult> {
     const shared = this.#shared
     if (shared === null) throw new Error('there is no database')
+    if (drillCase.kind === 'app') return runAppCase(shared, played, drillCase)
     await this.#references.prepare(played, drillCase)
     const result = await runCase(shared, played, drillCase)
     this.#longestMs = Math.max(Math.min(this.#longestMs, 1500), Math.min(result.tookMs * 2, 6000))

@@ -30,6 +30,12 @@ export interface AppActs {
   readonly customers: Readonly<Record<string, string>>
 }
 
+/** A call of `hookledger.billing`. */
+export interface AppCall {
+  readonly method: 'refund' | 'cancel' | 'change' | 'reserve' | 'settle' | 'balance'
+  readonly args: readonly unknown[]
+}
+
 /** From the drill to a child. */
 export type ChildOrder =
   /** Makes the product anew on the database as it is now, with faults planned as `W3:1:kill`. */
@@ -39,6 +45,7 @@ export type ChildOrder =
       readonly plan: string
     }
   | { readonly kind: 'act'; readonly acts: AppActs }
+  | { readonly kind: 'call'; readonly call: AppCall }
   | { readonly kind: 'reconcile' }
   | { readonly kind: 'wake' }
   | { readonly kind: 'close' }
@@ -96,7 +103,7 @@ export interface PureReport {
 export type ChildReport =
   | { readonly kind: 'ready' }
   | { readonly kind: 'opened'; readonly port: number }
-  | { readonly kind: 'done' }
+  | { readonly kind: 'done'; readonly result?: unknown }
   | { readonly kind: 'closed'; readonly reached: readonly string[] }
   | { readonly kind: 'failed'; readonly code: string; readonly message: string }
   | { readonly kind: 'fault'; readonly step: string; readonly action: FaultAction }

@@ -62,7 +62,9 @@ export function planDrill(
       .map((played) => planned(played, 'kill', `${step}.kill`))
   const cases = [
     ...firstCases(histories, seed),
+    ...appCases(histories, ['D5']),
     ...hotSteps.filter((step) => reachable.includes(step)).flatMap(killed),
+    ...appCases(histories, ['D0', 'D6']),
     ...otherCases(histories, seed),
     ...coveringArray(reachable, fit, seed).map(({ played, step, action }) =>
       planned(played, 'kill', `${step}.${action}`),
@@ -134,6 +136,20 @@ function firstCases(histories: readonly PlayedHistory[], seed: number): PlannedC
       ),
     ),
   ]
+}
+
+/** Each call of the app once per source: killed before the provider is called (D0), after it (D5) or before the fetch (D6). */
+function appCases(histories: readonly PlayedHistory[], at: readonly string[]): PlannedCase[] {
+  const first = new Map<string, PlannedCase[]>()
+  for (const played of histories) {
+    const { source, calls = [] } = played.history.purchase ?? {}
+    for (const call of calls) {
+      const details = call === 'hold' ? [call] : at.map((step) => `${call}.${step}`)
+      const cases = details.map((detail) => planned(played, 'app', detail, [0]))
+      if (!first.has(`${source} ${call}`)) first.set(`${source} ${call}`, cases)
+    }
+  }
+  return [...first.values()].flat()
 }
 
 /** Those whose events the provider's records have, too. */

@@ -3,14 +3,16 @@ import type { SellerSimulator, SimulatedSale } from '../../billing/simulator.ts'
 import type { ResolvedBilling } from '../../config/billing.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { Source } from '../../providers/provider.ts'
-import { simulateSeller, type SimulatedSeller } from '../testing/simulate-seller.ts'
-import { eventsOf } from '../testing/source-conformance.ts'
+import { simulateSeller } from '../testing/simulate-seller.ts'
 import { inferInterval } from '../testing/stripe/catalogue-prices.ts'
 import type { AnyEvent, History, Workflow } from '../../workflow/workflow.ts'
-import type { DrilledCatalogue } from './catalogue-histories.ts'
+import { appCalls, type DrilledCatalogue } from './catalogue-histories.ts'
+import { namedEvents, type Purchase } from './world/live-account.ts'
 
 /** A history with the account in which it happened. Its `respond` does not reach child processes. */
 export interface SellerHistory extends History {
+  /** Set if the app's calls can be drilled after this purchase. */
+  readonly purchase?: Purchase | undefined
   readonly seller?: {
     readonly source: string
     readonly respond: SellerSimulator['respond']
@@ -80,20 +82,15 @@ export async function sellerHistories(
       ]
       kinds.add(kind)
       for (const story of stories) {
-        const history = await record(source, workflows, story, { id, recurs, tag, subject })
+        const bought = { source: sourceName, id, recurs, tag, subject }
+        const history = await record(source, workflows, story, bought)
+        const purchase = appCalls(story.name, source, product, bought)
         const list = (histories[workflows[story.of].name] ??= [])
-        if (history) list.push({ ...history, name: `${name} ${story.name}` })
+        if (history) list.push({ ...history, purchase, name: `${name} ${story.name}` })
       }
     }
   }
   return histories
-}
-
-interface Purchase {
-  readonly id: string
-  readonly recurs: boolean
-  readonly tag: { readonly hookledger: string }
-  readonly subject: string
 }
 
 /** Undefined if the provider sends no webhook for the story. */
@@ -101,7 +98,7 @@ async function record(
   source: Source,
   workflows: Generated,
   story: Story,
-  { id, recurs, tag, subject }: Purchase,
+  { id, recurs, tag, subject }: Omit<Purchase, 'calls'>,
 ): Promise<Omit<SellerHistory, 'name'> | undefined> {
   const seller = await simulateSeller(source)
   try {
@@ -122,9 +119,9 @@ async function record(
       link: async () => {},
     })
     const ids = seller.pay(checkout?.id ?? '', false)
-    const first = await takeEvents(seller)
+    const first = (await namedEvents(seller)) as AnyEvent[]
     story.act?.(seller, ids)
-    const later = await takeEvents(seller)
+    const later = (await namedEvents(seller)) as AnyEvent[]
     if (story.act && later.length === 0) return undefined
     const input = { source: name, account: name, api, signal, order: null, subject: null }
     const { requests } = seller
@@ -152,17 +149,6 @@ async function record(
 
 function customerOf({ handlers }: Workflow, event: AnyEvent): string | null | undefined {
   return handlers.get(String(event['type']))?.customer?.({ event, current: undefined })
-}
-
-/** The webhooks, each with the `id` and `type` that histories need. */
-async function takeEvents(seller: SimulatedSeller): Promise<AnyEvent[]> {
-  const events: AnyEvent[] = []
-  for (const delivery of seller.takeDeliveries()) {
-    const [named] = await eventsOf(seller.source, delivery)
-    const body = JSON.parse(delivery.body) as AnyEvent
-    events.push({ ...body, id: named?.eventId, type: named?.eventType })
-  }
-  return events
 }
 
 /** Runs the adapter's fetches. A mirrored object keeps its last event, so that every order sees the same statuses. */

@@ -50,7 +50,7 @@ describe('the plan of a drill', () => {
       .slice(0, 18)
       .map(({ drillCase }) => drillCase)
     expect(new Set(first.map(familyOf)).size).toBe(18)
-    expect(new Set(['plain', ...first.map(({ kind }) => kind)])).toEqual(
+    expect(new Set(['plain', 'app', ...first.map(({ kind }) => kind)])).toEqual(
       new Set(Object.keys(caseKinds)),
     )
     expect(planDrill([], seed)).toEqual([])

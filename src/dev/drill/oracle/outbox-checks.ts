@@ -1,5 +1,6 @@
 /**
  * What must hold of operations, against the destinations' own log of calls (`calls`), which the product cannot touch.
+ * Billing's actions go to the provider, whose calls their own cases count.
  */
 import type { Check } from './ledger-checks.ts'
 
@@ -53,7 +54,7 @@ export const outboxChecks: readonly Check[] = [
     fault: 'confirmed_without_answer',
     promise: 'P6',
     sql: `select o.operation_id || ' is "sent", and ' || o.destination || ' never returned a 2xx for it' from $h.outbox_operations o
-      where o.state = 'sent' and not exists (select from calls c where c.operation = o.operation_id::text
+      where o.state = 'sent' and o.destination not like 'billing:%' and not exists (select from calls c where c.operation = o.operation_id::text
         and c.destination = o.destination and c.status between 200 and 299)
       and not exists (select from ${attempts} a where a.operation_id = o.operation_id and a.kind = 'lookup' and a.outcome = 'present')`,
   },

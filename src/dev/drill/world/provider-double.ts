@@ -3,7 +3,7 @@
  * made. It answers as Stripe does, pages as Stripe does, and fails as it is told to. Other providers' simulators are served
  * under `/sellers/<source>`.
  */
-import { createServer, type ServerResponse } from 'node:http'
+import { createServer, type RequestListener, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { SellerSimulator } from '../../../billing/simulator.ts'
 import type { ResolvedConfig } from '../../../config/options.ts'
@@ -22,6 +22,8 @@ export interface ProviderDouble {
   readonly requests: number
   /** From now on it knows this history, and these of its events have been made. */
   play(history: SellerHistory, events: readonly object[]): void
+  /** Until the next `play`, this serves all requests. */
+  forward(listener: RequestListener): void
   /** The next requests fail so, one each. */
   fail(faults: readonly ProviderFault[]): void
   close(): Promise<void>
@@ -32,6 +34,7 @@ interface State {
   sellers: Map<string, Pick<SellerSimulator, 'respond'>>
   faults: ProviderFault[]
   requests: number
+  live?: RequestListener | undefined
 }
 
 /** Starts it on a free port. */
@@ -43,6 +46,7 @@ export async function startProviderDouble(
     if (source.billing?.simulate) empty.set(name, await source.billing.simulate())
   const state: State = { objects: new Map(), sellers: empty, faults: [], requests: 0 }
   const server = createServer((request, response) => {
+    if (state.live) return state.live(request, response)
     request.resume()
     answer(state, new URL(request.url ?? '/', 'http://localhost'), response)
   })
@@ -60,7 +64,9 @@ export async function startProviderDouble(
         state.objects.set(String(event['id']), { object: 'event', ...event })
       state.faults = []
       state.requests = 0
+      state.live = undefined
     },
+    forward: (listener) => void (state.live = listener),
     fail: (faults) => void state.faults.push(...faults),
     close: () => closeServer(server),
   }

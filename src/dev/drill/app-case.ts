@@ -1,0 +1,164 @@
+/** Kills the app's process around one of its billing calls, and then repeats the call as an app would. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Source } from '../../providers/provider.ts'
+import { CaseProcesses } from './case-processes.ts'
+import { ChildFailure, ChildGone } from './child-process.ts'
+import { nameOf, type DrillCase } from './drill-case.ts'
+import type { AppCall } from './messages.ts'
+import { isQuiet, judge } from './oracle/judge.ts'
+import { backdate } from './oracle/repeat.ts'
+import type { Violation } from './oracle/verdict.ts'
+import { signedEvents, type PlayedHistory } from './played-history.ts'
+import type { CaseResult, CaseWorld } from './run-case.ts'
+import { openLiveAccount, type LiveAccount, type Purchase } from './world/live-account.ts'
+import { createSender } from './world/sender.ts'
+
+interface AppCase {
+  readonly detail: string
+  readonly purchase: Purchase
+  readonly account: LiveAccount
+  readonly processes: CaseProcesses
+  readonly schema: string
+  readonly ask: CaseWorld['scratch']['ask']
+}
+
+const waitMs = 20_000
+const key = 'drill'
+
+/** Plays a case of the kind `app`. The provider's own count of calls decides whether an action happened once. */
+export async function runAppCase(
+  { config, world, scratch, provider, destination, pool }: CaseWorld,
+  played: PlayedHistory,
+  drillCase: DrillCase,
+): Promise<CaseResult> {
+  const from = performance.now()
+  const { detail } = drillCase
+  const [method, step] = detail.split('.')
+  const { purchase } = played.history
+  const result = { name: nameOf(drillCase), drillCase, end: null, recoveryMs: null, reached: [] }
+  if (!purchase?.calls.some((each) => each === method))
+    return { ...result, exercised: false, violations: [], tookMs: 0 }
+  const { ask } = scratch
+  const schema = config.schemaName
+  await scratch.reset()
+  await ask((db) => backdate(db, schema))
+  destination.reset()
+  const account = await openLiveAccount(config.sources.get(purchase.source)?.source as Source, purchase)
+  provider.forward(account.serve)
+  const processes = new CaseProcesses({ pool, ask })
+  const sender = createSender(() => processes.port)
+  const deliver = async (): Promise<void> => {
+    const history = { ...played.history, events: await account.takeEvents() }
+    for (const event of signedEvents({ ...played, history }, config, world)) await sender.deliver(event)
+  }
+  const it = { detail, purchase, account, processes, schema, ask }
+  const violations: Violation[] = []
+  try {
+    await Promise.all([
+      processes.start('receive', step === undefined ? '' : `${step}:1:kill`),
+      processes.start('work'),
+    ])
+    processes.keep()
+    const { source, subject, recurs } = purchase
+    const customers = { [account.customer]: subject }
+    await processes.child('receive')?.act({ open: null, source, customers })
+    await deliver()
+    if (!(await eventually(async () => (await ordersOf(it)).length === (recurs ? 2 : 1))))
+      violations.push({ fault: 'stuck', promise: 'P5', detail: 'the purchase was not fulfilled' })
+    else violations.push(...(await (method === 'hold' ? playHold(it) : playAction(it))))
+    await deliver()
+    await eventually(() => ask((db) => isQuiet(db, schema)))
+    await processes.stop()
+    const seen = { deliveries: sender.log, calls: destination.calls, made: [], complete: false }
+    violations.push(...(await ask((db) => judge(db, schema, seen, true))))
+  } catch (error) {
+    if (!(error instanceof ChildFailure || error instanceof ChildGone)) throw error
+    violations.push({ fault: 'call_failed', promise: 'P5', detail: error.message })
+  } finally {
+    await processes.stop()
+    await account.close()
+  }
+  const tookMs = Math.round(performance.now() - from)
+  return { ...result, exercised: processes.faults.length > 0, violations, tookMs }
+}
+
+async function ordersOf({ ask, schema }: AppCase): Promise<string[]> {
+  const { rows } = await ask((db) =>
+    db.query(
+      `select order_id from "${schema}".orders where state in ('paid', 'active') order by order_id`,
+    ),
+  )
+  return rows.map((row) => String(row['order_id']))
+}
+
+async function eventually(holds: () => Promise<boolean>): Promise<boolean> {
+  for (const until = performance.now() + waitMs; performance.now() < until; await sleep(50))
+    if (await holds()) return true
+  return false
+}
+
+/** Undefined if the process died during the call. */
+function call({ processes }: AppCase, method: AppCall['method'], ...args: unknown[]): Promise<unknown> {
+  return (processes.child('receive')?.call({ method, args }) ?? Promise.resolve()).catch(
+    (error: unknown) => {
+      if (error instanceof ChildGone) return undefined
+      throw error
+    },
+  )
+}
+
+async function restarted({ processes }: AppCase, kills: number): Promise<boolean> {
+  return eventually(async () => processes.restarts >= kills)
+}
+
+/** The worker starts only after the kill, so that the app's own process makes the first call. */
+async function playAction(it: AppCase): Promise<Violation[]> {
+  const { purchase, account, processes, schema } = it
+  const method = it.detail.split('.')[0] as 'refund' | 'cancel' | 'change'
+  const [order] = await ordersOf(it)
+  const { subject } = purchase
+  const by = { key, reason: 'drill', actor: 'drill' }
+  const request = {
+    refund: { ...by, order },
+    cancel: { ...by, subject },
+    change: { ...by, subject, quantity: 3 },
+  }[method]
+  if ((await call(it, method, request)) === undefined) await restarted(it, 1)
+  // The lease runs out, and so does the time in which the provider might still apply the call.
+  await it.ask((db) =>
+    db.query(`update "${schema}".outbox_operations set leased_until = now(),
+      first_attempt_at = first_attempt_at - interval '11 minutes' where state = 'sending'`),
+  )
+  await processes.start('dispatch')
+  let status: unknown
+  await eventually(async () => {
+    status = ((await call(it, method, request)) as { status?: unknown } | undefined)?.status
+    return status !== 'pending'
+  })
+  if (status === 'done' && account.writes === 1) return []
+  const detail = `billing.${method} is ${String(status)} after a crash, and the provider got ${account.writes} calls in place of 1`
+  return [{ fault: 'action_not_once', promise: 'P6', detail }]
+}
+
+/** One hold is abandoned and expires. Another is reserved and settled, with a crash after each step. */
+async function playHold(it: AppCase): Promise<Violation[]> {
+  const { subject, credit } = it.purchase
+  const balance = async (): Promise<number> => Number(await call(it, 'balance', subject, credit))
+  const before = await balance()
+  const hold = { subject, credit, key, amount: before }
+  await call(it, 'reserve', { ...hold, key: 'abandoned', holdMs: 1 })
+  await eventually(async () => (await balance()) === before)
+  const seen: number[] = []
+  for (const [at, method] of (['reserve', 'settle'] as const).entries()) {
+    const request = method === 'settle' ? { ...hold, amount: 1 } : hold
+    await call(it, method, request)
+    it.processes.kill('receive')
+    await restarted(it, at + 1)
+    await call(it, method, request)
+    seen.push(await balance())
+  }
+  await it.processes.start('dispatch')
+  if (seen[0] === 0 && seen[1] === before - 1) return []
+  const detail = `of ${before} ${credit}, ${seen[0]} were left while all were held and ${seen[1]} after 1 was settled`
+  return [{ fault: 'hold_miscounted', promise: 'P2', detail }]
+}
