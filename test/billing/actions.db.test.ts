@@ -2,6 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { refundableOf } from '../../src/app/billing/refunds.ts'
 import { installFailpoints } from '../../src/core/failpoints.ts'
+import { mergeSubjects } from '../../src/app/subjects/subjects.ts'
 import { destinationStatus } from '../../src/operator/outbox/destinations.ts'
 import { resendOperation } from '../../src/operator/outbox/controls.ts'
 import { products, useStore, type Store } from './store.ts'
@@ -56,7 +57,9 @@ async function later(store: Store, minutes = 0) {
 describe('a subscription', () => {
   it('is upgraded once per key, at the previewed price and without a webhook', async () => {
     const { store, billing } = await subscribed()
-    expect(await destinationStatus(store.bench.db)).toMatchObject([{ destination: 'billing-hooks' }])
+    expect(await destinationStatus(store.bench.db)).toMatchObject([
+      { destination: 'billing-hooks' },
+    ])
     const request = { subject, quantity: 5 }
     expect(await billing.previewChange(request)).toEqual({ amount: 24_000, currency: 'USD' })
     expect(store.queued).toEqual([])
@@ -110,14 +113,21 @@ describe('a subscription', () => {
     const shown = async () => (await billing.overview(subject)).subscriptions[0]
     const { operation } = await billing.cancel({ subject, key: 'a' })
     expect((await shown())?.endsAt).toEqual(expect.any(String))
-    await store.hookledger.mergeSubjects(store.bench.pool, { from: subject, into: 'org', ...by })
+    await store.bench.db.transaction((tx) =>
+      mergeSubjects(store.bench.db, tx, { from: subject, into: 'org', ...by }),
+    )
     await billing.resume({ subject: 'org', key: 'b' })
-    expect(await billing.cancel({ subject: 'org', key: 'a' })).toEqual({ operation, status: 'done' })
+    expect(await billing.cancel({ subject: 'org', key: 'a' })).toEqual({
+      operation,
+      status: 'done',
+    })
     expect((await shown())?.endsAt).toBeNull()
     await billing.cancel({ subject, key: 'c', when: 'now', ...by })
     expect((await shown())?.state).toBe('ended')
     expect(
-      await store.column(`select act || ' by ' || actor from operator_acts where act like 'billing%' order by act_id`),
+      await store.column(
+        `select act || ' by ' || actor from operator_acts where act like 'billing%' order by act_id`,
+      ),
     ).toEqual(['billing cancel by app', 'billing resume by app', 'billing cancel by grace'])
   })
 
@@ -147,8 +157,13 @@ describe('a subscription', () => {
       ['cancel', { ...ours, key: '' }, 'BILLING_INVALID'],
       ['refund', { order: `stripe:subscription:${id}`, ...by }, 'BILLING_INVALID'],
     ] as const)
-      await expect(billing[call]({ key: 'k', ...request }), JSON.stringify(request)).rejects.toMatchObject({ code: `HKL_${code}` })
-    expect(await store.column(`select 1 from outbox_operations where destination like 'billing:%'`)).toEqual([])
+      await expect(
+        billing[call]({ key: 'k', ...request }),
+        JSON.stringify(request),
+      ).rejects.toMatchObject({ code: `HKL_${code}` })
+    expect(
+      await store.column(`select 1 from outbox_operations where destination like 'billing:%'`),
+    ).toEqual([])
   })
 
   it('is not blocked by a refusal', async () => {
@@ -229,7 +244,9 @@ describe('a refund', () => {
     await queued(store, () => billing.refund({ order, key: 'a', amount: 300, ...by }), refunds)
     expect(await refundableOf(store.parts, order)).toEqual({ amount: 700, currency: 'USD' })
     store.stripe.refund({ paymentIntent, amount: 200, status: 'pending' })
-    await expect(billing.refund({ order, key: 'b', amount: 501, ...by })).rejects.toThrow('only 500')
+    await expect(billing.refund({ order, key: 'b', amount: 501, ...by })).rejects.toThrow(
+      'only 500',
+    )
   })
 
   it('is refused during a dispute', async () => {

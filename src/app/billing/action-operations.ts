@@ -215,7 +215,9 @@ async function dispatch(
   const dispatcher = createDispatcher({
     db: parts.database(),
     installationId: (await parts.installation()).id,
-    destinations: new Map([...allDestinations(parts)].filter(([to]) => to === recorded.destination)),
+    destinations: new Map(
+      [...allDestinations(parts)].filter(([to]) => to === recorded.destination),
+    ),
     policy: config.findings,
     limits: config.limits,
     signals,
@@ -245,9 +247,12 @@ async function statusOf(
   // The webhooks bring the same facts, so a failure here only delays them.
   const fetch = async ({ record: kind, id }: RecordName, of = order): Promise<unknown> =>
     subject !== null &&
-    createConfirm(parts)({ source: seller.name, reference: { kind, id }, order: of, subject }).catch(
-      (error: unknown) => report(parts, error),
-    )
+    createConfirm(parts)({
+      source: seller.name,
+      reference: { kind, id },
+      order: of,
+      subject,
+    }).catch((error: unknown) => report(parts, error))
   if (name !== 'refund')
     await fetch({ record: seller.adapter.records.subscription, id: objectId(order) })
   if (receipt?.status === 'needs_payment') {

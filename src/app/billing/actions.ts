@@ -2,7 +2,14 @@
 import { isSamePlan, type Command, type When } from '../../billing/actions.ts'
 import { currencyOf } from './prices.ts'
 import type { SubscriptionRequest } from './action-destinations.ts'
-import { actionsOf, invalid, perform, refuseUnsupported, unsupported, type Action } from './action-operations.ts'
+import {
+  actionsOf,
+  invalid,
+  perform,
+  refuseUnsupported,
+  unsupported,
+  type Action,
+} from './action-operations.ts'
 import { refund, type RefundRequest } from './refunds.ts'
 import { checkedSubject, type BillingParts } from './sellers.ts'
 import { findSubscription, requireChargeable, resolveChange } from './subscription-commands.ts'

@@ -6,7 +6,13 @@ import { readOrders } from '../../ledger/read-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { viewEffects } from '../../workflow/fold-context.ts'
 import type { RefundOperation } from './action-destinations.ts'
-import { actionsOf, invalid, perform, refuseUnsupported, sellerOfOrder } from './action-operations.ts'
+import {
+  actionsOf,
+  invalid,
+  perform,
+  refuseUnsupported,
+  sellerOfOrder,
+} from './action-operations.ts'
 import type { Action, Prepared } from './action-operations.ts'
 import { billingOf, type BillingParts } from './sellers.ts'
 
@@ -57,7 +63,9 @@ export async function refundableOf(
   const unrecorded = (await earlierRefunds(db.schema, db, order)).filter(
     ({ isOpen, receipt }) =>
       isOpen ||
-      (receipt?.id !== undefined && receipt.id !== record.sale.id && !record.refunds.has(receipt.id)),
+      (receipt?.id !== undefined &&
+        receipt.id !== record.sale.id &&
+        !record.refunds.has(receipt.id)),
   )
   return { amount: Math.max(0, rest - sum(unrecorded)), currency: record.currency }
 }
@@ -78,11 +86,14 @@ async function prepare(parts: BillingParts, order: string, wanted?: number): Pro
       const { record, rest: recordedRest, isDisputed } = await recordedSale(parts, tx, order)
       const { currency } = record
       if (isDisputed || current.isDisputed)
-        throw invalid('the sale is in dispute, so a refund could pay the buyer twice: answer the dispute')
+        throw invalid(
+          'the sale is in dispute, so a refund could pay the buyer twice: answer the dispute',
+        )
       const earlier = await earlierRefunds(db.schema, tx, order)
       const underWay = sum(earlier.filter(({ operation }) => !fetched.has(operation)))
       const rest = Math.min(recordedRest, current.rest - underWay)
-      if (rest <= 0) throw invalid('nothing of the sale is left to refund, counting refunds in progress')
+      if (rest <= 0)
+        throw invalid('nothing of the sale is left to refund, counting refunds in progress')
       const amount = wanted ?? rest
       if (amount > rest)
         throw invalid(

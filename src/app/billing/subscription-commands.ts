@@ -161,7 +161,10 @@ function idsOf(product: CatalogueProduct, { name }: Seller, price?: string): rea
 }
 
 /** Keeps the interval where it can, so that an upgrade does not turn a yearly plan into a monthly one. */
-async function priceAmong({ seller, current }: Found, ids: readonly string[]): Promise<CurrentPrice> {
+async function priceAmong(
+  { seller, current }: Found,
+  ids: readonly string[],
+): Promise<CurrentPrice> {
   const { unit, count } = current.interval ?? {}
   let first: CurrentPrice | undefined
   for (const id of ids) {

@@ -43,13 +43,17 @@ export async function runAppCase(
   await scratch.reset()
   await ask((db) => backdate(db, schema))
   destination.reset()
-  const account = await openLiveAccount(config.sources.get(purchase.source)?.source as Source, purchase)
+  const account = await openLiveAccount(
+    config.sources.get(purchase.source)?.source as Source,
+    purchase,
+  )
   provider.forward(account.serve)
   const processes = new CaseProcesses({ pool, ask })
   const sender = createSender(() => processes.port)
   const deliver = async (): Promise<void> => {
     const history = { ...played.history, events: await account.takeEvents() }
-    for (const event of signedEvents({ ...played, history }, config, world)) await sender.deliver(event)
+    for (const event of signedEvents({ ...played, history }, config, world))
+      await sender.deliver(event)
   }
   const it = { detail, purchase, account, processes, schema, ask }
   const violations: Violation[] = []
@@ -98,7 +102,11 @@ async function eventually(holds: () => Promise<boolean>): Promise<boolean> {
 }
 
 /** Undefined if the process died during the call. */
-function call({ processes }: AppCase, method: AppCall['method'], ...args: unknown[]): Promise<unknown> {
+function call(
+  { processes }: AppCase,
+  method: AppCall['method'],
+  ...args: unknown[]
+): Promise<unknown> {
   return (processes.child('receive')?.call({ method, args }) ?? Promise.resolve()).catch(
     (error: unknown) => {
       if (error instanceof ChildGone) return undefined

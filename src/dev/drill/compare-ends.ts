@@ -24,6 +24,7 @@ const meaning: Readonly<
   kill: { orders: 'ended_differently', tables: 'apply_outside_transaction', promise: 'P3' },
   postgres: { orders: 'ended_differently', tables: 'apply_outside_transaction', promise: 'P3' },
   commit: { orders: 'ended_differently', tables: 'apply_outside_transaction', promise: 'P3' },
+  app: { orders: 'ended_differently', tables: 'apply_outside_transaction', promise: 'P3' },
   permutation: { orders: 'order_matters', tables: 'order_matters', promise: 'P10' },
   refund: { orders: 'order_matters', tables: 'order_matters', promise: 'P10' },
   duplicate: { orders: 'ended_differently', tables: 'not_idempotent', promise: 'P2' },

@@ -30,7 +30,9 @@ export async function checkBilling(
           entitlements: { seats: 1 },
           credits: { tokens: 100 },
         },
-        ...(other !== undefined && { other: { ids: { seller: other }, entitlements: { seats: 1 } } }),
+        ...(other !== undefined && {
+          other: { ids: { seller: other }, entitlements: { seats: 1 } },
+        }),
       },
     },
   })

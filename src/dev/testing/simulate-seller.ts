@@ -45,7 +45,8 @@ export async function simulateSeller({
     simulator.respond({
       url: new URL(request.url ?? '/', 'http://localhost'),
       method: request.method,
-      body: request.method === 'POST' || request.method === 'PATCH' ? await json(request) : undefined,
+      body:
+        request.method === 'POST' || request.method === 'PATCH' ? await json(request) : undefined,
     })
   const server = createServer((request, response) => {
     seller.requests++

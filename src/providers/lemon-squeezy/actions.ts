@@ -44,7 +44,8 @@ async function fetchSubscription(api: RestApi, id: string): Promise<Current> {
   const { status, variant_id: price, first_subscription_item: bought } = current
   const priced = bought && (await api.getOnce<Json>(path`/v1/prices/${bought.price_id}`))['data']
   const { ids, quantity, interval } = planOf(current, bought, priced).item
-  const [newest] = (await pages('subscription-invoice', 'subscription_id', id)(api, undefined)).items
+  const [newest] = (await pages('subscription-invoice', 'subscription_id', id)(api, undefined))
+    .items
   const latest = read(optional(invoice), newest)
   const isChange = latest?.billing_reason === 'updated'
   const plan = { price, quantity }
@@ -87,7 +88,9 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Record
     if (command.to.quantity === plan.quantity) return undefined
     if (command.to.price !== plan.price)
       return 'Lemon Squeezy cannot change the product and the quantity at once: make two changes'
-    return raw.item ? undefined : 'Lemon Squeezy cannot change the quantity during a trial: wait for its end'
+    return raw.item
+      ? undefined
+      : 'Lemon Squeezy cannot change the quantity during a trial: wait for its end'
   },
   update(api, { id, plan, raw }, command) {
     const patch = (type: string, of: string, attributes: Json): Promise<unknown> =>

@@ -18,7 +18,11 @@ type Created = { data: { attributes: Json; relationships: { variant?: { data: { 
 /** The API never returns a checkout's custom data with its order or subscription. */
 function resource(type: string, { id, custom: _, ...attributes }: Row): Json {
   const item = attributes['first_subscription_item'] as Json | undefined
-  return { type, id, attributes: { ...attributes, ...(item && { first_subscription_item: { id, ...item } }) } }
+  return {
+    type,
+    id,
+    attributes: { ...attributes, ...(item && { first_subscription_item: { id, ...item } }) },
+  }
 }
 
 /** An empty Lemon Squeezy store. */
@@ -63,7 +67,8 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       const first_subscription_item = { ...this.#item(id), ...plan, price_id: variant_id }
       this.#update(id, true, { ...plan, first_subscription_item })
     } else if (cancelled) this.cancel(id)
-    else this.#emit('subscription_resumed', 'subscriptions', id, { status: 'active', ends_at: null })
+    else
+      this.#emit('subscription_resumed', 'subscriptions', id, { status: 'active', ends_at: null })
     return { data: resource(list, this.get(amount ? list : 'subscriptions', id)) }
   }
 

@@ -94,7 +94,11 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
         (rest, each) => rest - Number(each[field]),
         Number(whole[field]),
       )
-    return { ...order, refundable_amount: left('amount'), refundable_tax_amount: left('tax_amount') }
+    return {
+      ...order,
+      refundable_amount: left('amount'),
+      refundable_tax_amount: left('tax_amount'),
+    }
   }
 
   #refundAsAsked({ order_id, amount, metadata }: Json): Row {

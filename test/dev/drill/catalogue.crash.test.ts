@@ -44,7 +44,9 @@ test('a hook that writes outside its transaction is caught', async () => {
 
 test('actions and holds happen once although the app is killed around them', async () => {
   const cases = [
-    ...['hold', 'refund.D0', 'refund.D5'].map((each) => `app/${each}/billing-stripe-sale/pack-bought/0`),
+    ...['hold', 'refund.D0', 'refund.D5'].map(
+      (each) => `app/${each}/billing-stripe-sale/pack-bought/0`,
+    ),
     ...['change.D0', 'change.D5', 'cancel.D6'].map(
       (each) => `app/${each}/billing-stripe-subscription/team-subscribed/0`,
     ),

@@ -21,7 +21,11 @@ import { preparePortalSession } from './portal-sessions.ts'
 import { cancelRefund, updateRefund } from './refund-verbs.ts'
 import { readSession, sessionParameters } from './session-parameters.ts'
 import { resumeSubscription } from './subscription-changes.ts'
-import { preparePreview, prepareSubscription, prepareSubscriptionChange } from './subscription-parameters.ts'
+import {
+  preparePreview,
+  prepareSubscription,
+  prepareSubscriptionChange,
+} from './subscription-parameters.ts'
 import {
   preparePaymentIntent,
   preparePrice,
@@ -179,7 +183,13 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
   {
     method: 'POST',
     path: '/v1/subscriptions/:id',
-    parameters: ['cancel_at_period_end', 'items', 'metadata', 'payment_behavior', 'proration_behavior'],
+    parameters: [
+      'cancel_at_period_end',
+      'items',
+      'metadata',
+      'payment_behavior',
+      'proration_behavior',
+    ],
     prepare: prepareSubscriptionChange,
   },
   {

@@ -67,7 +67,10 @@ export function prepareSubscriptionChange(parameters: Parameters, id: string): W
     'none',
   ])
   const update = metadata(parameters)
-  const payment = oneOf(parameters, 'payment_behavior', ['allow_incomplete', 'pending_if_incomplete'])
+  const payment = oneOf(parameters, 'payment_behavior', [
+    'allow_incomplete',
+    'pending_if_incomplete',
+  ])
   const isChanged = items.length > 0 || update !== undefined
   const input: ChangeInput = {
     items,
