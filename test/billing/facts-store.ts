@@ -25,7 +25,7 @@ export function useFactsStore() {
     const facts = new Map<string, SaleFacts>()
     const subscriptions = new Map<string, Subscription>()
     const fetches: boolean[] = []
-    const idOf = (event: Record<string, any>) => event['data'].object.id
+    const idOf = (event: object) => (event as { data: { object: { id: string } } }).data.object.id
     const adapter: Partial<BillingAdapter> = {
       sales: [
         {

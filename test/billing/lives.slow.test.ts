@@ -89,12 +89,11 @@ function* live(store: Store, life: Life, below: (n: number) => number) {
     customer,
     trialTokens: trialDays && first.price === 'price_solo' ? 50 * first.quantity : 0,
   })
-  let paid = accessOf(current())
   for (let period = 0; period < periods; period++) {
     if (period > 0 || trialDays)
       yield stripe.renewSubscription(id, { outcome: below(3) ? 'paid' : 'failed' })
     yield pay()
-    paid = accessOf(current())
+    let paid = accessOf(current())
     for (const elapsed of [0.15, 0.3].filter(() => below(2))) {
       const { latest_invoice: before } = current()
       const proration = below(3) ? 'invoice' : 'next'
