@@ -46,6 +46,15 @@ interface Requests {
     query: Record<string, never>
     body: undefined
   }
+  'GET /customers': {
+    params: Record<string, never>
+    query: {
+      cursor?: string
+      limit?: number
+      subject?: string
+    }
+    body: undefined
+  }
   'GET /decisions': {
     params: Record<string, never>
     query: {
@@ -144,6 +153,13 @@ interface Requests {
       from?: string
       to?: string
       customer?: string
+    }
+    body: undefined
+  }
+  'GET /export/customers.csv': {
+    params: Record<string, never>
+    query: {
+      subject?: string
     }
     body: undefined
   }
@@ -416,6 +432,19 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /sales': {
+    params: Record<string, never>
+    query: {
+      from?: string
+      to?: string
+    }
+    body: undefined
+  }
+  'GET /sales/standing': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: undefined
+  }
   'GET /search': {
     params: Record<string, never>
     query: {
@@ -616,6 +645,18 @@ interface Requests {
     body: {
       reason: string
       confirm: string
+    }
+  }
+  'POST /credits/grant': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: {
+      subject: string
+      credit: string
+      amount: number
+      key: string
+      reason: string
+      expires_at?: string
     }
   }
   'POST /customers/link': {
@@ -1002,6 +1043,22 @@ interface Responses {
       }[]
     }
   }
+  'GET /customers': {
+    answer: {
+      items: {
+        subject: string
+        address: string | null
+        plan: string | null
+        is_free: boolean
+        entitlements: string[]
+        balances: {
+          credit: string
+          balance: string
+        }[]
+      }[]
+      next: string | null
+    }
+  }
   'GET /decisions': {
     answer: {
       items: {
@@ -1333,6 +1390,9 @@ interface Responses {
     answer: string
   }
   'GET /export/credits.csv': {
+    answer: string
+  }
+  'GET /export/customers.csv': {
     answer: string
   }
   'GET /export/decisions.csv': {
@@ -1766,6 +1826,9 @@ interface Responses {
         opened_at: string
         updated_at: string
         customer: string | null
+        product: string | null
+        amount: string | null
+        amount_currency: string | null
       }[]
       next: string | null
     }
@@ -2356,6 +2419,34 @@ interface Responses {
       next: string | null
     }
   }
+  'GET /sales': {
+    answer: {
+      from: string
+      to: string
+      days: {
+        day: string
+        product: string | null
+        currency: string
+        payments: number
+        sales: string
+        refunds: string
+      }[]
+    }
+  }
+  'GET /sales/standing': {
+    answer: {
+      plans: {
+        plan: string | null
+        subscribers: number
+        trialing: number
+        not_paying: number
+      }[]
+      credits: {
+        credit: string
+        outstanding: string
+      }[]
+    }
+  }
   'GET /search': {
     answer: {
       items: {
@@ -2545,6 +2636,42 @@ interface Responses {
         }[]
         is_cut: boolean
       } | null
+      address: string | null
+      account: {
+        is_free: boolean
+        plans: {
+          order_id: string
+          subscription_id: string
+          state: string
+          items: {
+            product: string
+            quantity: number
+          }[]
+          price: string | null
+          unit_amount: string | null
+          currency: string | null
+          interval: string | null
+          interval_count: number | null
+          trial_end: string | null
+          period_end: string | null
+          ends_at: string | null
+        }[]
+        balances: {
+          credit: string
+          balance: string
+          held: string
+          frozen: string
+          upcoming: string
+        }[]
+        history: {
+          at: string
+          credit: string
+          kind: string
+          amount: string
+          key: string | null
+          reason: string | null
+        }[]
+      } | null
       problems: {
         cause: string
         fix: ('accept' | 'repair' | 'replay' | 'redecide' | 'retry' | 'link' | 'grant') | null
@@ -2574,6 +2701,8 @@ interface Responses {
         amount: string
         currency: string
         recorded_at: string
+        product: string | null
+        paid_at: string
       }[]
       refunds: {
         refund_id: string
@@ -2583,6 +2712,7 @@ interface Responses {
         amount: string
         currency: string
         recorded_at: string
+        payment_id: string | null
       }[]
       credits: {
         subject: string
@@ -2913,6 +3043,13 @@ interface Responses {
       } | null
     }
   }
+  'POST /credits/grant': {
+    answer: {
+      balance: string
+      replayed: boolean
+      warnings: string[]
+    }
+  }
   'POST /customers/link': {
     answer: {
       outcome: 'linked' | 'existed'
@@ -3056,6 +3193,7 @@ interface Responses {
     answer: {
       order_id: string
       subject: string
+      warnings?: string[]
     }
   }
   'POST /grants/preview': {

@@ -17,6 +17,8 @@ export const pagePaths = Object.freeze({
   workflow: '/workflows/:name',
   subjects: '/subjects',
   subject: '/subjects/:subject',
+  entitlements: '/entitlements',
+  sales: '/sales',
   ledger: '/ledger',
   ledger_list: '/ledger/:list',
   outbox: '/outbox',

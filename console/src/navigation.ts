@@ -28,7 +28,12 @@ export const navigationGroups: readonly {
     entries: [
       { text: 'Inbox', to: pagePaths.events, icon: 'inbox', within: ['/inbox', '/events'] },
       { text: 'Orders', to: pagePaths.orders, icon: 'orders', within: ['/orders'] },
-      { text: 'Customers', to: pagePaths.subjects, icon: 'subject', within: ['/subjects'] },
+      {
+        text: 'Customers',
+        to: pagePaths.subjects,
+        icon: 'subject',
+        within: ['/subjects', '/entitlements'],
+      },
       { text: 'Ledger', to: pagePaths.ledger, icon: 'ledger', within: ['/ledger'] },
       { text: 'Outbox', to: pagePaths.outbox, icon: 'outbox', within: ['/outbox', '/operations'] },
     ],
@@ -67,6 +72,7 @@ export const navigationGroups: readonly {
   {
     name: 'Reports',
     entries: [
+      { text: 'Sales', to: pagePaths.sales, icon: 'sales', within: ['/sales'] },
       { text: 'Exports', to: pagePaths.exports, icon: 'download', within: ['/exports'] },
       { text: 'Integrity checks', to: pagePaths.promises, icon: 'check', within: ['/promises'] },
       { text: 'Workflows', to: pagePaths.workflows, icon: 'workflow', within: ['/workflows'] },

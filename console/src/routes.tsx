@@ -5,6 +5,7 @@ import { AuditLogPage } from './pages/audit-log.tsx'
 import { BulkActPage } from './pages/bulk-act.tsx'
 import { BulkPage } from './pages/bulk.tsx'
 import { DeliveriesPage } from './pages/deliveries.tsx'
+import { EntitlementsPage } from './pages/entitlements.tsx'
 import { EventPage } from './pages/event.tsx'
 import { EventsPage } from './pages/events.tsx'
 import { FindingPage } from './pages/finding.tsx'
@@ -19,6 +20,7 @@ import { OverviewPage } from './pages/overview.tsx'
 import { PromisesPage } from './pages/promises.tsx'
 import { ReconciliationPage } from './pages/reconciliation.tsx'
 import { RejectionsPage } from './pages/rejections.tsx'
+import { SalesPage } from './pages/sales.tsx'
 import { SearchPage } from './pages/search.tsx'
 import { SessionsPage } from './pages/sessions.tsx'
 import { SubjectPage } from './pages/subject.tsx'
@@ -44,6 +46,8 @@ const pages: Readonly<Record<PageName, ComponentType<PageProps>>> = {
   workflow: WorkflowPage,
   subjects: SubjectsPage,
   subject: SubjectPage,
+  entitlements: EntitlementsPage,
+  sales: SalesPage,
   ledger: LedgerPage,
   ledger_list: LedgerPage,
   outbox: OutboxPage,

@@ -44,7 +44,7 @@ export interface Catalogue extends Hooks {
 }
 
 /** The credits of all products and of the free plan. A name can occur more than once. */
-export function creditNames({ products, free }: Catalogue): string[] {
+export function creditNames({ products, free }: Pick<Catalogue, 'products' | 'free'>): string[] {
   return [...products.values(), free].flatMap((each) => Object.keys(each?.credits ?? {}))
 }
 

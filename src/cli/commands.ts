@@ -20,6 +20,7 @@ export const commands: Readonly<Record<string, Lazy>> = {
   dead: async () => (await import('./commands/dead.ts')).deadCommand,
   outbox: async () => (await import('./commands/outbox.ts')).outboxCommand,
   grant: async () => (await import('./commands/grant.ts')).grantCommand,
+  credits: async () => (await import('./commands/credits.ts')).creditsCommand,
   subject: async () => (await import('./commands/subject.ts')).subjectCommand,
   billing: async () => (await import('./commands/billing.ts')).billingCommand,
   adopt: async () => (await import('./commands/adopt.ts')).adoptCommand,

@@ -196,6 +196,7 @@ const worker: readonly Right[] = [
   ...select('installation'),
   ...creditReads,
   ...creditWrites,
+  ...execute('subject_address(text)'),
   ['insert, delete, update (overdue)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],
   ['insert, delete, update (overdue, at_deadline, deadline_at)', 'table', 'inbox_deferred'],

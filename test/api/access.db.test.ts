@@ -47,6 +47,7 @@ const permissions: Readonly<Record<string, Permission>> = {
   'POST /destinations/{destination}/pause': 'operate',
   'POST /destinations/{destination}/resume': 'operate',
   'POST /operations/{operation_id}/resend': 'operate',
+  'POST /credits/grant': 'operate',
   'POST /grants/preview': 'operate',
   'POST /grants/{order_id}/end': 'operate',
   'POST /subjects/{subject}/merge': 'operate',

@@ -85,8 +85,10 @@ export function ListView<Name extends GetName>(props: ListViewProps<Name>): Reac
 export function ExportLink({
   list,
   query,
+  label = 'CSV',
 }: {
   list: string
+  label?: string
   query: Readonly<Record<string, string | number | boolean>>
 }): ReactNode {
   const name = `GET /export/${list}.csv` as GetName
@@ -96,7 +98,7 @@ export function ExportLink({
       href={addressOf(name, { query } as unknown as Input<GetName>)}
       download={`${list}.csv`}
     >
-      <Icon name="download" /> CSV
+      <Icon name="download" /> {label}
     </a>
   )
 }

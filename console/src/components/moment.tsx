@@ -61,3 +61,13 @@ export function Duration({ ms }: { ms: number | null | undefined }): ReactNode {
   if (ms === null || ms === undefined) return <span className="none">—</span>
   return <span className="nowrap">{durationText(ms)}</span>
 }
+
+/** A date on the reader's calendar, such as `26 Jan 2027`. Pointing at it shows the time. */
+export function Day({ at }: { at: string }): ReactNode {
+  const date = new Date(at)
+  return (
+    <time className="moment" dateTime={at} title={`${clockText(date)} (${at})`}>
+      {date.toLocaleDateString('en-GB', { dateStyle: 'medium' })}
+    </time>
+  )
+}

@@ -36,7 +36,7 @@ const columns: readonly Column<Order>[] = [
       <StateBadge quiet state={order.state} tone={order.entitles ? 'good' : 'calm'} />
     ),
   },
-  { head: 'Workflow', cell: (order) => order.workflow },
+  { head: 'Product', cell: (order) => visibleText(order.product ?? order.workflow) },
   {
     head: 'Customer',
     wide: true,
@@ -44,10 +44,16 @@ const columns: readonly Column<Order>[] = [
       customer === null ? <span className="none">—</span> : visibleText(customer),
   },
   {
-    head: 'Expected',
+    head: 'Amount',
     align: 'end',
-    spare: true,
-    cell: (order) => <Money amount={order.expected_amount} currency={order.currency} />,
+    cell: (order) =>
+      order.amount === null && order.expected_amount !== null ? (
+        <span className="muted">
+          <Money amount={order.expected_amount} currency={order.currency} /> expected
+        </span>
+      ) : (
+        <Money amount={order.amount} currency={order.amount_currency} />
+      ),
   },
   { head: 'Changed', align: 'end', spare: true, cell: (order) => <Moment at={order.updated_at} /> },
   { head: 'Opened', align: 'end', cell: (order) => <Moment at={order.opened_at} /> },

@@ -5,7 +5,7 @@ import type { Answer } from '../api.ts'
 import { Id } from '../components/copy-button.tsx'
 import type { Column } from '../components/data-table.tsx'
 
-import { Moment } from '../components/moment.tsx'
+import { Day, Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
 import { Read } from '../components/read.tsx'
 import { Rows } from '../components/rows.tsx'
@@ -19,7 +19,8 @@ import { wordsOf } from '../words.ts'
 import { SubjectActs } from './subject/acts.tsx'
 import { Banner, IndexingBanner } from '../components/banner.tsx'
 import { ProviderLink } from '../components/provider-link.tsx'
-import { Activity } from './subject/activity.tsx'
+import { AccountSummary } from './subject/account.tsx'
+import { Activity, ProviderRecords } from './subject/activity.tsx'
 import { Problems } from './subject/problems.tsx'
 
 type Record = Answer<'GET /subjects/{subject}'>
@@ -30,20 +31,22 @@ export function SubjectPage({ params }: PageProps): ReactNode {
   const { subject = '' } = params
   const read = useGet('GET /subjects/{subject}/summary', { params: { subject } })
   const known = read.data?.subjects.length === 1 ? read.data.subjects[0] : undefined
+  const address = read.data?.address
+  const lead = [
+    known !== undefined && known !== subject && `Known to your app as ${visibleText(known)}`,
+    address && !subject.toLowerCase().includes(address.toLowerCase()) && visibleText(address),
+  ]
   return (
     <Page
       title={visibleText(subject)}
       kind="Customer"
       heading={<Id of={subject} label="customer" />}
-      lead={
-        known === undefined || known === subject
-          ? undefined
-          : `Known to your app as ${visibleText(known)}`
-      }
+      lead={lead.filter(Boolean).join(' · ') || undefined}
       actions={
         read.data && (
           <SubjectActs
             subject={known}
+            balances={read.data.account?.balances ?? []}
             sources={read.data.sources}
             email={
               subject === known
@@ -60,8 +63,7 @@ export function SubjectPage({ params }: PageProps): ReactNode {
 }
 
 function SubjectBody({ customer }: { customer: Customer }): ReactNode {
-  const { access, subjects, orders } = customer
-  const { grounds = [], customers = [], acts = [] } = access ?? {}
+  const { access, subjects, account } = customer
   return (
     <>
       {customer.indexing && <IndexingBanner />}
@@ -78,8 +80,25 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
           linkOf={(subject) => linkTo('subject', { subject })}
         />
       ) : (
-        <Access record={access} />
+        (account === null || Boolean(access?.may_use.length)) && <Access record={access} />
       )}
+      {account !== null && <AccountSummary account={account} />}
+      <Activity customer={customer} />
+      {/* Without a catalogue, the entitlements and orders are the only account of what was bought. */}
+      <details className="customer-details" open={account === null}>
+        <summary>Details: entitlements, orders, ids and events</summary>
+        <Details customer={customer} />
+      </details>
+      {customer.truncated && <p className="muted">Each list shows the newest 100 rows.</p>}
+    </>
+  )
+}
+
+function Details({ customer }: { customer: Customer }): ReactNode {
+  const { access, orders } = customer
+  const { grounds = [], customers = [], acts = [] } = access ?? {}
+  return (
+    <>
       {grounds.length > 0 && (
         <Rows
           title="Entitlements"
@@ -97,7 +116,7 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
           keyOf={({ order_id: id }) => id}
           linkOf={({ order_id: id }) => linkTo('order', { order_id: id })}
         />
-        <Activity customer={customer} />
+        <ProviderRecords customer={customer} />
         <Rows
           title="Linked provider customers"
           none="None."
@@ -114,7 +133,6 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
           keyOf={({ act, target, acted_at: at }) => `${act} ${target} ${at}`}
         />
       )}
-      {customer.truncated && <p className="muted">Each list shows the newest 100 rows.</p>}
     </>
   )
 }
@@ -135,11 +153,12 @@ function Access({ record }: { record: Record | null }): ReactNode {
         <span key={entitlement}>
           {index > 0 && ', '}
           {visibleText(entitlement)}
-          {quantity !== '1' && ` × ${groupedText(quantity)}`}
+          {quantity !== '1' &&
+            (Number(quantity) >= 1e15 ? ' (unlimited)' : ` × ${groupedText(quantity)}`)}
           {until !== null && (
             <>
               {' until '}
-              <Moment at={until} show="both" />
+              <Day at={until} />
             </>
           )}
         </span>

@@ -1,72 +1,55 @@
-/** Who may use what, because of which order. */
+/** Every customer once. */
 import type { ReactNode } from 'react'
-import { Link } from 'wouter'
 import type { ItemOf } from '../api.ts'
-import { Id } from '../components/copy-button.tsx'
 import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
 import type { Filter } from '../components/filters.tsx'
 import { ListView } from '../components/list-view.tsx'
-import { Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
-import { StateBadge } from '../components/state-badge.tsx'
 import { groupedText } from '../figures.ts'
 import { linkTo } from '../links.ts'
 import { visibleText } from '../visible-text.ts'
-
-type Entitlement = ItemOf<'GET /entitlements'>
+import { CustomerTabs } from './entitlements.tsx'
 
 const filters: readonly Filter[] = [
   { kind: 'text', name: 'subject', label: 'Customer', hint: 'begins with' },
-  { kind: 'text', name: 'entitlement', label: 'Entitlement', hint: 'pro' },
-  { kind: 'text', name: 'order_id', label: 'Order' },
-  { kind: 'flag', name: 'in_force', label: 'Active only' },
 ]
 
-const columns: readonly Column<Entitlement>[] = [
+const shown = (text: string | null): ReactNode =>
+  text ? visibleText(text) : <span className="none">—</span>
+
+const columns: readonly Column<ItemOf<'GET /customers'>>[] = [
   { head: 'Customer', wide: true, cell: ({ subject }) => visibleText(subject) },
-  { head: 'Entitlement', cell: ({ entitlement }) => visibleText(entitlement) },
+  { head: 'Address', wide: true, cell: ({ address }) => shown(address) },
   {
-    head: 'Quantity',
+    head: 'Plan',
+    cell: ({ plan, is_free: isFree }) => shown(plan ?? (isFree ? 'Free plan' : null)),
+  },
+  { head: 'Access', wide: true, spare: true, cell: (row) => shown(row.entitlements.join(', ')) },
+  {
+    head: 'Balance',
     align: 'end',
-    cell: ({ quantity }) => (quantity === null ? '1' : groupedText(quantity)),
+    cell: ({ balances }) =>
+      shown(balances.map(({ credit, balance }) => `${groupedText(balance)} ${credit}`).join(', ')),
   },
-  {
-    head: 'Status',
-    cell: ({ in_force: inForce }) => (
-      <StateBadge quiet state={inForce ? 'active' : 'inactive'} tone={inForce ? 'good' : 'calm'} />
-    ),
-  },
-  {
-    head: 'Source',
-    cell: ({ order_id: order }) => (
-      <Link to={linkTo('order', { order_id: order })}>
-        <Id of={order} label="order id" copy={false} />
-      </Link>
-    ),
-  },
-  { head: 'Until', align: 'end', cell: (row) => <Moment at={row.valid_until} show="clock" /> },
 ]
 
 /** The page. */
 export function SubjectsPage(): ReactNode {
   return (
-    <Page
-      title="Customers"
-      lead="Entitlements by customer. To find a customer by email or id, use the search box."
-    >
+    <Page title="Customers" lead="To find a customer by email address or id, use the search box.">
+      <CustomerTabs current="subjects" />
       <ListView
-        route="GET /entitlements"
-        label="Entitlements"
+        route="GET /customers"
+        label="Customers"
         columns={columns}
         filters={filters}
-        exported="entitlements"
-        keyOf={(row) => `${row.order_id} ${row.subject} ${row.entitlement}`}
+        exported="customers"
+        keyOf={({ subject }) => subject}
         linkOf={({ subject }) => linkTo('subject', { subject })}
         empty={
-          <EmptyState title="No entitlements yet">
-            A decision with <code>entitle</code> gives access, and the order’s state takes it away
-            again.
+          <EmptyState title="No customers yet">
+            A customer appears with their first order, grant or use of credits.
           </EmptyState>
         }
       />

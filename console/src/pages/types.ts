@@ -22,3 +22,9 @@ export type ActedEvent = Pick<EventRecord['event'], 'source' | 'event_id'>
 
 /** Everything about a customer. */
 export type Customer = Answer<'GET /subjects/{subject}/summary'>
+
+/** A customer's plans, balances and credit history. */
+export type Account = NonNullable<Customer['account']>
+
+/** A subscription. */
+export type Plan = Account['plans'][number]

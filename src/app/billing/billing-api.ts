@@ -160,7 +160,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
 }
 
 /** Every credit of the catalogue, with its rule in the free plan. */
-function allowanceRules(catalogue: Catalogue): Map<string, AllowanceRule> {
+export function allowanceRules(catalogue: Catalogue): Map<string, AllowanceRule> {
   const { credits = {}, unless } = catalogue.free ?? {}
   return new Map<string, AllowanceRule>([
     ...creditNames(catalogue).map((credit) => [credit, undefined] as const),

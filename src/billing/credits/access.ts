@@ -22,6 +22,9 @@ export interface Holdings {
   readonly due: Map<string, number>
 }
 
+/** A row of the SQL function `subject_access`. */
+export type AccessRow = Record<'kind' | 'name' | 'amount', string>
+
 /** Reads everything in one statement. `balances` is empty without `withCredits`. */
 export async function holdingsOf(
   catalogue: Catalogue,
@@ -29,13 +32,22 @@ export async function holdingsOf(
   q: Queryable,
   { subject, withCredits }: { readonly subject: string; readonly withCredits: boolean },
 ): Promise<Holdings> {
-  const { free } = catalogue
-  const hasAllowances = Object.keys(free?.credits ?? {}).length > 0
-  const rows = await q.query<Record<'kind' | 'name' | 'amount', string>>({
+  const hasAllowances = Object.keys(catalogue.free?.credits ?? {}).length > 0
+  const rows = await q.query<AccessRow>({
     text: `select kind, name, amount::text from ${schema}subject_access($1::text, ${withCredits}, ${hasAllowances})`,
     repeated: true,
     values: [subject],
   })
+  return combineHoldings(catalogue, rows, withCredits)
+}
+
+/** Combines what is stored with the free plan. */
+export function combineHoldings(
+  catalogue: Pick<Catalogue, 'products' | 'free'>,
+  rows: readonly AccessRow[],
+  withCredits: boolean,
+): Holdings {
+  const { free } = catalogue
   const entitlements = new Map<string, number>()
   const balances = new Map(withCredits ? creditNames(catalogue).map((name) => [name, 0]) : [])
   const due = new Map(

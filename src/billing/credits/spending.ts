@@ -153,7 +153,18 @@ export async function grantCredits(
   grant: CreditGrant,
   allowance?: AllowanceRule,
 ): Promise<{ readonly balance: number }> {
-  const { balance } = await write(
+  const { balance } = await grantCreditsOnce(schema, q, grant, allowance)
+  return { balance }
+}
+
+/** Like {@link grantCredits}, and also reports whether the key was used before. */
+export async function grantCreditsOnce(
+  schema: string,
+  q: Queryable,
+  grant: CreditGrant,
+  allowance?: AllowanceRule,
+): Promise<Omit<SpendResult, 'ok'>> {
+  const { outcome, balance } = await write(
     q,
     `${schema}grant_credits(${amountAndKey}, $5::text, $6::text, $7::text::timestamptz)`,
     grant,
@@ -166,7 +177,7 @@ export async function grantCredits(
     ],
     withDue(schema, '$8'),
   )
-  return { balance }
+  return { balance, replayed: outcome === 'replayed' }
 }
 
 const amountAndKey = '$1::text, $2::text, $4::text::bigint, $3::text'

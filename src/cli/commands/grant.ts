@@ -62,10 +62,10 @@ export const grantCommand: CommandDef = command(
       throw usageError('SUBJECT is missing, or --end with the id of a grant')
     if (entitlements.length === 0) throw usageError('--entitlement is missing: name what to grant')
     const until = optionalTime('until', args.until, 'future') ?? null
-    return withDatabase(world, args.config, async (db) => {
+    return withDatabase(world, args.config, async (db, { parts }) => {
       const request = { subject, entitlements, until, id: args.id, ...by }
       const names = entitlements.map((each) => (typeof each === 'string' ? each : each.entitlement))
-      const warnings = await grantWarnings(db, subject, names)
+      const warnings = await grantWarnings(db, subject, names, parts.config.billing?.catalogue)
       const id = await db.transaction((tx) => giveAway(db, tx, request))
       for (const warning of warnings) out.warn(warning)
       out.result(

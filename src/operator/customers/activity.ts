@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { refundsSql } from '../ledger/export.ts'
+import { paidAtSql, soldSql } from '../ledger/products.ts'
 import { digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
 import type { CustomerMatch } from './find-customer.ts'
 import { subjectOrder } from './subject-record.ts'
@@ -18,8 +19,21 @@ const rows = {
     state: text,
     access_until: time.nullable(),
   }),
-  payments: z.strictObject({ payment_id: text, source: text, applied: flag, ...money }),
-  refunds: z.strictObject({ refund_id: text, effect_type: text, reversed: flag, ...money }),
+  payments: z.strictObject({
+    payment_id: text,
+    source: text,
+    applied: flag,
+    ...money,
+    product: text.nullable(),
+    paid_at: time,
+  }),
+  refunds: z.strictObject({
+    refund_id: text,
+    effect_type: text,
+    reversed: flag,
+    ...money,
+    payment_id: text.nullable(),
+  }),
   credits: z.strictObject({
     subject: text,
     credit: text,
@@ -94,12 +108,13 @@ export async function customerActivity(
     ),
     list(
       rows.payments,
-      `select payment_id, source, order_id, amount::text, currency, applied, recorded_at
-      from ${mine(`${s}payments`)} order by recorded_at desc`,
+      `select payment_id, source, order_id, amount::text, currency, applied, recorded_at,
+        ${soldSql(s, 'p.order_id')} as product, ${paidAtSql(s)} as paid_at
+      from (select t.* from ${mine(`${s}payments`)}) p order by recorded_at desc`,
     ),
     list(
       rows.refunds,
-      `select refund_id, effect_type, order_id, amount::text, currency, reversed, recorded_at
+      `select refund_id, effect_type, order_id, amount::text, currency, reversed, recorded_at, payment_id
       from ${mine(`(${refundsSql(s)})`)} order by recorded_at desc`,
     ),
     list(

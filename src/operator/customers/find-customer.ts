@@ -73,7 +73,8 @@ export async function subjectsNamed(db: Database, text: string): Promise<string[
   return distinct((exact.length > 0 ? exact : rows).map((row) => row.subject))
 }
 
-function addressIn(text: string): string | null {
+/** The address that a subject is, with or without a prefix. */
+export function addressIn(text: string): string | null {
   return /^(?:[^:@]+:)?([^\s:@]+@[^\s:@]+)$/.exec(text)?.[1] ?? null
 }
 

@@ -5,7 +5,7 @@
 import { z } from 'zod'
 import { endGiven, giveAway } from '../../app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from '../../app/subjects/subjects.ts'
-import { grantWarnings } from '../../app/subjects/suggestions.ts'
+import { creditWarnings, grantWarnings } from '../../app/subjects/suggestions.ts'
 import { text } from '../shared/columns.ts'
 import { by, confirmText, idText, reasonText, requireConfirmed } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
@@ -20,8 +20,13 @@ export const grantRoutes: readonly ApiRoute[] = [
       body: z.strictObject({ subject: idText, entitlements: z.array(idText).max(50) }),
       answer: z.strictObject({ warnings: z.array(text) }),
     },
-    handle: async ({ db }, { body }) => ({
-      warnings: await grantWarnings(db, body.subject, body.entitlements),
+    handle: async ({ db, parts }, { body }) => ({
+      warnings: await grantWarnings(
+        db,
+        body.subject,
+        body.entitlements,
+        parts.config.billing?.catalogue,
+      ),
     }),
   }),
   defineRoute({
@@ -47,7 +52,7 @@ export const grantRoutes: readonly ApiRoute[] = [
         reason: reasonText,
         confirm: confirmText,
       }),
-      answer: z.strictObject({ order_id: text, subject: text }),
+      answer: z.strictObject({ order_id: text, subject: text, warnings: z.array(text).optional() }),
     },
     handle: async (context, { body }) => {
       const { id, subject, entitlements } = body
@@ -55,7 +60,9 @@ export const grantRoutes: readonly ApiRoute[] = [
       const until = body.until === null ? null : new Date(body.until)
       const request = { id, subject, entitlements, until, ...by(context, body) }
       const given = await context.db.transaction((tx) => giveAway(context.db, tx, request))
-      return { order_id: given, subject }
+      const names = entitlements.map(({ entitlement }) => entitlement)
+      const warnings = creditWarnings(context.parts.config.billing?.catalogue, names)
+      return { order_id: given, subject, ...(warnings.length > 0 && { warnings }) }
     },
   }),
   defineRoute({

@@ -6,11 +6,15 @@ import { eventHits, searchHit } from '../explain/search.ts'
 import { flag, text } from '../shared/columns.ts'
 import { idText } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { accountView, readAccount } from './account.ts'
 import { activityLimit, activityView, customerActivity, recentEventKeys } from './activity.ts'
+import { addressesOf } from './addresses.ts'
+import { creditRoutes } from './credits.ts'
 import { entitlementList } from './entitlements.ts'
 import { eraseRoutes } from './erase.ts'
 import { findCustomer } from './find-customer.ts'
 import { grantRoutes } from './grants.ts'
+import { customerList } from './list.ts'
 import { customerProblem, customerProblems } from './problems.ts'
 import { readSubject, subjectView } from './subject-record.ts'
 
@@ -18,6 +22,9 @@ const answer = z.strictObject({
   subjects: z.array(text),
   /** Null unless exactly one subject matches. */
   access: subjectView.nullable(),
+  address: text.nullable(),
+  /** Null unless billing is configured and exactly one subject matches. */
+  account: accountView.nullable(),
   problems: z.array(customerProblem),
   ...activityView.shape,
   /** The customer's 10 newest events. */
@@ -30,7 +37,9 @@ const answer = z.strictObject({
 })
 
 export const customerRoutes: readonly ApiRoute[] = [
+  ...customerList,
   ...entitlementList,
+  ...creditRoutes,
   ...grantRoutes,
   ...eraseRoutes,
   defineRoute({
@@ -60,7 +69,8 @@ export const customerRoutes: readonly ApiRoute[] = [
       }),
       answer,
     },
-    handle: async ({ db, parts }, { params: { subject: id } }) => {
+    handle: async (context, { params: { subject: id } }) => {
+      const { db, parts } = context
       const match = await findCustomer(db, id, await findSubject(db, id))
       const { subjects, orderIds, eventKeys } = match
       if (subjects.length + orderIds.length + eventKeys.length === 0)
@@ -69,7 +79,10 @@ export const customerRoutes: readonly ApiRoute[] = [
           'no customer matches: search by email address, user id or provider id',
         )
       const only = subjects.length === 1 ? subjects[0] : undefined
-      const [access, problems, activity, events] = await Promise.all([
+      const catalogue = parts.config.billing?.catalogue
+      const [addresses, account, access, problems, activity, events] = await Promise.all([
+        only === undefined ? [] : addressesOf(context, [only]),
+        only === undefined || catalogue === undefined ? null : readAccount(db, catalogue, only),
         only === undefined ? null : readSubject(db, only),
         customerProblems(db, match),
         customerActivity(db, match),
@@ -81,6 +94,8 @@ export const customerRoutes: readonly ApiRoute[] = [
       return {
         subjects,
         access,
+        address: addresses[0] ?? null,
+        account,
         problems,
         ...activity,
         events,

@@ -3,6 +3,7 @@ import { formatMoney } from '../../core/money.ts'
 import type { Database, Executor, Row, Value } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { writeCsv, type CsvSink } from '../shared/csv.ts'
+import { paidAtSql, soldSql } from './products.ts'
 
 /** What can be exported. */
 export const exportNames = ['payments', 'refunds', 'entitlements', 'credits'] as const
@@ -32,8 +33,9 @@ function definitions(
   return {
     payments: {
       columns:
-        'source,payment_id,order_id,amount,currency,applied,decision_id,recorded_at,customer,amount_decimal',
-      rows: `select p.*, ${ownerSql(s, 'p.order_id')} as customer from ${s}payments p`,
+        'source,payment_id,order_id,amount,currency,applied,decision_id,recorded_at,customer,amount_decimal,product,paid_at',
+      rows: `select p.*, ${ownerSql(s, 'p.order_id')} as customer, ${soldSql(s, 'p.order_id')} as product,
+          ${paidAtSql(s)} as paid_at from ${s}payments p`,
       order: 'decision_id desc, payment_id',
     },
     refunds: {

@@ -8,11 +8,16 @@ import { flagFilter, period, textFilter } from '../shared/inputs.ts'
 import { defineList } from '../shared/list.ts'
 import { during, pastPrefix, readPage, startsWith } from '../shared/pager.ts'
 import { ownerSql } from './export.ts'
+import { planSql, soldSql } from './products.ts'
 import { orderView } from './views.ts'
 
 const listedOrder = orderView.omit({ provider_account: true, version: true, names: true }).extend({
   /** The order's subject or that of its entitlements, after merges. */
   customer: text.nullable(),
+  product: text.nullable(),
+  /** A sale's total, or else the sum of the applied payments. A subscription's invoices are sales of their own. */
+  amount: digits.nullable(),
+  amount_currency: text.nullable(),
 })
 
 export const orderList = defineList({
@@ -44,8 +49,14 @@ export const orderList = defineList({
         't.state = ?': filter.state,
         ...startsWith('t.order_id', prefix),
       },
-      columns: `t.*, coalesce(w.entitles, false) as entitles, ${ownerSql(s, 't.order_id')} as customer`,
-      joins: `left join ${s}workflow_states w on w.workflow = t.workflow and w.state = t.state`,
+      columns: `t.*, coalesce(w.entitles, false) as entitles, ${ownerSql(s, 't.order_id')} as customer,
+        case when t.workflow like 'billing-%-subscription' then ${planSql(s, 't.order_id')} else ${soldSql(s, 't.order_id')} end as product,
+        m.amount::text, m.currency as amount_currency`,
+      joins: `left join ${s}workflow_states w on w.workflow = t.workflow and w.state = t.state
+        left join lateral (
+          select 1 as rank, amount, currency from ${s}fulfillment_effects e where e.order_id = t.order_id and e.effect_type = 'sale' and amount is not null
+          union all select 2, sum(amount), currency from ${s}ledger_payments p where p.order_id = t.order_id and p.applied group by currency
+          order by rank, currency limit 1) m on true`,
     })
   },
 })

@@ -12,6 +12,7 @@ import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { actList } from './acts.ts'
 import { exportCsv, exportNames, type ExportName } from './export.ts'
 import { decisionList, effectList, orderList, paymentFilters, paymentList } from './lists.ts'
+import { salesRoutes } from './sales.ts'
 import { countOrders, readWorkflow, workflowView } from './workflows.ts'
 
 /** Counting reads every order. */
@@ -39,6 +40,7 @@ export const ledgerRoutes: readonly ApiRoute[] = [
   ...effectList,
   ...paymentList,
   ...actList,
+  ...salesRoutes,
   ...exportNames.map((name) =>
     defineRoute({
       method: 'GET',

@@ -5,15 +5,15 @@ import type { Database } from '../../postgres/executor.ts'
  * Makes an answer for a database, and keeps it for so many milliseconds once it is there; whoever asks meanwhile gets
  * the same.
  */
-export function cached<T>(
+export function cached<T, Rest extends unknown[] = []>(
   keepMs: number,
-  make: (db: Database) => Promise<T>,
-): (db: Database) => Promise<T> {
+  make: (db: Database, ...rest: Rest) => Promise<T>,
+): (db: Database, ...rest: Rest) => Promise<T> {
   const kept = new WeakMap<Database, { until: number; readonly answer: Promise<T> }>()
-  return async (db) => {
+  return async (db, ...rest) => {
     const known = kept.get(db)
     if (known !== undefined && performance.now() < known.until) return known.answer
-    const answer = make(db)
+    const answer = make(db, ...rest)
     const entry = { until: Infinity, answer }
     kept.set(db, entry)
     try {

@@ -35,6 +35,7 @@ interface List<Filters extends z.ZodRawShape, Item extends z.ZodObject> {
     db: Database,
     request: ListRequest<Filters>,
     parts: HookledgerParts,
+    identity: ApiContext['identity'],
   ): Promise<Page<NoInfer<View<Item>>>>
 }
 
@@ -43,8 +44,8 @@ export function defineList<Filters extends z.ZodRawShape, Item extends z.ZodObje
 ): ApiRoute[] {
   const { name, summary, item } = list
   const filters: z.ZodRawShape = list.filters
-  const page = ({ db, parts }: ApiContext, query: object): Promise<Page<Row>> =>
-    list.page(db, query as ListRequest<Filters>, parts) as Promise<Page<Row>>
+  const page = ({ db, parts, identity }: ApiContext, query: object): Promise<Page<Row>> =>
+    list.page(db, query as ListRequest<Filters>, parts, identity) as Promise<Page<Row>>
   async function* allPages(context: ApiContext, query: object): AsyncGenerator<readonly Row[]> {
     let cursor: string | undefined
     do {

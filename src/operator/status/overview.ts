@@ -3,6 +3,7 @@
  * tables and partial indexes, so its cost does not grow with the ledger.
  */
 import { z } from 'zod'
+import type { ResolvedConfig } from '../../config/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/migrate.ts'
 import { gatheringStatus } from '../events/looks.ts'
@@ -10,7 +11,9 @@ import { frequentCheckpoints, reconciliationStatus } from '../findings/reconcili
 import { destinationStatus } from '../outbox/destinations.ts'
 import { count, text, type View } from '../shared/columns.ts'
 import { activityFigures, totalOf, type Activity } from './activity.ts'
-import { adviceOf, adviceView } from './advice.ts'
+import { adviceOf, adviceView, type Advice } from './advice.ts'
+import { moneyAdvice } from './money-advice.ts'
+import { neverRun } from './never-run.ts'
 import {
   findingCounts,
   firstThings,
@@ -46,6 +49,7 @@ export const overviewView = overviewFacts.extend({
 export async function overview(
   db: Database,
   activity: Activity,
+  config: ResolvedConfig,
 ): Promise<View<typeof overviewView>> {
   // a handful of connections are enough: the second group waits for the first
   const [unserved, stages, findings, destinations] = await Promise.all([
@@ -67,6 +71,7 @@ export async function overview(
     activity.buckets('1h'),
     activity.buckets('24h'),
   ])
+  const [money, unchecked] = await Promise.all([moneyAdvice(db, findings), neverRun(db, config)])
   const minute = totalOf(hour.slice(-2, -1))
   const lastDay = totalOf(day)
   const facts = withReconciliation({
@@ -82,11 +87,20 @@ export async function overview(
     decided_last_minute: totalOf(hour.slice(-2)).decided,
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
   })
-  const todo = adviceOf({ ...facts, firsts, rejections, wentBack: firsts.went_back !== null })
+  const todo = [
+    ...money,
+    ...adviceOf({ ...facts, firsts, rejections, wentBack: firsts.went_back !== null }),
+    ...unchecked.map((text) => ({
+      code: text.includes('never been reconciled') ? 'never_reconciled' : 'never_checked',
+      text,
+      kind: null,
+      id: null,
+    })),
+  ]
   return {
     ...facts,
     served: unserved.count === 0 ? 'yes' : 'no',
-    verdict: verdictOf(unserved),
+    verdict: verdictOf(unserved, todo),
     first: todo[0] ?? null,
     todo,
     last_minute: minute,
@@ -128,8 +142,14 @@ function withReconciliation(facts: OverviewFacts): OverviewFacts {
   return { ...facts, stages: order.filter((each) => each !== undefined) }
 }
 
-function verdictOf({ count, orders, events }: UnservedReport): string {
-  if (count === 0) return 'Every paid customer is served.'
+function verdictOf({ count, orders, events }: UnservedReport, todo: readonly Advice[]): string {
+  if (count === 0) {
+    const has = (...codes: string[]): boolean => todo.some(({ code }) => codes.includes(code))
+    if (has('money_differs')) return 'What some customers have may not match what they paid.'
+    return has('never_reconciled', 'never_checked', 'reconcile_late', 'pass_failed')
+      ? 'No paid customer is known to be waiting, but not everything was checked.'
+      : 'Every paid customer is served.'
+  }
   const parts = [
     ...(orders === 0 ? [] : [orders === 1 ? '1 order' : `${orders} orders`]),
     ...(events === 0

@@ -1,5 +1,6 @@
 /** The first page: is everybody who paid served, and what happened lately. */
 import { z } from 'zod'
+import type { ResolvedConfig } from '../../config/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { cached } from '../shared/cached.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
@@ -16,7 +17,9 @@ function activityOf(db: Database): Activity {
 }
 
 /** Everybody who looks at the same second sees the same. */
-const presentOverview = cached(1000, (db) => overview(db, activityOf(db)))
+const presentOverview = cached(1000, (db, config: ResolvedConfig) =>
+  overview(db, activityOf(db), config),
+)
 
 const seriesOf = {
   '1h': cached(2000, (db) => activityOf(db).buckets('1h')),
@@ -31,7 +34,7 @@ export const statusRoutes: readonly ApiRoute[] = [
     permission: 'read',
     summary: 'Check whether every paying customer is served, and what to do first.',
     shape: { answer: overviewView },
-    handle: ({ db }) => presentOverview(db),
+    handle: ({ db, parts }) => presentOverview(db, parts.config),
   }),
   defineRoute({
     method: 'GET',

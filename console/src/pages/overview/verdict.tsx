@@ -11,12 +11,17 @@ import type { Overview } from '../types.ts'
 /** The answer, as large as it matters, with all that there is to do, the worst first. */
 export function Verdict({ overview }: { overview: Overview }): ReactNode {
   const { served, verdict, todo, unserved } = overview
-  const tone = served === 'no' ? 'bad' : todo.length === 0 ? 'good' : 'warn'
+  const tone =
+    served === 'no' || todo[0]?.code === 'money_differs'
+      ? 'bad'
+      : todo.length === 0
+        ? 'good'
+        : 'warn'
   return (
     <section className="verdict" data-tone={tone} aria-label="Is every paid customer served?">
       <div className="verdict-head">
         <span className="verdict-sign">
-          <Icon name={served === 'yes' ? 'check' : 'alert'} />
+          <Icon name={tone === 'good' ? 'check' : 'alert'} />
         </span>
         <div>
           <p className="verdict-answer">{verdict}</p>
@@ -25,7 +30,7 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
           ) : (
             <ol className="todo" aria-label="Next steps, most urgent first">
               {todo.map((each, index) => (
-                <li key={`${each.code} ${each.id ?? ''}`}>
+                <li key={each.text}>
                   <span className="todo-when">{index === 0 ? 'First' : 'Then'}</span>
                   <Advice {...each} />
                 </li>

@@ -1,110 +1,202 @@
-/** A customer's credits, subscriptions, payments, refunds, messages and events. */
-import type { ReactNode } from 'react'
+/** A customer's payments, refunds, credit history and messages. */
+import { useState, type ReactNode } from 'react'
 import type { Column } from '../../components/data-table.tsx'
-import { Moment } from '../../components/moment.tsx'
-import { Count, Money } from '../../components/money.tsx'
+import { ExportLink } from '../../components/list-view.tsx'
+import { Day, Moment } from '../../components/moment.tsx'
+import { Money } from '../../components/money.tsx'
 import { ProviderLink } from '../../components/provider-link.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
+import { amountText, groupedText } from '../../figures.ts'
 import { linkOf } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
-import type { Customer } from '../types.ts'
+import type { Account, Customer } from '../types.ts'
 
-type List = 'credits' | 'subscriptions' | 'payments' | 'refunds' | 'messages' | 'events'
+type Payment = Customer['payments'][number]
 
-const money: Column<{ amount: string; currency: string; recorded_at: string }>[] = [
-  { head: 'Amount', align: 'end', cell: (row) => <Money {...row} /> },
-  { head: 'Date', align: 'end', cell: (row) => <Moment at={row.recorded_at} /> },
-]
 const state: Column<{ state: string }> = {
   head: 'Status',
   cell: (row) => <StateBadge quiet state={row.state} />,
 }
 
-const columns: { readonly [Name in List]: Column<Customer[Name][number]>[] } = {
-  credits: [
-    { head: 'Credit', wide: true, cell: (row) => visibleText(row.credit) },
-    { head: 'Balance', align: 'end', cell: (row) => <Count of={row.balance} /> },
-    { head: 'Frozen', align: 'end', cell: (row) => <Count of={row.frozen} /> },
-    { head: 'Upcoming', align: 'end', cell: (row) => <Count of={row.upcoming} /> },
-  ],
-  subscriptions: [
-    {
-      head: 'Subscription',
-      wide: true,
-      cell: (row) => <ProviderLink source={row.source} id={row.subscription_id} />,
-    },
-    state,
-    { head: 'Access ends', align: 'end', cell: (row) => <Moment at={row.access_until} /> },
-  ],
-  payments: [
+const refundColumns: Column<Customer['refunds'][number]>[] = [
+  { head: 'Refund', wide: true, cell: (row) => visibleText(row.refund_id || row.effect_type) },
+  {
+    head: 'Status',
+    cell: (row) => <StateBadge quiet state={row.reversed ? 'reversed' : 'refunded'} />,
+  },
+  { head: 'Amount', align: 'end', cell: (row) => <Money {...row} /> },
+  { head: 'Date', align: 'end', cell: (row) => <Day at={row.recorded_at} /> },
+]
+
+const changes: Readonly<Record<string, string>> = {
+  grant: 'Granted',
+  spend: 'Spent',
+  unspend: 'Returned',
+  revoke: 'Taken back',
+  restore: 'Restored',
+  expire: 'Expired',
+}
+
+const historyColumns: Column<Account['history'][number]>[] = [
+  { head: 'Change', cell: ({ kind }) => changes[kind] ?? kind },
+  {
+    head: 'Reason',
+    wide: true,
+    cell: ({ kind, reason, key }) => (
+      <span className="wraps">
+        {visibleText(reason ?? key ?? (kind === 'grant' ? 'purchase' : '—'))}
+      </span>
+    ),
+  },
+  {
+    head: 'Amount',
+    align: 'end',
+    cell: ({ amount, credit }) =>
+      `${amount.startsWith('-') ? '\u2212' : '+'}${groupedText(amount.replace('-', ''))} ${visibleText(credit)}`,
+  },
+  { head: 'Date', align: 'end', cell: ({ at }) => <Day at={at} /> },
+]
+
+const messageColumns: Column<Customer['messages'][number]>[] = [
+  { head: 'Message', wide: true, cell: (row) => visibleText(row.name) },
+  { head: 'To', cell: (row) => visibleText(row.destination) },
+  state,
+  { head: 'Created', align: 'end', cell: (row) => <Moment at={row.created_at} /> },
+]
+
+const subscriptionColumns: Column<Customer['subscriptions'][number]>[] = [
+  {
+    head: 'Subscription',
+    wide: true,
+    cell: (row) => <ProviderLink source={row.source} id={row.subscription_id} />,
+  },
+  state,
+  { head: 'Access ends', align: 'end', cell: (row) => <Moment at={row.access_until} /> },
+]
+
+const keyOf = <Row,>(row: Row): string => JSON.stringify(row)
+
+/** A refund that names no payment, such as a credit note, counts against its order's first one. */
+function refundedOf(payment: Payment, { payments, refunds }: Customer): bigint {
+  const first = payments.findLast((each) => each.applied && each.order_id === payment.order_id)
+  return refunds
+    .filter((each) => !each.reversed && each.order_id === payment.order_id)
+    .filter((each) => (each.payment_id ?? first?.payment_id) === payment.payment_id)
+    .reduce((sum, each) => sum + BigInt(each.amount), 0n)
+}
+
+function PaymentStatus({ payment, customer }: { payment: Payment; customer: Customer }): ReactNode {
+  if (!payment.applied) return <StateBadge quiet state="rejected" tone="bad" />
+  const order = customer.orders.find((each) => each.order_id === payment.order_id)
+  if (order?.state === 'disputed' || order?.state === 'lost')
+    return (
+      <StateBadge quiet state={order.state === 'lost' ? 'charged back' : 'disputed'} tone="bad" />
+    )
+  const refunded = refundedOf(payment, customer)
+  if (refunded === 0n) return <StateBadge quiet state="paid" tone="good" />
+  const part =
+    refunded < BigInt(payment.amount) ? `${amountText(String(refunded), payment.currency)} ` : ''
+  return <StateBadge quiet state={`${part}refunded`} tone="warn" />
+}
+
+/** The tables. */
+export function Activity({ customer }: { customer: Customer }): ReactNode {
+  const { payments, refunds, account, subjects } = customer
+  const paymentColumns: Column<Payment>[] = [
+    { head: 'Product', cell: ({ product }) => visibleText(product ?? '—') },
+    { head: 'Status', cell: (row) => <PaymentStatus payment={row} customer={customer} /> },
     {
       head: 'Payment',
       wide: true,
       cell: (row) => <ProviderLink source={row.source} id={row.payment_id} />,
     },
-    {
-      head: 'Status',
-      cell: ({ applied }) => (
-        <StateBadge
-          quiet
-          state={applied ? 'accepted' : 'rejected'}
-          tone={applied ? 'good' : 'bad'}
-        />
-      ),
-    },
-    ...money,
-  ],
-  refunds: [
-    { head: 'Refund', wide: true, cell: (row) => visibleText(row.refund_id || row.effect_type) },
-    {
-      head: 'Status',
-      cell: (row) => <StateBadge quiet state={row.reversed ? 'reversed' : 'refunded'} />,
-    },
-    ...money,
-  ],
-  messages: [
-    { head: 'Message', wide: true, cell: (row) => visibleText(row.name) },
-    { head: 'To', cell: (row) => visibleText(row.destination) },
-    state,
-    { head: 'Created', align: 'end', cell: (row) => <Moment at={row.created_at} /> },
-  ],
-  events: [
-    { head: 'Event', wide: true, cell: (row) => visibleText(row.where.replace('event, ', '')) },
-  ],
-}
-
-const keyOf = <Row,>(row: Row): string => JSON.stringify(row)
-
-/** The tables. */
-export function Activity({ customer }: { customer: Customer }): ReactNode {
+    { head: 'Amount', align: 'end', cell: (row) => <Money {...row} /> },
+    { head: 'Date', align: 'end', cell: (row) => <Day at={row.paid_at} /> },
+  ]
   return (
     <>
-      <Rows title="Payments" columns={columns.payments} rows={customer.payments} keyOf={keyOf} />
       <Rows
-        title="Subscriptions"
-        columns={columns.subscriptions}
-        rows={customer.subscriptions}
+        title="Payments"
+        columns={paymentColumns.slice(payments.some(({ product }) => product !== null) ? 0 : 1)}
+        rows={payments.toSorted((a, b) => b.paid_at.localeCompare(a.paid_at))}
         keyOf={keyOf}
       />
-      <Rows title="Credits" columns={columns.credits} rows={customer.credits} keyOf={keyOf} />
-      <Rows
-        title="Refunds"
-        columns={columns.refunds}
-        rows={customer.refunds}
-        keyOf={keyOf}
-        linkOf={(row) => linkOf('order', row.order_id)}
-      />
+      {refunds.length > 0 && (
+        <Rows
+          title="Refunds"
+          columns={refundColumns}
+          rows={refunds}
+          keyOf={keyOf}
+          linkOf={(row) => linkOf('order', row.order_id)}
+        />
+      )}
+      {account !== null && account.balances.length > 0 && (
+        <CreditHistory subject={subjects[0] ?? ''} entries={account.history} />
+      )}
       <Rows
         title="Messages"
-        columns={columns.messages}
+        none="None for this customer’s orders. Messages without an order are in the Outbox."
+        columns={messageColumns}
         rows={customer.messages}
         keyOf={keyOf}
         linkOf={(row) => linkOf('operation', row.operation_id)}
       />
+    </>
+  )
+}
+
+function CreditHistory({
+  subject,
+  entries,
+}: {
+  subject: string
+  entries: Account['history']
+}): ReactNode {
+  const [most, setMost] = useState(10)
+  return (
+    <Rows
+      title="Credit history"
+      aside={
+        <>
+          {entries.length > most && (
+            <button
+              type="button"
+              className="button plain small"
+              onClick={() => setMost(entries.length)}
+            >
+              Show the newest {entries.length}
+            </button>
+          )}
+          <ExportLink list="credits" query={{ customer: subject }} />
+        </>
+      }
+      columns={historyColumns}
+      rows={entries.slice(0, most)}
+      keyOf={(entry) => String(entries.indexOf(entry))}
+    />
+  )
+}
+
+/** The tables of the details section. */
+export function ProviderRecords({ customer }: { customer: Customer }): ReactNode {
+  return (
+    <>
+      <Rows
+        title="Subscriptions"
+        columns={subscriptionColumns}
+        rows={customer.subscriptions}
+        keyOf={keyOf}
+      />
       <Rows
         title="Recent events"
-        columns={columns.events}
+        columns={[
+          {
+            head: 'Event',
+            wide: true,
+            cell: (row) => visibleText(row.where.replace('event, ', '')),
+          },
+        ]}
         rows={customer.events}
         keyOf={keyOf}
         linkOf={(row) => linkOf('event', row.id)}

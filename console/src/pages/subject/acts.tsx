@@ -14,7 +14,8 @@ import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import { Banner } from '../../components/banner.tsx'
 import { countOf } from '../../figures.ts'
-import type { Customer } from '../types.ts'
+import type { Account, Customer } from '../types.ts'
+import { GiveCreditsDialog } from './give-credits.tsx'
 import { NameWarnings } from './name-warnings.tsx'
 
 interface DialogProps {
@@ -27,7 +28,9 @@ export function SubjectActs({
   subject,
   email,
   sources,
+  balances,
 }: {
+  balances: Account['balances']
   sources: Customer['sources']
   subject: string | undefined
   email: string | undefined
@@ -43,6 +46,14 @@ export function SubjectActs({
       )}
       <Acts
         of={[
+          mayOperate &&
+            subject !== undefined &&
+            balances.length > 0 && {
+              name: 'Give credits',
+              open: (close) => (
+                <GiveCreditsDialog subject={subject} balances={balances} close={close} />
+              ),
+            },
           mayOperate && {
             name: 'Link a customer',
             open: (close) => <LinkDialog subject={subject} sources={sources} close={close} />,

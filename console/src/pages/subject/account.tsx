@@ -1,0 +1,103 @@
+/** The customer's plan and balances: what a support ticket usually asks about. */
+import type { ReactNode } from 'react'
+import { Day } from '../../components/moment.tsx'
+import { Count, Money } from '../../components/money.tsx'
+import { Section } from '../../components/page.tsx'
+import { StateBadge } from '../../components/state-badge.tsx'
+import { groupedText } from '../../figures.ts'
+import { visibleText } from '../../visible-text.ts'
+import type { Tone } from '../../words.ts'
+import type { Account, Plan } from '../types.ts'
+
+const tones: Readonly<Record<string, Tone>> = {
+  active: 'good',
+  trialing: 'good',
+  past_due: 'warn',
+  unpaid: 'bad',
+}
+
+const hasEnded = ({ state }: Plan): boolean => state === 'ended' || state === 'expired'
+
+/** Shows the current subscriptions, or else the last one. */
+export function AccountSummary({ account }: { account: Account }): ReactNode {
+  const { plans, is_free: isFree, balances } = account
+  const current = plans.filter((plan) => !hasEnded(plan))
+  return (
+    <div className="columns account">
+      <Section title="Plan">
+        {(isFree || current.length === 0) && (
+          <p className="plan plan-name">{isFree ? 'Free plan' : 'No subscription'}</p>
+        )}
+        {(current.length > 0 ? current : plans.slice(0, 1)).map((plan) => (
+          <PlanSummary key={plan.order_id} plan={plan} />
+        ))}
+      </Section>
+      {balances.length > 0 && (
+        <Section title="Credits">
+          {balances.map(({ credit, balance, held, frozen, upcoming }) => (
+            <div key={credit} className="plan">
+              <div>
+                <p className="plan-name">
+                  <Count of={balance} /> {visibleText(credit)}
+                </p>
+                <p>{balance.startsWith('-') ? 'In debt' : 'Available now'}</p>
+                {held !== '0' && <p>{groupedText(held)} more on hold for running work</p>}
+                {frozen !== '0' && <p>{groupedText(frozen)} frozen by a dispute</p>}
+                {upcoming !== '0' && <p>{groupedText(upcoming)} available later</p>}
+              </div>
+            </div>
+          ))}
+        </Section>
+      )}
+    </div>
+  )
+}
+
+function PlanSummary({ plan }: { plan: Plan }): ReactNode {
+  const { items, state } = plan
+  const names = items.map(({ product, quantity }) =>
+    quantity > 1 ? `${product} × ${quantity}` : product,
+  )
+  return (
+    <div className="plan">
+      <div>
+        <p>
+          <span className={hasEnded(plan) ? undefined : 'plan-name'}>
+            {visibleText(names.join(' + ') || 'Not in the catalogue')}
+          </span>{' '}
+          <StateBadge state={state} tone={tones[state] ?? 'calm'} />
+        </p>
+        <Price plan={plan} />
+        <NextDate plan={plan} />
+      </div>
+    </div>
+  )
+}
+
+function Price({ plan }: { plan: Plan }): ReactNode {
+  const { items, interval, interval_count: count, unit_amount: amount, currency } = plan
+  if (interval === null && amount === null) return null
+  return (
+    <p>
+      {amount === null ? 'Billed' : <Money amount={amount} currency={currency} />}
+      {amount !== null && (items[0]?.quantity ?? 1) > 1 && ' each,'}
+      {interval !== null &&
+        ((count ?? 1) === 1 ? ` per ${interval}` : ` every ${count} ${interval}s`)}
+      {items.length > 1 && ` for ${visibleText(items[0]?.product ?? '')}`}
+    </p>
+  )
+}
+
+function NextDate({ plan }: { plan: Plan }): ReactNode {
+  const { state, ends_at: end, period_end: renewal, trial_end: trialEnd } = plan
+  const renews = state === 'active' || state === 'trialing'
+  const at = end ?? (state === 'trialing' ? (trialEnd ?? renewal) : renewal)
+  if (hasEnded(plan) || at === null) return null
+  return (
+    <p>
+      <strong>{end !== null ? 'Ends' : renews ? 'Renews' : 'The period ends'}</strong>{' '}
+      <Day at={at} />
+      {end === null && state === 'trialing' && ', when the trial ends'}
+    </p>
+  )
+}

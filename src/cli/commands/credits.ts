@@ -1,0 +1,53 @@
+/** `hookledger credits grant`. */
+import type { CommandDef } from 'citty'
+import { giveCredits } from '../../operator/customers/credits.ts'
+import { command, commandGroup, usageError } from '../command.ts'
+import { withDatabase } from '../project.ts'
+import { optionalTime } from '../time-option.ts'
+import { actorOf } from './replay.ts'
+
+const grantCommand: CommandDef = command(
+  { name: 'grant', description: 'Give credits without a sale, once per key' },
+  {
+    subject: { type: 'positional', description: 'The subject, such as user:42', required: true },
+    credit: { type: 'positional', description: 'A credit of the catalogue', required: true },
+    amount: { type: 'positional', description: 'How many to give', required: true },
+    key: {
+      type: 'string',
+      description: 'Give nothing more if this key is repeated, such as a ticket number (required)',
+    },
+    expires: {
+      type: 'string',
+      description: 'Let them expire at this time, such as 30d (default: never)',
+      valueHint: 'TIME',
+    },
+    reason: { type: 'string', description: 'Reason for the audit log (required)' },
+    actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+  },
+  async ({ args, out, world }) => {
+    const { subject, credit, key, reason } = args
+    if (!/^[1-9]\d{0,15}$/.test(args.amount))
+      throw usageError(`AMOUNT must be a positive whole number, not "${args.amount.slice(0, 80)}"`)
+    if (!key?.trim()) throw usageError('--key is missing: it makes the command safe to repeat')
+    if (!reason?.trim()) throw usageError('--reason is missing: it is recorded with the grant')
+    const terms = { subject, credit, amount: Number(args.amount), key }
+    const expiresAt = optionalTime('expires', args.expires, 'future')
+    const grant = { ...terms, expiresAt, reason, actor: args.actor ?? actorOf(world) }
+    return withDatabase(world, args.config, async (db, { parts }) => {
+      const { balance, replayed, warnings } = await giveCredits(db, parts.config, grant)
+      for (const warning of warnings) out.warn(warning)
+      out.result({ ...terms, balance: Number(balance), replayed }, (safe) =>
+        replayed
+          ? `key ${safe.key} was used before, so nothing was added; ${safe.subject} has ${balance} ${safe.credit}`
+          : `gave ${safe.amount} ${safe.credit} to ${safe.subject}, who now has ${balance}`,
+      )
+      return 0
+    })
+  },
+)
+
+/** The commands about credits. */
+export const creditsCommand: CommandDef = commandGroup(
+  { name: 'credits', description: 'Give credits to a subject' },
+  { grant: grantCommand },
+)

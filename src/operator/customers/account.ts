@@ -1,0 +1,120 @@
+/** A customer's plans, balances and credit history. It reads only the database, so it works while a provider is down. */
+import { z } from 'zod'
+import type { Catalogue } from '../../billing/catalogue.ts'
+import { holdingsOf } from '../../billing/credits/access.ts'
+import { historyOf } from '../../billing/credits/history.ts'
+import { creditBalances } from '../../billing/credits/reads.ts'
+import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { count, digits, flag, text, time, type View } from '../shared/columns.ts'
+
+const planView = z.strictObject({
+  order_id: text,
+  subscription_id: text,
+  state: text,
+  items: z.array(z.strictObject({ product: text, quantity: count })),
+  /** Of the first item, as the catalogue lists it. */
+  price: text.nullable(),
+  /** What one unit of that price was last billed at, before discounts. */
+  unit_amount: digits.nullable(),
+  currency: text.nullable(),
+  interval: text.nullable(),
+  interval_count: count.nullable(),
+  trial_end: time.nullable(),
+  period_end: time.nullable(),
+  /** Set if a cancellation is scheduled. */
+  ends_at: time.nullable(),
+})
+
+export const accountView = z.strictObject({
+  /** Whether the free plan applies. */
+  is_free: flag,
+  plans: z.array(planView),
+  /** What the app sees: every credit of the catalogue, with the free plan's allowance. */
+  balances: z.array(
+    z.strictObject({
+      credit: text,
+      balance: digits,
+      held: digits,
+      frozen: digits,
+      upcoming: digits,
+    }),
+  ),
+  /** The newest 100 entries. */
+  history: z.array(
+    z.strictObject({
+      at: time,
+      credit: text,
+      kind: text,
+      amount: digits,
+      key: text.nullable(),
+      reason: text.nullable(),
+    }),
+  ),
+})
+
+export async function readAccount(
+  db: Database,
+  catalogue: Catalogue,
+  subject: string,
+): Promise<View<typeof accountView>> {
+  const [plans, held, stored, { entries }] = await Promise.all([
+    readPlans(db, catalogue, subject),
+    holdingsOf(catalogue, db.schema, db, { subject, withCredits: true }),
+    creditBalances(db.schema, db, subject),
+    historyOf(db.schema, db, { subject, limit: 100 }),
+  ])
+  return {
+    is_free: held.isFree,
+    plans,
+    balances: [...held.balances].map(([credit, balance]) => {
+      const parts = stored.find((each) => each.credit === credit)
+      return {
+        credit,
+        balance: String(balance),
+        held: String(parts?.held ?? 0),
+        frozen: String(parts?.frozen ?? 0),
+        upcoming: String(parts?.upcoming ?? 0),
+      }
+    }),
+    history: entries.map((entry) => ({ ...entry, amount: String(entry.amount) })),
+  }
+}
+
+/** The subject's subscriptions, newest first. */
+export async function readPlans(
+  db: Database,
+  catalogue: Catalogue,
+  subject: string,
+): Promise<View<typeof planView>[]> {
+  const s = db.schema
+  const subscriptions = await subscriptionsOf(s, db, subject, catalogue)
+  if (subscriptions.length === 0) return []
+  const billed = await db.query<Record<'id' | 'amount' | 'currency', string> & { ids: string[] }>({
+    text: `select e.data ->> 'subscription' as id, line -> 'ids' as ids, line ->> 'unitAmount' as amount, e.currency
+      from ${s}orders o cross join lateral (
+        select * from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'sale' offset 0) e,
+        jsonb_array_elements(e.data -> 'lines') line
+      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'
+        and line ->> 'unitAmount' ~ '^[1-9][0-9]*$'
+      order by e.data ->> 'paidAt' desc, e.decision_id desc limit 500`,
+    values: [subject],
+  })
+  return subscriptions.map(({ order, id, state, items, price, interval, ...rest }) => {
+    const last = billed.find((line) => line.id === id && line.ids.includes(price ?? ''))
+    return {
+      order_id: order,
+      subscription_id: id,
+      state,
+      items,
+      price,
+      unit_amount: last?.amount ?? null,
+      currency: last?.currency ?? null,
+      interval,
+      interval_count: rest.intervalCount,
+      trial_end: rest.trialEnd,
+      period_end: rest.periodEnd,
+      ends_at: rest.endsAt,
+    }
+  })
+}

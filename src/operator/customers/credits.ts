@@ -1,0 +1,65 @@
+/** Gives credits without a sale, for the console, the API and `credits grant`. */
+import { z } from 'zod'
+import { allowanceRules } from '../../app/billing/billing-api.ts'
+import { billingOf, checkedSubject } from '../../app/billing/sellers.ts'
+import { grantWarnings } from '../../app/subjects/suggestions.ts'
+import { grantCreditsOnce, type CreditGrant } from '../../billing/credits/spending.ts'
+import { requireKnown } from '../../config/config-problem.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { digits, flag, text, type View } from '../shared/columns.ts'
+import { by, idText, reasonText } from '../shared/inputs.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
+
+const givenView = z.strictObject({
+  /** After the grant. */
+  balance: digits,
+  /** True if an earlier request with this key gave the credits, and this one gave none. */
+  replayed: flag,
+  warnings: z.array(text),
+})
+
+/** The credits and their audit record are one statement, which applies once per key. */
+export async function giveCredits(
+  db: Database,
+  config: ResolvedConfig,
+  grant: CreditGrant,
+): Promise<View<typeof givenView>> {
+  const rules = allowanceRules(billingOf(config).catalogue)
+  requireKnown('credit', grant.credit, rules.keys())
+  const warnings = await grantWarnings(db, checkedSubject(grant.subject), [])
+  const { balance, replayed } = await grantCreditsOnce(
+    db.schema,
+    db,
+    grant,
+    rules.get(grant.credit),
+  )
+  return { balance: String(balance), replayed, warnings }
+}
+
+export const creditRoutes: readonly ApiRoute[] = [
+  defineRoute({
+    method: 'POST',
+    path: '/credits/grant',
+    permission: 'operate',
+    summary: 'Give credits, once per key.',
+    shape: {
+      body: z.strictObject({
+        subject: idText,
+        credit: idText,
+        amount: z.number().int().min(1),
+        key: idText,
+        reason: reasonText,
+        /** Default: never. */
+        expires_at: z.iso.datetime({ offset: true }).optional(),
+      }),
+      answer: givenView,
+    },
+    handle: (context, { body }) =>
+      giveCredits(context.db, context.parts.config, {
+        ...body,
+        ...by(context, body),
+        expiresAt: body.expires_at === undefined ? undefined : new Date(body.expires_at),
+      }),
+  }),
+]

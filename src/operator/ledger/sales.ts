@@ -1,0 +1,118 @@
+/** Sales, refunds, subscribers and outstanding credits, from the ledger alone. */
+import { z } from 'zod'
+import { HookledgerError } from '../../core/errors.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { presentSubject } from '../../postgres/present-subject.ts'
+import { cached } from '../shared/cached.ts'
+import { count, digits, queryView, text, time, type View } from '../shared/columns.ts'
+import { period } from '../shared/inputs.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { refundsSql } from './export.ts'
+import { isRunningSql, paidAtSql, planSql, soldSql } from './products.ts'
+
+const salesDay = z.strictObject({
+  /** In UTC. A payment counts on its payment date, and a refund on the day that it was recorded. */
+  day: text,
+  /** Null for an order of the app's own workflows, and for a price that is not in the catalogue. */
+  product: text.nullable(),
+  currency: text,
+  payments: count,
+  sales: digits,
+  refunds: digits,
+})
+
+const planCount = z.strictObject({
+  plan: text.nullable(),
+  subscribers: count,
+  trialing: count,
+  /** Past due, unpaid or paused. */
+  not_paying: count,
+})
+
+const creditTotal = z.strictObject({
+  credit: text,
+  /** Not spent, expired or taken back. It includes credits that are held, frozen or upcoming. */
+  outstanding: digits,
+})
+
+/** The period selects the same rows as the exports do: by the time that they were recorded. */
+function salesByDay(db: Database, from: string, to: string): Promise<View<typeof salesDay>[]> {
+  const s = db.schema
+  const inPeriod = 'p.recorded_at >= $1::timestamptz and p.recorded_at < $2::timestamptz'
+  return report(db, salesDay, {
+    text: `select day::text, product, currency, count(*) filter (where is_sale) as payments,
+        coalesce(sum(amount) filter (where is_sale), 0)::text as sales,
+        coalesce(sum(amount) filter (where not is_sale), 0)::text as refunds
+      from (
+        select (${paidAtSql(s)} at time zone 'UTC')::date as day, ${soldSql(s, 'p.order_id')} as product, currency, amount, true as is_sale
+        from ${s}ledger_payments p where p.applied and ${inPeriod}
+        union all
+        select (recorded_at at time zone 'UTC')::date, ${soldSql(s, 'p.order_id')}, currency, amount, false
+        from (${refundsSql(s)}) p where not p.reversed and ${inPeriod}) t
+      group by t.day, product, currency order by t.day, product, currency`,
+    values: [from, to],
+  })
+}
+
+const subscribersByPlan = cached(30_000, (db) =>
+  report(db, planCount, {
+    text: `select plan, count(distinct subject) as subscribers,
+        count(distinct subject) filter (where state = 'trialing') as trialing,
+        count(distinct subject) filter (where state not in ('trialing', 'active')) as not_paying
+      from (select ${planSql(db.schema, 'o.order_id')} as plan, ${presentSubject(db.schema, 'o.subject')} collate "C" as subject, o.state
+        from ${db.schema}orders o where ${isRunningSql} and o.subject is not null offset 0) t
+      group by plan order by subscribers desc, plan`,
+  }),
+)
+
+const outstandingCredits = cached(30_000, (db) =>
+  report(db, creditTotal, {
+    text: `select credit, sum(remaining)::text as outstanding from ${db.schema}credit_lots
+      where remaining > 0 and not closed and expires_at > ${db.schema}billing_time() group by credit order by credit`,
+  }),
+)
+
+/** The subqueries make the estimated cost high enough for JIT compilation, which takes longer than the query. */
+function report<Schema extends z.ZodObject>(
+  db: Database,
+  view: Schema,
+  statement: Parameters<typeof queryView>[2],
+): Promise<View<Schema>[]> {
+  return db.transaction((tx) => queryView(tx, view, statement), { setup: 'set local jit = off' })
+}
+
+const dayMs = 86_400_000
+
+export const salesRoutes: readonly ApiRoute[] = [
+  defineRoute({
+    method: 'GET',
+    path: '/sales',
+    permission: 'read',
+    summary:
+      'Sum applied payments and unreversed refunds by day, product and currency (default: 30 days).',
+    shape: {
+      query: z.strictObject(period),
+      answer: z.strictObject({ from: time, to: time, days: z.array(salesDay) }),
+    },
+    async handle({ db }, { query }) {
+      const end = Date.parse(query.to ?? '') || (Math.floor(Date.now() / dayMs) + 1) * dayMs
+      const to = query.to ?? new Date(end).toISOString()
+      const from = query.from ?? new Date(end - 30 * dayMs).toISOString()
+      if (Date.parse(from) >= end)
+        throw new HookledgerError('HKL_API_INPUT_INVALID', '"from" must be before "to"')
+      const iso = (moment: string): string => new Date(moment).toISOString()
+      return { from: iso(from), to: iso(to), days: await salesByDay(db, from, to) }
+    },
+  }),
+  defineRoute({
+    method: 'GET',
+    path: '/sales/standing',
+    permission: 'read',
+    summary: 'Count subscribers by plan, and sum outstanding credits.',
+    shape: { answer: z.strictObject({ plans: z.array(planCount), credits: z.array(creditTotal) }) },
+    async handle({ db }) {
+      const [plans, credits] = await Promise.all([subscribersByPlan(db), outstandingCredits(db)])
+      return { plans, credits }
+    },
+  }),
+]

@@ -1,0 +1,36 @@
+/** The open findings of the money checks, which the overview shows before anything else. */
+import type { Database } from '../../postgres/executor.ts'
+import { moneyFindingKinds } from '../../reconciliation/checks/money/kinds.ts'
+import type { Advice } from './advice.ts'
+import type { OverviewFacts } from './overview-parts.ts'
+
+const meanings: Readonly<Record<(typeof moneyFindingKinds)[number], string>> = {
+  access_unpaid: 'access without a payment',
+  access_missing: 'paid, but without access',
+  quantity_differs: 'a quantity differs from what was billed',
+  credits_differ: 'credits differ from what was paid',
+  paid_twice: 'paid twice',
+  unknown_status: 'a provider status is unknown',
+}
+
+/** One line per kind, which leads to the finding that is due first. */
+export async function moneyAdvice(
+  db: Database,
+  { by_kind: counts }: OverviewFacts['findings'],
+): Promise<Advice[]> {
+  const open = (kind: string): number =>
+    counts.reduce((sum, each) => sum + (each.kind === kind ? each.open : 0), 0)
+  const kinds = moneyFindingKinds.filter((kind) => open(kind) > 0)
+  if (kinds.length === 0) return []
+  const firsts = await db.query<{ kind: string; id: string }>({
+    text: `select distinct on (kind) kind, finding_id::text as id from ${db.schema}findings
+      where state in ('open', 'repairing') and kind = any ($1::text[]) order by kind, due_at, finding_id`,
+    values: [kinds],
+  })
+  return kinds.map((kind) => ({
+    code: 'money_differs',
+    text: `${meanings[kind]}: ${open(kind)} ${open(kind) === 1 ? 'finding' : 'findings'}`,
+    kind: 'finding',
+    id: firsts.find((each) => each.kind === kind)?.id ?? null,
+  }))
+}

@@ -1,0 +1,145 @@
+import { parse } from 'csv-parse/sync'
+import { expect, it, onTestFinished } from 'vitest'
+import { useStore } from '../billing/store.ts'
+import { barriersOf, overhangOf } from '../support/barriers.ts'
+import { openBrowser, type Look } from '../support/browser.ts'
+import { startApi } from '../support/console-api.ts'
+
+const open = useStore()
+const markup = '=1+1 <img src=x onerror="throw 1">'
+const tag = (subject: string) => ({ metadata: { hookledger: `app:${subject}` } })
+
+/** A subscriber with a partly refunded pack and a hold, a team, a pack buyer and a free user. */
+async function openShop(billing = {}) {
+  const free = { unless: ['pro', 'seats'], credits: { tokens: { amount: 20, every: 'month' } } }
+  const store = await open({ billing: { free, ...billing } })
+  const subscription = store.subscribe('solo')
+  const pack = store.buy('pack', {}, { email: 'ada@example.com' })
+  store.subscribe('team', { ...tag('org:acme'), quantity: 3 })
+  store.buy('pack', tag(markup), { email: 'bob@example.com' })
+  store.stripe.refund({ paymentIntent: pack.paymentIntent, amount: 400 })
+  await store.deliver()
+  await store.billing.spend({ subject: 'ada', credit: 'tokens', amount: 100, key: markup })
+  await store.billing.reserve({ subject: 'ada', credit: 'tokens', amount: 50, key: 'job-2' })
+  await store.billing.spend({ subject: 'free', credit: 'tokens', amount: 5, key: 'job-3' })
+  const served = await openBrowser(store.hookledger)
+  onTestFinished(() => served.close())
+  const look = async (path: string, how?: Look) => {
+    const seen = await served.look({ as: 'operator', width: 1360, ...how })
+    await seen.go(path)
+    const text = async (name: string) =>
+      (await seen.page.getByRole('region', { name, exact: true }).innerText()).replace(/\s+/g, ' ')
+    const rows = async (name: string) =>
+      Promise.all(
+        (await seen.page.getByRole('table', { name }).locator('tbody tr').all()).map((row) =>
+          row.locator('td').allInnerTexts(),
+        ),
+      )
+    return { ...seen, text, rows, dialog: seen.page.getByRole('dialog') }
+  }
+  return { store, subscription, pack, look, api: await startApi(store.hookledger) }
+}
+
+it('answers a ticket on the first screen, and gives credits once', async () => {
+  const { store, subscription, look, api } = await openShop()
+  const { page, text, rows, dialog, faults, go } = await look('/subjects/ada')
+  const renewal = new Date(subscription.items.data[0].current_period_end * 1000)
+  const day = renewal.toLocaleDateString('en-GB', { dateStyle: 'medium', timeZone: 'UTC' })
+  expect(await page.locator('.page-lead').innerText()).toMatch(/^ada@example.com$/i)
+  expect(await text('Plan')).toBe(`Plan solo active 20.00 USD per month Renews ${day}`)
+  expect(await text('Credits')).toContain('1 150 tokens Available now 50 more on hold')
+  expect((await rows('Payments')).map((row) => row.slice(0, 2)).sort()).toEqual([
+    ['pack', '4.00 refunded'],
+    ['solo', 'paid'],
+  ])
+  expect(await page.getByRole('region', { name: 'Orders' }).isVisible()).toBe(false)
+
+  await page.getByRole('button', { name: 'Give credits' }).click()
+  await dialog.getByLabel('Amount').fill('500')
+  await dialog.getByText(/goes from 1.150 to 1.650/).waitFor()
+  await dialog.getByLabel('Reason').fill(markup)
+  // The first response is lost, so the operator presses the button again.
+  await page.route('**/credits/grant', async (route) => route.fetch().then(() => route.abort()), {
+    times: 1,
+  })
+  await dialog.locator('button[type=submit]').click()
+  await dialog.getByRole('alert').waitFor()
+  await dialog.locator('button[type=submit]').click()
+  await page.getByText('Already given').waitFor()
+  expect(await store.billing.balance('ada', 'tokens')).toBe(1650)
+  expect((await rows('Credit history'))[0].slice(0, 3)).toEqual(['Granted', markup, '+500 tokens'])
+  expect(
+    await store.bench.rows(`select actor, reason from operator_acts where act = 'credit grant'`),
+  ).toEqual([{ actor: 'operator@example.com', reason: markup }])
+  const csv = parse(await api.get('/export/credits.csv', { customer: 'ada' }), {
+    columns: true,
+    bom: true,
+  })
+  expect(csv[0].reason).toBe(`'${markup}`)
+
+  await go('/grant?subject=ada')
+  await page.getByLabel('Entitlement').fill('tokens')
+  await page.getByRole('button', { name: 'Grant…' }).click()
+  await dialog.getByText(/"tokens" is a credit.*hookledger credits grant/).waitFor()
+  expect(faults).toEqual([expect.stringContaining('ERR_FAILED')])
+})
+
+it('lists customers, orders and sales, whose totals equal the exports', async () => {
+  const { store, look, api } = await openShop()
+  const { page, rows, text, go, faults } = await look('/subjects')
+  expect((await rows('Customers')).map((row) => row.map((cell) => cell.toLowerCase()))).toEqual([
+    [markup, 'bob@example.com', 'free plan', '—', '520 tokens'],
+    ['ada', 'ada@example.com', 'solo', 'pro', '1\u202f150 tokens'],
+    ['free', '—', 'free plan', '—', '15 tokens'],
+    ['org:acme', 'ada@example.com', 'team', 'seats', '12\u202f000 tokens'],
+  ])
+  expect(await api.get('/export/customers.csv')).toContain(`"'=1+1 <img`)
+
+  await go('/orders')
+  expect((await rows('Orders')).map((row) => `${row[2]} ${row[4]}`).sort()).toEqual([
+    'pack 10.00 USD',
+    'pack 10.00 USD',
+    'solo 20.00 USD',
+    'solo —',
+    'team 240.00 USD',
+    'team —',
+  ])
+
+  await go('/sales')
+  expect(await text('USD')).toContain('Sales 280.00 USD Refunds 4.00 USD Net 276.00 USD')
+  expect(await rows('Products in USD')).toContainEqual([
+    'pack',
+    '2',
+    '20.00 USD',
+    '4.00 USD',
+    '16.00 USD',
+  ])
+  expect(await rows('Subscribers now')).toEqual([
+    ['solo', '1', '0', '0'],
+    ['team', '1', '0', '0'],
+  ])
+  expect(await rows('Outstanding credits')).toEqual([['tokens', '13\u202f715']])
+
+  await go('/')
+  expect(await page.locator('.verdict').innerText()).toMatch(
+    /not everything was checked[^]*never been reconciled/,
+  )
+  expect(await page.locator('main').innerText()).toMatch(/Findings\s+not checked/)
+  await store.bench.rows(`update entitlements set active = false where subject = 'ada'`)
+  await store.bench
+    .rows(`insert into findings (finding_id, class, kind, severity, state, owner, evidence, due_at)
+    values (gen_random_uuid(), 'contradiction', 'access_missing', 'high', 'open', 'operations', '{}', now())`)
+  await expect
+    .poll(() => page.locator('.todo li').first().innerText(), { timeout: 30_000 })
+    .toContain('paid, but without access: 1 finding')
+
+  for (const path of ['/', '/subjects', '/subjects/ada', '/subjects/free', '/orders', '/sales']) {
+    await go(path)
+    expect([path, await barriersOf(page)]).toEqual([path, []])
+    for (const width of [390, 1360]) {
+      await page.setViewportSize({ width, height: 900 })
+      expect([path, await overhangOf(page)]).toEqual([path, 0])
+    }
+  }
+  expect(faults).toEqual([])
+})
