@@ -1,5 +1,4 @@
 /** Reads subscriptions and purchases with their money, by key, in three statements per batch. */
-import { newestMemoFirst } from '../../../billing/subscription/memo.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 import { reversedSuffix } from '../../../workflow/order.ts'
 import type { Account, Line, Lot, Return, Sale, Subscription } from './records.ts'
@@ -9,6 +8,10 @@ type Query = Pick<Executor, 'query'>
 const iso = (time: string): string =>
   `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
 const ms = (time: string): string => `extract(epoch from ${time})::float8 * 1000`
+
+/** The order in which billing stores memos: by fetch, and then by the renewals that needed none. */
+const newestMemoFirst = `coalesce(d.evidence #>> '{fetch,number}', d.evidence #>> '{memo,afterFetch}')::bigint desc nulls last,
+  d.evidence #>> '{memo,periodEnd}' desc nulls last, d.decision_id desc`
 
 /** Billing's clock, which tests can move. */
 export async function readClock(s: string, tx: Query): Promise<number> {

@@ -2,6 +2,7 @@
  * What the money checks read. These types describe the stored JSON again instead of importing billing's,
  * because a check that shared billing's code would share its mistakes. Times are ISO 8601 strings.
  */
+import type { moneyFindingKinds } from './kinds.ts'
 
 export interface Product {
   readonly name: string
@@ -113,7 +114,7 @@ export interface Subscription extends Account {
 
 /** Two figures that disagree, in words. */
 export interface Mismatch {
-  readonly kind: 'access_unpaid' | 'access_missing' | 'quantity_differs' | 'credits_differ'
+  readonly kind: Exclude<(typeof moneyFindingKinds)[number], 'paid_twice' | 'unknown_status'>
   /** Distinguishes the findings of one order: the period, and for credits their name. */
   readonly key: string
   readonly has: string
