@@ -133,7 +133,7 @@ export function isSamePlan(a: Plan | undefined, b: Plan): boolean {
 export function reachedBy(
   command: Command,
   from: Plan,
-  { ends, plan, scheduled, unpaid, latestSale }: CurrentSubscription,
+  { ends, plan, scheduled, unpaid }: CurrentSubscription,
 ): Ending | undefined {
   const done = { status: 'done' } as const
   if (command.kind === 'resume') return ends === 'never' ? done : undefined
@@ -144,5 +144,5 @@ export function reachedBy(
   if (when === 'period_end' && isSamePlan(scheduled, to)) return done
   // Asking for the present plan withdraws a scheduled change.
   if (!isSamePlan(plan, to) || (scheduled !== undefined && isSamePlan(from, to))) return undefined
-  return ends === 'ended' ? undefined : { ...done, ...latestSale }
+  return ends === 'ended' ? undefined : done
 }

@@ -1,10 +1,10 @@
 /** Actions on Stripe. The adapter conformance suite covers the other providers. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { refundableOf } from '../../src/app/billing/refunds.ts'
-import { installFailpoints } from '../../src/core/failpoints.ts'
 import { mergeSubjects } from '../../src/app/subjects/subjects.ts'
 import { destinationStatus } from '../../src/operator/outbox/destinations.ts'
 import { resendOperation } from '../../src/operator/outbox/controls.ts'
+import { stripeActions } from '../../src/providers/stripe/billing/actions.ts'
 import { products, useStore, type Store } from './store.ts'
 
 const open = useStore()
@@ -166,6 +166,14 @@ describe('a subscription', () => {
     ).toEqual([])
   })
 
+  it('does not fulfill an earlier invoice when a change bills nothing', async () => {
+    const store = await open()
+    await store.link(store.subscribe('team').customer as string, subject)
+    await store.deliver(store.take(/^customer.subscription/))
+    const action = await store.billing.change({ subject, quantity: 1, key: 'a' })
+    expect([action.status, await store.holdings()]).toEqual(['done', { seats: 1 }])
+  })
+
   it('is not blocked by a refusal', async () => {
     const { store, billing } = await subscribed()
     store.stripe.fault({ match: updates, respond: failure(403), once: true })
@@ -264,17 +272,24 @@ describe('a refund', () => {
     expect(store.stripe.all('refund')).toHaveLength(1)
   })
 
-  it('is continued by a worker if this process cannot dispatch', async () => {
-    const { store, order, billing } = await bought()
-    onTestFinished(() => installFailpoints(null))
-    installFailpoints((step) => {
-      if (step !== 'D0') return
-      installFailpoints(null)
-      throw new Error('not now')
-    })
-    await billing.refund({ order, key: 'a', ...by })
-    await later(store)
-    expect([await store.settled(), store.stripe.all('refund').length]).toEqual([{}, 1])
+  it('is never repeated in part by a provider without idempotency keys', async () => {
+    const store = await open({ adapter: { actions: { ...stripeActions, hasIdempotencyKeys: false } } })
+    const [part, whole] = [store.buy('pack'), store.buy('pack')]
+    await store.deliver()
+    const lost = store.stripe.fault({ match: refunds, respond: failure(500, { 'retry-after': '30' }) })
+    const refund = () => store.billing.refund({ order: part.order, key: 'a', amount: 300, ...by })
+    const { operation } = await refund()
+    await store.billing.refund({ order: whole.order, key: 'b', ...by })
+    lost.remove()
+    const made = () => store.stripe.all('refund').map(({ amount }) => amount)
+    await later(store, 9)
+    expect([made(), await store.findings()]).toEqual([[], []])
+    await later(store, 2)
+    expect([made(), await store.findings()]).toEqual([[1000], ['operation_uncertain']])
+    expect(await refund()).toEqual({ operation, status: 'pending' })
+    await (await store.parts.outboxActs()).resolve(operation, { as: 'not_done' }, by)
+    expect(await refund()).toEqual({ operation, status: 'done' })
+    expect([made(), await store.findings()]).toEqual([[1000, 300], []])
   })
 
   it('delays an erasure until it is made, and leaves no trace of the subject', async () => {

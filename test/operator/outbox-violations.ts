@@ -42,6 +42,7 @@ export const outboxViolations: Readonly<Record<string, (broken: Broken) => Promi
     ),
   sent_without_answer: (broken) =>
     record(broken, { state: 'sent', tries: [{ outcome: 'uncertain', error: 'timeout' }] }),
+  action_unrecorded: (broken) => record(broken, { destination: 'billing:stripe:refunds' }),
   // the key was remembered for 23 hours
   called_past_window: (broken) =>
     record(broken, {

@@ -19,6 +19,7 @@ export interface SubscriptionRequest {
   readonly command: Command
   readonly from: Plan
   readonly periodEnd: string | undefined
+  readonly latestSale: string | undefined
 }
 
 /** The request of a refund's operation. `isFull` if it leaves nothing, so that the provider refuses a repeat. */
@@ -206,8 +207,11 @@ async function assessCommand(attempt: Attempt, request: SubscriptionRequest): Pr
   if (isCancel) await reportRenewal(attempt, request, current)
   const isMoved = current.ends === 'ended' || !isSamePlan(current.plan, from)
   const lateness = ageMs > expiryMs ? 'expired' : undefined
+  const reached = reachedBy(command, from, current)
+  // An earlier invoice may be from before billing was installed, and must not be fulfilled again.
+  const isBilled = command.kind === 'change' && current.latestSale?.id !== request.latestSale
   return {
-    reached: reachedBy(command, from, current),
+    reached: isBilled && reached?.status === 'done' ? { ...reached, ...current.latestSale } : reached,
     obsolete: isCancel ? undefined : isMoved ? 'superseded' : lateness,
     isRepeatable: true,
     async send() {

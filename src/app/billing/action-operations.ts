@@ -56,7 +56,7 @@ interface Recorded {
   readonly destination: string
   readonly state: string
   readonly receipt: Ending | null
-  /** Null if no attempt is scheduled. */
+  /** Until its next attempt, or that of an operation that it waits for. Null if none is scheduled. */
   readonly dueInMs: number | null
   readonly isSame: boolean
 }
@@ -155,7 +155,9 @@ async function findRecorded(
   const s = parts.database().schema
   const [row] = await parts.database().query<Recorded>({
     text: `select o.order_id as "order", o.subject, p.destination, p.state, p.receipt,
-        extract(epoch from p.next_attempt_at - now())::float8 * 1000 as "dueInMs",
+        (select case when e.state = 'sending' then 0 else extract(epoch from e.next_attempt_at - now())::float8 * 1000 end
+          from ${s}outbox_operations e where e.order_id = p.order_id and e.destination = p.destination
+            and e.sequence <= p.sequence and e.finished_at is null order by e.sequence limit 1) as "dueInMs",
         ($3::text is null or o.subject = any (${mergedSubjectsSql(s, '$3::text')})) and exists (
           select from ${s}operator_acts a where a.target = 'order:' || p.order_id
             and a.details ->> 'operation' = p.operation_id::text and a.details ->> 'digest' = $2) as "isSame"
@@ -224,9 +226,8 @@ async function dispatch(
     tracing,
   })
   for (let now = recorded, round = 0; ; round++) {
-    const waitMs = now.state === 'sending' ? 0 : now.dueInMs
-    const pauseMs = Math.max(waitMs ?? Infinity, Math.min(round * 25, 250))
-    if (performance.now() + pauseMs >= until) return now
+    const pauseMs = Math.max(now.dueInMs ?? Infinity, Math.min(round * 25, 250))
+    if (now.state === 'sent' || performance.now() + pauseMs >= until) return now
     await sleep(pauseMs)
     const working = dispatcher.drain(until).catch((error: unknown) => report(parts, error))
     await within(Math.max(0, until - performance.now()), working)

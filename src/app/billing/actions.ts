@@ -121,7 +121,8 @@ function command(
     async prepare() {
       const { seller, order, current, command } = await resolve()
       const { id, plan: from, periodEnd } = current
-      const request: SubscriptionRequest = { subscription: id, command, from, periodEnd }
+      const latestSale = current.latestSale?.id
+      const request: SubscriptionRequest = { subscription: id, command, from, periodEnd, latestSale }
       const details = {
         ...('when' in command && { when: command.when }),
         ...('to' in command && command.to),

@@ -92,9 +92,12 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
       raw: seats !== undefined ? 'seats' : units !== undefined ? 'units' : undefined,
     }
   },
-  cannotUpdate({ plan, ends, raw: field }, command) {
+  cannotUpdate({ plan, ends, scheduled, raw: field }, command) {
     if (command.kind !== 'change') return undefined
     if (ends !== 'never') return 'Polar cannot change a canceled subscription: resume it first'
+    const kept = command.to.price === plan.price ? 'price' : 'quantity'
+    if (command.when === 'period_end' && scheduled && scheduled[kept] !== plan[kept])
+      return 'another change is scheduled: withdraw it first, with a change to the present product'
     if (command.to.quantity === plan.quantity) return undefined
     if (command.to.price !== plan.price)
       return 'Polar cannot change the product and the quantity at once: make two changes'

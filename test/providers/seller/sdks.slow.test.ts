@@ -159,3 +159,95 @@ it("sends what Lemon Squeezy's SDK sends", async () => {
   })
   expect(ours).toEqual(theirs)
 })
+
+/** The writes that `work` sends for a subscription of two seats and its first sale. */
+async function writesOf(mock, work) {
+  const seller = await mock()
+  const ids = seller.pay((await checkout(seller)).id, false)
+  const respond = vi.spyOn(seller, 'respond')
+  await work(seller, ids)
+  return respond.mock.calls
+    .filter(([{ method }]) => method !== 'GET')
+    .map(([{ method, url, body }]) => ({ method, path: url.pathname, body }))
+}
+
+/** Sends every kind of command that the provider supports, and a refund of 500. */
+async function act(seller, { sale, subscription }) {
+  const { actions, records } = seller.source.billing
+  const api = apiOf(seller)
+  const plan = (price, quantity) => ({ price: seller.ids[price], quantity })
+  await actions.preview?.(api, await actions.subscription(api, subscription), plan('monthly', 3))
+  for (const command of [
+    { kind: 'change', when: 'now', to: plan('monthly', 3) },
+    { kind: 'change', when: 'now', to: plan('other', 3) },
+    { kind: 'change', when: 'period_end', to: plan('other', 1) },
+    { kind: 'cancel', when: 'period_end' },
+    { kind: 'resume' },
+    { kind: 'cancel', when: 'now' },
+  ]) {
+    const current = await actions.subscription(api, subscription)
+    if (!actions.cannotUpdate(current, command, false)) await actions.update(api, current, command)
+  }
+  const sold = await actions.sale(api, { id: sale, record: records.sales[0] })
+  await actions.refund(api, sold, { amount: 500, operation: 'op' })
+}
+
+it("sends the actions that Paddle's SDK sends", async () => {
+  expect(await writesOf(mockPaddle, act)).toEqual(
+    await writesOf(mockPaddle, async (seller, { sale, subscription: id }) => {
+      const { subscriptions, adjustments } = paddleSdk(seller)
+      const change = (priceId) => ({
+        items: [{ priceId, quantity: 3 }],
+        prorationBillingMode: 'prorated_immediately',
+        onPaymentFailure: 'prevent_change',
+      })
+      const { immediateTransaction } = await subscriptions.previewUpdate(id, change(seller.ids.monthly))
+      expect(Number(immediateTransaction.details.totals.grandTotal)).toBeCloseTo(1000, -1)
+      await subscriptions.update(id, change(seller.ids.monthly))
+      await subscriptions.update(id, change(seller.ids.other))
+      await subscriptions.cancel(id, { effectiveFrom: 'next_billing_period' })
+      await subscriptions.update(id, { scheduledChange: null })
+      await subscriptions.cancel(id, { effectiveFrom: 'immediately' })
+      await adjustments.create({
+        action: 'refund',
+        transactionId: sale,
+        reason: 'Hookledger operation op',
+        type: 'partial',
+        items: [{ itemId: 'txnitm_0', type: 'partial', amount: '500' }],
+      })
+    }),
+  )
+})
+
+it("sends the actions that Polar's SDK sends", async () => {
+  expect(await writesOf(mockPolar, act)).toEqual(
+    await writesOf(mockPolar, async (seller, { sale, subscription }) => {
+      const sdk = polarSdk(seller)
+      for (const update of [
+        { seats: 3, proration_behavior: 'invoice' },
+        { product_id: seller.ids.other, proration_behavior: 'invoice' },
+        { seats: 1, proration_behavior: 'next_period' },
+        { cancel_at_period_end: true },
+        { cancel_at_period_end: false },
+        { revoke: true },
+      ])
+        await sdk.subscriptions.update(subscription, update)
+      const metadata = { hookledger_operation: 'op' }
+      await sdk.refunds.create({ order_id: sale, reason: 'other', amount: 400, metadata })
+    }),
+  )
+})
+
+it("sends the actions that Lemon Squeezy's SDK sends", async () => {
+  const ours = await writesOf(mockLemonSqueezy, act)
+  const theirs = await writesOf(mockLemonSqueezy, async (seller, { sale, subscription }) => {
+    useLemonSdk(seller)
+    const now = { invoiceImmediately: true, disableProrations: false }
+    await lemon.updateSubscriptionItem(subscription, { quantity: 3, ...now })
+    await lemon.updateSubscription(subscription, { variantId: Number(seller.ids.other), ...now })
+    await lemon.updateSubscription(subscription, { cancelled: true })
+    await lemon.updateSubscription(subscription, { cancelled: false })
+    await lemon.issueOrderRefund(sale, 500)
+  })
+  expect(ours).toEqual(theirs)
+})
