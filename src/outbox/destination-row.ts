@@ -88,7 +88,8 @@ export function figuresValues(name: string, after: FiguresAfter): Value[] {
 
 /**
  * Registers what is configured; answers with warnings about operations whose destination is not. Their
- * destination may be configured elsewhere, so that they are no error here.
+ * destination may be configured elsewhere, so that they are no error here. Those of billing's actions
+ * are registered on demand, and `doctor` checks them.
  */
 export async function registerDestinations(
   db: Database,
@@ -111,7 +112,7 @@ export async function registerDestinations(
   }
   const unknown = await db.query<{ destination: string }>({
     text: `select d.destination from ${s}outbox_destinations d
-      where d.destination <> all ($1::text[]) and exists (
+      where d.destination <> all ($1::text[]) and d.destination not like 'billing:%' and exists (
         select 1 from ${s}outbox_operations o where o.destination = d.destination and o.next_attempt_at is not null)
       order by 1`,
     values: [rows.map(([name]) => name)],

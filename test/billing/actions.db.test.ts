@@ -174,6 +174,21 @@ describe('a subscription', () => {
     expect([action.status, await store.holdings()]).toEqual(['done', { seats: 1 }])
   })
 
+  it('has its schedule released for a cancellation, and is not changed under one', async () => {
+    const { store, billing, id, current } = await subscribed()
+    const respond = (path: string, body: object) =>
+      store.stripe.fault({ match: { path }, respond: { status: 200, body }, once: true })
+    const scheduled = () =>
+      respond(`/v1/subscriptions/${id}`, { ...current(), schedule: 'sub_sched_1' })
+    scheduled()
+    await expect(billing.change({ subject, quantity: 3, key: 'a' })).rejects.toThrow('schedule')
+    scheduled()
+    scheduled()
+    const release = respond('/v1/subscription_schedules/sub_sched_1/release', { id: 'sub_sched_1' })
+    expect(await billing.cancel({ subject, key: 'b' })).toMatchObject({ status: 'done' })
+    expect([release.hits, current().cancel_at_period_end]).toEqual([1, true])
+  })
+
   it('is not blocked by a refusal', async () => {
     const { store, billing } = await subscribed()
     store.stripe.fault({ match: updates, respond: failure(403), once: true })

@@ -152,6 +152,8 @@ async function playAction(it: AppCase): Promise<Violation[]> {
 async function playHold(it: AppCase): Promise<Violation[]> {
   const { subject, credit } = it.purchase
   const balance = async (): Promise<number> => Number(await call(it, 'balance', subject, credit))
+  // In shadow mode a purchase grants nothing.
+  await call(it, 'grantCredits', { subject, credit, amount: 2, key, reason: key, actor: key })
   const before = await balance()
   const hold = { subject, credit, key, amount: before }
   await call(it, 'reserve', { ...hold, key: 'abandoned', holdMs: 1 })

@@ -110,7 +110,7 @@ export function appCalls(
   { credits = {} }: Product,
   bought: Omit<Purchase, 'calls'>,
 ): Purchase | undefined {
-  const [credit] = Object.entries(credits).find(([, rule]) => rule !== 0) ?? []
+  const [credit] = Object.keys(credits)
   const calls: Purchase['calls'][number][] = []
   if (story === 'bought' && credit !== undefined) calls.push('hold')
   if (story === 'bought' && billing?.actions) calls.push('refund')
