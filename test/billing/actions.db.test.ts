@@ -288,10 +288,15 @@ describe('a refund', () => {
   })
 
   it('is never repeated in part by a provider without idempotency keys', async () => {
-    const store = await open({ adapter: { actions: { ...stripeActions, hasIdempotencyKeys: false } } })
+    const store = await open({
+      adapter: { actions: { ...stripeActions, hasIdempotencyKeys: false } },
+    })
     const [part, whole] = [store.buy('pack'), store.buy('pack')]
     await store.deliver()
-    const lost = store.stripe.fault({ match: refunds, respond: failure(500, { 'retry-after': '30' }) })
+    const lost = store.stripe.fault({
+      match: refunds,
+      respond: failure(500, { 'retry-after': '30' }),
+    })
     const refund = () => store.billing.refund({ order: part.order, key: 'a', amount: 300, ...by })
     const { operation } = await refund()
     await store.billing.refund({ order: whole.order, key: 'b', ...by })

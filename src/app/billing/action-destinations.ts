@@ -211,7 +211,8 @@ async function assessCommand(attempt: Attempt, request: SubscriptionRequest): Pr
   // An earlier invoice may be from before billing was installed, and must not be fulfilled again.
   const isBilled = command.kind === 'change' && current.latestSale?.id !== request.latestSale
   return {
-    reached: isBilled && reached?.status === 'done' ? { ...reached, ...current.latestSale } : reached,
+    reached:
+      isBilled && reached?.status === 'done' ? { ...reached, ...current.latestSale } : reached,
     obsolete: isCancel ? undefined : isMoved ? 'superseded' : lateness,
     isRepeatable: true,
     async send() {

@@ -122,7 +122,13 @@ function command(
       const { seller, order, current, command } = await resolve()
       const { id, plan: from, periodEnd } = current
       const latestSale = current.latestSale?.id
-      const request: SubscriptionRequest = { subscription: id, command, from, periodEnd, latestSale }
+      const request: SubscriptionRequest = {
+        subscription: id,
+        command,
+        from,
+        periodEnd,
+        latestSale,
+      }
       const details = {
         ...('when' in command && { when: command.when }),
         ...('to' in command && command.to),

@@ -81,10 +81,11 @@ export async function catalogueHistories(
         const workflow = provider[story.of]
         const { events, present } = record(double, price, tag, story)
         const gathered: Record<string, unknown> = {}
-        for (const event of events)
-          gathered[event.id] = await workflow.handlers
-            .get(event.type)
-            ?.gather?.({ event, order: null, source, account: source, api, signal } as never)
+        for (const event of events) {
+          const delivered = { ...event, occurredAt: null, receivedAt: new Date() }
+          const input = { event: delivered, order: null, source, account: source, api, signal }
+          gathered[event.id] = await workflow.handlers.get(event.type)?.gather?.(input as never)
+        }
         const [id = ''] = [products[name]!.ids[source] ?? []].flat()
         const bought = { source, id, recurs: price.recurring !== null, tag, subject }
         ;(histories[workflow.name] ??= []).push({

@@ -32,7 +32,8 @@ export interface AppActs {
 
 /** A call of `hookledger.billing`. */
 export interface AppCall {
-  readonly method: 'refund' | 'cancel' | 'change' | 'reserve' | 'settle' | 'balance' | 'grantCredits'
+  readonly method:
+    'refund' | 'cancel' | 'change' | 'reserve' | 'settle' | 'balance' | 'grantCredits'
   readonly args: readonly unknown[]
 }
 

@@ -83,7 +83,9 @@ export const operationChecks: readonly AuditCheck[] = [
     promise: 'P6',
     name: 'action_unrecorded',
     holds: 'every billing action has one audit entry with its actor and reason',
-    sql: (s) => `select o.operation_id::text as key, o.name || ' has ' || a.entries || ' audit entries' as detail
+    sql: (
+      s,
+    ) => `select o.operation_id::text as key, o.name || ' has ' || a.entries || ' audit entries' as detail
       from ${s}outbox_operations o cross join lateral (
         select count(*) as entries from ${s}operator_acts p where p.target = 'order:' || o.order_id
           and p.act = 'billing ' || o.name and p.details ->> 'operation' = o.operation_id::text) a

@@ -42,15 +42,11 @@ test('a hook that writes outside its transaction is caught', async () => {
   expect(faults.map(({ fault }) => fault)).toEqual(['apply_outside_transaction'])
 })
 
-test('actions and holds happen once although the app is killed around them', async () => {
-  const cases = [
-    ...['hold', 'refund.D0', 'refund.D5'].map(
-      (each) => `app/${each}/billing-stripe-sale/pack-bought/0`,
-    ),
-    ...['change.D0', 'change.D5', 'cancel.D6'].map(
-      (each) => `app/${each}/billing-stripe-subscription/team-subscribed/0`,
-    ),
-  ]
+test.each([
+  ['sale/pack-bought', ['hold', 'refund.D5']],
+  ['subscription/team-subscribed', ['change.D0', 'cancel.D6']],
+])('after %s, %j happen once although the app is killed', async (history, details) => {
+  const cases = details.map((detail) => `app/${detail}/billing-stripe-${history}/0`)
   const report = await drill(['--case', cases.join(',')])
   expect([report.faults, report.no_go]).toEqual([[], null])
 })

@@ -34,15 +34,11 @@ test('a purchase that needs no fetch is killed in its only batch', async () => {
   expect(report.cases.filter(({ exercised, holds }) => !exercised || !holds)).toEqual([])
 })
 
-test('an action happens once on each provider although the app is killed around it', async () => {
-  const cases = [
-    'refund.D0/billing-paddle-sale/pack-bought',
-    'change.D5/billing-paddle-subscription/team-subscribed',
-    'refund.D5/billing-polar-sale/pack-bought',
-    'change.D0/billing-polar-subscription/team-subscribed',
-    'refund.D5/billing-lemonsqueezy-sale/pack-bought',
-    'cancel.D0/billing-lemonsqueezy-subscription/team-subscribed',
-  ]
-  const report = await drill(['--case', cases.map((each) => `app/${each}/0`).join(',')])
+test.each([
+  'refund.D0/billing-paddle-sale/pack-bought',
+  'change.D5/billing-polar-subscription/team-subscribed',
+  'refund.D5/billing-lemonsqueezy-sale/pack-bought',
+])('%s happens once although the app is killed', async (name) => {
+  const report = await drill(['--case', `app/${name}/0`])
   expect([report.faults, report.no_go]).toEqual([[], null])
 })

@@ -201,7 +201,10 @@ it("sends the actions that Paddle's SDK sends", async () => {
         prorationBillingMode: 'prorated_immediately',
         onPaymentFailure: 'prevent_change',
       })
-      const { immediateTransaction } = await subscriptions.previewUpdate(id, change(seller.ids.monthly))
+      const { immediateTransaction } = await subscriptions.previewUpdate(
+        id,
+        change(seller.ids.monthly),
+      )
       expect(Number(immediateTransaction.details.totals.grandTotal)).toBeCloseTo(1000, -1)
       await subscriptions.update(id, change(seller.ids.monthly))
       await subscriptions.update(id, change(seller.ids.other))
