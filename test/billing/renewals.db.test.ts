@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { createGatherer } from '../../src/engine/gather/gatherer.ts'
 import { decideUntil } from '../../src/engine/run-once.ts'
+import { dryRun } from '../../src/repair/dry-run/dry-run.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
 import { sellerShop } from '../providers/seller/seller-shop.ts'
 import { useStore } from './store.ts'
@@ -67,6 +68,19 @@ it('records the same sale from the memo as from a fetch', async () => {
   )
   expect([remembered.fetch, fetched.fetch]).toEqual([false, true])
   expect(remembered).toEqual({ ...fetched, fetch: false })
+})
+
+it('includes renewals that needed no fetch in a dry run', async () => {
+  const { store, id } = await subscribed()
+  store.stripe.renewSubscription(id)
+  await store.deliver()
+  store.stripe.changeSubscription(id, { price: 'price_solo' })
+  await store.deliver()
+  const { work } = await store.parts.contexts()
+  const differences = []
+  const report = await dryRun(work, new Date(0), { onDifference: (each) => differences.push(each) })
+  expect(differences).toEqual([])
+  expect(report.unanswered.events).toBe(0)
 })
 
 function withoutShortcut(store) {
