@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { createHookledger, stripe } from 'hookledger'
-import { offers } from '@/lib/offers'
-import { activity } from '@/lib/schema'
+import { freeCredits, packCredits, proCredits, trialCredits, trialDays } from '@/lib/plans'
+import { notices } from '@/lib/schema'
 
 const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env
 
@@ -10,28 +10,40 @@ export const hookledger = createHookledger({
   environment: apiKey?.includes('_live_') ? 'live' : 'test',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   billing: {
-    products: {
-      pack: { ids: { stripe: 'credit_pack' }, credits: { credits: 500 } },
-      pro: {
-        ids: { stripe: 'pro_monthly' },
-        entitlements: ['pro'],
-        credits: { credits: { amount: 2000, expires: 'period' } },
-      },
+    free: {
+      unless: ['pro'],
+      entitlements: { seats: 1 },
+      credits: { credits: { amount: freeCredits, every: 'month' } },
     },
-    // These rows commit together with the payment or refund, so each appears exactly once.
+    products: {
+      pro: {
+        ids: { stripe: ['pro_monthly', 'pro_yearly'] },
+        trialDays,
+        entitlements: { pro: { flat: 1 }, seats: 1 },
+        credits: {
+          credits: { amount: proCredits, every: 'month', expires: 'period', trial: trialCredits },
+        },
+      },
+      pack: { ids: { stripe: 'credit_pack' }, credits: { credits: packCredits } },
+    },
+    // A notice commits together with its cause, so it appears exactly once.
     inTransaction: {
-      paid: ({ db, subject }) =>
-        drizzle({ client: db }).insert(activity).values({ subject, message: 'Payment received' }),
+      trialEnding: ({ db, subject }) =>
+        drizzle({ client: db }).insert(notices).values({ subject, text: 'Your trial ends soon.' }),
+      pastDue: ({ db, subject }) =>
+        drizzle({ client: db }).insert(notices).values({ subject, text: 'A payment failed.' }),
       refunded: ({ db, subject }) =>
-        drizzle({ client: db }).insert(activity).values({ subject, message: 'Refund issued' }),
+        drizzle({ client: db }).insert(notices).values({ subject, text: 'We issued a refund.' }),
     },
   },
 })
 
 // Only `hookledger dev` uses the exports below.
-export const simulatedPrices = Object.fromEntries(
-  offers.map(({ product, amount }) => [product, { amount }]),
-)
+export const simulatedPrices = {
+  pro_monthly: { amount: 2000 },
+  pro_yearly: { amount: 20_000 },
+  credit_pack: { amount: 900 },
+}
 
 export async function setup(db: { query(text: string): Promise<unknown> }) {
   await db.query(readFileSync('schema.sql', 'utf8'))

@@ -6,8 +6,14 @@ create table if not exists summaries (
   primary key (subject, request_id)
 );
 
-create table if not exists activity (
+create table if not exists members (
+  subject text not null,
+  name text not null,
+  primary key (subject, name)
+);
+
+create table if not exists notices (
   id serial primary key,
   subject text not null,
-  message text not null
+  text text not null
 );

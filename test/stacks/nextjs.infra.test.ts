@@ -8,9 +8,11 @@ import { signStripe } from '../../src/dev/testing/sign.ts'
 import { stockCatalogue } from '../../src/dev/testing/stripe/catalogue-prices.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { SharedClock } from '../../src/dev/testing/stripe/shared-clock.ts'
+import { createDatabase } from '../../src/postgres/pool.ts'
 import { freePort } from '../infrastructure/support/cluster.ts'
 import { launchBrowser } from '../support/browser.ts'
-import { createProject, packedTarball, userEnvironment, type Project } from '../support/packed.ts'
+import { createProject, packedTarball, root, userEnvironment, type Project } from '../support/packed.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
 const secret = 'whsec_0123456789abcdef'
@@ -62,26 +64,42 @@ async function serve(cwd: string, [command, ...args]: string[], variables: objec
   return url
 }
 
-/** A visitor on the checkout page for a credit pack. */
-async function startCheckout(url: string) {
+/** A new visitor on the pricing page. */
+async function visit(url: string) {
   const page = await browser.newPage()
   onTestFinished(() => page.close())
   page.setDefaultTimeout(patient.timeout)
-  const click = (name: string) => page.getByRole('button', { name, exact: true }).click()
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const click = (name: string) => button(name).click()
   await page.goto(url)
-  await click('Buy Credit pack')
-  await page.getByRole('button', { name: 'Decline' }).waitFor()
-  const account = async () => (await page.goto(`${url}/account`), page.locator('main').innerText())
-  return { page, click, account, checkout: page.url() }
+  return {
+    page,
+    click,
+    see: (text: string | RegExp) => page.locator('main').getByText(text).first().waitFor(),
+    account: async () => (await page.goto(`${url}/account`), page.locator('main').innerText()),
+    /** Resolves with the address of the checkout page. */
+    async startCheckout(name: string) {
+      await click(name)
+      await button('Decline').waitFor()
+      return page.url()
+    },
+    notices: () =>
+      page.getByRole('region', { name: 'Notices' }).getByRole('listitem').allInnerTexts(),
+  }
 }
 
-/** Buys, spends and is refunded, with no worker: only the routes process events. */
-async function expectBuildToWork(cwd: string, command: string[]) {
+/** Starts a built app with no worker: only its routes process events. */
+async function startBuild(cwd: string, command: string[]) {
   const database = await openDatabase()
-  const double = createStripeDouble({ signingSecret: secret })
+  const clock = new SharedClock()
+  const double = createStripeDouble({ signingSecret: secret, clock: clock.now })
   const served = await serveStripeDouble(double)
   onTestFinished(() => served.close())
-  stockCatalogue(double, { pack: { ids: { stripe: 'credit_pack' } } }, 'stripe')
+  const products = {
+    pack: { ids: { stripe: 'credit_pack' } },
+    pro: { ids: { stripe: ['pro_monthly', 'pro_yearly'] } },
+  }
+  stockCatalogue(double, products, 'stripe', { pro_yearly: { amount: 19_000 } })
   const events = []
   double.onEvent((event) => events.push(JSON.stringify(event)))
   const env = {
@@ -92,34 +110,55 @@ async function expectBuildToWork(cwd: string, command: string[]) {
     CRON_SECRET: secret,
   }
   await project.run(['node_modules/.bin/hookledger', 'migrate'], env)
-  await database.pool().query(project.read('schema.sql'))
+  const pool = database.pool()
+  await pool.query(project.read('schema.sql'))
   const url = await serve(cwd, command, env)
-
-  const { page, click, account, checkout } = await startCheckout(url)
-  await click('Pay')
-  await page.getByRole('link', { name: 'Go to your account' }).waitFor()
-  const deliverAll = async () => {
-    for (const body of events) {
+  const db = createDatabase(pool, 'hookledger')
+  const deliver = async (bodies: string[]) => {
+    for (const body of bodies) {
       const request = { method: 'POST', body, headers: signStripe(body, secret) }
       expect((await fetch(`${url}/api/webhooks/stripe`, request)).status).toBe(200)
     }
+    const text = `select event_type, last_error from hookledger.webhook_inbox where state in ('pending', 'dead')`
+    await expect.poll(() => db.query({ text }), patient).toEqual([])
   }
-  await deliverAll()
+  const settle = () => deliver(events.splice(0))
+  const advance = (days: number) => clock.advance({ stripe: double, db, settle }, days)
+  return { url, double, clock, events, deliver, settle, advance }
+}
+
+type App = Awaited<ReturnType<typeof startBuild>>
+
+/** Buys a pack, spends and is refunded. Every event arrives at least twice. */
+async function expectPackToWork({ url, events, deliver, settle, clock, advance }: App) {
+  // The first of a month, so that no allowance ends during the test.
+  const now = new Date(clock.now())
+  await advance((Date.UTC(now.getUTCFullYear() + 1, 2, 1, 6) - now.getTime()) / 86_400_000)
+  const { page, click, see, account, startCheckout, notices } = await visit(url)
+  const checkout = await startCheckout('Buy for $49.00')
+  await click('Pay')
+  await page.getByRole('link', { name: 'Go to your account' }).waitFor()
+  await deliver(events)
   await page.reload()
   expect(await page.locator('h1').innerText()).toBe('Thank you')
-  expect(await account()).toContain('Balance: 500 credits')
-  await page.getByLabel('Text').fill('Hello. Webhooks repeat, and webhooks get lost.')
+  expect(await account()).toContain('Balance: 600 credits')
+  await page.getByLabel('Text').fill(`Hello. Webhooks ${'repeat and '.repeat(30)}get lost.`)
   await click('Summarize')
-  await page.getByRole('heading', { name: 'Balance: 475 credits' }).waitFor()
+  await see('Balance: 550 credits')
   expect(await page.locator('blockquote').innerText()).toMatch(/^Webhooks repeat/)
 
   await page.goto(checkout)
   await Promise.all([page.waitForEvent('load'), click('Refund')])
-  await deliverAll()
-  await expect.poll(account).toContain('Balance: -25 credits')
-  // The page reads the activity before the balance, so the refund may have committed in between.
-  await page.reload()
-  expect(await page.locator('li').allInnerTexts()).toEqual(['Refund issued', 'Payment received'])
+  await deliver(events)
+  await settle()
+  expect(await account()).toContain('Balance: 50 credits')
+  await page.getByLabel('Text').fill('Three more words.')
+  await click('Summarize')
+  await see('Balance: 47 credits')
+  expect(await notices()).toEqual(['Your credits are running low.', 'We issued a refund.'])
+  await page.getByLabel('Text').fill('One too many.')
+  await click('Summarize')
+  await see('You need 50 credits')
 
   const cron = (headers = {}) => fetch(`${url}/api/hookledger/cron`, { headers })
   expect((await cron()).status).toBe(401)
@@ -130,6 +169,77 @@ async function expectBuildToWork(cwd: string, command: string[]) {
   await page.getByRole('table').getByText('refunded').first().waitFor()
 }
 
+/** From the free plan on March 1, through a trial and a paid month, to yearly Pro and back. */
+async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
+  const { page, click, see, account, startCheckout, notices } = await visit(url)
+  await see('$190.00 per seat a year')
+  await click('Start for free')
+  await see('Plan: Free')
+  const addMember = async (name: string) => {
+    await page.getByLabel('Name').fill(name)
+    await click('Add member')
+  }
+  await addMember('Grace')
+  await see('All seats are taken')
+
+  await page.goto(url)
+  await page.getByLabel('Seats').fill('2')
+  await startCheckout('$20.00 per seat a month')
+  await see('Free trial of 14 days')
+  await click('Pay')
+  await see('Thank you')
+  await settle()
+  expect(await account()).toMatch(/Balance: 400 credits.*Your trial ends on Mar 15/s)
+  await addMember('Grace')
+  await see('Team: 2 of 2 seats')
+
+  await advance(29)
+  expect(await account()).toMatch(/Balance: 4,000 credits.*every month\. Renews on Apr 15/s)
+  expect(await page.locator('#usage tr').allInnerTexts()).toEqual([
+    expect.stringMatching(/^Mar 18.*Expired\s-400$/),
+    expect.stringMatching(/^Mar 15.*Added\s\+4,000$/),
+    expect.stringMatching(/^Mar 1,.*Added\s\+400$/),
+  ])
+  expect(await notices()).toEqual(['Your trial ends soon.'])
+
+  // From here on, the page must be right before any webhook arrives.
+  const review = async (period: string, seats: string) => {
+    await page.getByLabel('Billing period').selectOption(period)
+    await page.getByLabel('Seats').fill(seats)
+    await click('Review change')
+  }
+  await review('Yearly', '3')
+  // Three years of a seat, less the unused 16 of 31 days of two monthly seats.
+  await see(/Due today: \$549\.3[56]/)
+  await click('Confirm change')
+  await see('3 seats, billed every year. Renews on Mar 30')
+  await see('Team: 2 of 3 seats')
+  await click('Cancel subscription')
+  await see('Ends on Mar 30')
+  await click('Resume subscription')
+  await see('Renews on Mar 30')
+
+  double.setCard(double.all('subscription')[0].customer, 'declines')
+  await review('Yearly', '4')
+  await click('Confirm change')
+  await page.waitForURL(/\/i\/in_/)
+  const invoice = page.url()
+  expect(await account()).toContain('Team: 2 of 3 seats')
+  await page.goto(invoice)
+  await Promise.all([page.waitForEvent('load'), click('Pay')])
+  await settle()
+  expect(await account()).toContain('Team: 2 of 4 seats')
+
+  await advance(371)
+  expect(await account()).toMatch(/Balance: 100 credits.*A payment is outstanding.*2 of 1 seat/s)
+  await advance(14)
+  expect(await account()).toContain('Plan: Free')
+  expect(await notices()).toEqual(['A payment failed.', 'Your trial ends soon.'])
+  await page.goto(url)
+  await startCheckout('$20.00 per seat a month')
+  expect(await page.locator('main').innerText()).not.toContain('trial')
+}
+
 it('works as a standalone Turbopack build, away from the project', async () => {
   project.write('next.config.js', `export default { output: 'standalone' }`)
   onTestFinished(() => rmSync(join(project.dir, 'next.config.js')))
@@ -138,13 +248,47 @@ it('works as a standalone Turbopack build, away from the project', async () => {
   onTestFinished(remove)
   cpSync(join(project.dir, '.next/standalone'), dir, { recursive: true, verbatimSymlinks: true })
   cpSync(join(project.dir, '.next/static'), join(dir, '.next/static'), { recursive: true })
-  await expectBuildToWork(dir, ['node', 'server.js'])
+  const app = await startBuild(dir, ['node', 'server.js'])
+  await expectPackToWork(app)
+  await expectSubscriptionToWork(app)
 }, 600_000)
 
 it('works as a webpack build', async () => {
   await project.run(['node', next, 'build', '--webpack'])
-  await expectBuildToWork(project.dir, ['node', next, 'start', '--hostname', 'localhost'])
+  await expectPackToWork(await startBuild(project.dir, ['node', next, 'start', '--hostname', 'localhost']))
 }, 600_000)
+
+it('lets an ES module test the configuration of a project without "type": "module"', async () => {
+  project.write('plain/package.json', {})
+  project.write(
+    'plain/config.ts',
+    `import { createHookledger, stripe } from 'hookledger'
+    const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env
+    export const hookledger = createHookledger({
+      sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
+      billing: { products: { pack: { ids: { stripe: 'pack' }, credits: { tokens: 500 } } } },
+    })`,
+  )
+  project.write(
+    'plain/test.mts',
+    `import { simulateStripe } from 'hookledger/testing'
+    const simulated = await simulateStripe()
+    Object.assign(process.env, simulated.env)
+    const { hookledger } = await import('./config.ts')
+    simulated.connect(hookledger)
+    const sale = { subject: 'user:1', product: 'pack', successUrl: simulated.options.apiBase }
+    await simulated.pay((await hookledger.billing.checkout(sale)).id)
+    await simulated.advance({ days: 1 })
+    console.log('balance', await hookledger.billing.balance('user:1', 'tokens'))
+    await simulated.close()
+    await hookledger.stop()`,
+  )
+  onTestFinished(() => rmSync(join(project.dir, 'plain'), { recursive: true }))
+  const env = { DATABASE_URL: (await openDatabase()).url }
+  await project.run(['node_modules/.bin/hookledger', 'migrate'], env)
+  const tsx = join(root, 'node_modules/.bin/tsx')
+  expect(await project.run([tsx, 'plain/test.mts'], env)).toContain('balance 500')
+}, 120_000)
 
 it('starts with one command, and keeps one pool across hot reloads', async () => {
   const config = project.read('hookledger.config.ts')
@@ -174,12 +318,13 @@ it('starts with one command, and keeps one pool across hot reloads', async () =>
       .poll(async () => (await fetch(`${url}/pools`)).json(), patient)
       .toEqual({ edit, pools: 1 })
   }
-  const { account, checkout } = await startCheckout(url)
+  const { account, startCheckout } = await visit(url)
+  const checkout = await startCheckout('Buy for $9.00')
   // Without the success page, only the forwarded webhook can fulfill the purchase.
   await fetch(checkout, {
     method: 'POST',
     body: new URLSearchParams({ action: 'pay' }),
     redirect: 'manual',
   })
-  await expect.poll(account, patient).toContain('Balance: 500 credits')
+  await expect.poll(account, patient).toContain('Balance: 600 credits')
 }, 600_000)

@@ -1,59 +1,115 @@
 'use server'
 
+import { and, eq } from 'drizzle-orm'
 import { revalidatePath } from 'next/cache'
 import { headers } from 'next/headers'
 import { redirect } from 'next/navigation'
 import { hookledger } from '@/hookledger.config'
 import { db } from '@/lib/db'
-import { creditsPerSummary, offers } from '@/lib/offers'
-import { summaries } from '@/lib/schema'
+import type { Message } from '@/lib/messages'
+import { chosenPlan } from '@/lib/plans'
+import { members } from '@/lib/schema'
 import { ensureAccount, requireSubject } from '@/lib/session'
-import { summarize } from '@/lib/summarize'
+import { runSummaryJob } from '@/lib/summary-job'
 
 const { billing } = hookledger
 
 /** Next.js has already checked that an action's origin is this site. */
 const urlOf = async (path: string) => `${(await headers()).get('origin')}${path}`
 
-export async function buy(form: FormData) {
-  const offer = offers.find(({ product }) => product === form.get('product'))
-  if (!offer) redirect('/')
+function showAccount(message?: Message): never {
+  revalidatePath('/account')
+  redirect(message ? `/account?message=${message}` : '/account')
+}
+
+export async function startFree() {
+  await ensureAccount()
+  showAccount()
+}
+
+export async function subscribe(form: FormData) {
+  await checkout(chosenPlan(form.get('price'), form.get('seats')) ?? redirect('/'))
+}
+
+export async function buyPack() {
+  await checkout({ product: 'pack' })
+}
+
+async function checkout(item: NonNullable<ReturnType<typeof chosenPlan>> | { product: 'pack' }) {
   await ensureAccount()
   const { url } = await billing
     .checkout({
+      ...item,
       subject: await requireSubject(),
-      product: offer.product,
       successUrl: await urlOf('/success?id={CHECKOUT_SESSION_ID}'),
       cancelUrl: await urlOf('/'),
     })
     .catch((error) => {
-      if (error.code === 'HKL_BILLING_SUBSCRIBED') return { url: '/account' }
+      if (error.code === 'HKL_BILLING_SUBSCRIBED') showAccount('subscribed')
       throw error
     })
   redirect(url)
 }
 
-export async function manageBilling() {
+export async function changePlan(form: FormData) {
+  const plan = chosenPlan(form.get('price'), form.get('seats')) ?? showAccount()
+  await act(form, (request) => billing.change({ ...request, ...plan }))
+}
+
+export async function cancel(form: FormData) {
+  await act(form, (request) => billing.cancel(request))
+}
+
+export async function resume(form: FormData) {
+  await act(form, (request) => billing.resume(request))
+}
+
+/** When an action is `done`, the account page already shows its result. */
+async function act(
+  form: FormData,
+  run: (request: { subject: string; key: string }) => ReturnType<typeof billing.cancel>,
+) {
+  const request = { subject: await requireSubject(), key: String(form.get('requestId')) }
+  const result = await run(request).catch((error) => {
+    // For example, the subscription ended while the page was open.
+    if (error.code === 'HKL_BILLING_INVALID') showAccount('refused')
+    throw error
+  })
+  if (result.status === 'needs_payment') redirect(result.url)
+  showAccount(result.status)
+}
+
+export async function openPortal() {
   const subject = await requireSubject()
   redirect((await billing.portal({ subject, returnUrl: await urlOf('/account') })).url)
 }
 
-/** Charges for a summary and stores it in one transaction. Submitting a form twice charges once. */
 export async function createSummary(form: FormData) {
   const subject = await requireSubject()
-  const requestId = String(form.get('requestId'))
-  const length = (await billing.has(subject, 'pro')) ? 5 : 1
-  const summary = summarize(String(form.get('text') ?? ''), length)
-  if (!summary) return
-  await db.transaction(async (tx) => {
-    const { ok } = await billing.spend({
-      tx,
-      subject,
-      credit: 'credits',
-      amount: creditsPerSummary,
-      key: requestId,
-    })
-    if (ok) await tx.insert(summaries).values({ subject, requestId, summary }).onConflictDoNothing()
+  const text = String(form.get('text') ?? '').trim()
+  if (!text) showAccount()
+  const ok = await runSummaryJob(subject, String(form.get('requestId')), text)
+  showAccount(ok ? undefined : 'credits')
+}
+
+/** `limit` with `tx` locks the account, so two requests cannot both take the last seat. */
+export async function addMember(form: FormData) {
+  const subject = await requireSubject()
+  const name = String(form.get('name') ?? '').trim()
+  if (!name || name.length > 100) showAccount()
+  const isAdded = await db.transaction(async (tx) => {
+    const seats = await billing.limit(subject, 'seats', { tx })
+    // The owner has a seat too.
+    if (1 + (await tx.$count(members, eq(members.subject, subject))) >= seats) return false
+    await tx.insert(members).values({ subject, name }).onConflictDoNothing()
+    return true
   })
-  revalidatePath('/account')
+  showAccount(isAdded ? undefined : 'seats')
+}
+
+export async function removeMember(form: FormData) {
+  const subject = await requireSubject()
+  const name = String(form.get('name'))
+  await db.delete(members).where(and(eq(members.subject, subject), eq(members.name, name)))
+  showAccount()
 }

@@ -11,8 +11,15 @@ export const summaries = pgTable(
   (table) => [primaryKey({ columns: [table.subject, table.requestId] })],
 )
 
-export const activity = pgTable('activity', {
+export const members = pgTable(
+  'members',
+  { subject: text().notNull(), name: text().notNull() },
+  (table) => [primaryKey({ columns: [table.subject, table.name] })],
+)
+
+/** The app's inbox. Yours may send emails instead. */
+export const notices = pgTable('notices', {
   id: serial().primaryKey(),
   subject: text().notNull(),
-  message: text().notNull(),
+  text: text().notNull(),
 })

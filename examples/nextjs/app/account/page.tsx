@@ -1,67 +1,65 @@
 import { desc, eq } from 'drizzle-orm'
 import { hookledger } from '@/hookledger.config'
 import { db } from '@/lib/db'
-import { creditsPerSummary } from '@/lib/offers'
-import { activity, summaries } from '@/lib/schema'
+import { messages } from '@/lib/messages'
+import { notices, summaries } from '@/lib/schema'
 import { requireSubject } from '@/lib/session'
-import { createSummary, manageBilling } from '../actions'
+import { createSummary } from '../actions'
+import { RequestId } from '../fields'
+import { Plan } from './plan'
+import { Team } from './team'
+import { Usage } from './usage'
 
-export default async function Account() {
+export default async function Account({ searchParams }: PageProps<'/account'>) {
   const subject = await requireSubject()
-  const [{ balances, subscriptions, purchases }, results, messages] = await Promise.all([
-    hookledger.billing.overview(subject),
+  const query = await searchParams
+  const [, message] = Object.entries(messages).find(([name]) => name === query.message) ?? []
+  const [{ balances, entitlements }, results, inbox] = await Promise.all([
+    hookledger.billing.access(subject),
     db
       .select()
       .from(summaries)
       .where(eq(summaries.subject, subject))
       .orderBy(desc(summaries.createdAt))
-      .limit(20),
+      .limit(5),
     db
       .select()
-      .from(activity)
-      .where(eq(activity.subject, subject))
-      .orderBy(desc(activity.id))
-      .limit(20),
+      .from(notices)
+      .where(eq(notices.subject, subject))
+      .orderBy(desc(notices.id))
+      .limit(5),
   ])
-  const canPay = balances.credits >= creditsPerSummary
   return (
     <>
-      <h1>Balance: {balances.credits} credits</h1>
+      <h1>Balance: {balances.credits.toLocaleString('en')} credits</h1>
+      {message && <p role="status">{message}</p>}
       <section>
         <h2>Summaries</h2>
         <form action={createSummary}>
-          <input type="hidden" name="requestId" value={crypto.randomUUID()} />
+          <RequestId />
           <label>
             Text
-            <textarea name="text" rows={6} required />
+            <textarea name="text" rows={4} required />
           </label>
-          <button disabled={!canPay}>Summarize</button>
-          {!canPay && (
-            <p role="alert">
-              You need {creditsPerSummary} credits. <a href="/">Buy more</a>
-            </p>
-          )}
+          <button>Summarize</button>
         </form>
         {results.map(({ requestId, summary }) => (
           <blockquote key={requestId}>{summary}</blockquote>
         ))}
       </section>
-      <section>
-        <h2>Billing</h2>
-        {[...subscriptions, ...purchases].map(({ order, items, state }) => (
-          <p key={order}>
-            {items.map(({ product }) => product).join(', ')}: {state}
-          </p>
-        ))}
-        <ul>
-          {messages.map(({ id, message }) => (
-            <li key={id}>{message}</li>
-          ))}
-        </ul>
-        <form action={manageBilling}>
-          <button>Manage billing</button>
-        </form>
-      </section>
+      <Plan subject={subject} />
+      <Team subject={subject} seats={entitlements.seats} />
+      <Usage subject={subject} cursor={query.cursor} />
+      {inbox.length > 0 && (
+        <section aria-label="Notices">
+          <h2>Notices</h2>
+          <ul>
+            {inbox.map(({ id, text }) => (
+              <li key={id}>{text}</li>
+            ))}
+          </ul>
+        </section>
+      )}
     </>
   )
 }

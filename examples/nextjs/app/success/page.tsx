@@ -8,7 +8,7 @@ export default async function Success({ searchParams }: PageProps<'/success'>) {
   // Fulfills the checkout now if its webhook has not arrived yet.
   const order = await hookledger.billing.confirm({ id, subject: await requireSubject() })
   if (order.outcome === 'unknown') notFound()
-  const isPaid = order.outcome === 'decided' && ['paid', 'active'].includes(order.state)
+  const isPaid = order.outcome === 'decided' && ['paid', 'trialing', 'active'].includes(order.state)
   return (
     <>
       <h1>{isPaid ? 'Thank you' : 'Your payment is not confirmed yet'}</h1>
