@@ -12,7 +12,13 @@ import { SharedClock } from '../../src/dev/testing/stripe/shared-clock.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
 import { freePort } from '../infrastructure/support/cluster.ts'
 import { launchBrowser } from '../support/browser.ts'
-import { createProject, packedTarball, root, userEnvironment, type Project } from '../support/packed.ts'
+import {
+  createProject,
+  packedTarball,
+  root,
+  userEnvironment,
+  type Project,
+} from '../support/packed.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
 const secret = 'whsec_0123456789abcdef'
@@ -255,7 +261,9 @@ it('works as a standalone Turbopack build, away from the project', async () => {
 
 it('works as a webpack build', async () => {
   await project.run(['node', next, 'build', '--webpack'])
-  await expectPackToWork(await startBuild(project.dir, ['node', next, 'start', '--hostname', 'localhost']))
+  await expectPackToWork(
+    await startBuild(project.dir, ['node', next, 'start', '--hostname', 'localhost']),
+  )
 }, 600_000)
 
 it('lets an ES module test the configuration of a project without "type": "module"', async () => {
