@@ -180,7 +180,7 @@ test('an unexpected shape raises a finding, revokes nothing and blocks nothing',
   const changes: [string, object | null][] = [
     ['refund.created', { amount: '4900' }],
     ['refund.created', { amount: -1 }],
-    ['refund.created', { status: 'reversed' }],
+    ['refund.created', { status: 7 }],
     ['refund.created', { currency: 'eur' }],
     ['refund.created', { id: 're_\u0000' }],
     ['refund.created', { payment_intent: 5 }],

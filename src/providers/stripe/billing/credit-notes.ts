@@ -1,7 +1,7 @@
 /** Credit notes: money that the seller gives back or waives, with or without a refund. */
 import type Stripe from 'stripe'
 import type { SaleEvents } from '../../../billing/adapter.ts'
-import type { Refund, RefundLine, SaleFacts } from '../../../billing/facts.ts'
+import type { Refund, RefundLine, SaleFacts, UnknownValue } from '../../../billing/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { allOf, matching } from '../subscription/pages.ts'
@@ -44,14 +44,18 @@ export async function fetchCreditNotes(api: Stripe, invoice: Json): Promise<Fetc
 
 /** A refund keeps its own id, so that it counts once. Only the rest of a note has the note's id. */
 export function creditNoteFacts(notes: readonly FetchedNote[]): SaleFacts {
-  const isKnown = ({ note }: FetchedNote): boolean =>
-    note['status'] === 'issued' || note['status'] === 'void'
   return {
-    refunds: notes.filter(isKnown).flatMap(refundsOf),
-    unknown: notes
-      .filter((each) => !isKnown(each))
-      .map(({ note }) => ({ field: 'credit note status', value: String(note['status']) })),
+    refunds: notes.filter((each) => unknownOf(each).length === 0).flatMap(refundsOf),
+    unknown: notes.flatMap(unknownOf),
   }
+}
+
+/** Without one of its refunds, the rest of a note would be too large. */
+function unknownOf({ note, refunds }: FetchedNote): readonly UnknownValue[] {
+  const status = String(note['status'])
+  if (status !== 'issued' && status !== 'void')
+    return [{ field: 'credit note status', value: status }]
+  return returnFacts({ refunds }).unknown ?? []
 }
 
 async function withRefunds(api: Stripe, note: Json): Promise<FetchedNote> {

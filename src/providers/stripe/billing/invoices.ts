@@ -156,7 +156,7 @@ function invoiceFacts(invoice: Json & { readonly id: string }, fetched: FetchedI
     ...paymentFacts(fetched.payments),
     // A refund that a credit note names comes first, because only that entry has lines.
     refunds: [...(credited.refunds ?? []), ...(returns.refunds ?? [])],
-    unknown: [...unknown, ...(credited.unknown ?? [])],
+    unknown: [...unknown, ...(returns.unknown ?? []), ...(credited.unknown ?? [])],
     sale: {
       id: invoice.id,
       record: 'invoice',

@@ -4,9 +4,10 @@ import type { Route, SaleEvents } from '../../../billing/adapter.ts'
 import type { Dispute, Refund, SaleFacts } from '../../../billing/facts.ts'
 import { name, names } from '../../../workflow/resolution.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
+import { Vocabulary } from '../../seller/translate.ts'
 import { idIn, textIn, type Json } from '../records/json-fields.ts'
 import { allOf, matching } from '../subscription/pages.ts'
-import { choiceIn, moneyIn, objectOf, required, unexpected } from './fields.ts'
+import { moneyIn, objectOf, required, unexpected } from './fields.ts'
 
 const refundStatuses: Readonly<Record<string, Refund['status']>> = {
   pending: 'pending',
@@ -51,24 +52,27 @@ async function listFor(api: Stripe, kind: keyof Returns, payment: string): Promi
   return matching(path, filter, found).filter((each) => idIn(each, field) === payment)
 }
 
-/** Translates refunds and disputes. */
+/** Translates refunds and disputes. One with an unknown status is left out, and listed in `unknown`. */
 export function returnFacts({ refunds = [], disputes = [] }: Returns): SaleFacts {
+  const words = new Vocabulary()
+  const statusOf = (object: Json): string => required(textIn(object, 'status'), 'status')
   const common = (object: Json): Omit<Refund, 'status'> => ({
     id: required(textIn(object, 'id'), 'id'),
     payment: required(idIn(object, 'payment_intent') ?? idIn(object, 'charge'), 'charge'),
     money: moneyIn(object, 'amount'),
   })
   return {
-    refunds: refunds.map((each) => ({
-      ...common(each),
-      status: choiceIn(each, 'status', refundStatuses),
-    })),
-    disputes: disputes.map((each) => ({
-      ...common(each),
-      status: textIn(each, 'status')?.startsWith('appeal_')
+    refunds: refunds.flatMap((each): Refund[] => {
+      const status = words.meaning('refund status', statusOf(each), refundStatuses)
+      return status ? [{ ...common(each), status }] : []
+    }),
+    disputes: disputes.flatMap((each): Dispute[] => {
+      const status = statusOf(each).startsWith('appeal_')
         ? 'open'
-        : choiceIn(each, 'status', disputeStatuses),
-    })),
+        : words.meaning('dispute status', statusOf(each), disputeStatuses)
+      return status ? [{ ...common(each), status }] : []
+    }),
+    unknown: words.unknown,
   }
 }
 
