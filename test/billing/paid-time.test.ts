@@ -22,12 +22,25 @@ const bill = (at: number, lines: Line[], more: Partial<Bill> = {}): Bill => ({
 })
 const first = bill(0, [line('basic', 4)])
 const upgrade = [line('basic', -4), line('pro', 4)]
+const unpaid = { status: 'failed' } as const
+/** A change of seats, at 100 a seat. */
+const seats = (from: number, to: number) =>
+  [-from, to].map((quantity) => line('basic', quantity, 30, { amount: 100 * quantity }))
 const estimate = { isEstimate: true }
 
 it.each<[string, Bill[], [string, number, number][]]>([
   ['fewer seats', [first, bill(10, [line('basic', -4), line('basic', 1)])], [['basic', 1, 30]]],
   ['a paid upgrade', [first, bill(10, upgrade)], [['pro', 4, 30]]],
   ['a failed upgrade', [first, bill(10, upgrade, { status: 'failed' })], [['basic', 4, 30]]],
+  ...[
+    [6, 4],
+    [1, 1],
+  ].map(([kept, paid]): [string, Bill[], [string, number, number][]] => [
+    `a failed upgrade that is lowered to ${kept} seats`,
+    [first, bill(10, seats(4, 9), unpaid), bill(11, seats(9, kept!))],
+    [['basic', paid!, 30]],
+  ]),
+  ['a downgrade of unpaid time', [{ ...first, ...unpaid }, bill(10, seats(4, 2))], []],
   ['a refunded upgrade', [first, bill(10, upgrade, { isReturned: true })], [['basic', 4, 30]]],
   [
     'a new interval',

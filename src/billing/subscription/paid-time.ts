@@ -24,13 +24,19 @@ export function paidTime<L extends Line>(
     const replaces = bill.replacesEarlier === true
     const earlierEnd = replaces ? latestEnd([...sums.values()]) : undefined
     if (replaces) sums.clear()
+    // Such a change is settled with credit for unpaid time, so it can only lower what is paid.
+    const isUnfunded = isCreditOnly(bill) && sorted.slice(0, index).some(leavesUnpaid(bill))
     for (const line of bill.lines) {
       const until = line.period?.end ?? earlierEnd
       const sign = Math.sign(line.share ?? (replaces ? 1 : (line.amount ?? 1)))
       if (until === undefined || !line.recurring || line.trial === true) continue
       if (replaces && sign < 0) continue
       const key = `${until} ${keyOf(line)}`
-      const quantity = (sums.get(key)?.quantity ?? 0) + sign * line.quantity
+      const before = sums.get(key)?.quantity ?? 0
+      const kept = bill.lines.findLast(
+        (each) => isUnfunded && keyOf(each) === keyOf(line) && !isCredit(each),
+      )
+      const quantity = kept ? Math.min(before, kept.quantity) : before + sign * line.quantity
       sums.set(key, { ...line, quantity, until })
     }
   }
@@ -42,9 +48,9 @@ export function isNeverPaid(bills: readonly Bill[] | undefined): boolean {
   return firstUnpaidBill(bills)?.status === 'failed'
 }
 
-/** The bill that created the subscription, while it is pending or failed and no other is paid. */
+/** The bill that created the subscription, while it is pending or failed and no other is paid. A downgrade pays nothing. */
 export function firstUnpaidBill(bills: readonly Bill[] = []): Bill | undefined {
-  if (bills.some(({ status }) => status === 'paid')) return undefined
+  if (bills.some((bill) => bill.status === 'paid' && !isCreditOnly(bill))) return undefined
   return bills.find(({ reason, status }) => reason === 'start' && status !== 'waived')
 }
 
@@ -76,6 +82,23 @@ export function latestEnd(paid: readonly Paid<Item>[]): string | undefined {
     .flatMap(({ quantity, until }) => (quantity > 0 ? until : []))
     .sort()
     .at(-1)
+}
+
+/** A change that credits at least as much as it bills. The provider calls it paid, although no money came. */
+function isCreditOnly({ reason, lines }: Bill): boolean {
+  const net = lines.reduce((sum, { amount }) => sum + (amount ?? NaN), 0)
+  return reason === 'change' && lines.some(isCredit) && net <= 0
+}
+
+function isCredit({ share }: Line): boolean {
+  return (share ?? 1) < 0
+}
+
+/** Matches an unpaid bill for the period that this change is about. */
+function leavesUnpaid(change: Bill): (earlier: Bill) => boolean {
+  const ends = change.lines.map(({ period }) => period?.end)
+  return ({ status, lines }) =>
+    status !== 'paid' && lines.some(({ period }) => ends.includes(period?.end))
 }
 
 function isUnpaidChange({ reason, status }: Bill): boolean {

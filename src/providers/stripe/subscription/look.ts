@@ -31,7 +31,8 @@ export async function fetchSubscription(
 
 /**
  * The subscription in its usual shape. It is in doubt if it is active although its latest invoice is
- * given up, or is the first and still open. A renewal that fails makes it past due instead.
+ * given up, is the first and still open, or is a downgrade, which is paid even if the period is not.
+ * A renewal that fails makes it past due instead.
  */
 export async function retrieveSubscription(
   api: Stripe,
@@ -45,13 +46,13 @@ export async function retrieveSubscription(
   const latest = found.latest_invoice
   if (typeof latest !== 'object' || latest === null) return { found, isInDoubt: false }
   const isCollecting = latest.status === 'draft' || latest.status === 'open'
-  const isDoubtful = isCollecting
-    ? latest.billing_reason === 'subscription_create'
-    : latest.status !== 'paid'
+  const isDowngrade = latest.billing_reason === 'subscription_update' && latest.total <= 0
+  const isPaidUp = latest.status === 'paid' && !isDowngrade
+  const isDoubtful = isCollecting ? latest.billing_reason === 'subscription_create' : !isPaidUp
   return {
     found: { ...found, latest_invoice: latest.id },
     isInDoubt: isDoubtful && found.status === 'active',
-    isPaidUp: latest.status === 'paid',
+    isPaidUp,
   }
 }
 

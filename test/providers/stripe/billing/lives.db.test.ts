@@ -64,6 +64,21 @@ describe.each([
     expect(await store.settled()).toEqual({ seats: 1 })
   })
 
+  test.each(['before', 'after'])('does not return with a downgrade %s that failure', async (when) => {
+    const store = await open(options())
+    const pending = { ...untagged, quantity: 3, start: ago(2), outcome: 'processing' } as const
+    const { id, latest_invoice } = store.subscribe('team', pending)
+    const steps = [
+      () => store.stripe.changeSubscription(id, { quantity: 2, proration: 'invoice', elapsed: 0.05 }),
+      () => store.stripe.settleDebit(latest_invoice as string, 'failed'),
+    ]
+    for (const step of when === 'before' ? steps : steps.toReversed()) {
+      await store.deliver()
+      step()
+    }
+    expect(await store.settled()).toEqual({})
+  })
+
   test('ends with the daily fetch if no event tells of the failed debit', async () => {
     const store = await open(options())
     const { latest_invoice } = store.subscribe('team', { ...untagged, outcome: 'processing' })
@@ -106,6 +121,35 @@ test('a failed first debit ends access on the event of its checkout alone', asyn
   store.stripe.asyncPaymentFailed(id)
   await store.deliver(store.take(/^checkout/))
   expect(await store.holdings()).toEqual({})
+})
+
+test('prorations that were invoiced by hand count as paid time', async () => {
+  const store = await open()
+  const { id } = store.subscribe('team', { quantity: 2, start: ago(20) })
+  store.stripe.changeSubscription(id, { quantity: 5, proration: 'next', elapsed: 0.5 })
+  store.stripe.invoicePendingItems(id)
+  await store.deliver()
+  const failing = { proration: 'invoice', elapsed: 0.6, outcome: 'failed' } as const
+  store.stripe.changeSubscription(id, { quantity: 9, ...failing })
+  store.stripe.giveUpPayment(id, 'unpaid')
+  await expectSettled(store, { seats: 5, tokens: 14_000 })
+})
+
+test.each(['refund', 'dispute'])('an unknown %s status opens a finding', async (kind) => {
+  const store = await open()
+  const sale = store.buy('pack')
+  await store.deliver()
+  const changed = { status: 'escrowed' }
+  if (kind === 'refund') store.stripe.refund(sale)
+  else {
+    const body = { ...store.stripe.openDispute(sale), ...changed }
+    store.stripe.fault({ match: { path: /disputes\// }, respond: { status: 200, body } })
+  }
+  await store.deliver(withFields(store.take(/^(refund|charge.dispute).created/), changed))
+  expect([await store.holdings(), await store.findings()]).toEqual([
+    { tokens: 500 },
+    ['unknown_status'],
+  ])
 })
 
 describe('credits', () => {
