@@ -200,6 +200,23 @@ describe('access_unpaid and access_missing', () => {
       'a pause after a dispute',
       subscription('paused', [], {}, [sale([seats(4)], { state: 'disputed' })]),
     ],
+    [
+      'a downgrade after a failed upgrade',
+      subscription('unpaid', holding(4, 20), {
+        bills: [...paid.bills, bill('failed', [seats(5)]), bill('paid', change, { id: 'down' })],
+      }),
+    ],
+    [
+      'an overdue subscription whose paid bills precede its recorded sales',
+      subscription('unpaid', holding(4, 20), paid, [sale([], { paidAt: at(-5) })]),
+    ],
+    [
+      'an end on a test clock',
+      {
+        ...subscription('ended', [], { endedAt: at(20) }, [sale([seats(4)])]),
+        orderId: 'stripe:subscription:sub',
+      },
+    ],
     ['a pause without bills', subscription('paused', holding(4, 20))],
     [
       'the grace period',

@@ -26,14 +26,14 @@ type Figures = Pick<Mismatch, 'has' | 'paidFor'>
 
 export function accessMismatches(terms: Terms, of: Subscription, nowMs: number): Mismatch[] {
   const key = of.memo.periodEnd ?? ''
-  const bills = allBills(of)
+  const bills = withoutUnproven(of, allBills(of))
   const held = of.held.filter(({ untilMs }) => (untilMs ?? Infinity) > nowMs)
   let unpaid: Figures | undefined
   let missing: Figures | undefined
   if (of.state === 'active') {
     unpaid = activeButFailed(of, bills, held, nowMs)
   } else if (of.state === 'ended') {
-    missing = paidAfterEnd(terms, of, nowMs)
+    missing = paidAfterEnd(terms, of, nowMs) ?? endedEarly(terms, of, nowMs)
   } else if (isStopped(terms, of, bills, nowMs)) {
     unpaid = beyondPaidTime(terms, of, bills, held, nowMs)
     missing = belowPaidTime(terms, of, bills, held, nowMs)
@@ -65,6 +65,19 @@ function allBills({ memo, sales }: Subscription): Bill[] {
   const bills = new Map(memo.bills?.map((bill) => [bill.id, bill]))
   for (const sale of sales) bills.set(sale.id, billOf(sale, bills.get(sale.id)))
   return [...bills.values()].sort((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt))
+}
+
+/** A subscription cannot be overdue if every bill is paid. Those that no sale confirms are then not believed. */
+function withoutUnproven({ state, sales }: Subscription, bills: Bill[]): Bill[] {
+  const recordedSince = sales.find(({ imported }) => !imported)?.paidAt
+  const isOverdue = state === 'past_due' || state === 'unpaid'
+  if (!isOverdue || recordedSince === undefined || bills.some(({ status }) => status !== 'paid'))
+    return bills
+  return bills.map((bill) =>
+    bill.createdAt > recordedSince && !sales.some(({ id }) => id === bill.id)
+      ? { ...bill, status: 'failed' }
+      : bill,
+  )
 }
 
 function billOf(sale: Sale, fetched?: Bill): Bill {
@@ -182,8 +195,32 @@ function paidAfterEnd(
   return { has: `nothing: the subscription ended on ${memo.endedAt}`, paidFor: describe(owed) }
 }
 
+/** An end that is still ahead has ended access too soon. Only Stripe's test clocks run ahead of ours. */
+function endedEarly(terms: Terms, of: Subscription, nowMs: number): Figures | undefined {
+  const { endedAt = '' } = of.memo
+  if (!(Date.parse(endedAt) > nowMs + dayMs) || of.orderId.startsWith('stripe:')) return undefined
+  const bills = of.sales.flatMap((sale) => (sale.state === 'paid' ? billOf(sale) : []))
+  const owed = latest(paidTime(terms, bills, nowMs + dayMs) ?? [])
+  if (owed.length === 0) return undefined
+  return { has: `nothing, although the subscription ends on ${endedAt}`, paidFor: describe(owed) }
+}
+
+/** Whether a paid bill gives back time that an earlier, unpaid one billed. Its units then do not add up. */
+function creditsUnpaidTime(bills: readonly Bill[], afterMs: number): boolean {
+  const unpaidEnds = new Set<string>()
+  for (const { status, lines } of bills)
+    for (const line of lines) {
+      const end = line.period?.end ?? ''
+      if (!(Date.parse(end) > afterMs)) continue
+      if (status !== 'paid') unpaidEnds.add(end)
+      else if (signOf(line) < 0 && unpaidEnds.has(end)) return true
+    }
+  return false
+}
+
 /** Undefined if a paid line has no product, because billing then keeps the access that it had. */
 function paidTime(terms: Terms, bills: readonly Bill[], afterMs: number): PaidTime | undefined {
+  if (creditsUnpaidTime(bills, afterMs)) return undefined
   const byEnd = new Map<number, Units>()
   for (const { status, isReturned, replacesEarlier, lines } of bills) {
     if (status !== 'paid' || isReturned === true) continue

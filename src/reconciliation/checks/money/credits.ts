@@ -28,8 +28,11 @@ const monthMs = (365.25 / 12) * dayMs
 export function creditMismatches({ sales, lots }: Account): Mismatch[] {
   const tallies = new Map<string, Tally>()
   const priced = new Set<string>()
+  const credited = new Set<string>()
   for (const sale of sales.filter(({ imported }) => !imported)) {
-    for (const line of sale.lines.filter(isPriced)) {
+    for (const { id, amount = 0 } of sale.lines)
+      if (amount < 0) credited.add(`${sale.orderId} ${id}`)
+    for (const line of sale.lines.filter((each) => isPriced(each, sale))) {
       for (const [credit, rate] of Object.entries(line.rates ?? {})) {
         const tally = tallies.get(credit) ?? {
           periods: new Map(),
@@ -48,17 +51,20 @@ export function creditMismatches({ sales, lots }: Account): Mismatch[] {
     if (tally === undefined) continue
     const period = periodOf(tally, periodEnd ?? '')
     period.kept += kept
-    // A line without a price cannot be checked, so its lots are taken as right.
-    if (!priced.has(`${orderId} ${key.replace(/\/\d+$/, '')}`)) period.worth += stated
+    const ofLine = `${orderId} ${key.replace(/\/\d+$/, '')}`
+    if (priced.has(ofLine)) continue
+    // Without a price, a line's lots are taken as right, except that a negative amount grants none.
+    const isCredit = credited.has(ofLine.slice(0, -credit.length - 1))
+    period.worth += isCredit ? -Math.abs(stated) : stated
   }
   const balance = sum(sales.map((sale) => sale.balance ?? 0))
   return [...tallies].flatMap(([credit, tally]) => mismatchOf(credit, tally, balance) ?? [])
 }
 
 /** A trial that was paid at the full price is none. A line of unknown share has a finding of its own. */
-function isPriced({ amount, unitAmount = 0, share, trial, total = 0 }: Line): boolean {
+function isPriced({ amount, unitAmount = 0, share, trial, total }: Line, sale: Sale): boolean {
   if (amount === undefined || unitAmount <= 0 || share === null) return false
-  return trial !== true || (total > 0 && amount >= unitAmount)
+  return trial !== true || ((total ?? sale.total) > 0 && amount >= unitAmount)
 }
 
 function addLine(
