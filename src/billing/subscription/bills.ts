@@ -55,11 +55,15 @@ async function withUnlistedChanges(
     values: [[...new Set(ids)]],
   })
   return subscriptions.map(([id, bills]) => {
-    const ends = new Set(bills.flatMap(({ lines }) => lines.flatMap(({ period }) => period?.end ?? [])))
+    const ends = new Set(
+      bills.flatMap(({ lines }) => lines.flatMap(({ period }) => period?.end ?? [])),
+    )
     const isListedPeriod = ({ period }: Line): boolean => ends.has(period?.end ?? '')
     const unlisted = rows.filter(
       ({ owner, bill }) =>
-        owner === id && bills.every((each) => each.id !== bill.id) && bill.lines.some(isListedPeriod),
+        owner === id &&
+        bills.every((each) => each.id !== bill.id) &&
+        bill.lines.some(isListedPeriod),
     )
     return [...bills, ...unlisted.map(({ bill }) => bill)]
   })

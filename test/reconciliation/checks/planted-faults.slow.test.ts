@@ -239,7 +239,7 @@ async function play(scene, fault) {
     : { store: await open({ adapter: planted(stripeBilling, fault) }) }
   const { store, seller } = world
   const history = scene.history(world)
-  for (let isOver = false; !isOver; ) {
+  for (let isOver = false; !isOver;) {
     isOver = history.next().done
     for (const { headers, body } of seller?.takeDeliveries() ?? []) {
       await store.hookledger.ingest({ source: 'shop', headers, rawBody: Buffer.from(body) })

@@ -64,20 +64,24 @@ describe.each([
     expect(await store.settled()).toEqual({ seats: 1 })
   })
 
-  test.each(['before', 'after'])('does not return with a downgrade %s that failure', async (when) => {
-    const store = await open(options())
-    const pending = { ...untagged, quantity: 3, start: ago(2), outcome: 'processing' } as const
-    const { id, latest_invoice } = store.subscribe('team', pending)
-    const steps = [
-      () => store.stripe.changeSubscription(id, { quantity: 2, proration: 'invoice', elapsed: 0.05 }),
-      () => store.stripe.settleDebit(latest_invoice as string, 'failed'),
-    ]
-    for (const step of when === 'before' ? steps : steps.toReversed()) {
-      await store.deliver()
-      step()
-    }
-    expect(await store.settled()).toEqual({})
-  })
+  test.each(['before', 'after'])(
+    'does not return with a downgrade %s that failure',
+    async (when) => {
+      const store = await open(options())
+      const pending = { ...untagged, quantity: 3, start: ago(2), outcome: 'processing' } as const
+      const { id, latest_invoice } = store.subscribe('team', pending)
+      const steps = [
+        () =>
+          store.stripe.changeSubscription(id, { quantity: 2, proration: 'invoice', elapsed: 0.05 }),
+        () => store.stripe.settleDebit(latest_invoice as string, 'failed'),
+      ]
+      for (const step of when === 'before' ? steps : steps.toReversed()) {
+        await store.deliver()
+        step()
+      }
+      expect(await store.settled()).toEqual({})
+    },
+  )
 
   test('ends with the daily fetch if no event tells of the failed debit', async () => {
     const store = await open(options())
