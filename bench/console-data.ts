@@ -53,8 +53,9 @@ function statements(s: string, events: number, orders: number, waiting: number):
       from generate_series(1, ${events} - ${waiting} - 200) n order by n`,
     `insert into ${s}fulfillment_effects (order_id, effect_type, decision_id, amount, currency)
       select order_id, 'license', decision_id, 4900, 'USD' from ${s}ledger_decisions where kind = 'fulfilled'`,
-    `insert into ${s}ledger_payments (source_id, payment_id, order_id, amount, currency, applied, decision_id)
-      select ${sources}, 'pi_' || event_key, order_id, 4900, 'USD', true, decision_id from ${s}ledger_decisions where kind = 'fulfilled'`,
+    `insert into ${s}ledger_payments (source_id, payment_id, order_id, amount, currency, applied, decision_id, recorded_at)
+      select ${sources}, 'pi_' || event_key, order_id, 4900, 'USD', true, decision_id,
+        now() - (1 - event_key::float8 / ${orders}) * interval '1 year' from ${s}ledger_decisions where kind = 'fulfilled'`,
     `insert into ${s}entitlements (order_id, subject, entitlement, active, granted_by, changed_by)
       select d.order_id, o.subject, 'pro', o.state = 'paid', d.decision_id, d.decision_id
       from ${s}ledger_decisions d join ${s}orders o on o.order_id = d.order_id where d.kind = 'fulfilled'`,

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type pg from 'pg'
 import { partsOf } from '../src/hookledger.ts'
 import { mountConsole } from '../src/server/console/console.ts'
+import { fillBilling } from './console-billing-data.ts'
 import { fillLedger } from './console-data.ts'
 import { migrateInbox } from './contestants/inbox.ts'
 import { poolSize } from './contest.ts'
@@ -19,6 +20,9 @@ const promisedMs = 300
 
 /** The overview is kept for a second for whoever asks for it: it is asked for after that. */
 const keptMs = 1050
+
+/** The pages of release 0.3. None may be slower than the slowest other page. */
+const billingPaths = ['/customers', '/customers?subject=user:77', '/sales', '/sales/standing']
 
 const order = 'order-77001'
 
@@ -84,6 +88,7 @@ const paths = [
   '/subjects/user:77001/summary',
   '/subjects/buyer77001@example.com/summary',
   '/failures',
+  ...billingPaths,
   `/events/${encodeURIComponent('stripe:acct_bench:test')}/evt_77001`,
 ]
 
@@ -97,10 +102,11 @@ export async function benchConsole({ server, options, log }: BenchContext): Prom
     const began = performance.now()
     const tenth = Math.max(1, Math.round(events / 10))
     await fillLedger(pool, schema, { events, orders: tenth, waiting: tenth })
+    await fillBilling(pool, schema, tenth)
     await settle(server.url)
     log(`filled in ${Math.round((performance.now() - began) / 1000)} s`)
     const console = mountConsole(partsOf(hookledger), {
-      authorize: () => ({ actor: 'bench', roles: ['viewer'] }),
+      authorize: () => ({ actor: 'bench', roles: ['operator'] }),
     })
     // A small run has fewer orders.
     const scaled = (path: string): string =>
@@ -114,7 +120,7 @@ export async function benchConsole({ server, options, log }: BenchContext): Prom
         throw new Error(`${path} found nothing`)
       return text
     }
-    const results = []
+    const results: { path: string; p50_ms: number; p95_ms: number; bytes: number }[] = []
     for (const path of paths) {
       const times: number[] = []
       let bytes = 0
@@ -132,6 +138,12 @@ export async function benchConsole({ server, options, log }: BenchContext): Prom
     const isLookup = ({ path }: { path: string }): boolean => /^\/search|summary$/.test(path)
     const lookups = Math.max(...results.filter(isLookup).map((each) => each.p50_ms))
     const others = Math.max(...results.filter((each) => !isLookup(each)).map((each) => each.p50_ms))
+    const slowest = (isNew: boolean): number =>
+      Math.max(
+        ...results
+          .filter(({ path }) => billingPaths.includes(path) === isNew)
+          .map((each) => each.p95_ms),
+      )
     const worst = Math.max(...results.map((each) => each.p95_ms))
     return {
       bench: 'console',
@@ -145,8 +157,9 @@ export async function benchConsole({ server, options, log }: BenchContext): Prom
       ratios: {
         promised_vs_worst: rounded(promisedMs / worst),
         slowest_page_vs_lookup: rounded(others / lookups),
+        slowest_page_vs_billing: rounded(slowest(false) / slowest(true)),
       },
-      floors: { promised_vs_worst: 1, slowest_page_vs_lookup: 1 },
+      floors: { promised_vs_worst: 1, slowest_page_vs_lookup: 1, slowest_page_vs_billing: 1 },
     }
   } finally {
     await pool.end()

@@ -2,7 +2,7 @@
  * Pictures of the console for the docs: starts the demo, waits until it has something to show, and takes each page
  * that is named below. `npm run screenshots -- FOLDER [--url http://…]`; with an address, that console is taken.
  */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -26,6 +26,7 @@ const pictures: readonly Picture[] = [
   { name: 'order-narrow', theme: 'dark', width: 390, path: '/orders/{order}' },
   { name: 'subject', theme: 'light', width: 1280, path: '/subjects/{subject}' },
   { name: 'finding', theme: 'light', width: 1280, path: '/findings/{finding}' },
+  { name: 'sales', theme: 'light', width: 1280, path: '/sales' },
   { name: 'inbox', theme: 'light', width: 1280, path: '/inbox' },
   { name: 'outbox', theme: 'dark', width: 1280, path: '/outbox' },
 ]
@@ -54,6 +55,12 @@ try {
   await browser.close()
   await demo?.stop()
 }
+
+// The demo sells through its own workflows, so the customer with a plan comes from a browser test.
+execFileSync('npx', ['vitest', 'run', 'test/console/billing', '-t', 'fits a plan'], {
+  env: { ...process.env, HOOKLEDGER_SCREENSHOTS: folder },
+  stdio: 'inherit',
+})
 
 /** The demo, once its simulation has ended, with its reconciliation and all that was tampered with. */
 async function startDemo(): Promise<{ readonly url: string; stop(): Promise<void> }> {

@@ -52,6 +52,8 @@ const decideMs = 1000
 /** The wired parts behind a {@link Hookledger}: for its own server, command line and testing kit. */
 export class HookledgerParts {
   readonly signals: Signals = createSignals()
+  /** Whether this is `hookledger dev`, or a command that uses its database. */
+  isDev: boolean = false
   readonly #options: HookledgerOptions
   #config: ResolvedConfig | undefined
   #connected: Connected | undefined

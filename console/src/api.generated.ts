@@ -405,6 +405,11 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /prices': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: undefined
+  }
   'GET /promises': {
     params: Record<string, never>
     query: Record<string, never>
@@ -834,6 +839,24 @@ interface Requests {
       reason: string
     }
   }
+  'POST /orders/{order_id}/refund': {
+    params: {
+      order_id: string
+    }
+    query: Record<string, never>
+    body: {
+      key: string
+      reason: string
+      amount?: number
+    }
+  }
+  'POST /orders/{order_id}/refund/preview': {
+    params: {
+      order_id: string
+    }
+    query: Record<string, never>
+    body: undefined
+  }
   'POST /reveal/event': {
     params: Record<string, never>
     query: Record<string, never>
@@ -870,6 +893,18 @@ interface Requests {
     }
     query: Record<string, never>
     body: {}
+  }
+  'POST /subjects/{subject}/cancel': {
+    params: {
+      subject: string
+    }
+    query: Record<string, never>
+    body: {
+      key: string
+      reason: string
+      subscription?: string
+      when?: 'period_end' | 'now'
+    }
   }
   'POST /subjects/{subject}/erase': {
     params: {
@@ -2357,6 +2392,16 @@ interface Responses {
       next: string | null
     }
   }
+  'GET /prices': {
+    answer: {
+      prices: {
+        price: string
+        amount: string | null
+        currency: string
+      }[]
+      error: string | null
+    }
+  }
   'GET /promises': {
     answer: {
       asked_at: string
@@ -2672,6 +2717,7 @@ interface Responses {
           reason: string | null
         }[]
       } | null
+      operator_actions: ('cancel' | 'refund')[]
       problems: {
         cause: string
         fix: ('accept' | 'repair' | 'replay' | 'redecide' | 'retry' | 'link' | 'grant') | null
@@ -3250,6 +3296,19 @@ interface Responses {
       attempts: number
     }
   }
+  'POST /orders/{order_id}/refund': {
+    answer: {
+      operation_id: string
+      status: 'done' | 'pending' | 'refused'
+      detail: string | null
+    }
+  }
+  'POST /orders/{order_id}/refund/preview': {
+    answer: {
+      amount: string
+      currency: string
+    }
+  }
   'POST /reveal/event': {
     answer: {
       base64: string
@@ -3283,6 +3342,13 @@ interface Responses {
   'POST /sessions/{session_id}/end': {
     answer: {
       ended: boolean
+    }
+  }
+  'POST /subjects/{subject}/cancel': {
+    answer: {
+      operation_id: string
+      status: 'done' | 'pending' | 'refused'
+      detail: string | null
     }
   }
   'POST /subjects/{subject}/erase': {

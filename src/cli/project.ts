@@ -48,6 +48,7 @@ export async function openProject(
   }
   const loaded = await loadConfig(file, cwd)
   const parts = partsOf(loaded.hookledger)
+  parts.isDev = dev !== null
   const url = dev?.databaseUrl ?? environment.databaseUrl
   if (url !== undefined) parts.useDatabase(url)
   return { file, loaded, parts, dev }

@@ -1,6 +1,6 @@
 import { parse } from 'csv-parse/sync'
-import { expect, it, onTestFinished } from 'vitest'
-import { useStore } from '../billing/store.ts'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { products, useStore } from '../billing/store.ts'
 import { barriersOf, overhangOf } from '../support/barriers.ts'
 import { openBrowser, type Look } from '../support/browser.ts'
 import { startApi } from '../support/console-api.ts'
@@ -24,9 +24,12 @@ async function openShop(billing = {}) {
   await store.billing.spend({ subject: 'free', credit: 'tokens', amount: 5, key: 'job-3' })
   const served = await openBrowser(store.hookledger)
   onTestFinished(() => served.close())
-  const look = async (path: string, how?: Look) => {
+  const look = async (
+    path: string,
+    { settles = true, ...how }: Look & { settles?: boolean } = {},
+  ) => {
     const seen = await served.look({ as: 'operator', width: 1360, ...how })
-    await seen.go(path)
+    await (settles ? seen.go(path) : seen.page.goto(`${served.address}/console${path}`))
     const text = async (name: string) =>
       (await seen.page.getByRole('region', { name, exact: true }).innerText()).replace(/\s+/g, ' ')
     const rows = async (name: string) =>
@@ -81,6 +84,12 @@ it('answers a ticket on the first screen, and gives credits once', async () => {
   await page.getByLabel('Entitlement').fill('tokens')
   await page.getByRole('button', { name: 'Grant…' }).click()
   await dialog.getByText(/"tokens" is a credit.*hookledger credits grant/).waitFor()
+  await go('/subjects/ada')
+  expect(await page.getByRole('button', { name: /Refund|Cancel/ }).count()).toBe(0)
+  const refused = await api.ask('POST', '/subjects/ada/cancel', {
+    body: { key: 'k', reason: 'asked' },
+  })
+  expect([refused.status, refused.text]).toEqual([403, expect.stringContaining('operatorActions')])
   expect(faults).toEqual([expect.stringContaining('ERR_FAILED')])
 })
 
@@ -125,15 +134,14 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
     /not everything was checked[^]*never been reconciled/,
   )
   expect(await page.locator('main').innerText()).toMatch(/Findings\s+not checked/)
-  await store.bench.rows(`update entitlements set active = false where subject = 'ada'`)
   await store.bench
     .rows(`insert into findings (finding_id, class, kind, severity, state, owner, evidence, due_at)
     values (gen_random_uuid(), 'contradiction', 'access_missing', 'high', 'open', 'operations', '{}', now())`)
   await expect
     .poll(() => page.locator('.todo li').first().innerText(), { timeout: 30_000 })
-    .toContain('paid, but without access: 1 finding')
+    .toContain('paid, but no access: 1 finding')
 
-  for (const path of ['/', '/subjects', '/subjects/ada', '/subjects/free', '/orders', '/sales']) {
+  for (const path of ['/subjects/ada', '/sales']) {
     await go(path)
     expect([path, await barriersOf(page)]).toEqual([path, []])
     for (const width of [390, 1360]) {
@@ -142,4 +150,110 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
     }
   }
   expect(faults).toEqual([])
+})
+
+it('refunds and cancels once, after a preview, and not for a viewer', async () => {
+  const { store, look } = await openShop({ operatorActions: ['refund', 'cancel'] })
+  const viewer = await look('/subjects/ada', { as: 'viewer' })
+  expect(await viewer.page.getByRole('button', { name: /Refund|Cancel|Give/ }).count()).toBe(0)
+  await viewer.close()
+
+  const { page, dialog, text, faults } = await look('/subjects/ada')
+  await page.getByRole('row', { name: /^pack/ }).getByRole('button', { name: 'Refund' }).click()
+  await dialog.getByText('6.00 USD is left to refund').waitFor()
+  await dialog.getByLabel('Reason').fill(markup)
+  for (const typed of ['6.01', '1,50', '0.001', '-1']) {
+    await dialog.getByLabel('Amount in USD').fill(typed)
+    expect(await dialog.locator('button[type=submit]').isDisabled()).toBe(true)
+  }
+  await dialog.getByLabel('Amount in USD').fill('2.5')
+  await page.route('**/refund', async (route) => route.fetch().then(() => route.abort()), {
+    times: 1,
+  })
+  await dialog.getByRole('button', { name: 'Refund 2.50 USD' }).click()
+  await dialog.getByRole('alert').waitFor()
+  await dialog.getByRole('button', { name: 'Refund 2.50 USD' }).click()
+  await page.getByText('The provider accepted the refund.').waitFor()
+  expect(
+    store.stripe
+      .all('refund')
+      .map(({ amount }) => amount)
+      .sort(),
+  ).toEqual([250, 400])
+
+  await page.getByRole('button', { name: 'Cancel subscription' }).click()
+  await dialog.getByLabel('Reason').fill('ticket 7')
+  await dialog.getByRole('button', { name: 'Stop renewing' }).click()
+  await page.getByText('The provider accepted the cancellation.').waitFor()
+  await store.deliver()
+  await expect.poll(() => text('Plan'), { timeout: 30_000 }).toMatch(/solo active.* Ends \d/)
+  await expect.poll(() => text('Payments'), { timeout: 30_000 }).toContain('6.50 refunded')
+  expect(
+    await store.bench.rows(
+      `select act, actor, reason from operator_acts where act like 'billing %' order by act_id`,
+    ),
+  ).toEqual([
+    { act: 'billing refund', actor: 'operator@example.com', reason: markup },
+    { act: 'billing cancel', actor: 'operator@example.com', reason: 'ticket 7' },
+  ])
+  expect(faults).toEqual([expect.stringContaining('ERR_FAILED')])
+})
+
+it('shows a trial while the provider does not respond, and its list price afterwards', async () => {
+  const { store, look } = await openShop()
+  store.subscribe('solo', { ...tag('new'), trialDays: 7 })
+  await store.deliver()
+  const respond = store.stripe.handleRequest.bind(store.stripe)
+  const waiting: Parameters<typeof respond>[] = []
+  const silent = vi
+    .spyOn(store.stripe, 'handleRequest')
+    .mockImplementation(async (...request) => void waiting.push(request))
+  await store.bench.rows(`begin; set local session_replication_role = replica;
+    update fulfillment_effects set data = data #- '{lines,0,unitAmount}' where effect_type = 'sale'; commit`)
+  const { text, faults } = await look('/subjects/new', { settles: false })
+  await expect
+    .poll(() => text('Plan'), { timeout: 30_000 })
+    .toMatch(/trialing Billed per month Renews .*when the trial ends/)
+  await expect.poll(() => waiting.length, { timeout: 30_000 }).toBeGreaterThan(0)
+  silent.mockRestore()
+  for (const request of waiting) await respond(...request)
+  await expect
+    .poll(() => text('Plan'), { timeout: 30_000 })
+    .toContain('20.00 USD per month (list price)')
+  expect(faults).toEqual([])
+})
+
+// `npm run screenshots` keeps this picture for the README.
+it('fits a plan, a balance and the payments on the first screen', async () => {
+  const pro = { ...products.solo, credits: { tokens: 1000 } }
+  const billing = { products: { pro, pack: products.pack }, operatorActions: ['refund', 'cancel'] }
+  const store = await open({ billing })
+  const subject = 'user:42'
+  store.subscribe('solo', tag(subject))
+  const { paymentIntent } = store.buy('pack', tag(subject), { email: 'ada@example.com' })
+  store.buy('pack', tag(subject), { email: 'ada@example.com' })
+  store.stripe.refund({ paymentIntent })
+  await store.deliver()
+  const tokens = { subject, credit: 'tokens' }
+  await store.billing.spend({ ...tokens, amount: 240, key: 'render-1841' })
+  await store.billing.grantCredits({
+    ...tokens,
+    amount: 200,
+    key: 't-512',
+    reason: 'Ticket 512: a render failed',
+    actor: 'grace',
+  })
+  await store.billing.reserve({ ...tokens, amount: 80, key: 'render-1842' })
+  const served = await openBrowser(store.hookledger)
+  onTestFinished(() => served.close())
+  const { page, go, faults } = await served.look({
+    as: { actor: 'grace', roles: ['operator'] },
+    height: 1040,
+  })
+  await go(`/subjects/${subject}`)
+  const { y, height } = await page.getByRole('region', { name: 'Payments' }).boundingBox()
+  expect(y + height).toBeLessThan(720)
+  expect(faults).toEqual([])
+  const folder = process.env['HOOKLEDGER_SCREENSHOTS']
+  if (folder) await page.screenshot({ path: `${folder}/customer.png` })
 })

@@ -110,7 +110,7 @@ describe('one night', () => {
   it('begins well: everybody who paid is served, and the first page says so', async () => {
     for (const order of ['1001', '1002', '1003']) expect(await pays(order)).toBe(200)
     await open('/')
-    await expect.poll(verdict).toContain('Every paid customer is served.')
+    await expect.poll(verdict).toContain('No paid customer is known to be waiting')
   })
 
   it('the worker dies, the endpoint goes on to answer 200, and the first page says what to do', async () => {
@@ -137,7 +137,9 @@ describe('one night', () => {
   it('a worker is started, and the page shows the backlog go without being touched', async () => {
     await open('/')
     worker = (await start('work,dispatch')).process
-    await expect.poll(verdict, { timeout: 30_000 }).toContain('Every paid customer is served.')
+    await expect
+      .poll(verdict, { timeout: 30_000 })
+      .toContain('No paid customer is known to be waiting')
     expect(await rows('select 1 from hookledger.inbox_ready')).toEqual([])
     expect(await rows(`select 1 from hookledger.orders where state = 'paid'`)).toHaveLength(7)
   })
@@ -188,7 +190,7 @@ describe('one night', () => {
     await page.getByRole('button', { name: 'Check now' }).click()
     await page.getByText('all passed', { exact: true }).waitFor()
     await open('/')
-    await expect.poll(verdict).toContain('Every paid customer is served.')
+    await expect.poll(verdict).toContain('No paid customer is known to be waiting')
     expect((await runProcess(['audit', ...config], env)).code).toBe(0)
   })
 })

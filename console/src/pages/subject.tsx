@@ -82,7 +82,7 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
       ) : (
         (account === null || Boolean(access?.may_use.length)) && <Access record={access} />
       )}
-      {account !== null && <AccountSummary account={account} />}
+      {account !== null && <AccountSummary account={account} customer={customer} />}
       <Activity customer={customer} />
       {/* Without a catalogue, the entitlements and orders are the only account of what was bought. */}
       <details className="customer-details" open={account === null}>

@@ -45,7 +45,8 @@ export async function findSubscription(
   return { seller, order, current }
 }
 
-async function chooseOrder(
+/** The order of the subscription that a request means, from the database alone. */
+export async function chooseOrder(
   parts: BillingParts,
   { subject, subscription }: SubscriptionChoice,
   product: CatalogueProduct | undefined,

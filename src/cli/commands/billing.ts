@@ -10,6 +10,7 @@ import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { plural } from '../format/table.ts'
 import { withDatabase, type Parts } from '../project.ts'
+import { cancelCommand, refundCommand } from './billing-actions.ts'
 import { actorOf } from './replay.ts'
 
 const commonArgs = {
@@ -79,8 +80,11 @@ const syncCommand: CommandDef = command(
 
 /** The commands about the catalogue. */
 export const billingCommand: CommandDef = commandGroup(
-  { name: 'billing', description: 'Import existing customers, or apply a corrected catalogue' },
-  { import: importCommand, sync: syncCommand },
+  {
+    name: 'billing',
+    description: 'Import customers, apply a corrected catalogue, refund or cancel',
+  },
+  { import: importCommand, sync: syncCommand, refund: refundCommand, cancel: cancelCommand },
 )
 
 interface Invocation {

@@ -258,6 +258,7 @@ export class DevSession {
   /** Loads the configuration and brings the database to what it needs. */
   async #openProject({ file, simulated }: DevOptions): Promise<Project> {
     const project = await openProject(this.#world, file)
+    project.parts.isDev = true
     if (simulated !== null) requireDemoShop(project)
     const { parts, loaded } = project
     const { environment, limits } = parts.config

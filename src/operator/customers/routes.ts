@@ -15,6 +15,8 @@ import { eraseRoutes } from './erase.ts'
 import { findCustomer } from './find-customer.ts'
 import { grantRoutes } from './grants.ts'
 import { customerList } from './list.ts'
+import { allowedActions, moneyActionRoutes, operatorAction } from './money-actions.ts'
+import { pricesRoute } from './prices.ts'
 import { customerProblem, customerProblems } from './problems.ts'
 import { readSubject, subjectView } from './subject-record.ts'
 
@@ -25,6 +27,8 @@ const answer = z.strictObject({
   address: text.nullable(),
   /** Null unless billing is configured and exactly one subject matches. */
   account: accountView.nullable(),
+  /** What the configuration lets operators ask of the provider. */
+  operator_actions: z.array(operatorAction),
   problems: z.array(customerProblem),
   ...activityView.shape,
   /** The customer's 10 newest events. */
@@ -40,6 +44,8 @@ export const customerRoutes: readonly ApiRoute[] = [
   ...customerList,
   ...entitlementList,
   ...creditRoutes,
+  ...moneyActionRoutes,
+  pricesRoute,
   ...grantRoutes,
   ...eraseRoutes,
   defineRoute({
@@ -96,6 +102,7 @@ export const customerRoutes: readonly ApiRoute[] = [
         access,
         address: addresses[0] ?? null,
         account,
+        operator_actions: allowedActions(parts),
         problems,
         ...activity,
         events,

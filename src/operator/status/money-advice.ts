@@ -1,17 +1,9 @@
 /** The open findings of the money checks, which the overview shows before anything else. */
+import { wordsOf } from '../../core/labels.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { moneyFindingKinds } from '../../reconciliation/checks/money/kinds.ts'
 import type { Advice } from './advice.ts'
 import type { OverviewFacts } from './overview-parts.ts'
-
-const meanings: Readonly<Record<(typeof moneyFindingKinds)[number], string>> = {
-  access_unpaid: 'access without a payment',
-  access_missing: 'paid, but without access',
-  quantity_differs: 'a quantity differs from what was billed',
-  credits_differ: 'credits differ from what was paid',
-  paid_twice: 'paid twice',
-  unknown_status: 'a provider status is unknown',
-}
 
 /** One line per kind, which leads to the finding that is due first. */
 export async function moneyAdvice(
@@ -29,7 +21,7 @@ export async function moneyAdvice(
   })
   return kinds.map((kind) => ({
     code: 'money_differs',
-    text: `${meanings[kind]}: ${open(kind)} ${open(kind) === 1 ? 'finding' : 'findings'}`,
+    text: `${wordsOf(kind)}: ${open(kind)} ${open(kind) === 1 ? 'finding' : 'findings'}`,
     kind: 'finding',
     id: firsts.find((each) => each.kind === kind)?.id ?? null,
   }))

@@ -5,9 +5,12 @@ import { Count, Money } from '../../components/money.tsx'
 import { Section } from '../../components/page.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
 import { groupedText } from '../../figures.ts'
+import { useMay } from '../../session.tsx'
+import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { Tone } from '../../words.ts'
-import type { Account, Plan } from '../types.ts'
+import type { Account, Customer, Plan } from '../types.ts'
+import { CancelButton } from './money-actions.tsx'
 
 const tones: Readonly<Record<string, Tone>> = {
   active: 'good',
@@ -19,18 +22,30 @@ const tones: Readonly<Record<string, Tone>> = {
 const hasEnded = ({ state }: Plan): boolean => state === 'ended' || state === 'expired'
 
 /** Shows the current subscriptions, or else the last one. */
-export function AccountSummary({ account }: { account: Account }): ReactNode {
+export function AccountSummary({
+  account,
+  customer,
+}: {
+  account: Account
+  customer: Customer
+}): ReactNode {
   const { plans, is_free: isFree, balances } = account
   const current = plans.filter((plan) => !hasEnded(plan))
+  const mayCancel = useMay('operate') && customer.operator_actions.includes('cancel')
   return (
     <div className="columns account">
       <Section title="Plan">
-        {(isFree || current.length === 0) && (
+        {current.length === 0 && (
           <p className="plan plan-name">{isFree ? 'Free plan' : 'No subscription'}</p>
         )}
         {(current.length > 0 ? current : plans.slice(0, 1)).map((plan) => (
-          <PlanSummary key={plan.order_id} plan={plan} />
+          <PlanSummary key={plan.order_id} plan={plan}>
+            {mayCancel && !hasEnded(plan) && (
+              <CancelButton subject={customer.subjects[0] ?? ''} plan={plan} />
+            )}
+          </PlanSummary>
         ))}
+        {isFree && current.length > 0 && <p className="plan">The free plan applies.</p>}
       </Section>
       {balances.length > 0 && (
         <Section title="Credits">
@@ -53,7 +68,7 @@ export function AccountSummary({ account }: { account: Account }): ReactNode {
   )
 }
 
-function PlanSummary({ plan }: { plan: Plan }): ReactNode {
+function PlanSummary({ plan, children }: { plan: Plan; children: ReactNode }): ReactNode {
   const { items, state } = plan
   const names = items.map(({ product, quantity }) =>
     quantity > 1 ? `${product} × ${quantity}` : product,
@@ -70,12 +85,18 @@ function PlanSummary({ plan }: { plan: Plan }): ReactNode {
         <Price plan={plan} />
         <NextDate plan={plan} />
       </div>
+      {children}
     </div>
   )
 }
 
 function Price({ plan }: { plan: Plan }): ReactNode {
-  const { items, interval, interval_count: count, unit_amount: amount, currency } = plan
+  const { items, interval, interval_count: count } = plan
+  // Only a price that was never billed, as in a trial, is requested from the provider.
+  const { data } = useGet('GET /prices', {}, { enabled: plan.unit_amount === null, refresh: 60 })
+  const listed = data?.prices.find(({ price }) => price === plan.price)
+  const amount = plan.unit_amount ?? listed?.amount ?? null
+  const currency = plan.currency ?? listed?.currency
   if (interval === null && amount === null) return null
   return (
     <p>
@@ -83,6 +104,7 @@ function Price({ plan }: { plan: Plan }): ReactNode {
       {amount !== null && (items[0]?.quantity ?? 1) > 1 && ' each,'}
       {interval !== null &&
         ((count ?? 1) === 1 ? ` per ${interval}` : ` every ${count} ${interval}s`)}
+      {plan.unit_amount === null && amount !== null && ' (list price)'}
       {items.length > 1 && ` for ${visibleText(items[0]?.product ?? '')}`}
     </p>
   )

@@ -9,8 +9,10 @@ import { Rows } from '../../components/rows.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
 import { amountText, groupedText } from '../../figures.ts'
 import { linkOf } from '../../links.ts'
+import { useMay } from '../../session.tsx'
 import { visibleText } from '../../visible-text.ts'
 import type { Account, Customer } from '../types.ts'
+import { RefundButton } from './money-actions.tsx'
 
 type Payment = Customer['payments'][number]
 
@@ -38,15 +40,19 @@ const changes: Readonly<Record<string, string>> = {
   expire: 'Expired',
 }
 
+/** For entries without a reason or a key. */
+const causes: Readonly<Record<string, string>> = {
+  grant: 'purchase',
+  revoke: 'refund, dispute or plan change',
+}
+
 const historyColumns: Column<Account['history'][number]>[] = [
   { head: 'Change', cell: ({ kind }) => changes[kind] ?? kind },
   {
     head: 'Reason',
     wide: true,
     cell: ({ kind, reason, key }) => (
-      <span className="wraps">
-        {visibleText(reason ?? key ?? (kind === 'grant' ? 'purchase' : '—'))}
-      </span>
+      <span className="wraps">{visibleText(reason ?? key ?? causes[kind] ?? '')}</span>
     ),
   },
   {
@@ -86,6 +92,15 @@ function refundedOf(payment: Payment, { payments, refunds }: Customer): bigint {
     .reduce((sum, each) => sum + BigInt(each.amount), 0n)
 }
 
+function isRefundable(payment: Payment, customer: Customer): boolean {
+  const order = customer.orders.find((each) => each.order_id === payment.order_id)
+  const isSale = /^billing-.+-sale$/.test(order?.workflow ?? '')
+  const isOpen = order?.state === 'paid' || order?.state === 'refunded'
+  return (
+    isSale && isOpen && payment.applied && refundedOf(payment, customer) < BigInt(payment.amount)
+  )
+}
+
 function PaymentStatus({ payment, customer }: { payment: Payment; customer: Customer }): ReactNode {
   if (!payment.applied) return <StateBadge quiet state="rejected" tone="bad" />
   const order = customer.orders.find((each) => each.order_id === payment.order_id)
@@ -114,6 +129,12 @@ export function Activity({ customer }: { customer: Customer }): ReactNode {
     { head: 'Amount', align: 'end', cell: (row) => <Money {...row} /> },
     { head: 'Date', align: 'end', cell: (row) => <Day at={row.paid_at} /> },
   ]
+  if (useMay('operate') && customer.operator_actions.includes('refund'))
+    paymentColumns.push({
+      head: 'Action',
+      align: 'end',
+      cell: (row) => <RefundButton payment={row} isPossible={isRefundable(row, customer)} />,
+    })
   return (
     <>
       <Rows

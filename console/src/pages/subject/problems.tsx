@@ -64,6 +64,9 @@ function noAccessCause({
   if (access?.may_use.length || subjects.length > 1) return null
   if (orders.length + subjects.length === 0)
     return 'Events name this customer, but no workflow created an order from them.'
+  // A plan may give only credits.
+  const isRunning = ['active', 'trialing'].includes(subscriptions[0]?.state ?? '')
+  if (isRunning && credits.length > 0 && access?.grounds.length === 0) return null
   if (subscriptions[0])
     return `The subscription is ${wordsOf(subscriptions[0].state)} and currently grants no access.`
   const order = orders.find((each) => each.order_id === payments[0]?.order_id)

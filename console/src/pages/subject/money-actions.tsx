@@ -1,0 +1,164 @@
+/** Refunds a sale or cancels a subscription at the provider. */
+import { useEffect, useState, type ReactNode } from 'react'
+import { minorUnitDigits } from '../../../../src/core/money.ts'
+import type { Answer } from '../../api.ts'
+import { Acts } from '../../components/acts.tsx'
+import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
+import { Field } from '../../components/field.tsx'
+import { Day } from '../../components/moment.tsx'
+import { Money } from '../../components/money.tsx'
+import { ProblemBanner } from '../../components/problem.tsx'
+import { amountText } from '../../figures.ts'
+import { Problem } from '../../problem.ts'
+import { useAct } from '../../use-api.ts'
+import { visibleText } from '../../visible-text.ts'
+import type { Customer, Plan } from '../types.ts'
+
+type Outcome = Answer<'POST /orders/{order_id}/refund'>
+type Payment = Customer['payments'][number]
+
+/** Sends every attempt of one dialog with one key, so a lost response cannot repeat the action. */
+function useOnce(done: string): (send: (key: string) => Promise<Outcome>) => Promise<string> {
+  const [key, setKey] = useState(() => crypto.randomUUID())
+  return async (send) => {
+    const { status, detail } = await send(key)
+    if (status === 'done') return done
+    if (status === 'pending')
+      return 'Not finished yet. It is queued, and Messages shows its status.'
+    // A refusal is final for its key.
+    setKey(crypto.randomUUID())
+    throw new Problem(409, 'HKL_BILLING_REFUSED', `the provider refused it: ${detail}`)
+  }
+}
+
+/** The button of a payment. */
+export function RefundButton({
+  payment,
+  isPossible,
+}: {
+  payment: Payment
+  isPossible: boolean
+}): ReactNode {
+  const open = (close: () => void): ReactNode => <RefundDialog payment={payment} close={close} />
+  return <Acts of={[isPossible && { name: 'Refund', open }]} />
+}
+
+/** `4.5` as 450 minor units of USD. Null unless it is a number with at most the currency's decimals. */
+function minorUnitsOf(text: string, currency: string): number | null {
+  const digits = minorUnitDigits(currency)
+  const [, whole, fraction = ''] = /^(\d{1,12})(?:\.(\d+))?$/.exec(text) ?? []
+  if (whole === undefined || fraction.length > digits) return null
+  return Number(whole + fraction.padEnd(digits, '0'))
+}
+
+function RefundDialog({ payment, close }: { payment: Payment; close(): void }): ReactNode {
+  const { order_id: id, currency, product } = payment
+  const { mutateAsync: preview, data, error } = useAct('POST /orders/{order_id}/refund/preview')
+  const refund = useAct('POST /orders/{order_id}/refund')
+  const once = useOnce('The provider accepted the refund.')
+  const [typed, setTyped] = useState('')
+  useEffect(() => {
+    // A failure is shown through `error`.
+    preview({ params: { order_id: id } }).catch(() => {})
+  }, [preview, id])
+  const left = Number(data?.amount ?? 0)
+  const amount = typed.trim() === '' ? left : (minorUnitsOf(typed.trim(), currency) ?? 0)
+  const isValid = amount > 0 && amount <= left
+  const money = (units: number): ReactNode => <Money amount={String(units)} currency={currency} />
+  return (
+    <ConfirmDialog
+      title={`Refund ${visibleText(product ?? 'this payment')}`}
+      verb={isValid ? `Refund ${amountText(String(amount), currency)} ${currency}` : 'Refund'}
+      dangerous
+      ready={isValid}
+      close={close}
+      act={({ reason }) =>
+        once((key) =>
+          refund.mutateAsync({ params: { order_id: id }, body: { key, reason, amount } }),
+        )
+      }
+    >
+      <ProblemBanner problem={error} />
+      {data !== undefined && (
+        <>
+          <p>
+            Paid on <Day at={payment.paid_at} />. {money(left)} is left to refund.
+          </p>
+          <Field
+            label={`Amount in ${currency}`}
+            hint="All that is left"
+            value={typed}
+            set={setTyped}
+          />
+          <p aria-live="polite">
+            {isValid ? (
+              <>
+                The customer gets {money(amount)} back, which cannot be undone. Credits from this
+                sale are taken back in proportion, and access from it can end. A subscription
+                continues.
+              </>
+            ) : (
+              left > 0 && <>Enter an amount up to {money(left)}.</>
+            )}
+          </p>
+        </>
+      )}
+    </ConfirmDialog>
+  )
+}
+
+interface CancelProps {
+  readonly subject: string
+  readonly plan: Plan
+}
+
+/** The button of a plan. */
+export function CancelButton(props: CancelProps): ReactNode {
+  const open = (close: () => void): ReactNode => <CancelDialog {...props} close={close} />
+  return <Acts of={[{ name: 'Cancel subscription', open }]} />
+}
+
+function CancelDialog({ subject, plan, close }: CancelProps & { close(): void }): ReactNode {
+  const cancel = useAct('POST /subjects/{subject}/cancel')
+  const once = useOnce('The provider accepted the cancellation.')
+  const [when, setWhen] = useState<'period_end' | 'now'>('period_end')
+  const choice = (value: typeof when, text: ReactNode): ReactNode => (
+    <label className="choice">
+      <input type="radio" name="when" checked={when === value} onChange={() => setWhen(value)} />
+      <span>{text}</span>
+    </label>
+  )
+  return (
+    <ConfirmDialog
+      title={`Cancel ${visibleText(plan.items.map(({ product }) => product).join(' + '))} for ${visibleText(subject)}`}
+      verb={when === 'now' ? 'End it now' : 'Stop renewing'}
+      dangerous
+      close={close}
+      act={({ reason }) =>
+        once((key) =>
+          cancel.mutateAsync({
+            params: { subject },
+            body: { key, reason, when, subscription: plan.order_id },
+          }),
+        )
+      }
+    >
+      <div className="when">
+        {choice(
+          'period_end',
+          <>
+            At the end of the period
+            {plan.period_end !== null && (
+              <>
+                , on <Day at={plan.period_end} />
+              </>
+            )}
+            . It does not renew.
+          </>,
+        )}
+        {choice('now', 'Now. The subscription ends at once and cannot be resumed.')}
+      </div>
+      <p>Nothing is refunded.</p>
+    </ConfirmDialog>
+  )
+}

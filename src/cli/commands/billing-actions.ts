@@ -1,0 +1,134 @@
+/** `hookledger billing refund|cancel`. Both only preview unless `--apply` is given. */
+import type { CommandDef } from 'citty'
+import type { Action } from '../../app/billing/action-operations.ts'
+import { refundableOf } from '../../app/billing/refunds.ts'
+import { billingOf } from '../../app/billing/sellers.ts'
+import { chooseOrder } from '../../app/billing/subscription-commands.ts'
+import { formatMoney, money } from '../../core/money.ts'
+import { readPlans } from '../../operator/customers/account.ts'
+import { outcomeOf, requireAllowed } from '../../operator/customers/money-actions.ts'
+import { command, usageError, type CommandWorld } from '../command.ts'
+import type { ExitCode } from '../exit-codes.ts'
+import type { Output } from '../format/output.ts'
+import { moment } from '../format/table.ts'
+import { withDatabase, type Parts } from '../project.ts'
+import { actorOf } from './replay.ts'
+
+const actionArgs = {
+  apply: { type: 'boolean', description: 'Send it to the provider (default: preview only)' },
+  key: {
+    type: 'string',
+    description: 'Do nothing more if this key is repeated (required with --apply)',
+  },
+  reason: { type: 'string', description: 'Reason for the audit log (required with --apply)' },
+  actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+} as const
+
+/** The command `billing refund`. */
+export const refundCommand: CommandDef = command(
+  { name: 'refund', description: 'Refund a sale, if billing.operatorActions allows it' },
+  {
+    order: { type: 'positional', description: "The sale's order id", required: true },
+    amount: {
+      type: 'string',
+      description: 'Refund this many minor units, such as cents (default: all that is left)',
+      valueHint: 'N',
+    },
+    ...actionArgs,
+  },
+  (input) => {
+    const { order, amount: typed } = input.args
+    if (typed !== undefined && !/^[1-9]\d{0,14}$/.test(typed))
+      throw usageError('--amount must be a positive whole number of minor units: 500 for 5.00 USD')
+    const amount = typed === undefined ? undefined : Number(typed)
+    return run(input, 'refund', {
+      apply: (parts, by) => requireAllowed(parts, 'refund')({ order, amount, ...by }),
+      async preview(parts) {
+        const { amount: left, currency } = await refundableOf(parts, order)
+        const shown = (units: number): string => formatMoney(money(units, currency))
+        if (left < (amount ?? 1)) throw usageError(`only ${shown(left)} is left to refund`)
+        const text = `Would refund ${shown(amount ?? left)} of the ${shown(left)} that is left of ${order}. A subscription continues.`
+        return { order_id: order, amount: amount ?? left, refundable: left, currency, text }
+      },
+    })
+  },
+)
+
+/** The command `billing cancel`. */
+export const cancelCommand: CommandDef = command(
+  { name: 'cancel', description: 'Cancel a subscription, if billing.operatorActions allows it' },
+  {
+    subject: { type: 'positional', description: 'The subject, such as user:42', required: true },
+    subscription: {
+      type: 'string',
+      description: 'Cancel this subscription (default: the only one that is running)',
+      valueHint: 'ID',
+    },
+    now: { type: 'boolean', description: "End it at once (default: at the period's end)" },
+    ...actionArgs,
+  },
+  (input) => {
+    const { subject, subscription, now } = input.args
+    const when = now === true ? 'now' : 'period_end'
+    return run(input, 'cancel', {
+      apply: (parts, by) => requireAllowed(parts, 'cancel')({ subject, subscription, when, ...by }),
+      async preview(parts) {
+        const order = await chooseOrder(parts, { subject, subscription }, undefined)
+        const plans = await readPlans(parts.database(), billingOf(parts.config).catalogue, subject)
+        const plan = plans.find((each) => each.order_id === order)
+        const end = plan?.period_end ? ` (${moment(plan.period_end)})` : ''
+        const products = plan?.items.map(({ product }) => product).join(' + ')
+        const text = `Would cancel ${order} (${products}, ${plan?.state}) ${now === true ? 'now' : `at the period's end${end}`}. Nothing is refunded.`
+        return { ...plan, when, text }
+      },
+    })
+  },
+)
+
+interface Invocation {
+  readonly args: Partial<Record<'config' | 'key' | 'reason' | 'actor', string | undefined>> & {
+    readonly apply?: boolean | undefined
+  }
+  readonly out: Output
+  readonly world: CommandWorld
+}
+
+interface Steps {
+  preview(parts: Parts): Promise<{ readonly text: string }>
+  apply(parts: Parts, by: Record<'key' | 'reason' | 'actor', string>): Promise<Action>
+}
+
+const exitCodes = { done: 0, refused: 1, pending: 3 } as const
+
+function run(
+  { args, out, world }: Invocation,
+  name: 'refund' | 'cancel',
+  steps: Steps,
+): Promise<ExitCode> {
+  const { key = '', reason = '', actor = actorOf(world) } = args
+  if (args.apply === true && (key.trim() === '' || reason.trim() === ''))
+    throw usageError('--apply needs --key, which makes it safe to repeat, and --reason')
+  return withDatabase(world, args.config, async (_, { parts }) => {
+    try {
+      requireAllowed(parts, name)
+      if (args.apply !== true) {
+        out.result(
+          { applied: false, ...(await steps.preview(parts)) },
+          (safe) => `${safe.text}\nThis was a preview. Add --apply, --key and --reason to do it.`,
+        )
+        return 0
+      }
+      const outcome = outcomeOf(await steps.apply(parts, { key, reason, actor }))
+      out.result({ applied: true, ...outcome }, (safe) => {
+        const operation = `operation ${safe.operation_id}`
+        if (outcome.status === 'done') return `The provider accepted it (${operation}).`
+        return outcome.status === 'refused'
+          ? `The provider refused it: ${safe.detail} (${operation}).`
+          : `Not finished: ${operation} is queued. Repeat this command with the same key to see its status.`
+      })
+      return exitCodes[outcome.status]
+    } finally {
+      await parts.close()
+    }
+  })
+}

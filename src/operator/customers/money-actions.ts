@@ -1,0 +1,106 @@
+/** Refunds and cancellations by an operator, for the console, the API and the CLI. */
+import { z } from 'zod'
+import type { Action } from '../../app/billing/action-operations.ts'
+import { createActions, type Actions } from '../../app/billing/actions.ts'
+import { refundableOf } from '../../app/billing/refunds.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { HookledgerParts } from '../../parts.ts'
+import { digits, text, type View } from '../shared/columns.ts'
+import { by, idText, reasonText } from '../shared/inputs.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
+
+export const operatorAction = z.enum(['cancel', 'refund'])
+type OperatorAction = z.output<typeof operatorAction>
+
+/** `dev` allows both, unless it was given live keys. */
+export function allowedActions({ config, isDev }: HookledgerParts): readonly OperatorAction[] {
+  if (config.billing === null) return []
+  return isDev && config.environment === 'test'
+    ? operatorAction.options
+    : config.billing.catalogue.operatorActions
+}
+
+/** @throws HookledgerError HKL_API_FORBIDDEN unless the configuration allows the action */
+export function requireAllowed<Name extends OperatorAction>(
+  parts: HookledgerParts,
+  name: Name,
+): Actions[Name] {
+  if (allowedActions(parts).includes(name)) return createActions(parts)[name]
+  throw new HookledgerError(
+    'HKL_API_FORBIDDEN',
+    `operators may not ${name}: add '${name}' to billing.operatorActions, or use the provider's dashboard`,
+  )
+}
+
+const outcomeView = z.strictObject({
+  operation_id: text,
+  /** `pending` is recorded and will be retried. Repeat the request with its key to get the present status. */
+  status: z.enum(['done', 'pending', 'refused']),
+  /** Why it was refused. */
+  detail: text.nullable(),
+})
+export type ActionOutcome = View<typeof outcomeView>
+
+/** Neither action charges the customer, so neither can need a payment. */
+export function outcomeOf(action: Action): ActionOutcome {
+  return {
+    operation_id: action.operation,
+    status: action.status === 'needs_payment' ? 'pending' : action.status,
+    detail: action.status === 'refused' ? (action.detail ?? action.code) : null,
+  }
+}
+
+const orderParams = z.strictObject({ order_id: idText })
+const keyed = z.strictObject({ key: idText, reason: reasonText })
+
+export const moneyActionRoutes: readonly ApiRoute[] = [
+  defineRoute({
+    method: 'POST',
+    path: '/orders/{order_id}/refund/preview',
+    permission: 'operate',
+    summary: 'Get what is left to refund of a sale, without calling the provider.',
+    shape: {
+      params: orderParams,
+      answer: z.strictObject({ amount: digits, currency: text }),
+    },
+    async handle({ parts }, { params }) {
+      requireAllowed(parts, 'refund')
+      const { amount, currency } = await refundableOf(parts, params.order_id)
+      return { amount: String(amount), currency }
+    },
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/orders/{order_id}/refund',
+    permission: 'operate',
+    summary: 'Refund a sale, once per key. `amount` is in minor units (default: all that is left).',
+    shape: {
+      params: orderParams,
+      body: keyed.extend({ amount: z.number().int().min(1).optional() }),
+      answer: outcomeView,
+    },
+    async handle(context, { params, body }) {
+      const refund = requireAllowed(context.parts, 'refund')
+      return outcomeOf(await refund({ order: params.order_id, ...body, ...by(context, body) }))
+    },
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/subjects/{subject}/cancel',
+    permission: 'operate',
+    summary: "Cancel a subject's subscription, once per key. It refunds nothing.",
+    shape: {
+      params: z.strictObject({ subject: idText }),
+      body: keyed.extend({
+        /** Its id or order id. Default: the only one that is running. */
+        subscription: idText.optional(),
+        when: z.enum(['period_end', 'now']).default('period_end'),
+      }),
+      answer: outcomeView,
+    },
+    async handle(context, { params, body }) {
+      const cancel = requireAllowed(context.parts, 'cancel')
+      return outcomeOf(await cancel({ ...params, ...body, ...by(context, body) }))
+    },
+  }),
+]
