@@ -18,6 +18,8 @@ export interface Settled {
   readonly outcome: Outcome
   /** What wakes it, where it is deferred. */
   readonly waits: readonly SourceName[]
+  /** It is deferred for a name that is already bound, so the same commit wakes it. */
+  readonly isOutdated?: boolean
   /** A handler to run with this decision. */
   readonly companion?: Companion
   /** It is dead, and a redelivery would fail in the same way. */

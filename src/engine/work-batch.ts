@@ -6,10 +6,11 @@
 import { reach } from '../core/failpoints.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Tracing } from '../core/tracing.ts'
+import { wakeParts } from '../inbox/wake-parts.ts'
 import { operationParts } from '../outbox/operations-part.ts'
 import type { Destinations } from '../outbox/outbox-port.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
-import type { WritePart } from '../postgres/write-parts.ts'
+import { runParts, type WritePart } from '../postgres/write-parts.ts'
 import type { InboxEvent } from '../workflow/event.ts'
 import { linkedOutcome } from '../workflow/caused-by.ts'
 import { nameKey, type Name, type SourceName } from '../workflow/order.ts'
@@ -264,7 +265,11 @@ class Batch {
       )
         continue
       const waits = waitedNames(outcome, isBound)
-      const decided = { row: found.row, outcome: linkedOutcome(outcome), waits }
+      // Billing waits for a subscription's subject only while that name is free. If the name is bound
+      // now, the decision read its context too early, and no later write would wake the event.
+      const isBilling = this.#ctx.registry.workflows.get(outcome.workflow ?? '')?.generated
+      const isOutdated = isBilling !== undefined && waitsFor(outcome, isBound)
+      const decided = { row: found.row, outcome: linkedOutcome(outcome), waits, isOutdated }
       settled.push(withCompanion(decided, companions.get(outcome.event)))
     }
     const { asking } = parted
@@ -360,6 +365,8 @@ class Batch {
         wakes,
       }),
     ])
+    const outdated = settled.flatMap(({ isOutdated, waits }) => (isOutdated === true ? waits : []))
+    if (outdated.length > 0) await runParts(tx, wakeParts(db.schema, outdated))
     await runProjections(tx, settled, this.#ctx.registry, decided.after)
     if (decided.asking.length > 0) await reach('G7')
   }
