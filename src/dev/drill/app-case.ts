@@ -73,7 +73,8 @@ export async function runAppCase(
     await deliver()
     await eventually(() => ask((db) => isQuiet(db, schema)))
     await processes.stop()
-    const seen = { deliveries: sender.log, calls: destination.calls, made: [], complete: false }
+    const made = sender.log.map(({ eventId }) => ({ eventId, created: null }))
+    const seen = { deliveries: sender.log, calls: destination.calls, made, complete: false }
     violations.push(...(await ask((db) => judge(db, schema, seen, true))))
   } catch (error) {
     if (!(error instanceof ChildFailure || error instanceof ChildGone)) throw error
