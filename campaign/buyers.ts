@@ -7,17 +7,20 @@ import { lifeOf, nextBuyers } from '../src/dev/demo/simulation/buyer-lives.ts'
 import { createHookledger, partsOf } from '../src/hookledger.ts'
 import { stockCatalogue } from '../src/dev/testing/stripe/catalogue-prices.ts'
 import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
+import { campaignBilling } from './catalogue.ts'
+import { createMembers, type Member } from './members.ts'
 
 /** The buyers, and the keys of the jobs that the app has confirmed to them. */
 export interface Buyers {
   readonly subjects: readonly string[]
   readonly confirmed: string[]
+  readonly members: readonly Member[]
 }
 
 /** Creates the demo's prices and names the buyers. */
 export function prepareBuyers(double: StripeDouble, count: number): Buyers {
-  stockCatalogue(double, partsOf(demo).options.billing!.products, 'stripe')
-  return { subjects: nextBuyers(double, count), confirmed: [] }
+  stockCatalogue(double, campaignBilling(partsOf(demo).options.billing!, true).products, 'stripe')
+  return { subjects: nextBuyers(double, count), confirmed: [], members: createMembers() }
 }
 
 /** Grants an opening balance, so that spends succeed during the faults even if those delay every sale. */

@@ -9,12 +9,14 @@ import type { SimulationResult } from '../src/dev/demo/simulation/simulation-rep
 import type { Violation } from '../test/support/oracle.ts'
 import { Coverage } from './coverage.ts'
 import { notDoneSince, type Healed } from './after-healing.ts'
+import { deploy } from './deploy.ts'
 import { judge } from './judge.ts'
 import { keepSessions, keepTables } from './keep-tables.ts'
+import { runMembers } from './members.ts'
 import type { Mutant } from './mutants.ts'
 import { startCampaignPostgres, type Template } from './postgres.ts'
 import { emptyRecord, notRun, vacuous, type CampaignRecord } from './record.ts'
-import { scheduleOf, type Fault } from './schedule.ts'
+import { deployAtMs, scheduleOf, type Fault } from './schedule.ts'
 import { openShop, type Shop } from './shop.ts'
 import { strike, type Struck } from './strikes.ts'
 
@@ -104,6 +106,7 @@ async function openStage({ seed, directory, template, mutant }: CampaignOptions)
 class Campaign {
   readonly #options: CampaignOptions
   readonly #stage: Stage
+  readonly #undeployed: Violation[] = []
 
   constructor(options: CampaignOptions, stage: Stage) {
     this.#options = options
@@ -111,16 +114,39 @@ class Campaign {
   }
 
   async run(): Promise<CampaignRecord> {
-    const { seed, faultsMs, restMs, only, orders } = this.#options
-    const { shop } = this.#stage
+    const { seed, faultsMs, restMs, only } = this.#options
     const schedule = scheduleOf(seed, faultsMs).filter((fault) => only?.has(fault.id) ?? true)
-    const living = shop.live(orders, faultsMs)
+    const living = this.#live()
     try {
       return await this.#judged(schedule, living)
     } finally {
       // whoever is still lived through writes to logs that are closed after this
       await Promise.race([living.catch(() => {}), sleep(restMs, undefined, { ref: false })])
     }
+  }
+
+  /** The traffic and the deploy, which both go on while faults strike. */
+  async #live(): Promise<SimulationResult> {
+    const { seed, faultsMs, restMs, orders } = this.#options
+    const { shop } = this.#stage
+    const until = performance.now() + faultsMs + restMs
+    const [result] = await Promise.all([
+      shop.live(orders, faultsMs),
+      runMembers(shop.judged.buyers?.members ?? [], {
+        double: shop.world.double,
+        sender: shop.sender,
+        port: shop.frontPort,
+        seed,
+        spreadMs: faultsMs,
+        until,
+      }),
+      sleep(deployAtMs(seed, faultsMs))
+        .then(() => deploy(shop, until))
+        .catch((error: unknown) =>
+          this.#undeployed.push({ invariant: 'L1_not_deployed', key: String(error) }),
+        ),
+    ])
+    return result
   }
 
   async #judged(
@@ -171,6 +197,7 @@ class Campaign {
         ...during,
         ...after,
         ...undone,
+        ...this.#undeployed,
         ...this.#unplanned(),
         ...late.map((key) => ({ invariant: 'L1_no_rest', key })),
         ...tooLittle.map((key) => ({ invariant: vacuous, key })),

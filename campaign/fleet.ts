@@ -57,6 +57,7 @@ const longestRestartMs = 1000
 export class Fleet {
   readonly #options: FleetOptions
   readonly #members = new Map<ProcessName, Kept>()
+  readonly #upgraded = new Set<ProcessName>()
   readonly deaths: Death[] = []
   #isClosing = false
 
@@ -130,6 +131,18 @@ export class Fleet {
     member.child?.kill('SIGKILL')
   }
 
+  /** Kills it. From now on it starts with the new catalogue. */
+  upgrade(name: ProcessName): void {
+    this.#upgraded.add(name)
+    this.kill(name)
+    this.#of(name).isReady = false
+  }
+
+  /** The port of a receiver; 0 for another role. */
+  portOf(name: ProcessName): number {
+    return this.#options.ports.get(name) ?? 0
+  }
+
   /** SIGSTOP, and SIGCONT after so many milliseconds. */
   stop(name: ProcessName, forMs: number): void {
     const member = this.#of(name)
@@ -200,10 +213,11 @@ export class Fleet {
 
   #spawn(name: ProcessName, plan: string): void {
     const member = this.#of(name)
-    const { databaseUrl, env, ports, logDir, mutant, onFault } = this.#options
+    const { databaseUrl, env, logDir, mutant, onFault } = this.#options
     const settings: RoleSettings = {
       role: roleOf(name),
-      port: ports.get(name) ?? 0,
+      port: this.portOf(name),
+      isUpgraded: this.#upgraded.has(name),
       databaseUrl,
       plan,
       mutant,
@@ -230,6 +244,8 @@ export class Fleet {
     member.starts++
     child.on('message', (report: RoleReport) => {
       if (report.kind === 'ready') {
+        // The report of a process that was killed meanwhile must not pass for its successor's.
+        if (member.isCondemned) return
         member.isReady = true
         member.restarts = 0
         const planned = this.#next.get(name)

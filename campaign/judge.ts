@@ -18,6 +18,7 @@ import { askedEffects, askedEntitlements, effectText, type EffectKey } from './a
 import type { Buyers } from './buyers.ts'
 import { eventBytes } from './event-bytes.ts'
 import { genuine } from './made-events.ts'
+import { memberDifferences } from './members.ts'
 import type { World } from './world.ts'
 
 /** What is judged. */
@@ -52,6 +53,7 @@ export async function judge(judged: Judged, isQuiet: boolean): Promise<readonly 
     ...named('L3_ledger_differs', await ledger(judged)),
     ...named('L3_credits_differ', await credits(judged)),
     ...named('L3_catalogue_differs', await catalogue(judged)),
+    ...named('L3_members_differ', await members(judged)),
     ...named('I3_effect_unasked', await unasked(judged)),
     ...named('I3_entitled_unasked', await unpaid(judged)),
     ...named('L1_dead', await dead(judged)),
@@ -84,7 +86,7 @@ async function deliveriesOf({ pool, world: { double } }: Outcome): Promise<SentD
   const sent = (eventId: string, sha256: string, outcome: SentDelivery['outcome']) =>
     ({ account, environment: 'test', eventId, sha256, outcome }) as const
   const { rows } = await pool.query<{ event_id: string; sha256: string }>(
-    `select event_id, encode(body_sha256, 'hex') as sha256 from hookledger.inbox_events where via = 'reconciliation'`,
+    `select event_id, encode(body_sha256, 'hex') as sha256 from hookledger.inbox_events where via in ('reconciliation', 'confirm')`,
   )
   const made = await genuine(
     pool,
@@ -188,7 +190,16 @@ export async function catalogue({ db, buyers }: Outcome): Promise<readonly strin
   return buyers ? (await reportBuyers(db, buyers.subjects, buyers.confirmed)).differences : []
 }
 
-/** Leaves out the buyers' orders, which `catalogue` checks. */
+/** Every member has the expected access and minutes, and was charged and refunded exactly as confirmed. */
+export function members({ pool, world, buyers }: Outcome): Promise<readonly string[]> {
+  return memberDifferences(buyers?.members ?? [], pool, world.double)
+}
+
+function subjectsOf(buyers: Buyers | undefined): string[] {
+  return buyers ? [...buyers.subjects, ...buyers.members.map(({ subject }) => subject)] : []
+}
+
+/** Leaves out the orders that `catalogue` and `members` check. */
 const notOfBuyers = `order_id not in (select order_id from hookledger.orders where subject = any ($1::text[]))`
 
 /** Every effect is one that the provider's objects ask for, and no order has another. */
@@ -196,7 +207,7 @@ async function unasked({ pool, buyers, world: { double } }: Judged): Promise<str
   const asked = askedEffects(double)
   const { rows } = await pool.query<EffectKey>(
     `select order_id as "order", effect_type as type, effect_reference as reference from hookledger.fulfillment_effects where ${notOfBuyers}`,
-    [buyers?.subjects ?? []],
+    [subjectsOf(buyers)],
   )
   return rows.map(effectText).filter((effect) => !asked.has(effect))
 }
@@ -206,7 +217,7 @@ async function unpaid({ pool, buyers, world: { double } }: Judged): Promise<stri
   const asked = askedEntitlements(double)
   const { rows } = await pool.query<{ key: string }>(
     `select order_id || '/' || subject || '/' || entitlement as key from hookledger.entitlements where active and ${notOfBuyers}`,
-    [buyers?.subjects ?? []],
+    [subjectsOf(buyers)],
   )
   return rows.map((row) => row.key).filter((key) => !asked.has(key))
 }

@@ -22,6 +22,8 @@ export interface RoleSettings {
   /** Of a receiver. */
   readonly port: number
   readonly databaseUrl: string
+  /** Whether it has the catalogue from after the deploy. */
+  readonly isUpgraded: boolean
   /** Faults from the first step on; '' for none. */
   readonly plan: string
   /** What is wrong with this product, for the test of the campaign itself; null: nothing. */

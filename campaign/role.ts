@@ -2,6 +2,7 @@
 import { partsOf, type Hookledger } from '../src/hookledger.ts'
 import { createHookledgerServer } from '../src/server/server.ts'
 import { routes } from '../examples/demo/hookledger.config.ts'
+import { billingRoutes } from './billing-calls.ts'
 import { ingestOf, type Mutant } from './mutants.ts'
 import type { Role } from './schedule.ts'
 
@@ -19,19 +20,21 @@ export async function startRole(
     case 'receive': {
       await parts.registration.check()
       const db = parts.database()
+      const app = routes({
+        hookledger: product,
+        transaction: (work) =>
+          db.transaction((tx) =>
+            work({
+              query: (text, values) => tx.execute({ text, values: (values ?? []) as never }),
+            }),
+          ),
+      })
+      const billing = parts.options.billing && billingRoutes(product)
       const server = createHookledgerServer({
         ingest: ingestOf(product, settings.mutant),
         limits: product.limits,
         ready: () => Promise.resolve(true),
-        routes: routes({
-          hookledger: product,
-          transaction: (work) =>
-            db.transaction((tx) =>
-              work({
-                query: (text, values) => tx.execute({ text, values: (values ?? []) as never }),
-              }),
-            ),
-        }),
+        routes: (...request) => billing?.(...request) || app(...request),
       })
       await server.listen(settings.port, '127.0.0.1')
       return () => server.stop(stopMs)

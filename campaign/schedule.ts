@@ -129,6 +129,11 @@ export function scheduleOf(seed: string, faultsMs: number): readonly Fault[] {
     .map((fault, at) => ({ id: at + 1, ...fault }))
 }
 
+/** When the catalogue's deploy begins: early enough for faults to strike it. */
+export function deployAtMs(seed: string, faultsMs: number): number {
+  return (faultsMs * createRandom(`deploy ${seed}`).integer(15, 40)) / 100
+}
+
 /** PostgreSQL and all its processes, killed after 5 to 40 s again and again, once at least, and gone for up to 2 s. */
 function postgresKills(random: Random, faultsMs: number): Omit<Fault, 'id'>[] {
   const kills: Omit<Fault, 'id'>[] = []

@@ -1,6 +1,7 @@
 /** The demo shop as a campaign runs it: everything that waits, waits briefly, so that half a minute holds many lives. */
 import type { HookledgerOptions } from '../src/config/options.ts'
 import type { Destination } from '../src/outbox/destination.ts'
+import { campaignBilling } from './catalogue.ts'
 import { sendsAnew, type Mutant } from './mutants.ts'
 
 /** How late the simulated provider's lists may be. */
@@ -15,12 +16,21 @@ const reconcile = { everyMs: 2000, lagMs: passLagMs, overlapMs: 300_000, callsPe
 /** The options of one process; sources and destinations are those of the shop's own configuration. */
 export function campaignOptions(
   options: HookledgerOptions,
-  { databaseUrl, mutant }: { readonly databaseUrl: string; readonly mutant: Mutant | null },
+  {
+    databaseUrl,
+    mutant,
+    isUpgraded = false,
+  }: {
+    readonly databaseUrl: string
+    readonly mutant: Mutant | null
+    readonly isUpgraded?: boolean
+  },
 ): HookledgerOptions {
   const email = options.destinations?.['email'] as Destination
   return {
     ...options,
     database: databaseUrl,
+    ...(options.billing && { billing: campaignBilling(options.billing, isUpgraded) }),
     // played in memory elsewhere: a process that starts need not do it again
     workflows: options.workflows?.map((each) => Object.freeze({ ...each, histories: undefined })),
     limits: {

@@ -135,6 +135,15 @@ export function documentRows(
       'outcomes',
       `${of('effects')} effects, ${of('emails')} emails; ${of('emails_asked_again')} calls with a repeated key; ${of('by_reconciliation')} events recovered by reconciliation; ${of('dead')} dead`,
     ],
+    // Results from before campaigns had members lack these counts.
+    ...('synced' in counts
+      ? ([
+          [
+            'billing',
+            `${of('synced')} purchases synced beside an old worker, ${of('holds_settled')} holds settled, ${of('allowances')} free allowances, ${of('refund_actions')} refund actions`,
+          ],
+        ] as const)
+      : []),
     [
       'processes',
       `${of('restarts')} restarts; ${number(atSteps)} faults at ${reached.length} of ${allSteps.length} failpoints; ${number(struck['kill'] ?? 0)} killed and ${number(struck['stop'] ?? 0)} paused at random points`,

@@ -81,8 +81,18 @@ describe('the judge of the campaigns', () => {
     ],
     [
       'a job that cost no tokens',
-      `insert into studio.jobs select subject, 'free', 300 from studio.receipts limit 1`,
+      `insert into studio.jobs select subject, 'free', 300 from studio.receipts where subject like 'buyer:%' limit 1`,
       'L3_catalogue_differs',
+    ],
+    [
+      'a buyer of an added price without access',
+      `delete from entitlements where subject = 'member:0'`,
+      'L3_members_differ',
+    ],
+    [
+      'a hold that was charged twice',
+      `update credit_entries set amount = 2 * amount where key = 'member:5/job/0'`,
+      'L3_members_differ',
     ],
     [
       'a lost update of the shared row',

@@ -32,6 +32,7 @@ export async function liveToRest(): Promise<ShopAtRest> {
   process.env['SHOP_EMAIL_URL'] = world.mailUrl
   const { hookledger: configured, setup } = await import('../../examples/demo/hookledger.config.ts')
   const { prepareBuyers, spendDuring } = await import('../../campaign/buyers.ts')
+  const { runMembers } = await import('../../campaign/members.ts')
   const { campaignOptions } = await import('../../campaign/shop-options.ts')
   const { startRole } = await import('../../campaign/role.ts')
   const { roleOf } = await import('../../campaign/schedule.ts')
@@ -46,6 +47,7 @@ export async function liveToRest(): Promise<ShopAtRest> {
   const options = campaignOptions(partsOf(configured).options, {
     databaseUrl: database.url,
     mutant: null,
+    isUpgraded: true,
   })
   const product = createHookledger(options)
   const port = await freePort()
@@ -53,16 +55,22 @@ export async function liveToRest(): Promise<ShopAtRest> {
   const ends: (() => Promise<unknown>)[] = []
   for (const { name } of members)
     ends.push(await startRole(product, { role: roleOf(name), port, mutant: null }))
-  const living = runSimulation({
+  const traffic = {
     double: world.double,
     sender: world.deliverTo(port),
+    seed: 'judge',
+    spreadMs: 3000,
+  }
+  const living = runSimulation({
+    ...traffic,
     orders: 30,
     organizations: 3,
     buyers: buyers.subjects,
-    seed: 'judge',
-    spreadMs: 3000,
   })
-  const result = await spendDuring(living, port, buyers)
+  const [result] = await Promise.all([
+    spendDuring(living, port, buyers),
+    runMembers(buyers.members, { ...traffic, port, until: performance.now() + 60_000 }),
+  ])
   const healed: Healed = { at: Date.now(), fleet: { members, absent: [] } }
   for (const heart of hearts) heart.start()
   const judged = { world, result, buyers, handled: handledTypes() }

@@ -1,0 +1,88 @@
+/** Billing calls that a receiver makes on request, so that the faults of that process interrupt them. */
+import { json } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { routes } from '../examples/shop/routes.ts'
+import { partsOf, type Hookledger } from '../src/hookledger.ts'
+import { syncBilling } from '../src/import/billing/sync.ts'
+
+const by = { reason: 'campaign', actor: 'campaign' }
+
+interface Request {
+  readonly subject: string
+  readonly key: string
+  readonly amount: number
+}
+
+/** Each call throws unless its result is final. */
+function callsOf(product: Hookledger) {
+  const { billing } = product
+  return {
+    reserve: (request: Request) => billing.reserve({ ...request, credit: 'minutes' }),
+    settle: (request: Request) => billing.settle({ ...request, credit: 'minutes' }),
+    async refund({ subject, key, amount }: Request) {
+      const [sale] = await partsOf(product)
+        .database()
+        .query<{ id: string }>({
+          text: `select order_id as id from hookledger.orders where subject = $1`,
+          values: [subject],
+        })
+      if (sale === undefined) throw new Error('the sale is not recorded')
+      const action = await billing.refund({ order: sale.id, key, amount, ...by })
+      if (action.status === 'pending') throw new Error('the refund is pending')
+      return action
+    },
+    /** What `hookledger billing sync --apply` runs. It throws where the command exits 3. */
+    async sync() {
+      const report = await syncBilling(partsOf(product), { apply: by })
+      const left = [...report.unfinished, ...report.missing_credits]
+      if (left.length > 0) throw new Error(JSON.stringify(left))
+      return report
+    },
+  }
+}
+
+type Calls = ReturnType<typeof callsOf>
+
+/** Serves `POST /billing/NAME`. */
+export function billingRoutes(product: Hookledger): ReturnType<typeof routes> {
+  const calls = callsOf(product)
+  return (request, response, path) => {
+    if (!path.startsWith('/billing/')) return false
+    json(request)
+      .then<object>((body) => calls[path.slice('/billing/'.length) as keyof Calls](body as Request))
+      .then(
+        (result) => response.end(JSON.stringify(result)),
+        (error: unknown) => response.writeHead(503).end(String(error)),
+      )
+    return true
+  }
+}
+
+/** Where calls go, and the time after which none is repeated, by `performance.now()`. */
+export interface Caller {
+  readonly port: number
+  readonly until: number
+}
+
+/** Repeats a call until its result is final. @throws Error with the last failure, when the time is up */
+export async function callBilling<Name extends keyof Calls>(
+  { port, until }: Caller,
+  name: Name,
+  request?: Request,
+): Promise<Awaited<ReturnType<Calls[Name]>>> {
+  for (;;) {
+    try {
+      const response = await fetch(`http://127.0.0.1:${port}/billing/${name}`, {
+        method: 'POST',
+        body: JSON.stringify(request ?? {}),
+        signal: AbortSignal.timeout(name === 'sync' ? 40_000 : 15_000),
+      })
+      if (!response.ok) throw new Error(await response.text())
+      return (await response.json()) as Awaited<ReturnType<Calls[Name]>>
+    } catch (cause) {
+      if (performance.now() > until)
+        throw new Error(`${name} did not finish: ${String(cause)}`, { cause })
+      await sleep(700)
+    }
+  }
+}
