@@ -1,15 +1,12 @@
-/** Deploys the catalogue that lists more prices: one process at a time, with `billing sync --apply` halfway. */
+/** Deploys the catalogue that lists more prices: one process of each role, then `billing sync --apply`, then the rest. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { callBilling } from './billing-calls.ts'
 import { processes, type ProcessName } from './schedule.ts'
 import type { Shop } from './shop.ts'
 
-/** The receiver runs the sync. The other worker keeps the old catalogue until the sync has succeeded. */
-const first: readonly ProcessName[] = ['work-1', 'receive-1']
-
 const unlistedSale = `select from hookledger.orders where subject in ('member:0', 'member:2', 'member:3')`
 const olderTransaction = `select from pg_stat_activity
-  where backend_type = 'client backend' and xact_start < to_timestamp($1::float8 / 1000)`
+  where backend_type = 'client backend' and application_name <> 'judge' and xact_start < to_timestamp($1::float8 / 1000)`
 
 /** @throws Error if it is not finished at `until`, by `performance.now()` */
 export async function deploy({ fleet, judged }: Shop, until: number): Promise<void> {
@@ -26,15 +23,14 @@ export async function deploy({ fleet, judged }: Shop, until: number): Promise<vo
       () => undefined,
     )
   const running = (name: ProcessName): Promise<void> => retry(name, () => fleet.isThere(name, 1000))
-  const replace = async (names: readonly ProcessName[]): Promise<void> => {
-    for (const name of names) {
-      fleet.upgrade(name)
-      await running(name)
-    }
+  const replace = async (suffix: string): Promise<void> => {
+    const names = processes.filter((name) => name.endsWith(suffix))
+    for (const name of names) fleet.upgrade(name)
+    await Promise.all(names.map(running))
   }
 
   await retry('a sale of an unlisted price', async () => (await exists(unlistedSale)) === true)
-  await replace(first)
+  await replace('-1')
   const registeredAt = Date.now()
   await retry('the transactions from before the deploy', async () => {
     await running('work-2')
@@ -44,5 +40,5 @@ export async function deploy({ fleet, judged }: Shop, until: number): Promise<vo
     if (!isLast) await sleep(2000)
     return isLast
   })
-  await replace(processes.filter((name) => !first.includes(name)))
+  await replace('-2')
 }

@@ -52,6 +52,7 @@ interface Kept {
 
 const firstRestartMs = 100
 const longestRestartMs = 1000
+const terminationMs = 3000
 
 /** The processes. */
 export class Fleet {
@@ -131,11 +132,15 @@ export class Fleet {
     member.child?.kill('SIGKILL')
   }
 
-  /** Kills it. From now on it starts with the new catalogue. */
+  /** Ends it as a platform does, with SIGTERM and later SIGKILL. From now on it starts with the new catalogue. */
   upgrade(name: ProcessName): void {
+    const member = this.#of(name)
+    const { child } = member
     this.#upgraded.add(name)
-    this.kill(name)
-    this.#of(name).isReady = false
+    member.isCondemned = true
+    member.isReady = false
+    child?.kill('SIGTERM')
+    setTimeout(() => child?.kill('SIGKILL'), terminationMs).unref()
   }
 
   /** The port of a receiver; 0 for another role. */
@@ -244,7 +249,7 @@ export class Fleet {
     member.starts++
     child.on('message', (report: RoleReport) => {
       if (report.kind === 'ready') {
-        // The report of a process that was killed meanwhile must not pass for its successor's.
+        // The report of a process that is being ended must not pass for its successor's.
         if (member.isCondemned) return
         member.isReady = true
         member.restarts = 0

@@ -92,7 +92,7 @@ export async function openShop(options: ShopOptions): Promise<Shop> {
     onFault: options.onFault ?? (() => {}),
   })
   const front = await openFront([...ports.values()])
-  const pool = new pg.Pool({ connectionString: judgeUrl, max: 3 })
+  const pool = new pg.Pool({ connectionString: judgeUrl, max: 3, application_name: 'judge' })
   pool.on('error', () => {})
   const close = async (): Promise<void> => {
     await world.close()
