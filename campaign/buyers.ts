@@ -37,11 +37,12 @@ export async function grantOpeningBalances(database: pg.Pool, { subjects }: Buye
     })
 }
 
-/** Spends for one buyer of tokens after another until `living` settles, and returns its result. */
+/** Spends for one buyer of tokens after another for `forMs`, and returns the result of `living`. */
 export async function spendDuring<T>(
   living: Promise<T>,
   port: number,
   buyers: Buyers | undefined,
+  forMs: number,
 ): Promise<T> {
   if (buyers === undefined) return living
   const spenders = buyers.subjects.filter((subject) => lifeOf(subject).price !== 'studio_lifetime')
@@ -50,7 +51,13 @@ export async function spendDuring<T>(
     () => true,
   )
   const requests: Promise<string[]>[] = []
-  for (let round = 0; !(await Promise.race([ended, sleep(400, false)])); round++)
+  // On a slow machine, spends that continue would fill the receivers' pools and keep the webhooks from finishing.
+  const until = performance.now() + forMs
+  for (
+    let round = 0;
+    performance.now() < until && !(await Promise.race([ended, sleep(400, false)]));
+    round++
+  )
     requests.push(
       spendConcurrently(`http://127.0.0.1:${port}`, spenders[round % spenders.length]!, round),
     )

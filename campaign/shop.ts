@@ -134,6 +134,7 @@ export async function openShop(options: ShopOptions): Promise<Shop> {
         }),
         front.port,
         buyers,
+        spreadMs,
       ),
     rest: (withinMs, healed) => restOf(judged, withinMs, healed),
     close,

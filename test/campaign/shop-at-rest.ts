@@ -68,7 +68,7 @@ export async function liveToRest(): Promise<ShopAtRest> {
     buyers: buyers.subjects,
   })
   const [result] = await Promise.all([
-    spendDuring(living, port, buyers),
+    spendDuring(living, port, buyers, traffic.spreadMs),
     runMembers(buyers.members, { ...traffic, port, until: performance.now() + 60_000 }),
   ])
   const healed: Healed = { at: Date.now(), fleet: { members, absent: [] } }
