@@ -159,6 +159,8 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
 const byTable: Readonly<Record<string, readonly string[]>> = {
   // product names and price ids
   credit_lots: ['aliases'],
+  // an order's id, which an erasure keeps
+  check_rotations: ['after_order'],
   // two hashes
   command_events: ['catalogue'],
   // one of the reasons for which requests are refused
