@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { version } from '../../src/config/version.ts'
 import { headings, page, pages, section, tableRows } from './pages.ts'
 
-const number = (text = '') => Number(text.replaceAll(',', ''))
+const number = (text = '') => Number.parseFloat(text.replaceAll(',', ''))
 
 /** The numbers in the row that starts with this label. */
 function row(path, heading, label) {
@@ -38,7 +38,7 @@ it('repeats the default fetch limit', () => {
 it('repeats the reconciliation interval, and adds the lag for a lost webhook', () => {
   const minutes = (option) => defaultOf('Reconciliation', option) / 60_000
   expect(stated(/runs every (\w+) minutes/g).map(number)).toEqual([minutes('everyMs')])
-  expect(stated(/recovered in about (\d+) minutes/g).map(number)).toEqual([
+  expect(stated(/recovered[^.]* in about (\d+) minutes/g).map(number)).toEqual([
     minutes('everyMs') + minutes('lagMs'),
   ])
 })
@@ -48,4 +48,13 @@ it("rounds the benchmark's rate of a handler in the README", () => {
   expect(stated(/processes about ([\d,]+) events a second/g).map(number)).toEqual([
     Math.round((baseline * handler) / 100) * 100,
   ])
+})
+
+it("rounds the benchmark's rate of renewals in the README", () => {
+  const [rate] = row('docs/benchmarks.md', 'Renewal day', 'Renewals credited a second')
+  expect(stated(/about ([\d,]+) Stripe renewals a second/g).map(number)).toEqual([
+    Math.round(rate / 10) * 10,
+  ])
+  const [size] = stated(/when ([\d,]+) fall due at once/g)
+  expect(page('docs/benchmarks.md').text).toContain(`${size} Stripe subscriptions renew at once`)
 })
