@@ -59,7 +59,7 @@ test('buys, renews, refunds and advances, then forwards webhooks to the app afte
   await click('Advance the clock')
   const today = await page.getByRole('heading', { name: 'Today is' }).innerText()
   expect(Date.parse(today.slice(-10))).toBeGreaterThan(Date.now() + 38 * 86_400_000)
-  expect(await storeText()).toMatch(/Access: pro\s+Credits: 2000 tokens/)
+  expect(await storeText()).toMatch(/Access: pro\s+Credits: 4000 tokens/)
 
   await stop()
   const forwarded: unknown[] = []
