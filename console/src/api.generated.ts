@@ -2773,6 +2773,7 @@ interface Responses {
         destination: string
         state: string
         created_at: string
+        refusal: string | null
       }[]
       events: {
         kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer'

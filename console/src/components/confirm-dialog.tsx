@@ -16,6 +16,8 @@ export interface ConfirmDialogProps {
   readonly children?: ReactNode
   /** On the button: a verb, `Retry now`. */
   readonly verb: string
+  /** On the button that closes it. Default: `Cancel`. */
+  readonly dismiss?: string
   /** Must be typed exactly. Left out: nothing has to be typed. */
   readonly typed?: string | undefined
   readonly dangerous?: boolean
@@ -98,7 +100,7 @@ export function ConfirmDialog(props: ConfirmDialogProps): ReactNode {
         <ProblemBanner problem={problem} />
         <div className="dialog-buttons">
           <button type="button" className="button" disabled={busy} onClick={close}>
-            Cancel
+            {props.dismiss ?? 'Cancel'}
           </button>
           <button
             type="submit"

@@ -47,6 +47,8 @@ const rows = {
     destination: text,
     state: text,
     created_at: time,
+    /** Why the provider refused a billing action. Its operation is `sent` all the same. */
+    refusal: text.nullable(),
   }),
 }
 
@@ -125,7 +127,8 @@ export async function customerActivity(
     ),
     list(
       rows.messages,
-      `select operation_id::text, name, destination, state, created_at
+      `select operation_id::text, name, destination, state, created_at,
+        case when destination like 'billing:%' and receipt ->> 'status' = 'refused' then coalesce(receipt ->> 'detail', receipt ->> 'code') end as refusal
       from ${mine(`${s}outbox_operations`)} order by sequence desc`,
     ),
   ])

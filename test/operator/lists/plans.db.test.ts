@@ -269,6 +269,8 @@ describe('what is not a list', () => {
     ['/overview/series', { window: '1h' }],
     ['/orders/order-77', {}],
     ['/orders/order-77/graph', {}],
+    ['/customers', {}],
+    ['/customers', { subject: 'user:77' }],
     ['/subjects/user:77', {}],
     ['/subjects/buyer77@example.com/summary', {}],
     ['/events/stripe%3Aacct_bench%3Atest/evt_77', {}],

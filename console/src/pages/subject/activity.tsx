@@ -67,7 +67,17 @@ const historyColumns: Column<Account['history'][number]>[] = [
 const messageColumns: Column<Customer['messages'][number]>[] = [
   { head: 'Message', wide: true, cell: (row) => visibleText(row.name) },
   { head: 'To', cell: (row) => visibleText(row.destination) },
-  state,
+  {
+    head: 'Status',
+    cell: (row) =>
+      row.refusal === null ? (
+        state.cell(row)
+      ) : (
+        <span className="wraps">
+          <StateBadge quiet state="refused" tone="bad" /> {visibleText(row.refusal)}
+        </span>
+      ),
+  },
   { head: 'Created', align: 'end', cell: (row) => <Moment at={row.created_at} /> },
 ]
 

@@ -132,6 +132,7 @@ function CancelDialog({ subject, plan, close }: CancelProps & { close(): void })
     <ConfirmDialog
       title={`Cancel ${visibleText(plan.items.map(({ product }) => product).join(' + '))} for ${visibleText(subject)}`}
       verb={when === 'now' ? 'End it now' : 'Stop renewing'}
+      dismiss="Go back"
       dangerous
       close={close}
       act={({ reason }) =>
