@@ -36,7 +36,7 @@ begin
   else
     keys := array(select d.event_key from decided d where d.final and (d.kind <> 'contradicted' or d.order_id is not null));
   end if;
-  if exists (select from /* schema */reserved_events(keys, current_setting('hookledger.catalogue', true))) then
+  if exists (select from /* schema */reserved_events(keys, current_setting('hookledger_worker.catalogue', true))) then
     raise exception 'a billing command reserved this event for its own catalogue' using errcode = '55P03';
   end if;
   return null;

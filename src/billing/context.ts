@@ -60,7 +60,7 @@ function cutoverSql(s: string, workflow: string): string {
 
 /** The setting tells the triggers of `command_events` whose transaction this is. */
 function contextSql(s: string): string {
-  return `select k.index, set_config('hookledger.catalogue', $4, true) as catalogue,
+  return `select k.index, set_config('hookledger_worker.catalogue', $4, true) as catalogue,
       k.key in (select ${s}reserved_events($5::bigint[], $4)) as "isReserved",
       (select subject from ${s}orders where order_id = k.parent) as subject,
       ${memoSql(s, 'k.parent')} as memo,
