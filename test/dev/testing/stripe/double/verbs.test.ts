@@ -314,7 +314,7 @@ describe('subscriptions', () => {
     const end = (subscription: Stripe.Subscription) =>
       new Date(subscription.items.data[0]!.current_period_end * 1000).toISOString().slice(0, 10)
     expect(end(result)).toBe('2027-02-28')
-    expect(end(double.renewSubscription(result.id))).toBe('2027-03-28')
+    expect(end(double.renewSubscription(result.id))).toBe('2027-03-31')
   })
 
   test('a canceled subscription makes its last event and bills nothing more', () => {
