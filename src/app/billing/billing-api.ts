@@ -24,7 +24,7 @@ import { requireKnown } from '../../config/config-problem.ts'
 import type { Confirmation } from '../confirm/confirm.ts'
 import type { Confirm } from '../confirm/create-confirm.ts'
 import { createActions, type Actions } from './actions.ts'
-import { checkout, confirmCheckout, portal, tagOf } from './checkout.ts'
+import { checkout, confirmCheckout, portal, refusePlaceholder, tagOf } from './checkout.ts'
 import type { CheckoutConfirmation, CheckoutRequest, PortalRequest } from './checkout.ts'
 import { cachedPrices, type ListedPrice } from './prices.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
@@ -114,6 +114,8 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     ) =>
     async (request: Request & CreditCall<string>): Promise<Result> => {
       const allowance = allowanceOf(request?.credit)
+      // Otherwise all signed-out visitors would share one free allowance.
+      if (allowance !== undefined) refusePlaceholder(checkedName(request.subject, 'subject'))
       const db = parts.database()
       writer ??= new CreditWriter(db, parts.config.limits.statementTimeoutMs)
       return write(

@@ -215,6 +215,13 @@ describe('holds', () => {
 describe('the free plan', () => {
   const team = [line('team', { quantity: 2 })]
 
+  it('gives no allowance to a subject that was built from a missing value', async () => {
+    const { billing } = (await scene({ free })).store
+    const request = { subject: 'user:undefined', credit: 'tokens', amount: 1, key: 'job' }
+    for (const call of [billing.spend, billing.reserve])
+      await expect(call(request)).rejects.toMatchObject({ code: 'HKL_SUBJECT_INVALID' })
+  })
+
   it('adds to add-ons, and is the least that a paid plan gives', async () => {
     const { store } = await scene({ free })
     const { billing } = store
