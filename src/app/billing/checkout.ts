@@ -144,7 +144,7 @@ export async function portal(
   }
   throw new HookledgerError(
     'HKL_BILLING_NO_CUSTOMER',
-    'no customer is linked with the subject: call linkCustomer, or run "hookledger billing import --link"',
+    'no customer is linked with the subject: offer the portal only after a purchase; for an earlier customer, call linkCustomer or run "hookledger billing import --link"',
   )
 }
 
