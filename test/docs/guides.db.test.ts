@@ -223,12 +223,16 @@ describe('docs/guides/saas.md', () => {
     const charged = []
     for (const job of ['a', 'b', 'c', 'c', 'd', 'e'])
       charged.push(await charge(tx, 'user:1', job, 12))
+    // Another user crosses the threshold with the same job id.
+    charged.push(await charge(tx, 'user:2', 'c', 36))
     await tx.query('commit')
-    expect(charged).toEqual([true, true, true, true, true, false])
+    expect(charged).toEqual([true, true, true, true, true, false, true])
 
     await simulated.pay((await subscribe('user:1', 'ada@example.com', true)).id)
     await hookledger.runOnce({ budgetMs: 60_000, checks: false })
-    expect(printed.mock.calls).toEqual([['user:1', 'low-balance', expect.any(String)]])
+    expect(printed.mock.calls.toSorted()).toEqual(
+      ['user:1', 'user:2'].map((subject) => [subject, 'low-balance', expect.any(String)]),
+    )
     expect(await hookledger.billing.limit('user:1', 'projects')).toBe(Infinity)
     expect(await hookledger.billing.overview('user:1')).toMatchObject({
       subscriptions: [{ state: 'trialing', price: 'pro_yearly' }],
