@@ -29,6 +29,7 @@ export async function reconcile(
   // 1. Schedule: record one run per source, and keep its heartbeat until the stages end.
   const reports = await withSourceRuns(setup, options, scheduled, async (runs) => {
     const sources = runs.map((run) => ({ run, recovery: startRecovery(setup, run) }))
+    // `guard` keeps a failure in its own source's report, so that the other sources finish.
     await Promise.all(
       sources.map(({ run, recovery }) => run.guard(() => reconcileSource(setup, run, recovery))),
     )
@@ -59,8 +60,8 @@ async function reconcileSource(
   if (!run.steps.isStopped) {
     // A comparison before the recovered events are decided would report lag as a contradiction.
     await recovery.settle()
-    // 4. Compare. A run that lists only events saves these requests, unless it found a lost
-    // webhook: the comparison also checks the endpoint.
+    // 4. Compare. A run that lists only events saves these requests, unless it opened a finding,
+    // such as for a lost webhook: the comparison also checks the endpoint.
     if (run.plan.isEventsOnly && run.counts.opened === 0) await run.plan.save()
     else await compareSource(setup, run)
     recovery.reportUndecided()
@@ -86,7 +87,8 @@ async function reconcileDatabase(
   recoveries: readonly Recovery[],
 ): Promise<void> {
   const { now: to, signal } = run
-  // 5. Check what the database alone shows. A new check goes into the list in checks/checks.ts.
+  // 5. Check the stored data. A subscription whose access looks wrong is fetched before it is reported.
+  // A new check goes into the list in checks/checks.ts.
   const verify = verifySuspects.bind(null, setup, recoveries)
   run.count(await runChecks(setup, { from, to, signal, verifySuspects: verify }))
   // 6. Act on the findings: apply the automatic repairs, and escalate what is overdue.

@@ -1,5 +1,5 @@
 /**
- * Stage 3: inserts what the inbox lacks, and waits until workers have decided it. Reconciliation never
+ * Stage 3: inserts what the inbox lacks, and waits until workers have decided it. This stage never
  * changes an order itself, so a recovered event has the same guarantees as a webhook.
  */
 import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
