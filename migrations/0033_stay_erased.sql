@@ -140,7 +140,8 @@ create trigger customer_index_erased after insert on /* schema */customer_index
 -- Removes the bodies of finished events that name an erased term, such as a recovered `customer.created`. An event
 -- from after the erasure keeps its body if a sale may still claim it, or if the term belongs to a customer again.
 create function /* schema */forget_matches() returns void
-language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set jit = off as $$
 declare
   hit record;
 begin
@@ -151,12 +152,13 @@ begin
     and exists (select from /* schema */ledger_decisions d join /* schema */erased_events g using (event_key)
       where d.order_id = w.name and d.kind = 'ignored' and g.erasure_id = m.erasure_id)
   having count(*) > 0;
+  -- Without `offset 0`, the planner may hash a whole table for an `exists` under `or`.
   for hit in
     delete from /* schema */erasure_matches m where m.ctid = any (array(
       select w.ctid from /* schema */erasure_matches w
-      where exists (select from /* schema */ledger_decisions d where d.event_key = w.event_key and d.final)
+      where exists (select from /* schema */ledger_decisions d where d.event_key = w.event_key and d.final offset 0)
         or exists (select from /* schema */inbox_ignored i where i.event_key = w.event_key for update skip locked)
-        or not exists (select from /* schema */inbox_events e where e.event_key = w.event_key)
+        or not exists (select from /* schema */inbox_events e where e.event_key = w.event_key offset 0)
       order by w.event_key limit 5000 for update skip locked))
     returning *
   loop
