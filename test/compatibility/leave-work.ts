@@ -40,5 +40,11 @@ await deliver(customerEvent('cus_ignored', 'customer.created'))
 for (const state of ['done', 'dead', 'delayed']) await deliver(customerEvent(`cus_${state}`))
 for (const state of ['done', 'dead', 'delayed', 'uncertain']) await send(`mail_${state}`)
 await hookledger.runOnce({ budgetMs: 20_000 })
+// A retry that starts just before the kill would take its row out of the state that it stands for.
+// Workers skip locked rows, and these locks end with the process.
+const holder = await pool.connect()
+await holder.query(`begin;
+  select from hookledger.outbox_operations where state in ('pending', 'uncertain') for no key update;
+  select from hookledger.inbox_delayed for update`)
 await send('mail_in_flight')
 await hookledger.start({ loops: 1 })
