@@ -3,7 +3,7 @@ import { useState, type ReactNode } from 'react'
 import type { Column } from '../../components/data-table.tsx'
 import { ExportLink } from '../../components/list-view.tsx'
 import { Day, Moment } from '../../components/moment.tsx'
-import { Money } from '../../components/money.tsx'
+import { Count, Money } from '../../components/money.tsx'
 import { ProviderLink } from '../../components/provider-link.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
@@ -29,6 +29,13 @@ const refundColumns: Column<Customer['refunds'][number]>[] = [
   },
   { head: 'Amount', align: 'end', cell: (row) => <Money {...row} /> },
   { head: 'Date', align: 'end', cell: (row) => <Day at={row.recorded_at} /> },
+]
+
+const creditColumns: Column<Customer['credits'][number]>[] = [
+  { head: 'Credit', wide: true, cell: (row) => visibleText(row.credit) },
+  { head: 'Balance', align: 'end', cell: (row) => <Count of={row.balance} /> },
+  { head: 'Frozen', align: 'end', cell: (row) => <Count of={row.frozen} /> },
+  { head: 'Upcoming', align: 'end', cell: (row) => <Count of={row.upcoming} /> },
 ]
 
 const changes: Readonly<Record<string, string>> = {
@@ -127,7 +134,7 @@ function PaymentStatus({ payment, customer }: { payment: Payment; customer: Cust
 
 /** The tables. */
 export function Activity({ customer }: { customer: Customer }): ReactNode {
-  const { payments, refunds, account, subjects } = customer
+  const { payments, refunds, credits, account, subjects } = customer
   const paymentColumns: Column<Payment>[] = [
     { head: 'Product', cell: ({ product }) => visibleText(product ?? '—') },
     { head: 'Status', cell: (row) => <PaymentStatus payment={row} customer={customer} /> },
@@ -161,6 +168,10 @@ export function Activity({ customer }: { customer: Customer }): ReactNode {
           keyOf={keyOf}
           linkOf={(row) => linkOf('order', row.order_id)}
         />
+      )}
+      {/* The account summary needs a catalogue and a single subject, but stored credits exist without them. */}
+      {account === null && credits.length > 0 && (
+        <Rows title="Credits" columns={creditColumns} rows={credits} keyOf={keyOf} />
       )}
       {account !== null && account.balances.length > 0 && (
         <CreditHistory subject={subjects[0] ?? ''} entries={account.history} />
