@@ -190,7 +190,7 @@ describe('one night', () => {
     await page.getByRole('button', { name: 'Check now' }).click()
     await page.getByText('all passed', { exact: true }).waitFor()
     await open('/')
-    await expect.poll(verdict).toContain('No paid customer is known to be waiting')
+    await expect.poll(verdict).toContain('Every paid customer is served.')
     expect((await runProcess(['audit', ...config], env)).code).toBe(0)
   })
 })
