@@ -26,6 +26,9 @@ export async function fillBilling(pool: pg.Pool, schema: string, orders: number)
           jsonb_build_array(jsonb_build_object('product', (array['pro', 'team'])[1 + n / 10 % 2], 'quantity', 1, 'price', 'pro')))),
         now() - interval '8 days'
       from generate_series(1, 6) month, ${every(10)} order by month, n`,
+    `insert into ${s}looked_at (order_id, source_id, kind, object_id, workflow, sent, answered, applied, applied_by, answered_at)
+      select order_id, (select min(source_id) from ${s}sources), 'subscription', split_part(order_id, ':', 3), workflow, 6, 6, 6, max(decision_id), now()
+      from ${s}ledger_decisions where workflow = 'billing-stripe-subscription' group by order_id, workflow`,
     `insert into ${s}credit_accounts (subject) select 'user:' || n from ${every(5)}`,
     `insert into ${s}credit_lots (account_id, credit, granted, spent)
       select account_id, 'tokens', 1000, spent from unnest(array[1000, 1000, 300]) spent, ${s}credit_accounts`,

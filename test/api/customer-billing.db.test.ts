@@ -74,6 +74,22 @@ it('sums the applied payments and the unreversed refunds of the exports', async 
   expect((await api.ask('GET', '/sales', { query: { from: to, to } })).status).toBe(400)
 })
 
+it('counts a subscriber once, under the plan that the last change chose', async () => {
+  const store = await open()
+  store.subscribe('solo')
+  const tag = (subject: string) => ({ metadata: { hookledger: `app:${subject}` } })
+  store.subscribe('team', tag('cy'))
+  const changed = [store.subscribe('team'), store.subscribe('team', tag('bob'))]
+  await store.deliver()
+  for (const { id } of changed) store.stripe.changeSubscription(id, { price: 'price_solo' })
+  await store.deliver()
+  const api = await startApi(store.hookledger)
+  expect((await api.get('/sales/standing')).plans).toEqual([
+    { plan: 'solo', subscribers: 2, trialing: 0, not_paying: 0 },
+    { plan: 'team', subscribers: 1, trialing: 0, not_paying: 0 },
+  ])
+})
+
 it('lists a merged customer once, and keeps addresses from viewers', async () => {
   const store = await open()
   for (const name of ['ada', 'old', 'zoe'])

@@ -13,6 +13,26 @@ export function planSql(s: string, orderId: string): string {
     from jsonb_array_elements(${memoSql(s, orderId)} -> 'items') item)`
 }
 
+/**
+ * A subscription's products as a JSON array, for totals over all subscriptions. Only a fetch changes the items, so the
+ * decision of the last applied fetch has them, and the subscription's other decisions need not be read and sorted.
+ */
+export function planProductsSql(s: string, orderId: string): string {
+  const fetched = `(select d.evidence -> 'memo' from ${s}looked_at l join ${s}ledger_decisions d on d.decision_id = l.applied_by
+    where l.order_id = ${orderId} and l.kind <> 'event' limit 1)`
+  return `coalesce(jsonb_path_query_array(coalesce(${fetched}, ${memoSql(s, orderId)}), '$.items[*].product'), '[]')`
+}
+
+/** A sale's products as an array. Totals group by it first, because joining the names of every row takes a sort each. */
+export function soldProductsSql(s: string, orderId: string): string {
+  return `array(select i.data ->> 'product' from ${s}fulfillment_effects i where i.order_id = ${orderId} and i.effect_type = 'item')`
+}
+
+/** The form of `soldSql` for the names that a set-returning function gives. */
+export function joinedSql(names: string): string {
+  return `(select string_agg(distinct name, ' + ' order by name) from ${names} name)`
+}
+
 /** The condition for subscriptions that have started and not ended. `o` is a row of `orders`. */
 export const isRunningSql = `o.workflow like 'billing-%-subscription' and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')`
 

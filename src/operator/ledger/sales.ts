@@ -8,7 +8,7 @@ import { count, digits, queryView, text, time, type View } from '../shared/colum
 import { period } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { refundsSql } from './export.ts'
-import { isRunningSql, paidAtSql, planSql, soldSql } from './products.ts'
+import { isRunningSql, joinedSql, paidAtSql, planProductsSql, soldProductsSql } from './products.ts'
 
 const salesDay = z.strictObject({
   /** In UTC. A payment counts on its payment date, and a refund on the day that it was recorded. */
@@ -39,16 +39,17 @@ const creditTotal = z.strictObject({
 function salesByDay(db: Database, from: string, to: string): Promise<View<typeof salesDay>[]> {
   const s = db.schema
   const inPeriod = 'p.recorded_at >= $1::timestamptz and p.recorded_at < $2::timestamptz'
+  const products = `${soldProductsSql(s, 'p.order_id')} as products`
   return report(db, salesDay, {
-    text: `select day::text, product, currency, count(*) filter (where is_sale) as payments,
-        coalesce(sum(amount) filter (where is_sale), 0)::text as sales,
-        coalesce(sum(amount) filter (where not is_sale), 0)::text as refunds
+    text: `select day::text, ${joinedSql('unnest(products)')} as product, currency, sum(payments)::bigint as payments,
+        sum(sales)::text as sales, sum(refunds)::text as refunds
       from (
-        select (${paidAtSql(s)} at time zone 'UTC')::date as day, ${soldSql(s, 'p.order_id')} as product, currency, amount, true as is_sale
-        from ${s}ledger_payments p where p.applied and ${inPeriod}
+        select (${paidAtSql(s)} at time zone 'UTC')::date as day, ${products}, currency,
+          count(*) as payments, sum(amount) as sales, 0 as refunds
+        from ${s}ledger_payments p where p.applied and ${inPeriod} group by 1, 2, 3
         union all
-        select (recorded_at at time zone 'UTC')::date, ${soldSql(s, 'p.order_id')}, currency, amount, false
-        from (${refundsSql(s)}) p where not p.reversed and ${inPeriod}) t
+        select (recorded_at at time zone 'UTC')::date, ${products}, currency, 0, 0, sum(amount)
+        from (${refundsSql(s)}) p where not p.reversed and ${inPeriod} group by 1, 2, 3) t
       group by t.day, product, currency order by t.day, product, currency`,
     values: [from, to],
   })
@@ -56,11 +57,15 @@ function salesByDay(db: Database, from: string, to: string): Promise<View<typeof
 
 const subscribersByPlan = cached(30_000, (db) =>
   report(db, planCount, {
-    text: `select plan, count(distinct subject) as subscribers,
-        count(distinct subject) filter (where state = 'trialing') as trialing,
-        count(distinct subject) filter (where state not in ('trialing', 'active')) as not_paying
-      from (select ${planSql(db.schema, 'o.order_id')} as plan, ${presentSubject(db.schema, 'o.subject')} collate "C" as subject, o.state
-        from ${db.schema}orders o where ${isRunningSql} and o.subject is not null offset 0) t
+    text: `with running as materialized (
+        select ${planProductsSql(db.schema, 'o.order_id')} as products, ${presentSubject(db.schema, 'o.subject')} collate "C" as subject, o.state
+        from ${db.schema}orders o where ${isRunningSql} and o.subject is not null),
+      plans as materialized (
+        select products, ${joinedSql('jsonb_array_elements_text(products)')} as plan from running group by products)
+      select plan, count(*) as subscribers, count(*) filter (where is_trialing) as trialing,
+        count(*) filter (where is_not_paying) as not_paying
+      from (select plan, bool_or(state = 'trialing') as is_trialing, bool_or(state not in ('trialing', 'active')) as is_not_paying
+        from running join plans using (products) group by plan, subject) t
       group by plan order by subscribers desc, plan`,
   }),
 )
