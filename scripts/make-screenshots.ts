@@ -122,6 +122,9 @@ async function take(
   )
   await page.goto(`${url}/console${filled}`)
   await page.waitForLoadState('networkidle')
+  // On a busy machine the network is also idle before the page has asked for its data.
+  await page.locator('main h1').waitFor()
+  await page.locator('.loading').first().waitFor({ state: 'detached' })
   await page.screenshot({ path: join(folder ?? '.', `${name}.png`) })
   await page.close()
   console.log(`${name}.png`)
