@@ -40,7 +40,7 @@ void (createHookledger({
   billing: { products: { a: { ids: {} } } },
 }) satisfies Hookledger)
 
-const { billing: freemium } = createHookledger({
+const { billing: _freemium } = createHookledger({
   sources: {},
   billing: {
     free: {
@@ -54,10 +54,10 @@ const { billing: freemium } = createHookledger({
     },
   },
 })
-type Access = Awaited<ReturnType<typeof freemium.access>>
+type Access = Awaited<ReturnType<typeof _freemium.access>>
 check<Equal<keyof Access['entitlements'], 'pro' | 'exports' | 'sites' | 'projects'>>()
 check<Equal<keyof Access['balances'], 'tokens' | 'images'>>()
-check<Equal<Parameters<typeof freemium.reserve>[0]['credit'], 'tokens' | 'images'>>()
+check<Equal<Parameters<typeof _freemium.reserve>[0]['credit'], 'tokens' | 'images'>>()
 createHookledger({
   sources: {},
   // @ts-expect-error a misspelled entitlement
