@@ -89,6 +89,7 @@ describe('the document', () => {
 const exempt = [
   '/session/end',
   '/sessions/{session_id}/end',
+  '/orders/{order_id}/refund/preview',
   '/grants/preview',
   '/subjects/{subject}/erase/plan',
 ]
