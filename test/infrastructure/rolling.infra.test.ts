@@ -3,7 +3,8 @@
  * one. The newer migrates under the older one's load, both work side by side in turn, and the older comes back once more.
  */
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readlinkSync, realpathSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
@@ -12,7 +13,7 @@ import { createCluster } from './support/cluster.ts'
 import { until } from './support/histories.ts'
 import { openings } from './support/scene.ts'
 import { makeTables, openShopOn, prepare } from './support/shop-on.ts'
-import { checkOutRelease } from '../compatibility/released.ts'
+import { releases } from '../compatibility/released.ts'
 
 const { add, keep } = openings()
 const root = process.cwd()
@@ -20,8 +21,12 @@ const root = process.cwd()
 /** The released version, and the newest migration, which it lacks. */
 function olderVersion(): { readonly directory: string; readonly migration: string } {
   const newest = readdirSync(join(root, 'migrations')).sort().at(-1)!
-  const directory = checkOutRelease()
+  // The whole commit is needed, because its own campaign code starts its processes.
+  const directory = mkdtempSync(join(tmpdir(), 'hookledger-released-'))
   add(() => rmSync(directory, { recursive: true, force: true }))
+  const archive = execFileSync('git', ['archive', releases['0.1.0']], { maxBuffer: 1 << 28 })
+  execFileSync('tar', ['-x', '-C', directory], { input: archive })
+  symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'))
   return { directory, migration: newest }
 }
 
