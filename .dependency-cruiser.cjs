@@ -40,6 +40,13 @@ module.exports = {
         path: '^src/(billing|providers|config|ledger|engine)/|^src/reconciliation/checks/billing',
       },
     },
+    {
+      name: 'stripe-without-zod',
+      comment: 'the library entry loads Stripe, and the shared seller code would load zod with it',
+      severity: 'error',
+      from: { path: '^src/providers/stripe/' },
+      to: { path: '^src/providers/seller/' },
+    },
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {
       name: 'no-orphans',

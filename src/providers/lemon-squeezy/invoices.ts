@@ -4,16 +4,8 @@
  */
 import * as z from 'zod'
 import type { Bill, Item, Line } from '../../billing/facts.ts'
-import {
-  id,
-  lengthOf,
-  optional,
-  periodFrom,
-  read,
-  time,
-  type Period,
-  type Vocabulary,
-} from '../seller/translate.ts'
+import { id, lengthOf, optional, periodFrom, read, time, type Period } from '../seller/translate.ts'
+import type { Vocabulary } from '../vocabulary.ts'
 import { cents, planOf, resource, type Plan } from './plans.ts'
 
 const amounts = z.object({

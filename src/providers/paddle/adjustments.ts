@@ -2,7 +2,8 @@
 import * as z from 'zod'
 import type { Dispute, Refund, RefundLine } from '../../billing/facts.ts'
 import { money } from '../../core/money.ts'
-import { id, optional, read, type Vocabulary } from '../seller/translate.ts'
+import { id, optional, read } from '../seller/translate.ts'
+import type { Vocabulary } from '../vocabulary.ts'
 import { amount } from './transactions.ts'
 
 const totals = z.object({ total: amount })

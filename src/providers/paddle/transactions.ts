@@ -10,8 +10,8 @@ import {
   read,
   time,
   type Period,
-  type Vocabulary,
 } from '../seller/translate.ts'
+import type { Vocabulary } from '../vocabulary.ts'
 
 /** Minor units, which Paddle sends as text. */
 export const amount: z.ZodType<number> = z

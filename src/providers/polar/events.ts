@@ -8,15 +8,8 @@ import type { AnyEvent } from '../../workflow/workflow.ts'
 import { fieldOf } from '../define-source.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { path, type RestApi } from '../seller/rest-api.ts'
-import {
-  id,
-  intervalUnit,
-  metadata,
-  optional,
-  read,
-  time,
-  Vocabulary,
-} from '../seller/translate.ts'
+import { id, intervalUnit, metadata, optional, read, time } from '../seller/translate.ts'
+import { Vocabulary } from '../vocabulary.ts'
 import { pages } from './lists.ts'
 import { billsOf, needsLookup, saleOf } from './orders.ts'
 

@@ -13,9 +13,9 @@ import {
   periodFrom,
   read,
   time,
-  Vocabulary,
   type Period,
 } from '../seller/translate.ts'
+import { Vocabulary } from '../vocabulary.ts'
 import { quantityOf } from './seats.ts'
 
 const recurrence = z.object({

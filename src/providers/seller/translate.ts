@@ -1,6 +1,6 @@
 /** Shapes and calculations that billing adapters share. */
 import * as z from 'zod'
-import type { Buyer, Interval, Line, UnknownValue } from '../../billing/facts.ts'
+import type { Buyer, Interval, Line } from '../../billing/facts.ts'
 import { PermanentError } from '../../core/errors.ts'
 
 /** Results by value and shape. An event's body is frozen, and several steps read it. */
@@ -70,21 +70,4 @@ export function periodFrom(start: string, { unit, count }: Interval): Period {
 /** The length of a period in milliseconds. */
 export function lengthOf({ start, end }: Period): number {
   return Date.parse(end) - Date.parse(start)
-}
-
-/** Translates a provider's values, and collects those that the adapter does not list. */
-export class Vocabulary {
-  readonly unknown: UnknownValue[] = []
-
-  /** Undefined for a value that is not listed. */
-  meaning<const T>(
-    field: string,
-    value: string,
-    meanings: Readonly<Record<string, T>>,
-  ): T | undefined {
-    if (Object.hasOwn(meanings, value)) return meanings[value]
-    if (!this.unknown.some((each) => each.field === field && each.value === value))
-      this.unknown.push({ field, value })
-    return undefined
-  }
 }
