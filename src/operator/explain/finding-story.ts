@@ -63,7 +63,7 @@ async function eventOf(db: Database, { event_key: key }: FindingView): Promise<R
   return row === undefined ? null : eventReference(row)
 }
 
-/** A finding that is dismissed may still be repaired, or be somebody else's; one that is closed is over. */
+/** A dismissed finding can still be repaired or assigned. A closed one allows no action. */
 function allowedIn(state: string): View<typeof findingDetail>['allowed'] {
   if (state === 'closed') return []
   return state === 'dismissed' ? ['repair', 'assign'] : ['repair', 'assign', 'dismiss']

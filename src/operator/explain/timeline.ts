@@ -304,7 +304,7 @@ function decisionLinks(
   ]
 }
 
-/** What an act was done to: `event:12`, `operation:…`, `finding:…`; an order's own page is where this stands. */
+/** Links to the target of an action, such as `event:12`. An order needs no link on its own page. */
 function targetOf(record: OrderRecord, { target }: ActView): Reference[] {
   const [, kind = '', id = ''] = /^(\w+):(.*)$/s.exec(target) ?? []
   if (kind === 'operation' || kind === 'finding' || kind === 'subject') return [{ kind, id }]
