@@ -26,7 +26,6 @@ const targets = [
   ['spend_vs_schema_28', 'spend', 'spend_28', 0.9],
   ['access_vs_select', 'access', 'select', 0.5],
   ['hold_vs_two_transactions', 'hold', 'two_transactions', 0.8],
-  ['has_beside_locked_subject', 'has_locked', 'has_unlocked', 0.8],
   ...['has', 'spend', 'access', 'hold'].map(
     (name) => [`${name}_at_10x`, `${name}_10x`, name, 0.8] as const,
   ),
@@ -64,7 +63,7 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       while (performance.now() < until)
         for (const [name, call] of calls.reverse()) (rates[name] ??= []).push(await rateOf(call))
     }
-    return report({ ...rates, ...(await besideLock(server.url, small)) }, options.events)
+    return report(rates, options.events)
   } finally {
     await pool.end()
     await dropSchemas(server.url, schemas)
@@ -124,29 +123,6 @@ function callsOn(billing: Billing, suffix: string): Record<string, Call> {
       const job = charge(`user:${subjects + n}`)
       return (await billing.reserve(job)).ok && (await billing.settle(job)).amount === 1
     },
-  }
-}
-
-/** The rate of `has` with and without a transaction that holds one account, for which 50 spends wait. */
-async function besideLock(url: string, billing: Billing): Promise<Record<string, number[]>> {
-  const has = callsOn(billing, '')['has'] as Call
-  const rates = { has_locked: [] as number[], has_unlocked: [] as number[] }
-  const pool = createBenchPool(url, 1)
-  const tx = await pool.connect()
-  try {
-    for (let round = 0; round < 3; round++) {
-      for (let turn = 0; turn < 5; turn++) rates.has_unlocked.push(await rateOf(has))
-      await tx.query('begin')
-      await billing.spend({ ...charge('user:0'), tx })
-      const waiting = Array.from({ length: 50 }, () => billing.spend(charge('user:0')))
-      for (let turn = 0; turn < 5; turn++) rates.has_locked.push(await rateOf(has))
-      await tx.query('commit')
-      await Promise.all(waiting)
-    }
-    return rates
-  } finally {
-    tx.release()
-    await pool.end()
   }
 }
 

@@ -9,6 +9,7 @@ import { benchConsole } from './console.ts'
 import { benchDispatch } from './dispatch.ts'
 import { benchHotOrder } from './hot-order.ts'
 import { benchLatency } from './latency.ts'
+import { benchLockedAccount } from './locked-account.ts'
 import { benchProcess } from './process.ts'
 import { benchReconcile } from './reconcile.ts'
 import { benchRenewalDay } from './renewal-day/renewal-day.ts'
@@ -37,14 +38,16 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   console: benchConsole,
   support: benchSupport,
   billing: benchBilling,
+  'locked-account': benchLockedAccount,
   'renewal-day': benchRenewalDay,
 }
 
 /** Defaults that keep a run to about five minutes. */
-const smaller: Readonly<Record<string, { events?: string; rounds?: string; backlog?: string }>> = {
+const smaller: Readonly<Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds', string>>>> = {
   'end-to-end': { events: '3000', rounds: '1' },
   workers: { events: '3000' },
   'renewal-day': { events: '2000', rounds: '1' },
+  'locked-account': { seconds: '10', rounds: '1' },
   dispatch: { events: '6000' },
   backlog: { backlog: '100000' },
 }
@@ -58,7 +61,7 @@ async function main(): Promise<number> {
       events: { type: 'string' },
       only: { type: 'string' },
       rounds: { type: 'string' },
-      seconds: { type: 'string', default: '8' },
+      seconds: { type: 'string' },
       backlog: { type: 'string' },
       records: { type: 'string', default: '100000' },
       workers: { type: 'string', default: '1' },
@@ -79,7 +82,7 @@ async function main(): Promise<number> {
     events: positive(values.events ?? defaults?.events ?? '20000'),
     only: values.only?.split(','),
     rounds: positive(values.rounds ?? defaults?.rounds ?? '3'),
-    seconds: positive(values.seconds),
+    seconds: positive(values.seconds ?? defaults?.seconds ?? '8'),
     backlog: positive(values.backlog ?? defaults?.backlog ?? '1000000'),
     records: positive(values.records),
     workers: positive(values.workers),

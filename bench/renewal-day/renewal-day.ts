@@ -84,7 +84,7 @@ function ratiosOf({
   )
 }
 
-function signed(template: string, n: number): { rawBody: Buffer; headers: Record<string, string> } {
+export function signed(template: string, n: number): { rawBody: Buffer; headers: Record<string, string> } {
   const rawBody = Buffer.from(filled(template, n))
   return { rawBody, headers: signStripe(rawBody, benchSecret) }
 }
@@ -139,7 +139,7 @@ async function baseline(site: Site, { server, options }: BenchContext): Promise<
   return figures
 }
 
-async function openShop(site: Site): Promise<Shop> {
+export async function openShop(site: Site): Promise<Shop> {
   const child = await site.fork('api-child.js')
   const account = new Account(Math.floor(Date.now() / 1000) - 60)
   const api: Shop['api'] = async (state) => {
@@ -152,7 +152,7 @@ async function openShop(site: Site): Promise<Shop> {
 }
 
 /** Follows one subscription through its event and fetch. */
-async function subscribe({ account, hookledger }: Shop, n: number): Promise<void> {
+export async function subscribe({ account, hookledger }: Shop, n: number): Promise<void> {
   const created = event('customer.subscription.created', account.subscription(-1))
   await hookledger.ingest({ source: 'stripe', ...signed(created, n) })
 }
