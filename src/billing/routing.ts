@@ -30,7 +30,7 @@ export interface BillingSetup {
 
 /** What `billing import` and `billing sync` add to the events that they store. */
 export interface Command {
-  /** Reconciliation uses `history` to fetch a recorded sale's refunds and disputes. */
+  /** `history` reports a recorded sale's missing refunds and disputes. With `fetched`, it records them. */
   readonly action: 'import' | 'sync' | 'history'
   /** Distinguishes runs. */
   readonly run: string

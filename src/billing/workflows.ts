@@ -117,7 +117,7 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
             commandOf(input.event) !== undefined ||
             ((input.order?.state ?? 'pending') === 'pending' && isLate(input.event)),
         })),
-    skipsGather: (isComplete ?? events.renewal) && skipsGather,
+    skipsGather: gather && skipsGather,
     mirror: mirror && { object: ({ event }) => mirror.object(event), fetch: mirror.fetch },
     customer({ event }) {
       const { opens, customer } = events.route(event)

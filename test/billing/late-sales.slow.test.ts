@@ -1,5 +1,6 @@
 /** A sale whose refunds and disputes came before billing could hear of them. */
 import { expect, test, vi } from 'vitest'
+import { partsOf } from '../../src/hookledger.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
 import { sellerShop } from '../providers/seller/seller-shop.ts'
 import { useStore } from './store.ts'
@@ -59,5 +60,29 @@ test.each(Object.entries({ mockPaddle, mockPolar, mockLemonSqueezy }))(
     for (const { headers, body } of paid)
       await shop.hookledger.ingest({ source: 'seller', headers, rawBody: Buffer.from(body) })
     expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 50 })
+  },
+)
+
+test.each(Object.entries({ mockPaddle, mockPolar, mockLemonSqueezy }))(
+  'on %s, a sale that an earlier release recorded without its refund is reported and repaired',
+  async (_, mock) => {
+    const seller = await mock()
+    const shop = await sellerShop({ seller })
+    const { id } = await shop.checkout('seller', 'once')
+    const { sale } = seller.pay(id, false)
+    await shop.settle()
+    seller.refund(sale, 1000)
+    seller.takeDeliveries()
+    await shop.rows(`insert into late_sales select order_id from orders`)
+    const parts = partsOf(shop.hookledger)
+    // An empty range lists nothing, as for a refund from long ago.
+    const [from, to] = [3, 2].map((days) => new Date(Date.now() - days * dayMs))
+    await (await parts.reconciler({ decides: true })).run({ how: 'range', actor: 'test', from, to })
+    expect(await shop.settle()).toEqual({ access: ['once'], tokens: 100 })
+    const findings = () => shop.rows('select finding_id, kind, state from findings')
+    const [{ finding_id }] = await findings()
+    await (await parts.repairs()).apply(finding_id, { reason: 'refunded', actor: 'test' }, {})
+    expect(await shop.settle()).toEqual({ access: [], tokens: 0 })
+    expect(await findings()).toEqual([{ finding_id, kind: 'refunded_there', state: 'closed' }])
   },
 )

@@ -22,6 +22,7 @@ import { recalled } from '../subscription/memo.ts'
 import { takeOverEffects } from '../take-over.ts'
 import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
+import { lateReturnsFlag } from './late-returns.ts'
 import { missingCredits } from './missing-credits.ts'
 import {
   emptyRecord,
@@ -166,6 +167,12 @@ function apply(
   const changes = new SaleChanges(catalogue, record)
   if (grants) changes.addItems(source)
   addReturns(changes, input, payment, isSilent)
+  // Reconciliation only reports them. A repair brings its own `fetched`, and applies them.
+  if (command?.action === 'history' && command.fetched === undefined) {
+    const flag = lateReturnsFlag(record, changes.announcements, subject)
+    if (flag !== undefined)
+      return withExtras(skip('its refunds and disputes wait for a repair'), { flags: [flag] })
+  }
   const supplements =
     grants && command?.grantsCredits === true ? missingCredits(catalogue, source, record) : []
   const items = withSupplements([...record.items, ...supplements])

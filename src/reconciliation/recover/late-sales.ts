@@ -1,4 +1,4 @@
-/** Completes the sales that earlier releases opened without their refunds and disputes. A migration lists them. */
+/** Examines the sales that earlier releases opened without their refunds and disputes. A migration lists them. */
 import { findOpening } from '../../billing/openings.ts'
 import type { Command } from '../../billing/routing.ts'
 import type { ResolvedBilling } from '../../config/billing.ts'
@@ -11,8 +11,8 @@ import { skipMalformed } from './refresh-stale.ts'
 const maxPerRun = 100
 const command: Command = { action: 'history', run: '' }
 
-/** Inserts each sale's opening event again, as a command that fetches its history and grants nothing. */
-export async function completeLateSales(
+/** Inserts each sale's opening event again, as a command that fetches its history and opens a finding if something is missing. */
+export async function examineLateSales(
   { db, billing }: { readonly db: Database; readonly billing: ResolvedBilling | null },
   { source, client }: { readonly source: ApiSource; readonly client: ProviderClient },
   sourceId: number,

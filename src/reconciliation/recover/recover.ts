@@ -14,7 +14,7 @@ import { eventPages, type EventPagesDeps } from './event-pages.ts'
 import { checkListedSubscriptions } from './listed-subscriptions.ts'
 import { objectPages, type ObjectPagesRun } from './object-pages.ts'
 import { RecoveredEvents, type RecoveredDeps, type RecoveredRun } from './recovered-events.ts'
-import { completeLateSales } from './late-sales.ts'
+import { examineLateSales } from './late-sales.ts'
 import { releaseRefunded } from './refunded-waits.ts'
 import {
   refreshStale,
@@ -86,7 +86,7 @@ export function startRecovery(deps: RecoverDeps, run: RecoverRun): Recovery {
     async revisitSales() {
       if (deps.billing === null || !steps.mayList) return
       await steps.attempt('fetching sales', async () => {
-        await completeLateSales(deps, run, await ownId(), recovered)
+        await examineLateSales(deps, run, await ownId(), recovered)
         await releaseRefunded(deps, run, await ownId())
       })
     },

@@ -14,6 +14,7 @@ import {
   type RecordReference,
 } from '../../workflow/records.ts'
 import { paymentsNamed, type FindingRow } from './finding.ts'
+import { lateSaleOf } from './late-sale.ts'
 import type { AskedSource, RepairContext } from './ports.ts'
 
 /** What the provider says now. */
@@ -48,11 +49,12 @@ export async function askAbout(context: RepairContext, finding: FindingRow): Pro
     asked.push({ reference, says: record === null ? 'gone' : factsText(facts) })
     if (record !== null) found.push(record)
   }
+  const events = madeOnce(found.flatMap((each) => records.eventsOf(each)))
   return {
     source,
     records: found,
     facts: found.flatMap((each) => records.factsOf(each)),
-    events: madeOnce(found.flatMap((each) => records.eventsOf(each))),
+    events: lateSaleOf(finding) === null ? events : ((await source.withHistory?.(events)) ?? []),
     asked,
   }
 }
@@ -86,6 +88,8 @@ export async function referencesOf(
   finding: FindingRow,
   records: NonNullable<AskedSource['records']>,
 ): Promise<RecordReference[]> {
+  const lateSale = lateSaleOf(finding)
+  if (lateSale !== null) return [lateSale]
   const account = finding.source?.account ?? ''
   const references: RecordReference[] = finding.reference === null ? [] : [finding.reference]
   for (const id of paymentsNamed(finding)) {

@@ -9,6 +9,7 @@ import { operationAdder } from '../../outbox/add.ts'
 import { createOutboxPort } from '../../outbox/outbox-port.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/migrate.ts'
+import { withHistory } from './late-sale.ts'
 import type { AskedSource, RepairContext } from './ports.ts'
 import { createRepairs, type Repairs } from './repairs.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
@@ -78,7 +79,10 @@ function sourceOf({ sources }: ResolvedConfig): RepairContext['source'] {
       return null
     const { name, account, source } = configured
     const records = source.problem === undefined ? (source.records ?? null) : null
-    return { name, provider: source.provider, account, records }
+    return {
+      ...{ name, provider: source.provider, account, records },
+      withHistory: (events) => withHistory(configured, events, AbortSignal.timeout(callMs)),
+    }
   }
 }
 

@@ -6,6 +6,7 @@ import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { askAbout, type Answers } from './ask.ts'
 import { NothingToDo, type RepairDraft } from './draft.ts'
 import { earlierRepairs, type FindingRow } from './finding.ts'
+import { lateSaleOf } from './late-sale.ts'
 import { makeDraft, type RepairChoice } from './make-draft.ts'
 import { patiently } from './patience.ts'
 import type { RepairPlan } from './plan.ts'
@@ -63,5 +64,10 @@ async function isOver(
   { isRecorded }: NothingToDo,
 ): Promise<boolean> {
   const isFound = await holds(finding)
-  return isFound === null ? isRecorded && finding.kind === 'event_missing' : !isFound
+  return isFound === null ? isRecorded && endsWhenRecorded(finding) : !isFound
+}
+
+/** Whether no comparison covers the finding, so that it ends when the provider's records add nothing. */
+export function endsWhenRecorded(finding: FindingRow): boolean {
+  return finding.kind === 'event_missing' || lateSaleOf(finding) !== null
 }

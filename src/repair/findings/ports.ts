@@ -17,6 +17,8 @@ export interface AskedSource {
   /** Its own account; records may be of others (Connect). */
   readonly account: string
   readonly records: Records | null
+  /** Completes the events of a sale's record with its refunds and disputes. */
+  readonly withHistory?: (events: readonly MadeEvent[]) => Promise<MadeEvent[]>
 }
 
 /** Events as the provider's records give them, to be folded over the orders that they lead to. */

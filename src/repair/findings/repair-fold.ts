@@ -3,6 +3,7 @@
  * fold as a worker's, and under the same locks where a repair is carried out. Nothing is written but the key
  * of an order that is opened.
  */
+import { commandOf } from '../../billing/routing.ts'
 import { foldClaims, lockClaimed, routeEvents } from '../../engine/decide.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
@@ -122,7 +123,9 @@ async function foldable(
   for (const claim of claims) {
     const { handler } = claim.candidate
     const { eventType } = claim.event
-    if ((handler.gather ?? handler.skipsGather) !== undefined) {
+    if (commandOf(claim.body)?.fetched !== undefined) {
+      kept.push(claim)
+    } else if ((handler.gather ?? handler.skipsGather) !== undefined) {
       ignored.push(`${eventType} needs gathered data: run hookledger reconcile`)
     } else if (handler.mirror === undefined) {
       kept.push(claim)

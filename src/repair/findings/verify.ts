@@ -6,7 +6,7 @@ import type { PaymentFact } from '../../workflow/records.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { fetchRecord } from './ask.ts'
 import { readFinding, type FindingRow } from './finding.ts'
-import { freshPlan } from './fresh-plan.ts'
+import { endsWhenRecorded, freshPlan } from './fresh-plan.ts'
 import { createPatience } from './patience.ts'
 import { readChoice } from './plan.ts'
 import type { RepairContext } from './ports.ts'
@@ -80,7 +80,7 @@ const lasting: ReadonlySet<string> = new Set(['compensate', 'keep'])
 
 async function isAgreed(context: RepairContext, finding: FindingRow): Promise<boolean> {
   const isFound = await context.holds(finding)
-  if (isFound !== null || finding.kind !== 'event_missing') return isFound === false
+  if (isFound !== null || !endsWhenRecorded(finding)) return isFound === false
   try {
     return (await freshPlan(context, finding, {})).plan === null
   } catch (error) {

@@ -206,28 +206,58 @@ describe('a missing subject', () => {
 })
 
 describe('what earlier releases left wrong', () => {
-  it('takes back a sale that opened late without its refund', async () => {
+  async function storeWithLateSales(options = {}) {
     const withoutHistory = real.sales.map((events) => ({
       ...events,
       gather: events.gather && ((input) => events.gather({ ...input, withHistory: false })),
     }))
     const store = await open({ adapter: { sales: withoutHistory } })
     store.clockMs -= 10 * day * 1000
-    const [refunded] = [store.buy('bundle'), store.buy('pack')]
+    const [refunded, lost] = [store.buy('bundle'), store.buy('lifetime'), store.buy('pack')]
     const paid = store.take(/checkout.session.completed/)
     store.stripe.refund({ paymentIntent: refunded.paymentIntent })
+    store.stripe.closeDispute(store.stripe.openDispute(lost).id, 'lost')
     store.take()
     await store.deliver(paid)
-    expect(await store.holdings()).toEqual({ seats: 2, tokens: 600 })
+    expect(await store.holdings()).toEqual({ pro: 1, seats: 2, tokens: 600 })
 
     const file = readdirSync('migrations').find((name) => name.endsWith('_money_checks.sql'))
     const migration = readFileSync(`migrations/${file}`, 'utf8')
     await store.bench.rows(migration.slice(migration.indexOf('insert into')))
-    await store.deploy()
+    await store.deploy(options)
     await store.reconcile()
-    expect(await store.holdings()).toEqual({ tokens: 500 })
     expect(await store.column('select from late_sales')).toEqual([])
-    expect(await store.findings()).toEqual([])
+    return store
+  }
+
+  it('reports sales that opened late without their returns, and takes nothing before the repair', async () => {
+    const store = await storeWithLateSales()
+    await store.reconcile()
+    expect(await store.holdings()).toEqual({ pro: 1, seats: 2, tokens: 600 })
+    expect(await store.findings()).toEqual(['dispute_unseen', 'refunded_there'])
+    expect(await evidence(store, 'refunded_there')).toMatchObject([
+      { subject: 'ada', there: '30.00 USD refunded' },
+    ])
+    const repairs = await store.parts.repairs()
+    const ids = await store.column(`select finding_id from findings where state = 'open'`)
+    for (const id of ids) await repairs.apply(id, { reason: 'returned', actor: 'test' }, {})
+    expect(await store.settled()).toEqual({ tokens: 500 })
+    expect(store.hooks.map(({ hook }) => hook)).toEqual(
+      expect.arrayContaining(['refunded', 'disputed']),
+    )
+    expect(await store.column('select distinct state from findings')).toEqual(['closed'])
+    await store.reconcile()
+    expect([await store.findings(), await store.failedChecks()]).toEqual([[], []])
+  })
+
+  it('repairs those of the kinds that autoRepair lists', async () => {
+    const store = await storeWithLateSales({
+      autoRepair: ['refunded_there'],
+    })
+    await store.reconcile()
+    expect(await store.holdings()).toEqual({ pro: 1, tokens: 500 })
+    expect(await store.findings()).toEqual(['dispute_unseen'])
+    expect(await store.column('select actor from repairs')).toEqual(['rule:refunded_there'])
   })
 
   it('reports a fetched deletion that no event applied, and repairs it', async () => {
