@@ -30,12 +30,17 @@ export async function checkBillingOrders(
     values,
   })
   const products = [...(billing?.catalogue.products.values() ?? [])]
-  const groups = products.flatMap(({ name, group }) => (group === undefined ? [] : [[name, group]]))
+  const plans = products.flatMap(({ name, group, ids }) => {
+    const plan = group === undefined ? `product ${name}` : `group ${group}`
+    return [`product ${name}`, ...[...ids.values()].flat().map((id) => `price ${id}`)].map(
+      (key) => [key, plan],
+    )
+  })
   const sameProduct = await tx.query<
     Record<'order' | 'earlier_order' | 'subject' | 'product', string>
   >({
     text: sameProductSql(db.schema),
-    values: [...values, JSON.stringify(Object.fromEntries(groups))],
+    values: [...values, JSON.stringify(Object.fromEntries(plans))],
   })
   // Where both rules apply, the older one keeps its evidence, so that a dismissal holds.
   for (const row of sameProduct.filter(({ order }) => !twice.some((each) => each.order === order)))
@@ -61,8 +66,15 @@ export async function checkBillingOrders(
   ]
 }
 
-/** Paid sales without credits, each of whose entitlements an earlier sale already gives. */
+/**
+ * Paid sales, each of whose entitlements an earlier sale already gives. A sale with credits adds something,
+ * so it counts only as a double click: if the same products were paid for within the hour before.
+ */
 function twiceSql(s: string): string {
+  const items = (order: string): string =>
+    `from ${s}fulfillment_effects i where i.order_id = ${order}.order_id and i.effect_type = 'item'`
+  const products = (order: string): string =>
+    `array(select i.data ->> 'product' ${items(order)} order by 1)`
   return `select o.order_id as "order", min(earlier.order_id) as earlier_order
     from ${s}orders o
     join ${s}fulfillment_effects sale on sale.order_id = o.order_id and sale.effect_type = 'sale'
@@ -73,13 +85,15 @@ function twiceSql(s: string): string {
       where other.subject = any (${mergedSubjectsSql(s, 'e.subject')}) and other.entitlement = e.entitlement
         and other.active and other.quantity >= e.quantity
         and (f.data ->> 'paidAt', f.decision_id) < (sale.data ->> 'paidAt', sale.decision_id)
+        and (not exists (select ${items('o')} and i.data -> 'lots' <> '[]')
+          or (f.data ->> 'paidAt')::timestamptz > (sale.data ->> 'paidAt')::timestamptz - interval '1 hour'
+            and ${products('o')} = ${products('other')})
         and not exists (select from ${s}entitlement_rules r where r.entitlement = e.entitlement and r.combine = 'sum')
       order by 1 limit 1) earlier on true
     where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and sale.amount > 0
       and sale.data @> '{"reason": "purchase", "imported": false}'
       and jsonb_array_length(sale.data -> 'lines') = (
-        select count(*) from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item'
-          and i.data -> 'lots' = '[]' and i.data -> 'entitlements' <> '{}')
+        select count(*) ${items('o')} and i.data -> 'entitlements' <> '{}')
     group by o.order_id having bool_and(earlier.order_id is not null)`
 }
 
@@ -100,19 +114,23 @@ function subscribedTwiceSql(s: string): string {
     group by o.order_id having bool_and(earlier.order_id is not null)`
 }
 
-/** Running subscriptions to a product or group that an earlier one of the subject also has. $3 maps products to groups. */
+/**
+ * Running subscriptions to a product or group that an earlier one of the subject also has. $3 maps products
+ * and prices to plans. The price identifies a product that was renamed since the subscription's last event.
+ */
 function sameProductSql(s: string): string {
   const renewing = (
     order: string,
   ): string => `cross join lateral (select ${memoSql(s, `${order}.order_id`)} as memo offset 0) ${order}_memo
     cross join lateral jsonb_array_elements(case when not ${order}_memo.memo ? 'endsAt' then ${order}_memo.memo -> 'items' end) ${order}_item`
   const sold = (order: string): string =>
-    `coalesce('group ' || ($3::text::jsonb ->> (${order}_item ->> 'product')), 'product ' || (${order}_item ->> 'product'))`
+    `coalesce($3::text::jsonb ->> ('product ' || (${order}_item ->> 'product')),
+      $3::text::jsonb ->> ('price ' || (${order}_item ->> 'price')), 'product ' || (${order}_item ->> 'product'))`
   return `select o.order_id as "order", min(p.order_id) as earlier_order, o.subject, min(o_item ->> 'product') as product
     from unnest($1::text[]) k(id) cross join lateral (select * from ${s}orders where order_id = k.id collate "C"
-      and workflow = any ($2::text[]) and state in ('active', 'trialing') offset 0) o
+      and workflow = any ($2::text[]) and state in ('active', 'trialing', 'past_due') offset 0) o
     cross join lateral (select p.order_id from ${s}orders p where p.subject = any (${mergedSubjectsSql(s, 'o.subject')})
-      and p.workflow = any ($2::text[]) and p.state in ('active', 'trialing')
+      and p.workflow = any ($2::text[]) and p.state in ('active', 'trialing', 'past_due')
       and (p.opened_at, p.order_id) < (o.opened_at, o.order_id) offset 0) p
     ${renewing('p')} ${renewing('o')}
     where ${sold('o')} = ${sold('p')} group by o.order_id, o.subject`
