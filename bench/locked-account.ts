@@ -159,7 +159,10 @@ function report(undisturbed: Samples, locked: Samples, seconds: number): Report 
   }))
   const ratios = results.map(
     (each) =>
-      [`${each.name}_undisturbed_vs_locked`, rounded(each.undisturbed_p99 / each.locked_p99)] as const,
+      [
+        `${each.name}_undisturbed_vs_locked`,
+        rounded(each.undisturbed_p99 / each.locked_p99),
+      ] as const,
   )
   return {
     bench: 'locked-account',

@@ -43,7 +43,9 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
 }
 
 /** Defaults that keep a run to about five minutes. */
-const smaller: Readonly<Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds', string>>>> = {
+const smaller: Readonly<
+  Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds', string>>>
+> = {
   'end-to-end': { events: '3000', rounds: '1' },
   workers: { events: '3000' },
   'renewal-day': { events: '2000', rounds: '1' },

@@ -56,8 +56,8 @@ try {
   await demo?.stop()
 }
 
-// The demo sells through its own workflows, so the customer with a plan comes from a browser test.
-execFileSync('npx', ['vitest', 'run', 'test/console/billing', '-t', 'fits a plan'], {
+// The demo sells through its own workflows, so billing's pages and dialogs come from browser tests.
+execFileSync('npx', ['vitest', 'run', 'test/console/billing'], {
   env: { ...process.env, HOOKLEDGER_SCREENSHOTS: folder },
   stdio: 'inherit',
 })

@@ -84,7 +84,10 @@ function ratiosOf({
   )
 }
 
-export function signed(template: string, n: number): { rawBody: Buffer; headers: Record<string, string> } {
+export function signed(
+  template: string,
+  n: number,
+): { rawBody: Buffer; headers: Record<string, string> } {
   const rawBody = Buffer.from(filled(template, n))
   return { rawBody, headers: signStripe(rawBody, benchSecret) }
 }

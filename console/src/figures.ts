@@ -8,6 +8,11 @@ export function groupedText(value: number | string): string {
   return BigInt(text).toLocaleString('en-US').replaceAll(',', '\u202f')
 }
 
+/** An entitlement's quantity. Billing stores an unlimited one as 10^15. */
+export function quantityText(quantity: string | null): string {
+  return Number(quantity) >= 1e15 ? 'unlimited' : groupedText(quantity ?? 1)
+}
+
 /** An amount of minor units: `1 234.50`, without its currency. Text that is no integer is left alone. */
 export function amountText(amount: string, currency: string): string {
   if (!/^-?\d+$/.test(amount)) return amount

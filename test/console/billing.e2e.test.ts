@@ -9,6 +9,18 @@ const open = useStore()
 const markup = '=1+1 <img src=x onerror="throw 1">'
 const tag = (subject: string) => ({ metadata: { hookledger: `app:${subject}` } })
 
+/** `npm run screenshots` keeps a wide and a narrow picture of the page. */
+async function picture(page, name: string) {
+  const folder = process.env['HOOKLEDGER_SCREENSHOTS']
+  if (!folder) return
+  const size = page.viewportSize()
+  const fullPage = (await page.getByRole('dialog').count()) === 0
+  await page.screenshot({ path: `${folder}/${name}.png`, fullPage })
+  await page.setViewportSize({ width: 390, height: 844 })
+  await page.screenshot({ path: `${folder}/${name}-narrow.png`, fullPage })
+  await page.setViewportSize(size)
+}
+
 /** A subscriber with a partly refunded pack and a hold, a team, a pack buyer and a free user. */
 async function openShop(billing = {}) {
   const free = { unless: ['pro', 'seats'], credits: { tokens: { amount: 20, every: 'month' } } }
@@ -60,6 +72,7 @@ it('answers a ticket on the first screen, and gives credits once', async () => {
   await page.getByRole('button', { name: 'Give credits' }).click()
   await dialog.getByLabel('Amount').fill('500')
   await dialog.getByText(/goes from 1.150 to 1.650/).waitFor()
+  await picture(page, 'give-credits')
   await dialog.getByLabel('Reason').fill(markup)
   // The first response is lost, so the operator presses the button again.
   await page.route('**/credits/grant', async (route) => route.fetch().then(() => route.abort()), {
@@ -103,6 +116,14 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
     ['org:acme', 'ada@example.com', 'team', 'seats', '12\u202f000 tokens'],
   ])
   expect(await api.get('/export/customers.csv')).toContain(`"'=1+1 <img`)
+  await picture(page, 'customers')
+
+  await go('/entitlements')
+  expect((await rows('Entitlements')).map((row) => row.slice(0, 4).join(' ')).sort()).toEqual([
+    'ada pro 1 active',
+    'org:acme seats 3 active',
+  ])
+  await picture(page, 'entitlements')
 
   await go('/orders')
   expect((await rows('Orders')).map((row) => `${row[2]} ${row[4]}`).sort()).toEqual([
@@ -114,7 +135,18 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
     'team —',
   ])
 
+  await picture(page, 'orders')
+  for (const kind of ['sale', 'subscription']) {
+    const [id] = await store.column(
+      `select order_id from orders where subject = 'org:acme' and workflow like '%${kind}'`,
+    )
+    await go(`/orders/${id}`)
+    expect(await page.locator('h1').innerText()).toBe('team × 3')
+    await picture(page, kind)
+  }
+
   await go('/sales')
+  await picture(page, 'sales-billing')
   expect(await text('USD')).toContain('Sales 280.00 USD Refunds 4.00 USD Net 276.00 USD')
   expect(await rows('Products in USD')).toContainEqual([
     'pack',
@@ -197,6 +229,60 @@ it('refunds and cancels once, after a preview, and not for a viewer', async () =
     { act: 'billing cancel', actor: 'operator@example.com', reason: 'ticket 7' },
   ])
   expect(faults).toEqual([expect.stringContaining('ERR_FAILED')])
+})
+
+it('shows neither a refused nor a queued action as a success', async () => {
+  const { store, look } = await openShop({ operatorActions: ['refund', 'cancel'] })
+  const { page, dialog, text, rows, go, faults } = await look('/subjects/ada')
+  const submit = dialog.locator('button[type=submit]')
+  const expectAlert = async (name: string, message: RegExp) => {
+    await submit.click()
+    await dialog.getByRole('alert').getByText(message).waitFor()
+    expect(await page.getByText('The provider accepted').count()).toBe(0)
+    await picture(page, name)
+  }
+  const respondWith = (status: number, code: string, headers = {}) => {
+    const body = { error: { type: 'invalid_request_error', code, message: 'No.' } }
+    return store.stripe.fault({ match: { method: 'POST' }, respond: { status, body, headers } })
+  }
+  const buttons = {
+    refund: page.getByRole('row', { name: /^pack/ }).getByRole('button', { name: 'Refund' }),
+    cancel: page.getByRole('button', { name: 'Cancel subscription' }),
+  }
+  for (const [name, button] of Object.entries(buttons)) {
+    await button.click()
+    await dialog.getByLabel('Reason').fill('ticket 7')
+    await expect.poll(() => submit.isEnabled(), { timeout: 30_000 }).toBe(true)
+    await picture(page, name)
+    const refusal = respondWith(400, name === 'refund' ? 'charge_disputed' : 'parameter_invalid')
+    await expectAlert(`${name}-refused`, /did not happen/)
+    refusal.remove()
+    const limit = respondWith(429, 'rate_limit', { 'retry-after': '600' })
+    await expectAlert(`${name}-queued`, /has not confirmed/)
+    limit.remove()
+    expect(await dialog.locator('input:enabled').count()).toBe(0)
+    await dialog.getByRole('button', { name: 'Check again' }).click()
+    await dialog.getByRole('button', { name: 'Close' }).click()
+  }
+  expect(
+    await store.column('select name from outbox_operations where finished_at is null order by 1'),
+  ).toEqual(['cancel', 'refund'])
+  await page.getByText(/not confirmed the cancellation, which is still queued/).waitFor()
+  await page.getByText(/not confirmed the refund, which is still queued/).waitFor()
+  expect(await text('Plan')).toContain('Renews')
+  expect(await text('Payments')).toContain('4.00 refunded')
+  expect(await text('Messages')).toContain('refused')
+  await picture(page, 'customer-queued')
+
+  await go('/outbox')
+  expect((await rows('Operations')).filter((row) => row[2] === 'refused')).toHaveLength(2)
+  const [refused] = await store.column(
+    `select operation_id from outbox_operations where name = 'refund' and receipt ->> 'status' = 'refused'`,
+  )
+  await go(`/operations/${refused}`)
+  await page.getByText('Refused, so it changed nothing').waitFor()
+  await picture(page, 'operation-refused')
+  expect(faults).toEqual([])
 })
 
 it('shows a trial while the provider does not respond, and its list price afterwards', async () => {

@@ -8,6 +8,7 @@ export function Field({
   set,
   type = 'text',
   hint,
+  disabled = false,
 }: {
   label: string
   value: string
@@ -15,6 +16,7 @@ export function Field({
   type?: string
   /** Shown while it is empty. */
   hint?: string
+  disabled?: boolean
 }): ReactNode {
   return (
     <label className="field">
@@ -26,6 +28,7 @@ export function Field({
         type={type}
         value={value}
         placeholder={hint}
+        disabled={disabled}
         maxLength={512}
         autoComplete="off"
         onChange={(event) => set(event.target.value)}

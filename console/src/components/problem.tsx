@@ -14,12 +14,13 @@ export function ProblemBanner({
   if (problem === null || problem === undefined) return null
   const code = problem instanceof Problem ? problem.code : 'HKL_CONSOLE_FAULT'
   const slow = code === 'HKL_API_TOO_SLOW'
+  const isWarning = slow || (problem instanceof Problem && problem.status === 202)
   return (
-    <div className="banner" data-tone={slow ? 'warn' : 'bad'} role="alert">
-      <Icon name={slow ? 'clock' : 'alert'} />
+    <div className="banner" data-tone={isWarning ? 'warn' : 'bad'} role="alert">
+      <Icon name={isWarning ? 'clock' : 'alert'} />
       <div className="banner-text">
         <strong>{slow ? 'This took too long and was stopped. ' : headOf(problem)}</strong>
-        {problem.message} <code className="muted">{code}</code>
+        {problem.message} {code !== '' && <code className="muted">{code}</code>}
       </div>
       {again !== undefined && (
         <button type="button" className="button small" onClick={again}>
@@ -32,9 +33,12 @@ export function ProblemBanner({
 
 function headOf(problem: Error): string {
   if (!(problem instanceof Problem)) return 'This page failed. '
+  if (problem.code === 'HKL_BILLING_REFUSED') return 'Refused. '
   switch (problem.status) {
     case 0:
       return 'No response. '
+    case 202:
+      return 'Not finished yet. '
     case 403:
       return 'Permission denied. '
     case 404:

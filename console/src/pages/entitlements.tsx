@@ -10,7 +10,7 @@ import { ListView } from '../components/list-view.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Page, Tabs } from '../components/page.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
-import { groupedText } from '../figures.ts'
+import { quantityText } from '../figures.ts'
 import { linkTo } from '../links.ts'
 import { visibleText } from '../visible-text.ts'
 
@@ -29,7 +29,7 @@ const columns: readonly Column<Entitlement>[] = [
   {
     head: 'Quantity',
     align: 'end',
-    cell: ({ quantity }) => (quantity === null ? '1' : groupedText(quantity)),
+    cell: ({ quantity }) => quantityText(quantity),
   },
   {
     head: 'Status',
@@ -38,7 +38,7 @@ const columns: readonly Column<Entitlement>[] = [
     ),
   },
   {
-    head: 'Source',
+    head: 'Order',
     cell: ({ order_id: order }) => (
       <Link to={linkTo('order', { order_id: order })}>
         <Id of={order} label="order id" copy={false} />
@@ -72,8 +72,7 @@ export function EntitlementsPage(): ReactNode {
         linkOf={({ subject }) => linkTo('subject', { subject })}
         empty={
           <EmptyState title="No entitlements yet">
-            A decision with <code>entitle</code> gives access, and the order’s state takes it away
-            again.
+            An entitlement appears with the first purchase, subscription or grant that gives access.
           </EmptyState>
         }
       />

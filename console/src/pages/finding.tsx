@@ -44,6 +44,7 @@ export function FindingPage({ params }: PageProps): ReactNode {
 function FindingBody({ record }: { record: Record }): ReactNode {
   const { finding, event, timeline } = record
   const { order_id: order, record: compared } = finding
+  const subject = evidenceText(finding, 'subject')
   return (
     <>
       <Due finding={finding} />
@@ -56,6 +57,14 @@ function FindingBody({ record }: { record: Record }): ReactNode {
                 order === null ? null : (
                   <Link key="order" to={linkTo('order', { order_id: order })}>
                     <span className="id-text">{visibleText(order)}</span>
+                  </Link>
+                ),
+              ],
+              [
+                'Customer',
+                subject && (
+                  <Link key="subject" to={linkTo('subject', { subject })}>
+                    {visibleText(subject)}
                   </Link>
                 ),
               ],
@@ -102,6 +111,11 @@ function FindingBody({ record }: { record: Record }): ReactNode {
   )
 }
 
+function evidenceText({ evidence }: Record['finding'], key: string): string | undefined {
+  const value = (evidence as { [key: string]: unknown } | null)?.[key]
+  return typeof value === 'string' ? value : undefined
+}
+
 /** Where it stands, in one sentence. */
 function Due({ finding }: { finding: Record['finding'] }): ReactNode {
   const { state, overdue, due_at: due, closed_at: closed, closed_because: because } = finding
@@ -122,6 +136,7 @@ function Due({ finding }: { finding: Record['finding'] }): ReactNode {
       </div>
     )
   }
+  const fix = evidenceText(finding, 'fix')
   return (
     <div className="banner" data-tone={overdue ? 'bad' : 'warn'}>
       <Icon name={overdue ? 'alert' : 'clock'} />
@@ -130,6 +145,7 @@ function Due({ finding }: { finding: Record['finding'] }): ReactNode {
           {state === 'repairing' ? 'Repaired, awaiting verification.' : 'Needs attention.'}
         </strong>{' '}
         {overdue ? 'It was due' : 'It is due'} <Moment at={due} show="both" />.
+        {fix !== undefined && <p>What to do: {visibleText(fix)}.</p>}
       </div>
     </div>
   )

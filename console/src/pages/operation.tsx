@@ -10,6 +10,8 @@ import { Moment } from '../components/moment.tsx'
 import { Facts, Page, Section } from '../components/page.tsx'
 import { Read } from '../components/read.tsx'
 import { Rows } from '../components/rows.tsx'
+import { Banner } from '../components/banner.tsx'
+import { OperationState, refusalOf } from '../components/operation-state.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
 import { Story } from '../components/story.tsx'
 import { bytesText } from '../figures.ts'
@@ -34,7 +36,7 @@ export function OperationPage({ params }: PageProps): ReactNode {
       kind={
         operation === undefined ? 'Operation' : `Operation to ${visibleText(operation.destination)}`
       }
-      facts={operation !== undefined && <StateBadge state={operation.state} />}
+      facts={operation !== undefined && <OperationState of={operation} quiet={false} />}
       lead={<Id of={id} label="operation id" />}
       actions={operation !== undefined && <OperationActs operation={operation} />}
     >
@@ -86,6 +88,13 @@ function OperationBody({ record }: { record: Record }): ReactNode {
 /** What happens next, and whether somebody has to decide it. */
 function Next({ operation }: { operation: Operation }): ReactNode {
   const { next, blocked_by: blocking, last_error: error } = operation
+  const refusal = refusalOf(operation)
+  if (refusal !== null)
+    return (
+      <Banner tone="bad">
+        <strong>Refused, so it changed nothing:</strong> {visibleText(refusal)}
+      </Banner>
+    )
   return (
     <div
       className="banner"

@@ -29,11 +29,17 @@ export function OrderPage({ params }: PageProps): ReactNode {
   const read = useGet('GET /orders/{order_id}', { params: { order_id: id } })
   const record = read.data
   const order = record?.order ?? null
+  const sold = record && soldOf(record)
+  const idLine = <Id of={id} label="order id" />
   return (
     <Page
       title={`Order ${visibleText(id)}`}
-      kind={order === null ? 'Order' : `Order of workflow ${visibleText(order.workflow)}`}
-      heading={<Id of={id} label="order id" />}
+      kind={
+        sold?.kind ??
+        (order === null ? 'Order' : `Order of workflow ${visibleText(order.workflow)}`)
+      }
+      heading={sold ? visibleText(sold.products) : idLine}
+      lead={sold && idLine}
       actions={order !== null && <OrderActs order={order} />}
       facts={
         order !== null && (
@@ -49,6 +55,31 @@ export function OrderPage({ params }: PageProps): ReactNode {
       </Read>
     </Page>
   )
+}
+
+interface SoldItem {
+  readonly product: string
+  readonly quantity: number
+}
+
+/** What one of billing's orders sold: a sale's items, or those that a subscription last had. */
+function soldOf({
+  order,
+  effects,
+  decisions,
+}: OrderRecord): { kind: string; products: string } | undefined {
+  const kind = /^billing-.+-(sale|subscription)$/.exec(order?.workflow ?? '')?.[1]
+  if (kind === undefined) return undefined
+  const memos = decisions.flatMap(
+    ({ evidence }) => (evidence as { memo?: { items?: SoldItem[] } } | null)?.memo ?? [],
+  )
+  const items =
+    memos.at(-1)?.items ??
+    effects.flatMap(({ effect_type: type, data }) => (type === 'item' ? (data as SoldItem) : []))
+  const names = items
+    .filter(({ quantity }) => quantity > 0)
+    .map(({ product, quantity }) => (quantity > 1 ? `${product} × ${quantity}` : product))
+  return names.length === 0 ? undefined : { kind: sentence(kind), products: names.join(' + ') }
 }
 
 function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNode {
@@ -71,6 +102,7 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
         <div className="columns">
           <OrderFacts
             order={record.order}
+            paid={record.payments.filter(({ applied }) => applied)}
             source={record.events[0]?.source}
             subject={record.order.subject ?? record.entitlements[0]?.subject}
           />
@@ -139,9 +171,11 @@ function Why({ record: { why, order } }: { record: OrderRecord }): ReactNode {
 
 function OrderFacts({
   order,
+  paid,
   source,
   subject,
 }: {
+  paid: OrderRecord['payments']
   source: string | undefined
   subject: string | undefined
   order: NonNullable<OrderRecord['order']>
@@ -158,8 +192,20 @@ function OrderFacts({
             </Link>,
           ],
           [
+            'Paid',
+            paid.length === 0
+              ? undefined
+              : paid.map((each) => (
+                  <div key={each.payment_id}>
+                    <Money {...each} />
+                  </div>
+                )),
+          ],
+          [
             'Expected',
-            <Money key="money" amount={order.expected_amount} currency={order.currency} />,
+            order.expected_amount === null ? undefined : (
+              <Money key="money" amount={order.expected_amount} currency={order.currency} />
+            ),
           ],
           ['Account', order.provider_account],
           ['Opened', <Moment key="opened" at={order.opened_at} show="both" />],

@@ -9,7 +9,7 @@ import type { Filter } from '../components/filters.tsx'
 import { ListView } from '../components/list-view.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
-import { StateBadge } from '../components/state-badge.tsx'
+import { OperationState } from '../components/operation-state.tsx'
 import { linkTo } from '../links.ts'
 import { visibleText } from '../visible-text.ts'
 import { wordsOf } from '../words.ts'
@@ -40,7 +40,7 @@ const filters: readonly Filter[] = [
 const columns: readonly Column<Operation>[] = [
   { head: 'Operation', wide: true, cell: (each) => visibleText(each.name) },
   { head: 'To', cell: (each) => each.destination },
-  { head: 'State', cell: (each) => <StateBadge quiet state={each.state} /> },
+  { head: 'State', cell: (each) => <OperationState of={each} /> },
   {
     head: 'Order',
     cell: ({ order_id: order }) =>

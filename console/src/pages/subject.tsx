@@ -10,7 +10,7 @@ import { Page } from '../components/page.tsx'
 import { Read } from '../components/read.tsx'
 import { Rows } from '../components/rows.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
-import { groupedText } from '../figures.ts'
+import { groupedText, quantityText } from '../figures.ts'
 import { linkOf, linkTo } from '../links.ts'
 import type { Customer, PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
@@ -185,7 +185,7 @@ const groundColumns: readonly Column<Ground>[] = [
   {
     head: 'Entitlement',
     cell: ({ entitlement, quantity }) =>
-      `${visibleText(entitlement)}${quantity === null || quantity === '1' ? '' : ` × ${groupedText(quantity)}`}`,
+      `${visibleText(entitlement)}${quantity === null || quantity === '1' ? '' : ` × ${quantityText(quantity)}`}`,
   },
   {
     head: 'Status',

@@ -39,6 +39,7 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
     fix: 'repair',
   },
   refunded_there: { cause: 'The provider has a refund that is not recorded here.', fix: 'repair' },
+  dispute_unseen: { cause: 'The provider has a dispute that is not recorded here.', fix: 'repair' },
   event_missing: { cause: 'A webhook from the provider never arrived.', fix: 'repair' },
   payment_without_order: { cause: 'The payment matches no order.', fix: 'repair' },
   foreign_account: {
@@ -89,6 +90,15 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   },
 }
 
+function diagnosisOf(kind: string, evidence: object): Diagnosis | undefined {
+  if (kind !== 'paid_twice' || !('earlier_order' in evidence))
+    return Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
+  const cause = String(evidence.earlier_order).includes(':subscription:')
+    ? 'The customer pays for two subscriptions to the same thing. Cancel and refund one.'
+    : 'The customer bought something that they already had. Refund the second payment.'
+  return { cause, fix: null }
+}
+
 async function findings(
   db: Database,
   { orderIds, eventKeys }: CustomerMatch,
@@ -111,7 +121,7 @@ async function findings(
     values: [orderIds, eventKeys],
   })
   return rows.map(({ id, kind, order_id, evidence, reason }) => {
-    const known = Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
+    const known = diagnosisOf(kind, evidence)
     const cause =
       known?.cause.replace(/\{(\w+)\}/g, (_, key: string) =>
         typeof evidence[key] === 'string' ? evidence[key] : 'an unknown amount',
@@ -190,8 +200,12 @@ function diagnoseEvent({
 async function operations(db: Database, { orderIds }: CustomerMatch): Promise<CustomerProblem[]> {
   return db.query<CustomerProblem>({
     text: `select 'operation' as kind, o.operation_id::text as id, o.order_id, case when o.state = 'dead' then 'retry' end as fix,
-        format('The %s message to %s %s: %s.', o.name, o.destination,
-          case when o.state = 'uncertain' then 'may not have been sent' else 'was not sent' end,
+        format('%s: %s.', case when o.destination like 'billing:%'
+            then format('The provider has not confirmed the %s, which %s',
+              case o.name when 'cancel' then 'cancellation' when 'change' then 'plan change' when 'resume' then 'resumption' else o.name end,
+              case when o.state in ('dead', 'uncertain') then 'needs an operator' else 'is still queued' end)
+            else format('The %s message to %s %s', o.name, o.destination,
+              case when o.state = 'uncertain' then 'may not have been sent' else 'was not sent' end) end,
           case when d.paused_at is not null then 'the destination is paused' else o.last_error end) as cause
       from ${db.schema}outbox_operations o left join ${db.schema}outbox_destinations d using (destination)
       where o.order_id = any ($1::text[]) and o.finished_at is null and (o.last_error is not null or d.paused_at is not null)

@@ -3,7 +3,7 @@ import type { ReactNode } from 'react'
 import type { Column } from '../../components/data-table.tsx'
 import { Money } from '../../components/money.tsx'
 import { Rows } from '../../components/rows.tsx'
-import { StateBadge } from '../../components/state-badge.tsx'
+import { OperationState } from '../../components/operation-state.tsx'
 import { linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { EventRecord } from '../types.ts'
@@ -49,7 +49,7 @@ export function Effects({
 const operationColumns: readonly Column<Operation>[] = [
   { head: 'Operation', cell: ({ name }) => visibleText(name) },
   { head: 'To', cell: ({ destination }) => visibleText(destination) },
-  { head: 'State', cell: ({ state }) => <StateBadge quiet state={state} /> },
+  { head: 'State', cell: (each) => <OperationState of={each} /> },
   {
     head: 'Next',
     wide: true,

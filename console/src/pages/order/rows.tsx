@@ -5,6 +5,7 @@ import { Moment } from '../../components/moment.tsx'
 import { Money } from '../../components/money.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
+import { quantityText } from '../../figures.ts'
 import { linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
 import { wordsOf } from '../../words.ts'
@@ -18,7 +19,7 @@ export function OrderRows({ record }: { record: OrderRecord }): ReactNode {
       <Rows
         title="Payments"
         none="Nothing was paid."
-        columns={paymentColumns}
+        columns={paymentColumns(returned[record.order?.state ?? ''])}
         rows={record.payments}
         keyOf={({ payment_id: id }) => id}
       />
@@ -45,7 +46,10 @@ export function OrderRows({ record }: { record: OrderRecord }): ReactNode {
   )
 }
 
-const paymentColumns: readonly Column<OrderRecord['payments'][number]>[] = [
+/** The order states in which an accepted payment has gone back. */
+const returned: Readonly<Record<string, string>> = { refunded: 'refunded', lost: 'charged back' }
+
+const paymentColumns = (gone: string | undefined): Column<OrderRecord['payments'][number]>[] => [
   {
     head: 'Payment',
     wide: true,
@@ -61,8 +65,8 @@ const paymentColumns: readonly Column<OrderRecord['payments'][number]>[] = [
     cell: ({ applied }) => (
       <StateBadge
         quiet
-        state={applied ? 'accepted' : 'rejected'}
-        tone={applied ? 'good' : 'warn'}
+        state={applied ? (gone ?? 'accepted') : 'rejected'}
+        tone={applied && gone === undefined ? 'good' : 'warn'}
       />
     ),
   },
@@ -74,7 +78,7 @@ const entitlementColumns: readonly Column<OrderRecord['entitlements'][number]>[]
   {
     head: 'Entitlement',
     cell: ({ entitlement, quantity }) =>
-      `${visibleText(entitlement)}${quantity === null || quantity === '1' ? '' : ` × ${quantity}`}`,
+      `${visibleText(entitlement)}${quantity === null || quantity === '1' ? '' : ` × ${quantityText(quantity)}`}`,
   },
   {
     head: 'Status',

@@ -41,7 +41,7 @@ export function SubjectActs({
     <>
       {mayOperate && (
         <Link className="button" to={linkTo('grant', {}, { subject })}>
-          Grant
+          Grant access
         </Link>
       )}
       <Acts

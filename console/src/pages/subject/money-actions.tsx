@@ -17,19 +17,37 @@ import type { Customer, Plan } from '../types.ts'
 type Outcome = Answer<'POST /orders/{order_id}/refund'>
 type Payment = Customer['payments'][number]
 
-/** Sends every attempt of one dialog with one key, so a lost response cannot repeat the action. */
-function useOnce(done: string): (send: (key: string) => Promise<Outcome>) => Promise<string> {
+interface Once {
+  /** True while the action is queued. It can then only be checked, not changed or withdrawn. */
+  readonly isQueued: boolean
+  readonly send: (request: (key: string) => Promise<Outcome>) => Promise<string>
+}
+
+/**
+ * Sends every attempt of one dialog with one key, so a lost response cannot repeat the action.
+ * Only `done` closes the dialog, because a closed dialog looks like success.
+ */
+function useOnce(action: 'refund' | 'cancellation'): Once {
   const [key, setKey] = useState(() => crypto.randomUUID())
-  return async (send) => {
-    const { status, detail } = await send(key)
-    if (status === 'done') return done
+  const [isQueued, setQueued] = useState(false)
+  const send: Once['send'] = async (request) => {
+    const { status, detail } = await request(key)
+    if (status === 'done') return `The provider accepted the ${action}.`
+    setQueued(status === 'pending')
     if (status === 'pending')
-      return 'Not finished yet. It is queued, and Messages shows its status.'
+      throw new Problem(
+        202,
+        '',
+        `The provider has not confirmed the ${action}. It stays queued if you close this, so do not repeat it. Messages shows its status.`,
+      )
     // A refusal is final for its key.
     setKey(crypto.randomUUID())
-    throw new Problem(409, 'HKL_BILLING_REFUSED', `the provider refused it: ${detail}`)
+    throw new Problem(422, 'HKL_BILLING_REFUSED', `The ${action} did not happen: ${detail}`)
   }
+  return { isQueued, send }
 }
+
+const whileQueued = { verb: 'Check again', dismiss: 'Close', dangerous: false }
 
 /** The button of a payment. */
 export function RefundButton({
@@ -55,7 +73,7 @@ function RefundDialog({ payment, close }: { payment: Payment; close(): void }): 
   const { order_id: id, currency, product } = payment
   const { mutateAsync: preview, data, error } = useAct('POST /orders/{order_id}/refund/preview')
   const refund = useAct('POST /orders/{order_id}/refund')
-  const once = useOnce('The provider accepted the refund.')
+  const { isQueued, send } = useOnce('refund')
   const [typed, setTyped] = useState('')
   useEffect(() => {
     // A failure is shown through `error`.
@@ -70,10 +88,11 @@ function RefundDialog({ payment, close }: { payment: Payment; close(): void }): 
       title={`Refund ${visibleText(product ?? 'this payment')}`}
       verb={isValid ? `Refund ${amountText(String(amount), currency)} ${currency}` : 'Refund'}
       dangerous
+      {...(isQueued && whileQueued)}
       ready={isValid}
       close={close}
       act={({ reason }) =>
-        once((key) =>
+        send((key) =>
           refund.mutateAsync({ params: { order_id: id }, body: { key, reason, amount } }),
         )
       }
@@ -89,6 +108,7 @@ function RefundDialog({ payment, close }: { payment: Payment; close(): void }): 
             hint="All that is left"
             value={typed}
             set={setTyped}
+            disabled={isQueued}
           />
           <p aria-live="polite">
             {isValid ? (
@@ -120,11 +140,17 @@ export function CancelButton(props: CancelProps): ReactNode {
 
 function CancelDialog({ subject, plan, close }: CancelProps & { close(): void }): ReactNode {
   const cancel = useAct('POST /subjects/{subject}/cancel')
-  const once = useOnce('The provider accepted the cancellation.')
+  const { isQueued, send } = useOnce('cancellation')
   const [when, setWhen] = useState<'period_end' | 'now'>('period_end')
   const choice = (value: typeof when, text: ReactNode): ReactNode => (
     <label className="choice">
-      <input type="radio" name="when" checked={when === value} onChange={() => setWhen(value)} />
+      <input
+        type="radio"
+        name="when"
+        disabled={isQueued}
+        checked={when === value}
+        onChange={() => setWhen(value)}
+      />
       <span>{text}</span>
     </label>
   )
@@ -134,9 +160,10 @@ function CancelDialog({ subject, plan, close }: CancelProps & { close(): void })
       verb={when === 'now' ? 'End it now' : 'Stop renewing'}
       dismiss="Go back"
       dangerous
+      {...(isQueued && whileQueued)}
       close={close}
       act={({ reason }) =>
-        once((key) =>
+        send((key) =>
           cancel.mutateAsync({
             params: { subject },
             body: { key, reason, when, subscription: plan.order_id },
