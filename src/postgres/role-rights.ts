@@ -317,6 +317,7 @@ const worker: readonly Right[] = [
   ],
   ['select, insert, update (progress), delete', 'table', 'reconciliation_continuations'],
   ['select, insert, update (after_order)', 'table', 'check_rotations'],
+  ...execute('provider_figures(bigint[], bigint[])'),
   ['select, delete', 'table', 'late_sales'],
   [
     'insert (repair_id, finding_id, plan, reason, actor, order_id, previous_state, new_state, decision_id), update (verified_at)',

@@ -55,6 +55,7 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   access_missing: { class: 'contradiction', severity: 'high' },
   quantity_differs: { class: 'contradiction', severity: 'medium' },
   credits_differ: { class: 'contradiction', severity: 'medium' },
+  record_differs: { class: 'contradiction', severity: 'medium' },
   deleted_there: { class: 'contradiction', severity: 'high' },
   database_went_back: { class: 'lag', severity: 'high' },
 }
@@ -110,6 +111,7 @@ export type FindingKind =
   | 'access_missing'
   | 'quantity_differs'
   | 'credits_differ'
+  | 'record_differs'
   | 'deleted_there'
   | 'database_went_back'
 

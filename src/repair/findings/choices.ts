@@ -75,6 +75,8 @@ const elsewhere: Readonly<Record<string, string>> = {
   access_missing: 'refund the payment, or run hookledger grant, then: hookledger findings dismiss',
   quantity_differs: 'correct the subscription at the provider, or: hookledger findings dismiss',
   credits_differ: 'call billing.grantCredits if credits are due, then: hookledger findings dismiss',
+  record_differs:
+    "correct the customer's access or credits if they are wrong, then: hookledger findings dismiss",
   beyond_reach: "compare manually with the provider's reports, then: hookledger findings dismiss",
 }
 

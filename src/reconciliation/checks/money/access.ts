@@ -37,6 +37,10 @@ export function accessMismatches(terms: Terms, of: Subscription, nowMs: number):
   } else if (isStopped(terms, of, bills, nowMs)) {
     unpaid = beyondPaidTime(terms, of, bills, held, nowMs)
     missing = belowPaidTime(terms, of, bills, held, nowMs)
+  } else if (of.state === 'past_due') {
+    // The provider's clock can be ahead of ours, and the grace period then starts by that one.
+    unpaid = beyondPaidTime(terms, of, bills, held, nowMs, overdueMs(of, bills) + dayMs)
+    missing = belowGrace(terms, of, bills, held, nowMs)
   }
   return [
     ...(unpaid ? [{ kind: 'access_unpaid', key, ...unpaid } as const] : []),
@@ -90,11 +94,38 @@ function billOf(sale: Sale, fetched?: Bill): Bill {
 
 function isStopped({ graceDays }: Terms, of: Subscription, bills: Bill[], nowMs: number): boolean {
   if (of.state !== 'past_due') return of.state === 'paused' || of.state === 'unpaid'
+  return nowMs > overdueMs(of, bills) + (graceDays + 1) * dayMs
+}
+
+function overdueMs({ memo }: Subscription, bills: Bill[]): number {
   const failedAt = bills.findLast(({ status }) => status === 'failed')?.createdAt
-  const sinceMs = Math.max(
-    ...[failedAt, of.memo.periodStart].map((at) => Date.parse(at ?? '') || 0),
+  return Math.max(...[failedAt, memo.periodStart].map((at) => Date.parse(at ?? '') || 0))
+}
+
+/** The grace period cannot have started before the current period and every unpaid bill. */
+function belowGrace(
+  terms: Terms,
+  { memo }: Subscription,
+  bills: Bill[],
+  held: Held[],
+  nowMs: number,
+): Figures | undefined {
+  const unpaid = bills.filter(({ status }) => status !== 'paid')
+  if (!unpaid.some(({ status }) => status === 'failed')) return undefined
+  const starts = unpaid.flatMap(({ createdAt, lines }) => [
+    createdAt,
+    ...lines.map(({ period }) => period?.start),
+  ])
+  const sinceMs = Math.min(...[memo.periodStart, ...starts].map((at) => Date.parse(at ?? '') || Infinity))
+  const untilMs = Math.min(sinceMs + terms.graceDays * dayMs, Date.parse(memo.endsAt ?? '') || Infinity)
+  if (terms.graceDays === 0 || untilMs - dayMs <= nowMs) return undefined
+  const units = new Map(memo.items?.map(({ product, quantity }) => [product, quantity]))
+  const owed = latest([{ untilMs, entitlements: entitlementsOf(terms, units) }]).filter(
+    ({ entitlement }) =>
+      !held.some((each) => each.entitlement === entitlement && (each.untilMs ?? Infinity) > untilMs - dayMs),
   )
-  return nowMs > sinceMs + (graceDays + 1) * dayMs
+  if (owed.length === 0) return undefined
+  return { has: describe(held), paidFor: `${describe(owed)}, including the grace period` }
 }
 
 function statusesToday(bills: readonly Bill[], nowMs: number): Bill['status'][] {
@@ -122,6 +153,7 @@ function beyondPaidTime(
   bills: Bill[],
   held: Held[],
   nowMs: number,
+  dueMs = nowMs,
 ): Figures | undefined {
   const statuses = statusesToday(bills, nowMs)
   if (of.memo.bills === undefined || statuses.includes('pending') || statuses.includes('waived'))
@@ -129,7 +161,7 @@ function beyondPaidTime(
   const paid = paidTime(terms, bills, nowMs - dayMs)
   if (paid === undefined) return undefined
   // Grace starts when a bill falls due, which can be long after it was created.
-  const graceMs = of.state === 'past_due' ? nowMs + terms.graceDays * dayMs : 0
+  const graceMs = of.state === 'past_due' ? Math.max(nowMs, dueMs) + terms.graceDays * dayMs : 0
   const beyondGrace = held.filter(({ untilMs }) => (untilMs ?? Infinity) > graceMs)
   const excess = beyondGrace.filter(({ entitlement, quantity, untilMs }) =>
     paid.every(

@@ -4,6 +4,7 @@ export const moneyFindingKinds = [
   'access_missing',
   'quantity_differs',
   'credits_differ',
+  'record_differs',
   'paid_twice',
   'unknown_status',
 ] as const

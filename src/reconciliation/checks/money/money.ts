@@ -13,9 +13,14 @@ import type { CheckDeps, CheckResult, CheckWindow } from '../check.ts'
 import { batchSize, visitDecided, visitInRotation, type Visit } from '../select-orders.ts'
 import { accessMismatches, lacksBill } from './access.ts'
 import { creditMismatches } from './credits.ts'
+import { ignoredPayments } from './ignored.ts'
 import { quantityMismatch } from './quantity.ts'
-import { accountIds, hasSteadyItems, readAccounts, readClock } from './read.ts'
+import { accountIds, groupBy, hasSteadyItems, readAccounts, readClock } from './read.ts'
 import type { Account, Mismatch, Terms } from './records.ts'
+import { returnDifferences } from './stated-returns.ts'
+import { saleDifferences } from './stated-sale.ts'
+import { subscriptionDifferences } from './stated-subscription.ts'
+import type { Difference } from './stated.ts'
 
 const fixes: Readonly<Record<Mismatch['kind'], string>> = {
   access_unpaid:
@@ -26,25 +31,39 @@ const fixes: Readonly<Record<Mismatch['kind'], string>> = {
     "correct the subscription's items or bill the difference at the provider, or dismiss this finding if it is intended",
   credits_differ:
     "compare the provider's invoices, call billing.grantCredits if credits are due, and dismiss this finding",
+  record_differs:
+    'check the customer\'s access and credits against the provider\'s record, correct them with "hookledger grant" or billing.grantCredits, report the difference as a bug in the adapter, and dismiss this finding',
 }
 
 /** What one account's check showed. Accounts without a result are not kept. */
 interface Result {
-  readonly credits: readonly Discrepancy[]
+  readonly certain: readonly Discrepancy[]
   /** Stored facts can be out of date, so these count only after a fetch. */
   readonly access: readonly Discrepancy[]
   readonly needsFetch: boolean
   readonly isUnsettled: boolean
+  /** The open findings about a sale that is still missing, or whose bodies are gone. They may still hold. */
+  readonly unproven: readonly string[]
+}
+
+interface Run {
+  readonly terms: Terms
+  readonly results: Map<string, Result>
+  /** The open findings, by order. */
+  readonly reported: ReadonlyMap<string, readonly OpenFinding[]>
 }
 
 export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<CheckResult> {
   const { db, findings } = deps
   const terms = deps.billing?.catalogue
   if (terms === undefined) return {}
+  const open: OpenFinding[] = []
+  for await (const page of openFindings(db, Object.keys(fixes))) open.push(...page)
   const results = new Map<string, Result>()
+  const run = { terms, results, reported: groupBy(open, ({ orderId }) => orderId ?? '') }
   const checkAgain = async (ids: readonly string[]): Promise<void> => {
     for (const batch of inSlices(ids, batchSize))
-      await db.transaction((tx) => checkAccounts(db.schema, tx, terms, batch, results), {
+      await db.transaction((tx) => checkAccounts(db.schema, tx, run, batch), {
         setup: readOnlySetup,
       })
   }
@@ -53,25 +72,27 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
     ids.filter((id) => !checked.has('', id) && (checked.add('', id), true))
   const visit: Visit = async (tx, ids) => {
     for (const batch of inSlices(unchecked(await accountIds(db.schema, tx, ids)), batchSize))
-      await checkAccounts(db.schema, tx, terms, batch, results)
+      await checkAccounts(db.schema, tx, run, batch)
   }
   await visitDecided(deps, window, visit)
   await visitInRotation(deps, window, 'money', visit)
-  const open: OpenFinding[] = []
-  for await (const page of openFindings(db, Object.keys(fixes))) open.push(...page)
   await checkAgain(unchecked(open.flatMap(({ orderId }) => orderId ?? [])))
 
   const suspects = [...results].flatMap(([id, { needsFetch }]) => (needsFetch ? id : []))
   const fetched = suspects.length > 0 ? await window.verifySuspects(suspects) : new Set<string>()
   await checkAgain([...fetched])
 
-  const found = [...results].flatMap(([id, { credits, access, needsFetch, isUnsettled }]) =>
-    isUnsettled || (needsFetch && !fetched.has(id)) ? credits : [...credits, ...access],
+  const found = [...results].flatMap(([id, { certain, access, needsFetch, isUnsettled }]) =>
+    isUnsettled || (needsFetch && !fetched.has(id)) ? certain : [...certain, ...access],
   )
+  for (const { sale, money, ...account } of await ignoredPayments(db, window.from))
+    found.push(...recordDiffers(account, [['no sale', `a payment of ${money}`]], sale))
   // A finding whose subscription waits for its fetch is neither confirmed nor resolved.
   const standing = new Set(
-    [...results.values()].flatMap(({ credits, access }) =>
-      [...credits, ...access].map((each) => findings.idOf(each)),
+    [...results.values()].flatMap(({ certain, access, unproven }) => [
+      ...[...certain, ...access].map((each) => findings.idOf(each)),
+      ...unproven,
+    ]
     ),
   )
   const resolved = open
@@ -83,35 +104,56 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
 async function checkAccounts(
   s: string,
   tx: Executor,
-  terms: Terms,
+  { terms, results, reported }: Run,
   ids: readonly string[],
-  results: Map<string, Result>,
 ): Promise<void> {
   const nowMs = await readClock(s, tx)
   for (const id of ids) results.delete(id)
   for (const account of await readAccounts(s, tx, ids)) {
-    const credits = creditMismatches(account).map((each) => discrepancyOf(account, each))
-    const access: Mismatch[] = []
+    const certain = creditMismatches(account).map((each) => discrepancyOf(account, each))
+    for (const sale of account.sales) {
+      const differences = [...saleDifferences(account, sale), ...returnDifferences(sale)]
+      certain.push(...recordDiffers(account, differences, sale.id))
+    }
+    const access: Discrepancy[] = []
     let needsFetch = false
     const isUnsettled = 'memo' in account && account.isUnsettled
     if ('memo' in account) {
-      access.push(...accessMismatches(terms, account, nowMs))
+      const mismatches = accessMismatches(terms, account, nowMs)
       const quantity = quantityMismatch(terms, account, nowMs)
-      if (quantity !== undefined && (await hasSteadyItems(s, tx, account))) access.push(quantity)
+      if (quantity !== undefined && (await hasSteadyItems(s, tx, account))) mismatches.push(quantity)
+      access.push(
+        ...mismatches.map((each) => discrepancyOf(account, each)),
+        ...recordDiffers(account, subscriptionDifferences(terms, account)),
+      )
       // An ended subscription does not change any more.
       needsFetch =
         !isUnsettled &&
-        account.state !== 'ended' &&
+        !['ended', 'expired'].includes(account.state) &&
         (access.length > 0 || lacksBill(account, nowMs))
     }
-    if (needsFetch || credits.length + access.length > 0)
-      results.set(account.orderId, {
-        credits,
-        needsFetch,
-        isUnsettled,
-        access: access.map((each) => discrepancyOf(account, each)),
-      })
+    const unproven = (reported.get(account.orderId) ?? []).flatMap(({ id, evidence }) => {
+      const sale = account.sales.find((each) => each.id === evidence['sale'])
+      const isJudged = sale?.imported === true || (sale?.stated && sale.statedReturns)
+      return evidence['sale'] === undefined || isJudged ? [] : id
+    })
+    if (needsFetch || certain.length + access.length + unproven.length > 0)
+      results.set(account.orderId, { certain, access, needsFetch, isUnsettled, unproven })
   }
+}
+
+/** One finding for a sale or a subscription, with its first three differences. */
+function recordDiffers(
+  { orderId, subject }: Pick<Account, 'orderId' | 'subject'>,
+  differences: readonly Difference[],
+  sale?: string,
+): Discrepancy[] {
+  if (differences.length === 0) return []
+  const side = (index: 0 | 1): string =>
+    differences.slice(0, 3).map((each) => each[index].slice(0, 130)).join(', ')
+  const about = { subject, order: orderId, ...(sale !== undefined && { sale }) }
+  const figures = { ...about, recorded: side(0), stated: side(1), fix: fixes.record_differs }
+  return [discrepancy(finding('record_differs', `order:${orderId}:${sale ?? ''}`, figures), { orderId })]
 }
 
 function discrepancyOf(

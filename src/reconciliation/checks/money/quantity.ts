@@ -15,14 +15,17 @@ export function quantityMismatch(
   const isMixed = new Set(items.map(({ interval }) => JSON.stringify(interval))).size > 1
   const billed: Units = new Map()
   for (const sale of of.sales) {
+    const own: Units = new Map()
     for (const line of sale.lines.filter((each) => buysTime(each) && covers(each, nowMs))) {
       // Some providers state no period, so the computed ones of two renewals can overlap.
       if (!isMixed && Math.abs(Date.parse(line.period?.end ?? '') - endMs) > dayMs / 2) continue
       const product = productOf(terms, line)
       const isChange = sale.reason === 'change' || signOf(line) < 0 || line.share === null
       if (isChange || sale.imported || line.amount === undefined || !product) return undefined
-      addUnits(billed, product.name, line.quantity)
+      addUnits(own, product.name, line.quantity)
     }
+    // A period that was restarted on its first day is billed twice, and its units do not add up.
+    for (const [name, quantity] of own) billed.set(name, quantity)
   }
   const held: Units = new Map()
   for (const { product, quantity, isUsage } of items) {

@@ -1,7 +1,8 @@
-/** Reads subscriptions and purchases with their money, by key, in three statements per batch. */
+/** Reads subscriptions and purchases with their money, by key, in five statements per batch. */
 import type { Executor } from '../../../postgres/executor.ts'
 import { reversedSuffix } from '../../../workflow/order.ts'
 import type { Account, Line, Lot, Return, Sale, Subscription } from './records.ts'
+import { readStatements, type Statement } from './stated.ts'
 
 type Query = Pick<Executor, 'query'>
 
@@ -36,7 +37,7 @@ function accountOf(sale: string): string {
   return `coalesce(split_part(${sale}.order_id, ':', 1) || ':subscription:' || (${sale}.data ->> 'subscription'), ${sale}.order_id)`
 }
 
-/** Omits the orders that serve nobody, or an erased subject. */
+/** Omits the orders that serve an erased subject, or nobody although they have started. */
 export async function readAccounts(
   s: string,
   tx: Query,
@@ -53,34 +54,47 @@ export async function readAccounts(
         exists (select from ${s}fetches g where g.order_id = o.order_id offset 0) or exists (select from ${s}findings f
           where f.order_id = o.order_id and f.kind || '' in ('unknown_price', 'unknown_status') and f.state <> 'closed' offset 0) as "isUnsettled"
       from unnest($1::text[]) k(id) cross join lateral (select * from ${s}orders where order_id = k.id collate "C" offset 0) o
-      where o.workflow like 'billing-%' and o.subject not like 'erased:%'`,
+      where o.workflow like 'billing-%' and (o.subject not like 'erased:%'
+        or o.subject is null and o.workflow like '%-subscription' and o.state in ('pending', 'expired'))`,
     values: [ids],
   })
   if (orders.length === 0) return []
-  const sales = await readSales(s, tx, orders)
+  const rows = await readSales(s, tx, orders)
+  const sales = groupBy(rows, (row) => row.account)
   const owners = new Map(orders.map(({ orderId }) => [orderId, orderId]))
-  for (const [account, own] of sales) for (const { orderId } of own) owners.set(orderId, account)
+  for (const { orderId, account } of rows) owners.set(orderId, account)
+  const statements = groupBy(
+    await readStatements(
+      s,
+      tx,
+      rows.filter(isComparable).map(({ orderId }) => orderId),
+      orders.flatMap(({ orderId, memo }) => (memo === null ? [] : orderId)),
+    ),
+    ({ orderId }) => orderId,
+  )
   const lots = groupBy(
     await readLots(s, tx, [...owners.keys()]),
     (lot) => owners.get(lot.orderId) ?? '',
   )
   return orders.map(({ memo, ...order }) => ({
     ...order,
-    ...(memo !== null && { memo }),
-    sales: sales.get(order.orderId) ?? [],
+    ...(memo !== null && { memo, stated: statements.get(order.orderId)?.[0]?.subscription }),
+    sales: (sales.get(order.orderId) ?? []).map((row) => saleOf(row, statements.get(row.orderId))),
     lots: lots.get(order.orderId) ?? [],
   }))
 }
 
-interface SaleRow extends Pick<Sale, 'orderId' | 'state' | 'total'> {
+interface SaleRow extends Pick<Sale, 'orderId' | 'state' | 'total' | 'currency'> {
   readonly account: string
-  readonly data: Omit<Sale, 'orderId' | 'state' | 'total' | 'returns'>
+  readonly decision: string
+  readonly data: Pick<Sale, 'id' | 'reason' | 'paidAt' | 'imported' | 'balance' | 'lines'>
   readonly effects: readonly Effect[]
 }
 
 interface Effect {
   readonly type: string
   readonly reference: string
+  readonly decision: string
   readonly amount: number | null
   readonly data: Pick<Line, 'product' | 'rates'> &
     Omit<Return, 'amount'> &
@@ -91,18 +105,18 @@ interface Effect {
     }
 }
 
-/** A subscription's sales have its subject, whose index finds them. Each list is oldest first. */
-async function readSales(
+/** A subscription's sales have its subject, whose index finds them. They are oldest first. */
+function readSales(
   s: string,
   tx: Query,
   accounts: readonly Pick<Account, 'orderId' | 'subject'>[],
-): Promise<Map<string, Sale[]>> {
+): Promise<SaleRow[]> {
   const isPurchase = ({ orderId }: { orderId: string }): boolean => /^[^:]+:sale:/.test(orderId)
-  const subjects = new Set(accounts.flatMap((each) => (isPurchase(each) ? [] : each.subject)))
-  const rows = await tx.query<SaleRow>({
-    text: `select o.order_id as "orderId", o.state, f.amount::float8 as total, f.data, ${accountOf('f')} as account,
+  const subjects = new Set(accounts.flatMap((each) => (isPurchase(each) ? [] : (each.subject ?? []))))
+  return tx.query<SaleRow>({
+    text: `select o.order_id as "orderId", o.state, f.amount::float8 as total, f.currency, f.decision_id::text as decision, f.data, ${accountOf('f')} as account,
         (select coalesce(json_agg(json_build_object('type', e.effect_type, 'reference', e.effect_reference, 'amount', e.amount,
-            'data', coalesce(e.data - 'lots' - 'entitlements', '{}'))), '[]')
+            'decision', e.decision_id::text, 'data', coalesce(e.data - 'lots' - 'entitlements', '{}'))), '[]')
           from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type not in ('sale', 'hook')) as effects
       from (select o.* from unnest($1::text[]) k(subject) cross join lateral (
             select order_id, state from ${s}orders where subject = k.subject collate "C" and workflow like 'billing-%-sale' offset 0) o
@@ -116,10 +130,15 @@ async function readSales(
       accounts.map(({ orderId }) => orderId),
     ],
   })
-  return new Map([...groupBy(rows, (row) => row.account)].map(([id, own]) => [id, own.map(saleOf)]))
 }
 
-function saleOf({ orderId, state, total, data, effects }: SaleRow): Sale {
+/** Release 0.2 and earlier recorded neither a balance nor whether a line is a trial, and left lines out. */
+function isComparable({ data: { imported, balance, lines } }: SaleRow): boolean {
+  return !imported && (balance !== undefined || lines.some(({ trial }) => trial !== undefined))
+}
+
+function saleOf(row: SaleRow, statements: readonly Statement[] = []): Sale {
+  const { orderId, state, total, currency, decision, data, effects } = row
   const isReversed = ({ type, reference }: Effect): boolean =>
     effects.some((each) => each.type === type + reversedSuffix && each.reference === reference)
   const standing = (type: string): Effect[] =>
@@ -144,9 +163,21 @@ function saleOf({ orderId, state, total, data, effects }: SaleRow): Sale {
       returns.set(key, { ...refund, ...split, amount: amount ?? 0 })
   }
   const disputes = standing('dispute').sort((a, b) => (a.data.turn ?? 0) - (b.data.turn ?? 0))
-  for (const { amount, data: dispute } of disputes)
-    returns.set(`dispute ${dispute.id}`, { amount: dispute.status === 'lost' ? (amount ?? 0) : 0 })
-  return { ...data, orderId, state, total, lines, returns: [...returns.values()] }
+  const latest = [...new Map(disputes.map((each) => [each.data.id, each])).values()]
+  for (const { amount, data: dispute } of latest)
+    if (dispute.status === 'lost') returns.set(`dispute ${dispute.id}`, { amount: amount ?? 0 })
+  const statementOf = (id: string): Statement | undefined =>
+    statements.find((each) => each.decision === id)
+  const areReturnsStated =
+    statements.length > 0 &&
+    effects.every((each) => !/^(?:refund|dispute)/.test(each.type) || statementOf(each.decision))
+  return {
+    ...data,
+    ...{ orderId, state, total, currency, lines, returns: [...returns.values()] },
+    openDisputes: latest.filter((each) => each.data.status === 'open').length,
+    stated: statementOf(decision)?.sale,
+    statedReturns: areReturnsStated ? statements.flatMap((each) => each.returns ?? []) : undefined,
+  }
 }
 
 function readLots(s: string, tx: Query, orderIds: readonly string[]): Promise<Lot[]> {
@@ -192,7 +223,7 @@ export async function hasSteadyItems(
   return updates.length < 2 && updates.every((update) => update.ms < billedMs + 5000)
 }
 
-function groupBy<T>(list: readonly T[], keyOf: (each: T) => string): Map<string, T[]> {
+export function groupBy<T>(list: readonly T[], keyOf: (each: T) => string): Map<string, T[]> {
   const groups = new Map<string, T[]>()
   for (const each of list) {
     const group = groups.get(keyOf(each)) ?? []

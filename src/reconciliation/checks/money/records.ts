@@ -3,6 +3,7 @@
  * because a check that shared billing's code would share its mistakes. Times are ISO 8601 strings.
  */
 import type { moneyFindingKinds } from './kinds.ts'
+import type { StatedReturn, StatedSale, StatedSubscription } from './stated.ts'
 
 export interface Product {
   readonly name: string
@@ -25,6 +26,7 @@ export interface Line {
   readonly period?: { readonly start: string; readonly end: string }
   readonly share: number | null
   readonly trial?: boolean
+  readonly isUsage?: boolean
   readonly amount?: number
   readonly unitAmount?: number
   readonly total?: number
@@ -50,6 +52,13 @@ export interface Sale {
   readonly balance?: number
   readonly lines: readonly Line[]
   readonly returns: readonly Return[]
+  readonly currency: string
+  readonly subscription?: string
+  readonly openDisputes: number
+  /** Undefined if the bodies are gone, or if the sale was imported or recorded by release 0.2 or earlier. */
+  readonly stated?: StatedSale | undefined
+  /** Oldest first. Undefined unless the bodies of all recorded refunds and disputes are kept. */
+  readonly statedReturns?: readonly StatedReturn[] | undefined
 }
 
 export interface Bill {
@@ -65,6 +74,8 @@ export interface Bill {
 export interface Item {
   readonly product: string
   readonly quantity: number
+  /** The id as the catalogue lists it. Release 0.2 and earlier did not record it. */
+  readonly price?: string
   readonly isUsage?: boolean
   readonly interval?: { readonly unit: string; readonly count: number }
 }
@@ -89,7 +100,8 @@ export interface Held {
 /** A subscription with its sales, or a single purchase. */
 export interface Account {
   readonly orderId: string
-  readonly subject: string
+  /** Null for a subscription that has not started. */
+  readonly subject: string | null
   readonly sales: readonly Sale[]
   readonly lots: readonly Lot[]
 }
@@ -100,7 +112,11 @@ export interface Subscription extends Account {
   /** True while a fetch is pending, or an unknown price or status keeps access as it was. */
   readonly isUnsettled: boolean
   readonly held: readonly Held[]
+  readonly stated?: StatedSubscription | undefined
   readonly memo: {
+    /** The lookup key that each price had. */
+    readonly keys?: Readonly<Record<string, string>>
+    readonly needsBills?: boolean
     readonly items?: readonly Item[]
     readonly periodStart?: string
     readonly periodEnd?: string
