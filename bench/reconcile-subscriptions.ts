@@ -27,6 +27,7 @@ const subject = 'user_subscriber00'
 
 const tables = [
   'inbox_events',
+  'payloads',
   'inbox_ignored',
   'orders',
   'order_names',
@@ -93,18 +94,25 @@ async function copyRows(pool: pg.Pool, schema: string, count: number): Promise<v
         where attrelid = $1::regclass and attnum > 0 and not attisdropped and attgenerated = ''`,
       [name],
     )
-    const marked = rows.map(({ column, type }) =>
-      type === 'text' || type === 'jsonb'
-        ? `regexp_replace("${column}"::text, '${ids.replace('\\b', '\\m')}', '\\1@@', 'g') as "${column}"`
-        : `"${column}"`,
-    )
+    const marked = rows.map(({ column, type }) => {
+      const text = column === 'body' ? `convert_from(body, 'UTF8')` : `"${column}"::text`
+      return type === 'text' || type === 'jsonb' || column === 'body'
+        ? `regexp_replace(${text}, '${ids.replace('\\b', '\\m')}', '\\1@@', 'g') as "${column}"`
+        : `"${column}"`
+    })
+    // The run reads no other body, and copying them all would take most of the set-up.
+    const needed =
+      table === 'payloads'
+        ? `where event_key in (select event_key from "${schema}".inbox_events where event_type ~ 'invoice.paid|subscription.updated')`
+        : ''
     const values = rows.map(({ column, type }) => {
       if (numbered.test(column)) return `${column} + n * 100`
+      if (column === 'body') return `convert_to(replace(body, '@@', 'x' || n), 'UTF8')`
       return type === 'text' || type === 'jsonb'
         ? `replace("${column}", '@@', 'x' || n)::${type}`
         : `"${column}"`
     })
-    statements.push(`with original as materialized (select ${marked.join(', ')} from ${name})
+    statements.push(`with original as materialized (select ${marked.join(', ')} from ${name} ${needed})
       insert into ${name} (${rows.map(({ column }) => `"${column}"`).join(', ')}) overriding system value
       select ${values.join(', ')} from generate_series(1, ${count - 1}) n, original order by n on conflict do nothing`)
   }

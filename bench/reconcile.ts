@@ -31,8 +31,57 @@ interface Measured extends MeasuredPass {
   readonly scanned: number
 }
 
-/** Runs the comparison. */
-export async function benchReconcile({ server, options, log }: BenchContext): Promise<Report> {
+type Part = Pick<Report, 'results' | 'ratios' | 'floors'>
+
+/** Runs both parts, or those that `--only` names. */
+export async function benchReconcile(context: BenchContext): Promise<Report> {
+  const known: Record<string, typeof payments> = { payments, subscriptions }
+  const parts: Part[] = []
+  for (const name of context.options.only ?? Object.keys(known)) {
+    const part = known[name]
+    if (part === undefined) throw new Error(`--only takes ${Object.keys(known).join(' or ')}`)
+    parts.push(await part(context))
+  }
+  return {
+    bench: 'reconcile',
+    unit: 'records/s',
+    conditions: { provider: 'its own process, pages of 100', odd: `one payment in ${oddEvery}` },
+    results: parts.flatMap(({ results }) => results),
+    ratios: Object.fromEntries(parts.flatMap(({ ratios }) => Object.entries(ratios))),
+    floors: Object.fromEntries(parts.flatMap(({ floors }) => Object.entries(floors))),
+  }
+}
+
+async function subscriptions({ server, options, log }: BenchContext): Promise<Part> {
+  const count = Math.ceil(options.records / 2)
+  const money = await measureMoney(server.url, `reconcile_${process.pid}_money`, count, log)
+  const { records, seconds, moneySeconds, residentMb, fetches } = money
+  return {
+    results: [
+      {
+        name: `${count} subscriptions`,
+        median: Math.round(records / seconds),
+        records,
+        seconds: rounded(seconds),
+        moneySeconds: rounded(moneySeconds),
+        residentMb: Math.round(residentMb),
+        fetches,
+      },
+    ],
+    ratios: {
+      without_vs_with_money_checks: rounded(1 - moneySeconds / seconds),
+      money_checks_under_300_mb: residentMb * 1.048576 < 300 ? 1 : 0,
+      money_checks_fetch_nothing: fetches === 0 ? 1 : 0,
+    },
+    floors: {
+      without_vs_with_money_checks: 0.8,
+      money_checks_under_300_mb: 1,
+      money_checks_fetch_nothing: 1,
+    },
+  }
+}
+
+async function payments({ server, options, log }: BenchContext): Promise<Part> {
   const many = options.records
   const few = Math.ceil(many / 10)
   const measured = new Map<number, Measured[]>([
@@ -52,20 +101,11 @@ export async function benchReconcile({ server, options, log }: BenchContext): Pr
       )
     }
   }
-  const subscriptions = Math.ceil(many / 2)
-  const money = await measureMoney(server.url, `reconcile_${process.pid}_money`, subscriptions)
-  const restSeconds = money.seconds - money.moneySeconds
-  log(
-    `${subscriptions} subscriptions: the money checks add ${money.moneySeconds.toFixed(1)} s to ${restSeconds.toFixed(1)} s (${money.records} records), ${Math.round(money.residentMb)} MiB resident, ${money.fetches} fetches`,
-  )
   const of = (orders: number, figure: (each: Measured) => number): number =>
     median((measured.get(orders) ?? []).map(figure))
   const rate = (each: Measured): number => each.records / each.seconds
   const scanned = Math.max(...[...measured.values()].flat().map((each) => each.scanned))
   return {
-    bench: 'reconcile',
-    unit: 'records/s',
-    conditions: { provider: 'its own process, pages of 100', odd: `one payment in ${oddEvery}` },
     results: [few, many].map((orders) => ({
       name: `${orders} orders`,
       median: Math.round(of(orders, rate)),
@@ -81,17 +121,10 @@ export async function benchReconcile({ server, options, log }: BenchContext): Pr
         (base + of(few, (each) => each.heapMb)) / (base + of(many, (each) => each.heapMb)),
       ),
       no_table_scan: scanned === 0 ? 1 : 0,
-      without_vs_with_money_checks: rounded(restSeconds / money.seconds),
-      money_checks_under_300_mb: money.residentMb * 1.048576 < 300 ? 1 : 0,
-      money_checks_fetch_nothing: money.fetches === 0 ? 1 : 0,
     },
-    floors: {
-      many_vs_few: 0.8,
+    floors: {       many_vs_few: 0.8,
       memory_flat: 0.8,
       no_table_scan: 1,
-      without_vs_with_money_checks: 0.8,
-      money_checks_under_300_mb: 1,
-      money_checks_fetch_nothing: 1,
     },
   }
 }
@@ -131,11 +164,14 @@ async function measureMoney(
   url: string,
   schema: string,
   count: number,
+  log: BenchContext['log'],
 ): Promise<MeasuredPass & { readonly fetches: number }> {
   const pool = createBenchPool(url, 4)
   try {
+    const startedAt = performance.now()
     const provider = await sellSubscriptions(pool, schema, count)
     await settle(url)
+    log(`${count} subscriptions set up in ${Math.round((performance.now() - startedAt) / 1000)} s`)
     const child = forked('reconcile-child.js', [url, schema, provider.apiBase, 'subscriptions'])
     const result = await told<MeasuredPass>(child).finally(() => provider.close())
     if (!result.complete) throw new Error(`the run was not complete: ${result.error}`)
