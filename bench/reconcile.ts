@@ -122,10 +122,7 @@ async function payments({ server, options, log }: BenchContext): Promise<Part> {
       ),
       no_table_scan: scanned === 0 ? 1 : 0,
     },
-    floors: {       many_vs_few: 0.8,
-      memory_flat: 0.8,
-      no_table_scan: 1,
-    },
+    floors: { many_vs_few: 0.8, memory_flat: 0.8, no_table_scan: 1 },
   }
 }
 

@@ -45,7 +45,7 @@ begin
   end if;
   return jsonb_build_object('sale', sale, 'returns', (select jsonb_agg(r) from (
     select jsonb_build_object('kind', 'refund', 'id', r ->> 'id', 'status', r ->> 'status', 'amount', r ->> 'amount')
-      from (select o where event_type ~ '^(charge\.)?refund\.' union all select jsonb_path_query(fetched, '$.refunds[*]')
+      from (select o where event_type ~ '^(charge[.])?refund[.]' union all select jsonb_path_query(fetched, '$.refunds[*]')
         union all select jsonb_path_query(fetched, '$.creditNotes[*].refunds[*]')) refunds(r)
     union all
     -- A credit note returns what its refunds leave of its total.
@@ -96,7 +96,7 @@ begin
         then 'in doubt' else a ->> 'status' end,
       'parts', (select jsonb_agg(jsonb_build_object('line', i ->> 'item_id', 'type', i ->> 'type', 'amount', i #>> '{totals,total}'))
         from jsonb_path_query(a, '$.items[*]') i where i ->> 'totals' is not null)))
-    from jsonb_path_query(fetched, '$.adjustments[*]') a where a ->> 'action' not like '%\_reverse'));
+    from jsonb_path_query(fetched, '$.adjustments[*]') a where a ->> 'action' !~ '_reverse$'));
 end $$;
 
 create function /* schema */polar_figures(event_type text, event jsonb, fetched jsonb) returns jsonb

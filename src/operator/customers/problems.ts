@@ -52,7 +52,10 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   access_missing: { cause: 'The customer paid for {paid_for}, but has {has}.', fix: 'grant' },
   quantity_differs: { cause: 'The subscription has {has}, but billed {paid_for}.', fix: null },
   credits_differ: { cause: 'The customer got {has}, but paid for {paid_for}.', fix: null },
-  record_differs: { cause: 'The ledger has {recorded}, but the provider sent {stated}.', fix: null },
+  record_differs: {
+    cause: 'The ledger has {recorded}, but the provider sent {stated}.',
+    fix: null,
+  },
   deleted_there: {
     cause: 'The provider has deleted the subscription, but it still gives access.',
     fix: 'repair',

@@ -63,6 +63,48 @@ describe('the money checks', () => {
     expect(await store.holdings()).toMatchObject({ tokens: 1000 })
   })
 
+  it('report a sale that differs from its body, also once the body is dropped', async () => {
+    const line = (each) => ({ ...each, quantity: 2, amount: 2000, total: 2000 })
+    const store = await open({ adapter: faulty({ line }) })
+    const { id, order } = store.buy('pack')
+    await store.deliver()
+    for (const sql of ['select', 'update evidence set body = null']) {
+      await store.bench.rows(sql)
+      await store.reconcile()
+      expect(await evidence(store, 'record_differs')).toEqual([
+        {
+          subject: 'ada',
+          order,
+          sale: id,
+          recorded: expect.stringMatching(/^lines worth 2000, line \w+ with quantity 2, /),
+          stated: 'lines worth 1000, quantity 1, total 1000',
+          fix: expect.stringContaining('grantCredits'),
+        },
+      ])
+    }
+  })
+
+  it.each([
+    ['the events', 'delete from payloads'],
+    ['the responses', 'update evidence set body = null'],
+    [
+      'a failure',
+      `delete from payloads where event_key in (select event_key from inbox_events where event_type ~ 'refund.(failed|updated)')`,
+    ],
+  ])('raise no alarm when the bodies of %s are gone', async (_, sql) => {
+    const store = await open()
+    const team = store.subscribe('team')
+    await store.deliver()
+    store.stripe.refund({ ...store.paymentOf(team), amount: 1000 })
+    const failing = store.stripe.refund({ ...store.paymentOf(team), amount: 2000 })
+    await store.deliver()
+    store.stripe.failRefund(failing.id)
+    await store.deliver()
+    await store.bench.rows(sql)
+    await store.reconcile()
+    expect([await store.findings(), await suspects(store)]).toEqual([[], []])
+  })
+
   it('fetch a suspect once a day with its bills, and close the finding when it is right again', async () => {
     const fetched: unknown[] = []
     let extra = 4

@@ -302,6 +302,7 @@ describe('quantity_differs', () => {
 
   it.each([
     ['the same quantity', [sale([seats(4)], { total: 0 })]],
+    ['a period that was restarted on its first day', [sale([seats(4)]), sale([seats(4)])]],
     ['no lines', []],
     ['an import', [sale([seats(1)], { imported: true })]],
     ['a line without amounts', [sale([seats(1, { amount: undefined })])]],

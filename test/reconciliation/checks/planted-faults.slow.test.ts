@@ -67,43 +67,81 @@ const histories = {
     yield stripe.renewSubscription(id, { outcome: 'failed' })
     stripe.giveUpPayment(id, 'unpaid')
   }),
-  stripeGrace: subscribed('team', 33, { seats: 1, tokens: 4000 }, function* (stripe, id) {
-    yield stripe.renewSubscription(id, { outcome: 'failed' })
-  }, { billing: { grace: { days: 14 } } }),
+  stripeGrace: subscribed(
+    'team',
+    33,
+    { seats: 1, tokens: 4000 },
+    function* (stripe, id) {
+      yield stripe.renewSubscription(id, { outcome: 'failed' })
+    },
+    { billing: { grace: { days: 14 } } },
+  ),
   stripeRenewal: subscribed('team', 45, { seats: 1, tokens: 8000 }, function* (stripe, id) {
     yield stripe.renewSubscription(id, { outcome: 'paid' })
   }),
   stripeCancel: subscribed('team', 10, { seats: 1, tokens: 4000 }, function* (stripe, id) {
     yield stripe.cancelAtPeriodEnd(id)
   }),
-  stripeReturns: subscribed('team', 10, { seats: 1, tokens: 3000 }, function* (stripe, id, payment) {
-    const { latest_invoice: invoice } = stripe.find('subscription', id)
-    yield stripe.createCreditNote({ invoice, amount: 2000, refund: 1000 })
-    const failing = stripe.refund({ ...payment, amount: 4000 })
-    yield
-    stripe.failRefund(failing.id)
-  }),
+  stripeReturns: subscribed(
+    'team',
+    10,
+    { seats: 1, tokens: 3000 },
+    function* (stripe, id, payment) {
+      const { latest_invoice: invoice } = stripe.find('subscription', id)
+      yield stripe.createCreditNote({ invoice, amount: 2000, refund: 1000 })
+      const failing = stripe.refund({ ...payment, amount: 4000 })
+      yield
+      stripe.failRefund(failing.id)
+    },
+  ),
   stripePack: {
     right: { tokens: 500 },
     *history({ store }) {
       yield store.buy('pack')
     },
   },
-  paddleSeats: paid(mockPaddle, { seats: 3, tokens: 300 }, (seller, { subscription }) => seller.changeQuantity(subscription, 3, true)),
-  paddleUnpaidSeats: paid(mockPaddle, { seats: 1, tokens: 100 }, (seller, { subscription }) => seller.changeQuantity(subscription, 5, false)),
-  paddleRefund: paid(mockPaddle, { seats: 1, tokens: 10 }, (seller, { sale }) => seller.refund(sale, 900)),
-  paddleChargeback: paid(mockPaddle, { seats: 1 }, (seller, { sale }) => seller.dispute(sale, 'lost')),
+  paddleSeats: paid(mockPaddle, { seats: 3, tokens: 300 }, (seller, { subscription }) =>
+    seller.changeQuantity(subscription, 3, true),
+  ),
+  paddleUnpaidSeats: paid(mockPaddle, { seats: 1, tokens: 100 }, (seller, { subscription }) =>
+    seller.changeQuantity(subscription, 5, false),
+  ),
+  paddleRefund: paid(mockPaddle, { seats: 1, tokens: 10 }, (seller, { sale }) =>
+    seller.refund(sale, 900),
+  ),
+  paddleChargeback: paid(mockPaddle, { seats: 1 }, (seller, { sale }) =>
+    seller.dispute(sale, 'lost'),
+  ),
   paddleTrial: paid(mockPaddle, { seats: 1, tokens: 7 }, undefined, { isTrial: true }),
-  paddleRenewal: paid(mockPaddle, { seats: 1, tokens: 200 }, (seller, { subscription }) => seller.renew(subscription, true)),
+  paddleRenewal: paid(mockPaddle, { seats: 1, tokens: 200 }, (seller, { subscription }) =>
+    seller.renew(subscription, true),
+  ),
   polarSeats: paid(mockPolar, { seats: 3, tokens: 300 }, undefined, { quantity: 3 }),
-  polarEnd: paid(mockPolar, { tokens: 100 }, (seller, { subscription }) => seller.end(subscription)),
-  polarPause: paid(mockPolar, { seats: 1, tokens: 100 }, (seller, { subscription }) => seller.pause(subscription)),
-  polarPendingRefund: paid(mockPolar, { seats: 1, tokens: 100 }, (seller, { sale }) => seller.requestRefund(sale, 500)),
+  polarEnd: paid(mockPolar, { tokens: 100 }, (seller, { subscription }) =>
+    seller.end(subscription),
+  ),
+  polarPause: paid(mockPolar, { seats: 1, tokens: 100 }, (seller, { subscription }) =>
+    seller.pause(subscription),
+  ),
+  polarPendingRefund: paid(mockPolar, { seats: 1, tokens: 100 }, (seller, { sale }) =>
+    seller.requestRefund(sale, 500),
+  ),
   lemonStart: paid(mockLemonSqueezy, { seats: 1, tokens: 100 }),
-  lemonCancel: paid(mockLemonSqueezy, { seats: 1, tokens: 100 }, (seller, { subscription }) => seller.cancel(subscription)),
-  lemonSeats: paid(mockLemonSqueezy, { seats: 3, tokens: 300 }, (seller, { subscription }) => seller.changeQuantity(subscription, 3, true)),
-  lemonRefund: paid(mockLemonSqueezy, { seats: 1, tokens: 50 }, (seller, { sale }) => seller.refund(sale, 500)),
-  lemonTrial: paid(mockLemonSqueezy, { seats: 1, tokens: 107 }, (seller, { subscription }) => seller.renew(subscription, true), { isTrial: true }),
+  lemonCancel: paid(mockLemonSqueezy, { seats: 1, tokens: 100 }, (seller, { subscription }) =>
+    seller.cancel(subscription),
+  ),
+  lemonSeats: paid(mockLemonSqueezy, { seats: 3, tokens: 300 }, (seller, { subscription }) =>
+    seller.changeQuantity(subscription, 3, true),
+  ),
+  lemonRefund: paid(mockLemonSqueezy, { seats: 1, tokens: 50 }, (seller, { sale }) =>
+    seller.refund(sale, 500),
+  ),
+  lemonTrial: paid(
+    mockLemonSqueezy,
+    { seats: 1, tokens: 107 },
+    (seller, { subscription }) => seller.renew(subscription, true),
+    { isTrial: true },
+  ),
 }
 
 const dropCredit = inLines((line) => (line.share < 0 ? [] : line))
@@ -117,39 +155,203 @@ const ignoreRenewal = {
 /** Each row: the fault's name, its history, the fault, what the customer then has, and the findings. */
 const sets = {
   'the first blind set, for which the checks were extended afterward': [
-    ['Stripe drops the credit for unused time', 'stripeUpgrade', dropCredit, { seats: 1, tokens: 3000 }, 'record_differs'],
-    ['Stripe counts a proration as a whole period', 'stripeUpgrade', inLines((line) => ({ ...line, share: Math.sign(line.share) })), { seats: 1, tokens: 4000 }, 'credits_differ'],
-    ['Stripe takes unpaid for active', 'stripeUnpaid', inSubscription(({ status }) => status === 'unpaid' && { status: 'active' }), { seats: 1, tokens: 4000 }, 'access_unpaid record_differs'],
-    ['Paddle loses the sign of a returned item', 'paddleSeats', inLines((line) => ({ ...line, share: Math.abs(line.share) })), { seats: 3, tokens: 500 }, 'credits_differ record_differs'],
-    ['Paddle takes a past-due transaction for paid', 'paddleUnpaidSeats', inSubscription(({ bills }) => ({ bills: bills?.map((bill) => ({ ...bill, status: 'paid' })) })), { seats: 5, tokens: 100 }, 'access_unpaid record_differs'],
-    ['Paddle reads a refund without its tax', 'paddleRefund', inEach('refunds', ({ money, lines }) => ({ money: { ...money, amount: (money.amount * 4n) / 5n }, lines: lines?.map((line) => ({ ...line, amount: line.amount * 0.8 })) })), { seats: 1, tokens: 28 }, 'record_differs'],
-    ['Polar takes usage for the plan', 'polarEnd', inLines(({ isUsage, ...line }) => (isUsage ? { ...line, quantity: 1 } : line)), { tokens: 200 }, 'record_differs'],
-    ["Polar ignores a subscription's seats", 'polarSeats', inSubscription(({ items }) => ({ items: items.map((item) => ({ ...item, quantity: 1 })) })), { seats: 1, tokens: 300 }, 'quantity_differs record_differs'],
-    ['Polar gives a paused subscription no bills', 'polarPause', inSubscription(() => ({ bills: undefined })), { tokens: 100 }, 'access_missing'],
-    ['Lemon Squeezy takes a scheduled cancellation for the end', 'lemonCancel', inSubscription(({ endsAt }) => endsAt && { status: 'ended', endedAt: endsAt }), { tokens: 100 }, 'access_missing record_differs'],
-    ['Lemon Squeezy counts the initial invoice beside its order', 'lemonStart', {
-      route(real, event) {
-        const attributes = { ...event.data.attributes, billing_reason: 'renewal' }
-        return real.route({ ...event, data: { ...event.data, attributes } })
+    [
+      'Stripe drops the credit for unused time',
+      'stripeUpgrade',
+      dropCredit,
+      { seats: 1, tokens: 3000 },
+      'record_differs',
+    ],
+    [
+      'Stripe counts a proration as a whole period',
+      'stripeUpgrade',
+      inLines((line) => ({ ...line, share: Math.sign(line.share) })),
+      { seats: 1, tokens: 4000 },
+      'credits_differ',
+    ],
+    [
+      'Stripe takes unpaid for active',
+      'stripeUnpaid',
+      inSubscription(({ status }) => status === 'unpaid' && { status: 'active' }),
+      { seats: 1, tokens: 4000 },
+      'access_unpaid record_differs',
+    ],
+    [
+      'Paddle loses the sign of a returned item',
+      'paddleSeats',
+      inLines((line) => ({ ...line, share: Math.abs(line.share) })),
+      { seats: 3, tokens: 500 },
+      'credits_differ record_differs',
+    ],
+    [
+      'Paddle takes a past-due transaction for paid',
+      'paddleUnpaidSeats',
+      inSubscription(({ bills }) => ({
+        bills: bills?.map((bill) => ({ ...bill, status: 'paid' })),
+      })),
+      { seats: 5, tokens: 100 },
+      'access_unpaid record_differs',
+    ],
+    [
+      'Paddle reads a refund without its tax',
+      'paddleRefund',
+      inEach('refunds', ({ money, lines }) => ({
+        money: { ...money, amount: (money.amount * 4n) / 5n },
+        lines: lines?.map((line) => ({ ...line, amount: line.amount * 0.8 })),
+      })),
+      { seats: 1, tokens: 28 },
+      'record_differs',
+    ],
+    [
+      'Polar takes usage for the plan',
+      'polarEnd',
+      inLines(({ isUsage, ...line }) => (isUsage ? { ...line, quantity: 1 } : line)),
+      { tokens: 200 },
+      'record_differs',
+    ],
+    [
+      "Polar ignores a subscription's seats",
+      'polarSeats',
+      inSubscription(({ items }) => ({ items: items.map((item) => ({ ...item, quantity: 1 })) })),
+      { seats: 1, tokens: 300 },
+      'quantity_differs record_differs',
+    ],
+    [
+      'Polar gives a paused subscription no bills',
+      'polarPause',
+      inSubscription(() => ({ bills: undefined })),
+      { tokens: 100 },
+      'access_missing',
+    ],
+    [
+      'Lemon Squeezy takes a scheduled cancellation for the end',
+      'lemonCancel',
+      inSubscription(({ endsAt }) => endsAt && { status: 'ended', endedAt: endsAt }),
+      { tokens: 100 },
+      'access_missing record_differs',
+    ],
+    [
+      'Lemon Squeezy counts the initial invoice beside its order',
+      'lemonStart',
+      {
+        route(real, event) {
+          const attributes = { ...event.data.attributes, billing_reason: 'renewal' }
+          return real.route({ ...event, data: { ...event.data, attributes } })
+        },
       },
-    }, { seats: 1, tokens: 200 }, 'record_differs'],
-    ['Lemon Squeezy takes the first paid month for the trial', 'lemonTrial', inSale(({ lines }) => ({ reason: 'trial', lines: lines.map((line) => ({ ...line, trial: true })) })), { seats: 1, tokens: 7 }, 'credits_differ record_differs'],
+      { seats: 1, tokens: 200 },
+      'record_differs',
+    ],
+    [
+      'Lemon Squeezy takes the first paid month for the trial',
+      'lemonTrial',
+      inSale(({ lines }) => ({
+        reason: 'trial',
+        lines: lines.map((line) => ({ ...line, trial: true })),
+      })),
+      { seats: 1, tokens: 7 },
+      'credits_differ record_differs',
+    ],
   ],
   'faults that were written with the checks in view': [
-    ['Stripe sells another price', 'stripePack', inLines((line) => ({ ...line, ids: ['bundle'] })), { seats: 2, tokens: 100 }, 'record_differs'],
-    ['Stripe takes a failed refund for a pending one', 'stripeReturns', inEach('refunds', ({ status }) => status === 'failed' && { status: 'pending' }), { seats: 1, tokens: 1000 }, 'record_differs'],
-    ['Stripe drops a scheduled cancellation', 'stripeCancel', inSubscription(() => ({ endsAt: undefined })), { seats: 1, tokens: 4000 }, 'record_differs'],
-    ['Stripe starts the grace period a month early', 'stripeGrace', inSubscription(() => ({ unpaidSince: new Date(ago(33) * 1000).toJSON() })), { tokens: 4000 }, 'access_missing'],
-    ['Stripe starts the grace period a month late', 'stripeGrace', inSubscription(({ periodEnd }) => ({ unpaidSince: periodEnd })), { seats: 1, tokens: 4000 }, 'access_unpaid'],
-    ['Stripe ignores a renewal', 'stripeRenewal', ignoreRenewal, { seats: 1, tokens: 4000 }, 'record_differs'],
-    ['Paddle ignores a renewal', 'paddleRenewal', ignoreRenewal, { seats: 1, tokens: 100 }, 'record_differs'],
-    ['Paddle takes a chargeback for won', 'paddleChargeback', inEach('disputes', () => ({ status: 'won' })), { seats: 1, tokens: 100 }, 'record_differs'],
-    ['Paddle takes a trial for a paid period', 'paddleTrial', inLines((line) => ({ ...line, trial: false })), { seats: 1, tokens: 100 }, 'record_differs'],
-    ['Polar takes a pending refund for a successful one', 'polarPendingRefund', inEach('refunds', () => ({ status: 'succeeded' })), { seats: 1, tokens: 50 }, 'record_differs'],
-    ['Polar takes a plan for a purchase', 'polarEnd', inLines((line) => ({ ...line, recurring: false })), { seats: 1, tokens: 100 }, 'record_differs record_differs'],
-    ['Polar takes an active subscription for one that never started', 'polarSeats', inSubscription(() => ({ status: 'pending' })), {}, 'record_differs'],
-    ['Lemon Squeezy drops the credit for unused time', 'lemonSeats', dropCredit, { seats: 3, tokens: 400 }, 'record_differs'],
-    ['Lemon Squeezy reads a total in another unit', 'lemonRefund', inSale(({ total }) => ({ total: { ...total, amount: total.amount * 100n } })), { seats: 1, tokens: 100 }, 'record_differs'],
+    [
+      'Stripe sells another price',
+      'stripePack',
+      inLines((line) => ({ ...line, ids: ['bundle'] })),
+      { seats: 2, tokens: 100 },
+      'record_differs',
+    ],
+    [
+      'Stripe takes a failed refund for a pending one',
+      'stripeReturns',
+      inEach('refunds', ({ status }) => status === 'failed' && { status: 'pending' }),
+      { seats: 1, tokens: 1000 },
+      'record_differs',
+    ],
+    [
+      'Stripe drops a scheduled cancellation',
+      'stripeCancel',
+      inSubscription(() => ({ endsAt: undefined })),
+      { seats: 1, tokens: 4000 },
+      'record_differs',
+    ],
+    [
+      'Stripe starts the grace period a month early',
+      'stripeGrace',
+      inSubscription(() => ({ unpaidSince: new Date(ago(33) * 1000).toJSON() })),
+      { tokens: 4000 },
+      'access_missing',
+    ],
+    [
+      'Stripe starts the grace period a month late',
+      'stripeGrace',
+      inSubscription(({ periodEnd }) => ({ unpaidSince: periodEnd })),
+      { seats: 1, tokens: 4000 },
+      'access_unpaid',
+    ],
+    [
+      'Stripe ignores a renewal',
+      'stripeRenewal',
+      ignoreRenewal,
+      { seats: 1, tokens: 4000 },
+      'record_differs',
+    ],
+    [
+      'Paddle ignores a renewal',
+      'paddleRenewal',
+      ignoreRenewal,
+      { seats: 1, tokens: 100 },
+      'record_differs',
+    ],
+    [
+      'Paddle takes a chargeback for won',
+      'paddleChargeback',
+      inEach('disputes', () => ({ status: 'won' })),
+      { seats: 1, tokens: 100 },
+      'record_differs',
+    ],
+    [
+      'Paddle takes a trial for a paid period',
+      'paddleTrial',
+      inLines((line) => ({ ...line, trial: false })),
+      { seats: 1, tokens: 100 },
+      'record_differs',
+    ],
+    [
+      'Polar takes a pending refund for a successful one',
+      'polarPendingRefund',
+      inEach('refunds', () => ({ status: 'succeeded' })),
+      { seats: 1, tokens: 50 },
+      'record_differs',
+    ],
+    [
+      'Polar takes a plan for a purchase',
+      'polarEnd',
+      inLines((line) => ({ ...line, recurring: false })),
+      { seats: 1, tokens: 100 },
+      'record_differs record_differs',
+    ],
+    [
+      'Polar takes an active subscription for one that never started',
+      'polarSeats',
+      inSubscription(() => ({ status: 'pending' })),
+      {},
+      'record_differs',
+    ],
+    [
+      'Lemon Squeezy drops the credit for unused time',
+      'lemonSeats',
+      dropCredit,
+      { seats: 3, tokens: 400 },
+      'record_differs',
+    ],
+    [
+      'Lemon Squeezy reads a total in another unit',
+      'lemonRefund',
+      inSale(({ total }) => ({ total: { ...total, amount: total.amount * 100n } })),
+      { seats: 1, tokens: 100 },
+      'record_differs',
+    ],
   ],
 }
 

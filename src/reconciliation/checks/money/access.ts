@@ -86,7 +86,10 @@ function withoutUnproven({ state, sales }: Subscription, bills: Bill[]): Bill[] 
 
 function billOf(sale: Sale, fetched?: Bill): Bill {
   const { id, lines, total, paidAt } = sale
-  const isReturned = fetched?.isReturned === true || (total > 0 && returnedAmount(sale) >= total)
+  // A bill is not believed to be returned if the provider's own bodies show no refund at all.
+  const mayBeReturned = sale.statedReturns?.length !== 0
+  const isReturned =
+    (fetched?.isReturned === true && mayBeReturned) || (total > 0 && returnedAmount(sale) >= total)
   // Without its bill, a change of unknown share may add to the earlier lines or replace them.
   const isEstimate = fetched === undefined && lines.some(({ share }) => share === null)
   return { createdAt: paidAt, ...fetched, id, status: 'paid', lines, isReturned, isEstimate }
@@ -116,13 +119,20 @@ function belowGrace(
     createdAt,
     ...lines.map(({ period }) => period?.start),
   ])
-  const sinceMs = Math.min(...[memo.periodStart, ...starts].map((at) => Date.parse(at ?? '') || Infinity))
-  const untilMs = Math.min(sinceMs + terms.graceDays * dayMs, Date.parse(memo.endsAt ?? '') || Infinity)
+  const sinceMs = Math.min(
+    ...[memo.periodStart, ...starts].map((at) => Date.parse(at ?? '') || Infinity),
+  )
+  const untilMs = Math.min(
+    sinceMs + terms.graceDays * dayMs,
+    Date.parse(memo.endsAt ?? '') || Infinity,
+  )
   if (terms.graceDays === 0 || untilMs - dayMs <= nowMs) return undefined
   const units = new Map(memo.items?.map(({ product, quantity }) => [product, quantity]))
   const owed = latest([{ untilMs, entitlements: entitlementsOf(terms, units) }]).filter(
     ({ entitlement }) =>
-      !held.some((each) => each.entitlement === entitlement && (each.untilMs ?? Infinity) > untilMs - dayMs),
+      !held.some(
+        (each) => each.entitlement === entitlement && (each.untilMs ?? Infinity) > untilMs - dayMs,
+      ),
   )
   if (owed.length === 0) return undefined
   return { has: describe(held), paidFor: `${describe(owed)}, including the grace period` }

@@ -9,7 +9,12 @@ export interface IgnoredPayment extends Pick<Account, 'orderId' | 'subject'> {
   readonly money: string
 }
 
-const paidTypes = ['invoice.paid', 'transaction.completed', 'order.paid', 'subscription_payment_success']
+const paidTypes = [
+  'invoice.paid',
+  'transaction.completed',
+  'order.paid',
+  'subscription_payment_success',
+]
 
 /** Leaves out what was ignored before billing began, or while one of the app's workflows had the subscription. */
 export function ignoredPayments(db: Database, since: Date): Promise<IgnoredPayment[]> {
@@ -25,5 +30,7 @@ export function ignoredPayments(db: Database, since: Date): Promise<IgnoredPayme
       and not exists (select from ${s}fulfillment_effects where order_id = o.order_id and effect_type = 'takeOver' offset 0)
       and not exists (select from ${s}orders where order_id = (n.provider || ':sale:' || (f.sale ->> 'id')) collate "C" offset 0)`
   const values = [paidTypes, since.toISOString()]
-  return db.transaction((tx) => tx.query<IgnoredPayment>({ text, values }), { setup: readOnlySetup })
+  return db.transaction((tx) => tx.query<IgnoredPayment>({ text, values }), {
+    setup: readOnlySetup,
+  })
 }

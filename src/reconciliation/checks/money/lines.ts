@@ -5,7 +5,10 @@ import type { Line, Product, Sale, Terms } from './records.ts'
 export type Units = Map<string, number>
 
 /** The ids find a product that was renamed since the sale. */
-export function productOf({ products }: Terms, line: Pick<Line, 'product' | 'ids'>): Product | undefined {
+export function productOf(
+  { products }: Terms,
+  line: Pick<Line, 'product' | 'ids'>,
+): Product | undefined {
   const named = products.get(line.product ?? '')
   if (named !== undefined) return named
   for (const id of line.ids)

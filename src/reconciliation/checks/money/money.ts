@@ -92,8 +92,7 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
     [...results.values()].flatMap(({ certain, access, unproven }) => [
       ...[...certain, ...access].map((each) => findings.idOf(each)),
       ...unproven,
-    ]
-    ),
+    ]),
   )
   const resolved = open
     .filter(({ id }) => !standing.has(id))
@@ -121,7 +120,8 @@ async function checkAccounts(
     if ('memo' in account) {
       const mismatches = accessMismatches(terms, account, nowMs)
       const quantity = quantityMismatch(terms, account, nowMs)
-      if (quantity !== undefined && (await hasSteadyItems(s, tx, account))) mismatches.push(quantity)
+      if (quantity !== undefined && (await hasSteadyItems(s, tx, account)))
+        mismatches.push(quantity)
       access.push(
         ...mismatches.map((each) => discrepancyOf(account, each)),
         ...recordDiffers(account, subscriptionDifferences(terms, account)),
@@ -150,10 +150,15 @@ function recordDiffers(
 ): Discrepancy[] {
   if (differences.length === 0) return []
   const side = (index: 0 | 1): string =>
-    differences.slice(0, 3).map((each) => each[index].slice(0, 130)).join(', ')
+    differences
+      .slice(0, 3)
+      .map((each) => each[index].slice(0, 130))
+      .join(', ')
   const about = { subject, order: orderId, ...(sale !== undefined && { sale }) }
   const figures = { ...about, recorded: side(0), stated: side(1), fix: fixes.record_differs }
-  return [discrepancy(finding('record_differs', `order:${orderId}:${sale ?? ''}`, figures), { orderId })]
+  return [
+    discrepancy(finding('record_differs', `order:${orderId}:${sale ?? ''}`, figures), { orderId }),
+  ]
 }
 
 function discrepancyOf(

@@ -112,7 +112,9 @@ function readSales(
   accounts: readonly Pick<Account, 'orderId' | 'subject'>[],
 ): Promise<SaleRow[]> {
   const isPurchase = ({ orderId }: { orderId: string }): boolean => /^[^:]+:sale:/.test(orderId)
-  const subjects = new Set(accounts.flatMap((each) => (isPurchase(each) ? [] : (each.subject ?? []))))
+  const subjects = new Set(
+    accounts.flatMap((each) => (isPurchase(each) ? [] : (each.subject ?? []))),
+  )
   return tx.query<SaleRow>({
     text: `select o.order_id as "orderId", o.state, f.amount::float8 as total, f.currency, f.decision_id::text as decision, f.data, ${accountOf('f')} as account,
         (select coalesce(json_agg(json_build_object('type', e.effect_type, 'reference', e.effect_reference, 'amount', e.amount,

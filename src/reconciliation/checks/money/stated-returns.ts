@@ -35,7 +35,11 @@ export function returnDifferences(sale: Sale): Difference[] {
   return [
     ...unequal('open disputes', sale.openDisputes, open.length),
     ...unequal('refunded tax', sum(sale.returns.map((each) => each.tax ?? 0)), tax),
-    ...unequal('refunded lines', recorded.sort().join(' ') || null, named.sort().join(' ') || undefined),
+    ...unequal(
+      'refunded lines',
+      recorded.sort().join(' ') || null,
+      named.sort().join(' ') || undefined,
+    ),
   ]
 }
 
@@ -43,7 +47,8 @@ export function returnDifferences(sale: Sale): Difference[] {
 function standing(statements: readonly StatedReturn[]): StatedReturn[] {
   const progress: readonly Outcome[] = ['open', 'returned', undefined, 'failed']
   const lead = (a: StatedReturn, b: StatedReturn): number =>
-    progress.indexOf(outcomeOf(a)) - progress.indexOf(outcomeOf(b)) || Number(a.amount) - Number(b.amount)
+    progress.indexOf(outcomeOf(a)) - progress.indexOf(outcomeOf(b)) ||
+    Number(a.amount) - Number(b.amount)
   const byId = new Map<string, StatedReturn>()
   for (const each of statements) {
     const known = byId.get(`${each.kind} ${each.id}`)
@@ -54,7 +59,8 @@ function standing(statements: readonly StatedReturn[]): StatedReturn[] {
 }
 
 function outcomeOf({ status = '', parts = [] }: StatedReturn): Outcome {
-  if (!parts.every(({ type = '' }) => /^(?:full|partial|proration|tax)$/.test(type))) return undefined
+  if (!parts.every(({ type = '' }) => /^(?:full|partial|proration|tax)$/.test(type)))
+    return undefined
   return Object.entries(outcomes).find(([, words]) => words.test(status))?.[0] as Outcome
 }
 

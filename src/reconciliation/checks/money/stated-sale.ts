@@ -1,9 +1,17 @@
 /** Compares a recorded sale and its lines with what the provider stated. Pure. */
 import { sum } from './lines.ts'
 import { dayMs, type Account, type Line, type Sale, type Subscription } from './records.ts'
-import { apart, msOf, unequal, type Difference, type StatedLine, type StatedSale } from './stated.ts'
+import {
+  apart,
+  msOf,
+  unequal,
+  type Difference,
+  type StatedLine,
+  type StatedSale,
+} from './stated.ts'
 
-const unpaid = /^(?:unpaid|draft|ready|billed|open|pending|past_due|failed|void|canceled|uncollectible)$/
+const unpaid =
+  /^(?:unpaid|draft|ready|billed|open|pending|past_due|failed|void|canceled|uncollectible)$/
 const daysOfUnit: Readonly<Record<string, number>> = { day: 1, week: 7, month: 30, year: 365 }
 
 export function saleDifferences(account: Account | Subscription, sale: Sale): Difference[] {
@@ -22,13 +30,20 @@ export function saleDifferences(account: Account | Subscription, sale: Sale): Di
       const own = stated.line ?? statedLine(sale, stated.lines ?? [], index)
       // A line of unknown share grants nothing, and has a finding of its own.
       if (own === undefined || line.share === null) return []
-      const differences = [...lineDifferences(sale, line, own), ...shareDifferences(account, line, own)]
+      const differences = [
+        ...lineDifferences(sale, line, own),
+        ...shareDifferences(account, line, own),
+      ]
       return differences.map(([a, b]): Difference => [`line ${line.id} with ${a}`, b])
     }),
   ]
 }
 
-function statedLine({ lines }: Sale, stated: readonly StatedLine[], index: number): StatedLine | undefined {
+function statedLine(
+  { lines }: Sale,
+  stated: readonly StatedLine[],
+  index: number,
+): StatedLine | undefined {
   const byPosition = stated.length === lines.length ? stated[index] : undefined
   return stated.find(({ id }) => id === lines[index]?.id) ?? byPosition
 }
@@ -64,7 +79,11 @@ function lineDifferences({ total }: Sale, line: Line, stated: StatedLine): Diffe
   ]
 }
 
-function shareDifferences(account: Account | Subscription, line: Line, stated: StatedLine): Difference[] {
+function shareDifferences(
+  account: Account | Subscription,
+  line: Line,
+  stated: StatedLine,
+): Difference[] {
   const share = Number(line.share)
   const differs = (expected: number): Difference[] =>
     unequal('share', Number(share.toFixed(3)), Number(expected.toFixed(3)))
@@ -77,11 +96,14 @@ function shareDifferences(account: Account | Subscription, line: Line, stated: S
   if (stated.isProration && (line.unitAmount !== undefined || line.amount === 0)) return []
   const wholes = wholePeriods(account, line)
   const parts = wholes.map((ms) => lengthOf(line) / ms)
-  const isByDates = parts.some((part) => Math.abs(Math.abs(share) - part) <= 0.1 * Math.max(1, part))
+  const isByDates = parts.some(
+    (part) => Math.abs(Math.abs(share) - part) <= 0.1 * Math.max(1, part),
+  )
   if (stated.isProration)
     return isByDates || parts[0] === undefined ? [] : differs(parts[0] * (Math.sign(share) || 1))
   // Only a line that bills several periods in advance can be more than one.
-  const isPrebilled = share > 1.5 && lengthOf(line) >= Math.floor(share) * dayMs && line.unitAmount !== undefined
+  const isPrebilled =
+    share > 1.5 && lengthOf(line) >= Math.floor(share) * dayMs && line.unitAmount !== undefined
   return isPrebilled || Math.abs(share) === 1 ? [] : differs(1)
 }
 
@@ -111,8 +133,10 @@ function planDifferences({ lines, paidAt }: Sale, stated: StatedSale): Differenc
     const fits = lengths.some((ms) => !(Math.abs(lengthOf(line) - ms) > ms / 10))
     return [
       ...unequal('share', share, 1),
-      ...(period ? apart('start', period.start, msOf(paidAt)) : []),
-      ...(fits ? [] : unequal('days', Math.round(lengthOf(line) / dayMs), Number(lengths[0]) / dayMs)),
+      ...((period ?? plans[0]?.unit) ? apart('start', period?.start, msOf(paidAt)) : []),
+      ...(fits
+        ? []
+        : unequal('days', Math.round(lengthOf(line) / dayMs), Number(lengths[0]) / dayMs)),
     ]
   })
   if (lines.some(({ share }) => share === null)) return differences
@@ -126,7 +150,8 @@ function planDifferences({ lines, paidAt }: Sale, stated: StatedSale): Differenc
     worth += isCopied ? Number(line.amount) : cost * share
     // Currencies are converted, tax may be included, and a period is known only to within a day.
     if (!isCopied)
-      margin += cost * (0.04 + ((Math.abs(share) * dayMs) / lengthOf(line) || 0)) + Number(stated.tax ?? 0)
+      margin +=
+        cost * (0.04 + ((Math.abs(share) * dayMs) / lengthOf(line) || 0)) + Number(stated.tax ?? 0)
   }
   const isOff = Math.abs(worth - subtotal) > margin
   return [...differences, ...(isOff ? unequal('lines worth', Math.round(worth), subtotal) : [])]

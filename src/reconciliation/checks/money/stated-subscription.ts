@@ -21,7 +21,9 @@ const states = new Map<string | undefined, readonly string[]>([
 
 const billStatuses = new Map<string | undefined, readonly string[]>([
   ...['paid', 'completed'].map((each) => [each, ['paid']] as const),
-  ...['open', 'pending', 'billed', 'past_due'].map((each) => [each, ['pending', 'failed']] as const),
+  ...['open', 'pending', 'billed', 'past_due'].map(
+    (each) => [each, ['pending', 'failed']] as const,
+  ),
   ...['void', 'uncollectible', 'canceled'].map((each) => [each, ['failed', 'waived']] as const),
 ])
 
@@ -51,7 +53,11 @@ export function subscriptionDifferences(terms: Terms, of: Subscription): Differe
   ]
 }
 
-function itemDifferences(terms: Terms, { memo }: Subscription, items: readonly StatedLine[]): Difference[] {
+function itemDifferences(
+  terms: Terms,
+  { memo }: Subscription,
+  items: readonly StatedLine[],
+): Difference[] {
   const { items: known = [], keys = {} } = memo
   const recorded: Units = new Map()
   for (const { product, quantity, isUsage } of known)
@@ -61,10 +67,14 @@ function itemDifferences(terms: Terms, { memo }: Subscription, items: readonly S
     const ids = given.flatMap((id) => (id === null ? [] : [id, keys[id] ?? id]))
     // The catalogue may have changed since, so the product that billing found for the same id comes first.
     const product =
-      known.find(({ price = '' }) => ids.includes(price))?.product ?? productOf(terms, { ids })?.name
+      known.find(({ price = '' }) => ids.includes(price))?.product ??
+      productOf(terms, { ids })?.name
     if (product !== undefined) addUnits(stated, product, isUsage === true ? 0 : Number(quantity))
   }
   const describe = (units: Units): string =>
-    [...units].map(([name, quantity]) => `${name} × ${quantity}`).sort().join(' and ')
+    [...units]
+      .map(([name, quantity]) => `${name} × ${quantity}`)
+      .sort()
+      .join(' and ')
   return unequal('items', describe(recorded), describe(stated) || undefined)
 }

@@ -122,7 +122,11 @@ export function unequal(name: string, recorded: unknown, stated: unknown): Diffe
 }
 
 /** Times may differ by an hour. A stated time of null says that there is none. */
-export function apart(name: string, recorded: string | undefined, statedMs: number | null): Difference[] {
+export function apart(
+  name: string,
+  recorded: string | undefined,
+  statedMs: number | null,
+): Difference[] {
   if (Number.isNaN(statedMs) || Math.abs(msOf(recorded) - Number(statedMs)) <= 3_600_000) return []
   return unequal(name, recorded ?? null, statedMs && new Date(statedMs).toJSON())
 }
