@@ -21,7 +21,7 @@ export const hookledger = createHookledger({
         trialDays,
         entitlements: { pro: { flat: 1 }, seats: 1 },
         credits: {
-          credits: { amount: proCredits, every: 'month', expires: 'period', trial: trialCredits },
+          credits: { amount: proCredits, every: 'month', expires: 'period', trial: { flat: trialCredits } },
         },
       },
       pack: { ids: { stripe: 'credit_pack' }, credits: { credits: packCredits } },

@@ -191,7 +191,8 @@ function checkCreditRule(at: string, rule: unknown): void {
   const known = ['amount', 'every', 'expires', 'trial']
   const { amount, every, expires, trial = 0 } = Object.fromEntries(fields(at, rule, known))
   requireInteger(`${at}.amount`, amount, 1)
-  requireInteger(`${at}.trial`, trial, 0)
+  if (typeof trial !== 'object') requireInteger(`${at}.trial`, trial, 0)
+  else requireInteger(`${at}.trial.flat`, fields(`${at}.trial`, trial, ['flat'])[0]?.[1], 1)
   check(every === undefined || every === 'month', `${at}.every must be 'month'`)
   if (expires === undefined || expires === 'period') return
   check(typeof expires === 'object', `${at}.expires must be 'period' or { days }`)

@@ -195,16 +195,16 @@ async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
   await click('Pay')
   await see('Thank you')
   await settle()
-  expect(await account()).toMatch(/Balance: 400 credits.*Your trial ends on Mar 15/s)
+  expect(await account()).toMatch(/Balance: 200 credits.*Your trial ends on Mar 15/s)
   await addMember('Grace')
   await see('Team: 2 of 2 seats')
 
   await advance(29)
   expect(await account()).toMatch(/Balance: 4,000 credits.*every month\. Renews on Apr 15/s)
   expect(await page.locator('#usage tr').allInnerTexts()).toEqual([
-    expect.stringMatching(/^Mar 18.*Expired\s-400$/),
+    expect.stringMatching(/^Mar 18.*Expired\s-200$/),
     expect.stringMatching(/^Mar 15.*Added\s\+4,000$/),
-    expect.stringMatching(/^Mar 1,.*Added\s\+400$/),
+    expect.stringMatching(/^Mar 1,.*Added\s\+200$/),
   ])
   expect(await notices()).toEqual(['Your trial ends soon.'])
 

@@ -10,8 +10,8 @@ export type CreditRule =
       readonly every?: 'month' | undefined
       /** Default: never. `'period'` is the end of the period, or of the month, plus grace. */
       readonly expires?: 'period' | { readonly days: number } | undefined
-      /** Credits per unit for a trial, once per subject and product. Default: 0. */
-      readonly trial?: number | undefined
+      /** Credits for a trial, once per subject and product: per unit, or `{ flat }` for any number. Default: 0. */
+      readonly trial?: number | { readonly flat: number } | undefined
     }
 
 /** One lot of a sale, as plain JSON. */
@@ -84,7 +84,7 @@ export function lotsOfLine(line: CreditLine): SaleLot[] {
 function installments({ quantity, share, period, trial }: CreditLine, rule: Rule): Installment[] {
   const end = period?.end
   if (share === null || share === 0) return []
-  if (trial && share > 0) return [{ amount: (rule.trial ?? 0) * quantity, end }]
+  if (trial && share > 0) return [{ amount: trialCredits(rule, quantity), end }]
   const each = rule.amount * quantity
   if (rule.every === undefined || !period) return [{ amount: whole(each * share), end }]
 
@@ -102,6 +102,10 @@ function installments({ quantity, share, period, trial }: CreditLine, rule: Rule
     start: index === 0 ? undefined : boundary(index),
     end: index === count - 1 ? end : boundary(index + 1),
   }))
+}
+
+function trialCredits({ trial = 0 }: Rule, quantity: number): number {
+  return typeof trial === 'number' ? trial * quantity : trial.flat * Math.sign(quantity)
 }
 
 function expiry(

@@ -20,6 +20,9 @@ it.each<[string, CreditRule, Partial<CreditLine>, number[]]>([
   ['an unknown share', 100, { share: null }, []],
   ['a trial by default', 100, { trial: true }, []],
   ['a trial with credits', { ...monthly, trial: 7 }, { trial: true }, [7]],
+  ['a trial of 500 seats', { amount: 1, trial: 7 }, { trial: true, quantity: 500 }, [3500]],
+  ['a flat trial', { amount: 1, trial: { flat: 7 } }, { trial: true, quantity: 500 }, [7]],
+  ['a flat trial of usage', { amount: 1, trial: { flat: 7 } }, { trial: true, quantity: 0 }, []],
   ['unused time before a new trial', 100, { trial: true, share: -0.5 }, [-50]],
   ['monthly credits without a period', monthly, { period: undefined }, [100]],
   [
