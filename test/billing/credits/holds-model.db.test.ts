@@ -1,5 +1,6 @@
 /** Rounds of concurrent holds, spends, refunds, disputes, merges and clock steps, compared with plain sums. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { holdingsOf } from '../../../src/billing/credits/access.ts'
 import { creditBalances } from '../../../src/billing/credits/reads.ts'
 import { reserve, settle, spend } from '../../../src/billing/credits/spending.ts'
 import { writeMerge } from '../../../src/ledger/merge-subjects.ts'
@@ -161,6 +162,9 @@ it.each([1, 2, 3, 4])('charges nothing twice and oversells nothing (seed %i)', a
       )
       const expected = total(world.subjects.map((subject) => [subject, world.own(subject)]))
       expect((stored?.balance ?? 0) + (stored?.frozen ?? 0), `round ${round}`).toBe(expected)
+      const read = { subject: owner, withCredits: true }
+      const { balances } = await holdingsOf({ products: new Map() }, db.schema, db, read)
+      expect(balances.get('tokens') ?? 0, 'access agrees').toBe(stored?.balance ?? 0)
     }
   }
   expect(world.jobs.filter(({ charged }) => charged > 0).length).toBeGreaterThan(10)
