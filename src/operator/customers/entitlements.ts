@@ -25,7 +25,8 @@ export const entitlementFilters = {
   in_force: flagFilter,
 }
 
-const inForce = 't.active and (t.valid_until is null or t.valid_until > now())'
+const inForce = (s: string): string =>
+  `t.active and (t.valid_until is null or t.valid_until > ${s}billing_time())`
 
 export const entitlementList = defineList({
   name: 'entitlements',
@@ -39,8 +40,8 @@ export const entitlementList = defineList({
       keys: { subject: 'text', entitlement: 'text', order_id: 'text' },
       lookup: { 't.order_id = ?': filter.order_id },
       indexed: startsWith('t.subject', filter.subject),
-      scanned: { 't.entitlement = ?': filter.entitlement, [inForce]: filter.in_force || undefined },
-      columns: `t.*, ${inForce} as in_force`,
+      scanned: { 't.entitlement = ?': filter.entitlement, [inForce(db.schema)]: filter.in_force || undefined },
+      columns: `t.*, ${inForce(db.schema)} as in_force`,
       // Otherwise a scan that covers most of the table would be planned as a sort.
       setup: 'set local enable_sort = off',
     }),

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { hasEntitlement } from '../../../src/billing/credits/has.ts'
 import { currentEntitlements } from '../../../src/ledger/current-entitlements.ts'
 import { noteEnds } from '../../../src/ledger/entitlement-ends.ts'
+import { entitlementList } from '../../../src/operator/customers/entitlements.ts'
 import { createProbe, probe, probeWorkflow, type Probe } from '../../support/probe.ts'
 import { account, advance, day, lot } from './store.ts'
 
@@ -35,6 +36,8 @@ it('ends entitlements, and starts and expires lots, also in plans that are cache
   expect(await state()).toEqual([true, 1, 0, 0])
   await advance(db, 5)
   expect(await state()).toEqual([false, 0, 20, 1])
+  const listed = await entitlementList[0].handle({ db }, { query: { limit: 9 } })
+  expect(listed.items).toMatchObject([{ in_force: false }])
   expect(await a.spend(20)).toMatchObject({ ok: true })
 })
 

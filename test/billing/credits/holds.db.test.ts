@@ -1,8 +1,9 @@
 /** Every row of the guide's tables for holds, the free plan, limits and the history, through the public API. */
 import { describe, expect, it } from 'vitest'
-import { applyErasure } from '../../../src/app/erase.ts'
+import { applyErasure, planErasure } from '../../../src/app/erase.ts'
 import { writeMerge } from '../../../src/ledger/merge-subjects.ts'
 import { explain } from '../../../src/operator/explain/explain.ts'
+import { exportCsv } from '../../../src/operator/ledger/export.ts'
 import { at, line, useFactsStore } from '../facts-store.ts'
 import { advance, auditViolations, by } from './store.ts'
 
@@ -210,6 +211,83 @@ describe('holds', () => {
     expect(JSON.stringify(await store.bench.rows('table credit_holds'))).not.toContain('ada')
     await audit()
   })
+
+  it('are settled where they were reserved, when merged accounts have equal keys', async () => {
+    const { ada, of, merge, wait, audit } = await scene()
+    const [bob, team, org] = [of('bob'), of('team'), of('org')]
+    for (const each of [ada, bob]) await each.grant(100).then(() => each.reserve(10))
+    await bob.settle(1)
+    await merge('ada', 'team')
+    await merge('bob', 'team')
+    await wait(1)
+    await org.grant(100)
+    await org.reserve(5)
+    expect(await team.reserve(20)).toEqual({ ok: true, balance: 179, replayed: false })
+    expect(await team.settle(30)).toEqual({ amount: 30, balance: 169, replayed: false })
+    await merge('team', 'org')
+    expect(await team.settle(30)).toEqual({ amount: 30, balance: 264, replayed: true })
+    await audit()
+  })
+
+  it('are exported as spends once they are settled, with their allowance and their debt', async () => {
+    const { ada, store } = await scene({ free })
+    await ada.reserve(10, 'open')
+    await ada.reserve(10)
+    await ada.settle(130)
+    let csv = ''
+    await exportCsv(store.bench.db, 'credits', { customer: 'ada' }, async (text) => {
+      csv += text
+    })
+    const rows = csv.trim().split('\r\n').slice(1).map((row) => row.split(','))
+    expect(rows.map(([, , kind, amount, key, , , reason]) => [kind, amount, key, reason])).toEqual([
+      ['spend', '-30', 'job', ''],
+      ['spend', '-100', 'job', ''],
+      ['grant', '100', '', 'free plan'],
+    ])
+  })
+})
+
+it('reads the same access as the views, also with several orders, debt and merges', async () => {
+  const { ada, store, merge, wait, now } = await scene({
+    products: { ...products, badge: { ids: { stripe: 'badge' }, entitlements: ['badge'] } },
+  })
+  const expectAccess = async (projects: number, badge: number, tokens: number) => {
+    const { entitlements, balances } = await store.billing.access('ada')
+    expect({ ...entitlements, ...balances }).toMatchObject({ projects, badge, tokens })
+    expect({ tokens: 0, ...(await store.holdings()) }).toEqual({ projects, badge, tokens })
+  }
+  for (const quantity of [1, 3, 2]) {
+    const lines = ['add_on', 'badge'].map((id) => line(id, { recurring: false, quantity }))
+    await store.sell(`order${quantity}`, lines)
+  }
+  await expectAccess(30, 3, 0)
+  await store.sell('a', pack)
+  await ada.spend(30)
+  await ada.grant(7, 'brief', 1)
+  const [start, end] = [0, 365].map(async (days) => new Date(+(await now()) + days * 86_400_000))
+  const period = { start: (await start).toISOString(), end: (await end).toISOString() }
+  await store.sell('b', [line('yearly', { period })])
+  await expectAccess(30, 3, 87)
+  await wait(2)
+  await expectAccess(30, 3, 80)
+  await store.refund('a', 're_1', 1000)
+  await expectAccess(30, 3, -20)
+  await merge('ada', 'org')
+  await expectAccess(30, 3, -20)
+  expect(await store.billing.access('org')).toEqual(await store.billing.access('ada'))
+})
+
+it("erases by billing's clock", async () => {
+  const { store, wait, now, erase } = await scene()
+  await store.mirror([line('team')], { endsAt: at(20) })
+  await wait(40)
+  expect((await planErasure(store.bench.db, { subject: 'ada' })).active).toEqual([])
+  await erase('ada')
+  await store.sell('late', pack, { paidAt: at(30), subscription: undefined })
+  expect(await store.billing.balance('ada', 'tokens')).toBe(0)
+  const paidAt = new Date(+(await now()) + 1000).toISOString()
+  await store.sell('new', pack, { paidAt, subscription: undefined })
+  expect(await store.billing.balance('ada', 'tokens')).toBe(100)
 })
 
 describe('the free plan', () => {
