@@ -77,6 +77,8 @@ export type ChangePayment = 'paid' | 'void' | { readonly url: string }
  * only send, and always get a fresh result of `subscription` or `sale`.
  */
 export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unknown> {
+  /** What a restricted key needs for actions, in the provider's names. `doctor` prints them. */
+  readonly permissions?: readonly string[] | undefined
   /** True if a refund that is repeated under its `key` within a day is made once. */
   readonly hasIdempotencyKeys?: boolean | undefined
   /** Null if the catalogue id names no single price. */

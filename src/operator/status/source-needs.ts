@@ -8,6 +8,8 @@ export interface SourceNeeds {
   readonly read_permissions: readonly string[]
   /** For `billing.checkout` and `billing.portal`. */
   readonly write_permissions?: readonly string[]
+  /** For `billing.change`, `cancel`, `resume` and `refund`. */
+  readonly action_permissions?: readonly string[]
 }
 
 /** Lists them for every source. */
@@ -15,12 +17,14 @@ export function sourceNeeds({ sources, registry, billing }: ResolvedConfig): Sou
   return [...sources].map(([name, { source }]) => {
     const types = [...(registry.types.get(name) ?? [])].sort()
     const permissions = source.records?.needs?.(types).permissions ?? []
-    const selling = billing?.catalogue.byId.has(name) ? source.billing?.permissions : undefined
+    const adapter = billing?.catalogue.byId.has(name) ? source.billing : undefined
+    const [selling, acting] = [adapter?.permissions, adapter?.actions?.permissions]
     return {
       source: name,
       event_types: types,
       read_permissions: [...permissions, ...(selling?.read ?? [])],
       ...(selling && { write_permissions: selling.write }),
+      ...(acting && { action_permissions: acting }),
     }
   })
 }

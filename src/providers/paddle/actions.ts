@@ -56,6 +56,7 @@ function changeTo({ raw }: Current, { price, quantity }: Plan): Json {
 
 /** The actions of every Paddle source. */
 export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
+  permissions: ['adjustment.write', 'subscription.write'],
   async price(api, id) {
     const found = read(optional(price), await dataOf(orMissing(api.get(path`/prices/${id}`))))
     if (found === undefined) return null

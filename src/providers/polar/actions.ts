@@ -59,6 +59,7 @@ function bodyOf({ plan, raw: field = 'seats' }: Current, command: Command): Json
 
 /** The actions of every Polar source. */
 export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
+  permissions: ['refunds:write', 'subscriptions:write'],
   async price(api, id) {
     const found = read(optional(product), await orMissing(api.get(path`/v1/products/${id}`)))
     const currency = found?.prices[0]?.price_currency

@@ -66,6 +66,7 @@ async function paymentsOf(api: Stripe, id: string, record: string): Promise<Paym
 
 /** The actions of every Stripe source. */
 export const stripeActions: BillingActions<Stripe, Stripe.Subscription, readonly Payment[]> = {
+  permissions: ['Subscriptions', 'Charges and Refunds'],
   hasIdempotencyKeys: true,
   async price(api, id) {
     const price = await priceToSell(api, id).catch((error: unknown) => {
