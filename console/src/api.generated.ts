@@ -2035,6 +2035,7 @@ interface Responses {
         reason: string
         actor: string
         acted_at: string
+        request?: unknown
       }[]
       looks: {
         source: string

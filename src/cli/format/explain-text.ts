@@ -12,7 +12,7 @@ import type { TimelineEntry } from '../../operator/explain/timeline-entry.ts'
 import { effectName, figures, money } from '../../operator/explain/timeline.ts'
 import type { EventView } from '../../operator/ledger/views.ts'
 import { openStates } from '../../operator/outbox/operations.ts'
-import { nextStep, operationName } from '../../operator/outbox/story.ts'
+import { nextStep, operationName, unmetAction } from '../../operator/outbox/story.ts'
 import type { OperationRecord } from '../../operator/outbox/views.ts'
 import type { Style } from './output.ts'
 import { columns, moment, relative } from './table.ts'
@@ -226,6 +226,8 @@ function entitlementState(row: ExplainedRecord['entitlements'][number], style: S
 /** Its state, with what the destination said of it. */
 function operationState(operation: OperationRecord, style: Style): string {
   const { state, attempts, receipt } = operation
+  const unmet = unmetAction(operation)
+  if (unmet !== null) return `${style.bad(unmet)} (${operation.operation_id})`
   const bad = state === 'dead' || state === 'uncertain'
   const shown = bad ? style.bad(state) : state === 'sent' ? style.good(state) : state
   const tries = attempts > 1 ? `, attempt ${attempts}` : ''

@@ -17,7 +17,6 @@ import {
   eventView,
   orderView,
   paymentView,
-  type ActView,
   type DecisionView,
   type EffectView,
   type EventView,
@@ -25,8 +24,11 @@ import {
 } from '../ledger/views.ts'
 import { operationsAbout, type Sequenced } from '../outbox/operations.ts'
 import { attemptView, operationView } from '../outbox/views.ts'
-import { count, queryView, type View } from '../shared/columns.ts'
+import { count, json, queryView, type View } from '../shared/columns.ts'
 import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
+
+/** `request` is what a billing action asked for, such as its price and quantity. */
+const recordedAct = actView.extend({ request: json.optional() })
 
 export const recordView = z.strictObject({
   /** Null if the order was never opened, because the events that named it were refused. */
@@ -38,7 +40,7 @@ export const recordView = z.strictObject({
   entitlements: z.array(entitlementView),
   operations: z.array(operationView.extend({ tries: z.array(attemptView) })),
   findings: z.array(findingView),
-  acts: z.array(actView),
+  acts: z.array(recordedAct),
   /** The provider's objects that the order follows, and the responses about them. */
   looks: z.array(lookView),
   answers: z.array(answerView),
@@ -234,11 +236,12 @@ async function readEntitlements(
 }
 
 /** The audit records of these targets, such as `operation:<id>`, oldest first. */
-export async function actsAbout(db: Database, targets: readonly string[]): Promise<ActView[]> {
+export async function actsAbout(db: Database, targets: readonly string[]): Promise<View<typeof recordedAct>[]> {
   if (targets.length === 0) return []
-  return queryView(db, actView, {
-    text: `select act, target, reason, actor, acted_at from ${db.schema}operator_acts
-      where target = any ($1::text[]) order by act_id`,
+  return queryView(db, recordedAct, {
+    text: `select act, target, reason, actor, acted_at,
+        case when details ? 'digest' then (details - 'digest')::text end as request
+      from ${db.schema}operator_acts where target = any ($1::text[]) order by act_id`,
     values: [targets],
   })
 }

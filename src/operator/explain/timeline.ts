@@ -219,12 +219,12 @@ function isToldAsRepair({ repairs }: OrderRecord, { target, acted_at: at }: ActV
   return repairs.some((each) => target === `finding:${each.finding_id}` && at === each.applied_at)
 }
 
-function acted(record: OrderRecord, act: ActView): TimelineEntry {
+function acted(record: OrderRecord, act: OrderRecord['acts'][number]): TimelineEntry {
   return {
     at: act.acted_at,
     what: 'acted',
     text: `${act.actor} ran ${act.act} on ${act.target}`,
-    details: [`because ${act.reason}`],
+    details: [`because ${act.reason}`, ...figures(act.request)],
     event_id: null,
     decision_id: null,
     links: targetOf(record, act),

@@ -1,8 +1,10 @@
 /**
  * Operations in words: how one is called, what each attempt came to, what happens next and when. Pure.
  */
+import { isActionDestination } from '../../app/billing/action-destinations.ts'
 import type { TimelineEntry } from '../explain/timeline-entry.ts'
 import type { View } from '../shared/columns.ts'
+import { textIn } from '../shared/row-values.ts'
 import type {
   AttemptView,
   BlockingOperation,
@@ -52,8 +54,18 @@ export function operationEntries(operation: OperationRecord): TimelineEntry[] {
   return [...recorded, ...called]
 }
 
+/** The operation of a billing action is also `sent` if the action was not carried out. Then this says why. */
+export function unmetAction({ destination, receipt }: OperationView): string | null {
+  const status = isActionDestination(destination) ? textIn(receipt, 'status') : null
+  if (status === 'needs_payment') return `the first charge of ${textIn(receipt, 'invoice')} failed`
+  if (status !== 'refused') return null
+  return `refused (${textIn(receipt, 'detail') ?? textIn(receipt, 'code')})`
+}
+
 /** What an attempt came to, in a few words. */
 export function outcomeOf(operation: OperationView, attempt: AttemptView): string {
+  const isEnd = (attempt.outcome === 'sent' || attempt.outcome === 'present') && !attempt.late
+  if (isEnd) return unmetAction(operation) ?? attempt.outcome
   if (attempt.outcome !== null)
     return `${attempt.outcome.replace('_', ' ')}${attempt.late ? ', too late' : ''}`
   const isLast = attempt.number === operation.attempts
@@ -87,6 +99,8 @@ function attemptDetails(operation: OperationView, attempt: AttemptView): string[
 
 /** What an operation's promise means, as a sentence. */
 export function promiseOf({ promise, destination }: OperationView): string {
+  if (isActionDestination(destination))
+    return 'once: the provider is checked before every call, and a call that could act twice is not repeated'
   return promise === 'once'
     ? `once: ${destination} honors the idempotency key, so retries are safe until the key expires`
     : `at least once: ${destination} may not honor idempotency keys, so a retry can arrive twice`
@@ -137,6 +151,8 @@ function blockedText(blocking: BlockingOperation): string {
 
 function uncertainStep(operation: OperationView, at: string): string {
   if (operation.promise === 'at_least_once') {
+    if (isActionDestination(operation.destination))
+      return 'it will be looked up, and repeated after ten minutes only if that is safe'
     return 'it will be looked up if possible, else retried: it may arrive twice'
   }
   const until = operation.key_until
