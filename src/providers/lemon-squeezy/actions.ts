@@ -76,9 +76,11 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Record
     return { id, amount, currency, interval: item.interval, isUsage: item.isUsage }
   },
   subscription: fetchSubscription,
-  cannotUpdate({ plan, raw }, command, hasCredits) {
+  cannotUpdate({ plan, ends, raw }, command, hasCredits) {
     if (command.kind === 'cancel' && command.when === 'now')
       return "Lemon Squeezy cancels only at the period's end: omit when"
+    if (command.kind === 'resume' && raw.isPayPal && ends !== 'never')
+      return "Lemon Squeezy's API cannot resume a subscription that is paid with PayPal: use billing.portal"
     if (command.kind !== 'change') return undefined
     if (command.when === 'period_end')
       return "Lemon Squeezy cannot change a plan at the period's end: change it now"
@@ -95,6 +97,8 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Record
   update(api, { id, plan, raw }, command) {
     const patch = (type: string, of: string, attributes: Json): Promise<unknown> =>
       api.patch(path`/v1/${type}/${of}`, body(type, of, attributes))
+    // An update of a subscription that is paid with PayPal succeeds, and changes nothing.
+    if (command.kind === 'cancel' && raw.isPayPal) return api.delete(path`/v1/subscriptions/${id}`)
     if (command.kind !== 'change')
       return patch('subscriptions', id, { cancelled: command.kind === 'cancel' })
     const { price, quantity } = command.to

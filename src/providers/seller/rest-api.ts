@@ -11,6 +11,7 @@ export interface RestApi {
   getOnce<T = unknown>(path: string): Promise<T>
   post<T = unknown>(path: string, body: object): Promise<T>
   patch<T = unknown>(path: string, body: object): Promise<T>
+  delete<T = unknown>(path: string): Promise<T>
 }
 
 /** Where and how fast to call. */
@@ -126,6 +127,7 @@ export function restCalls(
         send(urlOf(to), { method: 'POST', body: JSON.stringify(body), signal }, rank),
       patch: (to, body) =>
         send(urlOf(to), { method: 'PATCH', body: JSON.stringify(body), signal }, rank),
+      delete: (to) => send(urlOf(to), { method: 'DELETE', signal }, rank),
     }),
     failureOf(error) {
       if (!(error instanceof RestError))
