@@ -2,9 +2,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { refundableOf } from '../../src/app/billing/refunds.ts'
 import { mergeSubjects } from '../../src/app/subjects/subjects.ts'
+import { explainText } from '../../src/cli/format/explain-text.ts'
+import { explain } from '../../src/operator/explain/explain.ts'
 import { destinationStatus } from '../../src/operator/outbox/destinations.ts'
 import { resendOperation } from '../../src/operator/outbox/controls.ts'
 import { stripeActions } from '../../src/providers/stripe/billing/actions.ts'
+import { later } from './later.ts'
 import { products, useStore, type Store } from './store.ts'
 
 const open = useStore()
@@ -41,17 +44,6 @@ async function queued<T>(store: Store, act: () => Promise<T>, match: object = up
   fault.remove()
   expect(action).toMatchObject({ status: 'pending' })
   return action
-}
-
-/** Moves the open operations into the past, and lets a worker continue them. */
-async function later(store: Store, minutes = 0) {
-  await store.bench.rows(
-    `set local session_replication_role = replica;
-    update outbox_operations set created_at = created_at - interval '${minutes} min',
-      first_attempt_at = first_attempt_at - interval '${minutes} min', next_attempt_at = now()
-    where next_attempt_at is not null`,
-  )
-  await store.work()
 }
 
 describe('a subscription', () => {
@@ -232,6 +224,49 @@ describe('a subscription', () => {
     expect(await change()).toMatchObject({ status: 'refused', code })
     expect(current()).toMatchObject({ cancel_at_period_end: true, items: { data: [{ quantity }] } })
     expect(await store.findings()).toEqual([])
+  })
+
+  it.each([
+    [{ quantity: 2 }, { status: 'done' }, 2],
+    [{ quantity: 7 }, { status: 'done' }, 7],
+    [{ product: 'solo' }, { status: 'refused', code: 'superseded' }, 5],
+  ])('follows a pending change to 5 seats with %j', async (next, ending, quantity) => {
+    const { store, billing, current } = await subscribed()
+    await queued(store, () => billing.change({ subject, quantity: 5, key: 'a' }))
+    const change = () => billing.change({ subject, ...next, key: 'b' })
+    expect(await change()).toMatchObject({ status: 'pending' })
+    await later(store)
+    expect(await change()).toMatchObject(ending)
+    expect(current().items.data).toMatchObject([{ price: { id: 'price_team' }, quantity }])
+  })
+
+  it('is resumed after a pending change and a pending cancellation', async () => {
+    const { store, billing, current } = await subscribed()
+    await queued(store, () => billing.change({ subject, quantity: 5, key: 'a' }))
+    await billing.cancel({ subject, key: 'b' })
+    await billing.resume({ subject, key: 'c' })
+    await later(store)
+    expect(await billing.resume({ subject, key: 'c' })).toMatchObject({ status: 'done' })
+    expect(current().cancel_at_period_end).toBe(false)
+  })
+
+  it('explains what each action asked for and how it ended', async () => {
+    const { store, billing, customer } = await subscribed()
+    store.stripe.fault({ match: updates, respond: failure(403), once: true })
+    await billing.cancel({ subject, key: 'a', ...by })
+    store.stripe.setCard(customer, 'declines')
+    await billing.change({ subject, quantity: 5, key: 'b' })
+    await queued(store, () => billing.cancel({ subject, key: 'c' }))
+    const plain = new Proxy({}, { get: () => (text) => text })
+    const text = explainText(await explain(store.bench.db, subject), plain)
+    for (const line of [
+      /grace ran billing cancel .*\n.*because asked for it\n.*when period_end/,
+      /cancel to \S+ call 1, refused \(.*HTTP 403/,
+      /app ran billing change .*\n.*\n.*when now, price price_team, quantity 5/,
+      /operation +change to \S+ +the first charge of in_\w+ failed/,
+      /cancel to \S+ is pending after .*HTTP 429/,
+    ])
+      expect(text).toMatch(line)
   })
 
   it('reports a cancellation that lands after a renewal', async () => {

@@ -18,6 +18,8 @@ export interface SubscriptionRequest {
   readonly subscription: string
   readonly command: Command
   readonly from: Plan
+  /** The targets of changes that were still under way, and that this command may follow. */
+  readonly follows?: readonly Plan[]
   readonly periodEnd: string | undefined
   readonly latestSale: string | undefined
 }
@@ -74,6 +76,8 @@ const unkeyed: DestinationContract = {
   maxAttempts: 200,
   firstRetryMs: 500,
   maxRetryMs: 60_000,
+  // One locked subscription fails many times in a row, and must not delay the other customers.
+  breakerFailures: Number.MAX_SAFE_INTEGER,
 }
 const keyed: DestinationContract = {
   ...unkeyed,
@@ -201,11 +205,12 @@ async function historyOf(
 
 async function assessCommand(attempt: Attempt, request: SubscriptionRequest): Promise<Assessment> {
   const { actions, api, key, ageMs, absences } = attempt
-  const { command, from } = request
+  const { command, from, follows = [] } = request
   const current = await actions.subscription(api, request.subscription)
   const isCancel = command.kind === 'cancel'
   if (isCancel) await reportRenewal(attempt, request, current)
-  const isMoved = current.ends === 'ended' || !isSamePlan(current.plan, from)
+  const isMoved =
+    current.ends === 'ended' || ![from, ...follows].some((each) => isSamePlan(current.plan, each))
   const lateness = ageMs > expiryMs ? 'expired' : undefined
   const reached = reachedBy(command, from, current)
   // An earlier invoice may be from before billing was installed, and must not be fulfilled again.

@@ -1,5 +1,6 @@
 /** Actions ask the provider for a change. Access and credits still follow only the provider's facts. */
-import { isSamePlan, type Command, type When } from '../../billing/actions.ts'
+import { isSamePlan, type Command, type Plan, type When } from '../../billing/actions.ts'
+import type { Executor } from '../../postgres/executor.ts'
 import { currencyOf } from './prices.ts'
 import type { SubscriptionRequest } from './action-destinations.ts'
 import {
@@ -9,6 +10,7 @@ import {
   refuseUnsupported,
   unsupported,
   type Action,
+  type Prepared,
 } from './action-operations.ts'
 import { refund, type RefundRequest } from './refunds.ts'
 import { checkedSubject, type BillingParts } from './sellers.ts'
@@ -106,7 +108,7 @@ function supported(found: Found, command: Command): Found & { readonly command: 
 function command(
   parts: BillingParts,
   name: Command['kind'],
-  given: ResumeRequest,
+  given: ResumeRequest & PlanChange,
   values: readonly unknown[],
   resolve: () => Promise<Found & { readonly command: Command }>,
 ): Promise<Action> {
@@ -133,7 +135,30 @@ function command(
         ...('when' in command && { when: command.when }),
         ...('to' in command && command.to),
       }
-      return { seller, order, decide: async () => ({ request, details }) }
+      const decide = async (tx: Executor): ReturnType<Prepared['decide']> => {
+        const open = await openChanges(parts.database().schema, tx, order)
+        const follows = open.filter((earlier) => mayFollow(command, given, earlier))
+        return { request: { ...request, follows }, details }
+      }
+      return { seller, order, decide }
     },
   })
+}
+
+function openChanges(s: string, tx: Executor, order: string): Promise<Plan[]> {
+  return tx.query<Plan>({
+    text: `select a.details ->> 'price' as price, (a.details ->> 'quantity')::float8 as quantity
+      from ${s}operator_acts a join ${s}outbox_operations p on p.operation_id = (a.details ->> 'operation')::uuid
+      where a.target = 'order:' || $1::text and a.act = 'billing change' and p.finished_at is null`,
+    values: [order],
+  })
+}
+
+/** A change must not undo a part of an earlier one that its request did not name. Some providers change one part at a time. */
+function mayFollow(command: Command, asked: PlanChange, earlier: Plan): boolean {
+  if (command.kind !== 'change') return true
+  if (command.when !== 'now') return false
+  if (earlier.price !== command.to.price)
+    return earlier.quantity === command.to.quantity && (asked.product ?? asked.price) !== undefined
+  return earlier.quantity === command.to.quantity || asked.quantity !== undefined
 }

@@ -34,11 +34,16 @@ test('a purchase that needs no fetch is killed in its only batch', async () => {
   expect(report.cases.filter(({ exercised, holds }) => !exercised || !holds)).toEqual([])
 })
 
-test.each([
-  'refund.D0/billing-paddle-sale/pack-bought',
-  'change.D5/billing-polar-subscription/team-subscribed',
-  'refund.D5/billing-lemonsqueezy-sale/pack-bought',
-])('%s happens once although the app is killed', async (name) => {
-  const report = await drill(['--case', `app/${name}/0`])
+test('an action happens once when the app is killed before or after the call', async () => {
+  const cases = [
+    'refund.D0/billing-paddle-sale/pack-bought',
+    'change.D5/billing-paddle-subscription/team-subscribed',
+    'change.D0/billing-polar-subscription/team-subscribed',
+    'refund.D5/billing-polar-sale/pack-bought',
+    'cancel.D0/billing-lemonsqueezy-subscription/team-subscribed',
+    'refund.D5/billing-lemonsqueezy-sale/pack-bought',
+  ]
+  const report = await drill(['--case', cases.map((name) => `app/${name}/0`).join(',')])
   expect([report.faults, report.no_go]).toEqual([[], null])
+  expect(report.cases.filter(({ exercised, holds }) => exercised && holds)).toHaveLength(6)
 })
