@@ -21,7 +21,12 @@ export const hookledger = createHookledger({
         trialDays,
         entitlements: { pro: { flat: 1 }, seats: 1 },
         credits: {
-          credits: { amount: proCredits, every: 'month', expires: 'period', trial: { flat: trialCredits } },
+          credits: {
+            amount: proCredits,
+            every: 'month',
+            expires: 'period',
+            trial: { flat: trialCredits },
+          },
         },
       },
       pack: { ids: { stripe: 'credit_pack' }, credits: { credits: packCredits } },

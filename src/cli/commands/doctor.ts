@@ -138,6 +138,9 @@ function needsText(needs: SourceNeeds): string[] {
     ...section('enable these event types on the webhook endpoint', needs.event_types),
     ...section('a restricted API key needs read permission for', needs.read_permissions),
     ...section('checkout and portal need write permission for', needs.write_permissions ?? []),
-    ...section('plan changes, cancellations and refunds need write permission for', needs.action_permissions ?? []),
+    ...section(
+      'plan changes, cancellations and refunds need write permission for',
+      needs.action_permissions ?? [],
+    ),
   ]
 }

@@ -40,7 +40,10 @@ export const entitlementList = defineList({
       keys: { subject: 'text', entitlement: 'text', order_id: 'text' },
       lookup: { 't.order_id = ?': filter.order_id },
       indexed: startsWith('t.subject', filter.subject),
-      scanned: { 't.entitlement = ?': filter.entitlement, [inForce(db.schema)]: filter.in_force || undefined },
+      scanned: {
+        't.entitlement = ?': filter.entitlement,
+        [inForce(db.schema)]: filter.in_force || undefined,
+      },
       columns: `t.*, ${inForce(db.schema)} as in_force`,
       // Otherwise a scan that covers most of the table would be planned as a sort.
       setup: 'set local enable_sort = off',

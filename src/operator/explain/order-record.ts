@@ -236,7 +236,10 @@ async function readEntitlements(
 }
 
 /** The audit records of these targets, such as `operation:<id>`, oldest first. */
-export async function actsAbout(db: Database, targets: readonly string[]): Promise<View<typeof recordedAct>[]> {
+export async function actsAbout(
+  db: Database,
+  targets: readonly string[],
+): Promise<View<typeof recordedAct>[]> {
   if (targets.length === 0) return []
   return queryView(db, recordedAct, {
     text: `select act, target, reason, actor, acted_at,

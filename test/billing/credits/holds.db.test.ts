@@ -238,7 +238,11 @@ describe('holds', () => {
     await exportCsv(store.bench.db, 'credits', { customer: 'ada' }, async (text) => {
       csv += text
     })
-    const rows = csv.trim().split('\r\n').slice(1).map((row) => row.split(','))
+    const rows = csv
+      .trim()
+      .split('\r\n')
+      .slice(1)
+      .map((row) => row.split(','))
     expect(rows.map(([, , kind, amount, key, , , reason]) => [kind, amount, key, reason])).toEqual([
       ['spend', '-30', 'job', ''],
       ['spend', '-100', 'job', ''],

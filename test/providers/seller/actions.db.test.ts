@@ -39,7 +39,9 @@ it("waits out Paddle's lock before a renewal, without delaying other customers",
   expect(await cancel()).toMatchObject({ status: 'pending' })
   for (let minute = 0; minute < 30; minute++) await later(shop, 1)
   expect(
-    await shop.rows(`select failures > 20 as often, closed_until from outbox_destinations where failures > 0`),
+    await shop.rows(
+      `select failures > 20 as often, closed_until from outbox_destinations where failures > 0`,
+    ),
   ).toEqual([{ often: true, closed_until: null }])
   expect(await findings()).toEqual([])
 
@@ -57,13 +59,18 @@ it("withdraws Polar's scheduled change with a change to the present product", as
   const scheduled = { subject, quantity: 3, when: 'period_end', key: 'a' }
   expect(await billing.change(scheduled)).toMatchObject({ status: 'done' })
   for (const key of ['b', 'nothing is left to withdraw'])
-    expect(await billing.change({ subject, product: 'monthly', key })).toMatchObject({ status: 'done' })
+    expect(await billing.change({ subject, product: 'monthly', key })).toMatchObject({
+      status: 'done',
+    })
   expect(writes.map(([, , body]) => body)).toEqual([
     { seats: 3, proration_behavior: 'next_period' },
     { pending_update: null },
   ])
   seller.renew(id, true)
-  expect([await shop.settle(), await findings()]).toEqual([{ access: ['monthly'], tokens: 200 }, []])
+  expect([await shop.settle(), await findings()]).toEqual([
+    { access: ['monthly'], tokens: 200 },
+    [],
+  ])
 })
 
 it('refunds a renewal on Lemon Squeezy as an invoice, in part and then the rest', async () => {
@@ -91,10 +98,13 @@ it('refunds a renewal on Lemon Squeezy as an invoice, in part and then the rest'
 })
 
 it('cancels a PayPal subscription of Lemon Squeezy, which ignores updates', async () => {
-  const { seller, billing, id, current, writes } = await subscribed(mockLemonSqueezy, ({ method }) => {
-    if (method === 'DELETE') seller.cancel(id)
-    return {}
-  })
+  const { seller, billing, id, current, writes } = await subscribed(
+    mockLemonSqueezy,
+    ({ method }) => {
+      if (method === 'DELETE') seller.cancel(id)
+      return {}
+    },
+  )
   current.payment_processor = 'paypal'
   await expect(billing.change({ subject, quantity: 3, key: 'a' })).rejects.toThrow('PayPal')
   expect(await billing.cancel({ subject, key: 'b' })).toMatchObject({ status: 'done' })
