@@ -145,5 +145,5 @@ function runningSql(s: string): string {
     where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and o.state in ('refunded', 'lost')
       and parent.state in ('trialing', 'active', 'past_due') and parent.subject is not null
       and (sale.data -> 'imported' = 'false' or exists (
-        select from jsonb_array_elements(sale.data -> 'lines') line where (line #>> '{period,end}')::timestamptz > now()))`
+        select from jsonb_array_elements(sale.data -> 'lines') line where (line #>> '{period,end}')::timestamptz > ${s}billing_time()))`
 }
