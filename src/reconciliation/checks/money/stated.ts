@@ -85,11 +85,12 @@ export async function readStatements(
 ): Promise<Statement[]> {
   const response = `(d.evidence #>> '{fetch,evidence}')::bigint`
   const eventType = `(select e.event_type from ${s}inbox_events e where e.event_key = d.event_key)`
+  // A payment or a capture states no sale, and refunds that wait for a repair have a finding of their own.
   const picked = await tx.query<Statement & Record<'event' | 'response', string | null>>({
     text: `select order_id as "orderId", decision_id::text as decision, event_key::text as event, evidence_id::text as response from (
         select d.order_id, d.decision_id, d.event_key, ${response} as evidence_id from unnest($1::text[]) k(id) cross join lateral (
           select * from ${s}ledger_decisions d where order_id = k.id collate "C" and final and kind <> 'contradicted' offset 0) d
-        where ${eventType} not in ('invoice_payment.paid', 'charge.captured')
+        where ${eventType} not in ('invoice_payment.paid', 'charge.captured') and d.reason not like '%wait for a repair'
         union all
         select d.order_id, d.decision_id, case when ${response} is null then d.event_key end, ${response} from unnest($2::text[]) k(id)
         cross join lateral (select l.applied_by, o.state from ${s}looked_at l, ${s}orders o
