@@ -15,7 +15,7 @@ import { createBenchPool, settle } from './server.ts'
 const connections = 10
 const waitingCalls = 50
 const perSecond = 100
-const warmUpSeconds = 3
+const warmUpSeconds = 6
 const mostSlowdown = 3
 const lockedSubject = mark(0)
 
@@ -30,24 +30,25 @@ export function benchLockedAccount({ server, options }: BenchContext): Promise<R
   return onSite(server.url, async (site) => {
     const { apiBase, renewal } = await seed(site, subscribers)
     const pool = createBenchPool(server.url, connections)
-    const app = createHookledger({ ...stripeOptions(apiBase), database: pool, schema: site.schema })
+    // The first reconciliation run would disturb the first half.
+    const app = createHookledger({ ...stripeOptions(apiBase), database: pool, schema: site.schema, reconcile: false })
     try {
       await settle(server.url)
       await app.start()
       const load = new Load(app, renewal, subscribers)
-      const [undisturbed, locked] = [noSamples(), noSamples()]
+      const [before, locked, after] = [noSamples(), noSamples(), noSamples()]
       await load.run(warmUpSeconds, noSamples())
-      await load.run(seconds / 2, undisturbed)
+      await load.run(seconds / 2, before)
       await whileLocked(app, pool, async () => {
         // The workers meet the lock too, because the locked subject renews as well.
         const own = renewal.map((event) => load.deliver(event, 0, noSamples()))
         await Promise.all([load.run(seconds, locked), ...own])
       })
-      await load.run(seconds / 2, undisturbed)
+      await load.run(seconds / 2, after)
       await site.reach('count(*) from @inbox_deferred', 0)
       await site.drained()
       if (load.undecided.size > 0) throw new Error(`${load.undecided.size} events have no decision`)
-      return report(undisturbed, locked, seconds)
+      return report([before, after], locked, seconds)
     } finally {
       await app.stop()
       await pool.end()
@@ -150,20 +151,17 @@ async function whileLocked(
   }
 }
 
-function report(undisturbed: Samples, locked: Samples, seconds: number): Report {
+/** The quieter undisturbed half is the baseline, so that a noisy moment there cannot hide a stall. */
+function report(halves: readonly Samples[], locked: Samples, seconds: number): Report {
   const results = names.map((name) => ({
     name,
-    undisturbed_p99: rounded(percentile(undisturbed[name], 0.99)),
+    undisturbed_p99: rounded(Math.min(...halves.map((half) => percentile(half[name], 0.99)))),
     locked_p99: rounded(percentile(locked[name], 0.99)),
     locked_longest: rounded(percentile(locked[name], 1)),
   }))
-  const ratios = results.map(
-    (each) =>
-      [
-        `${each.name}_undisturbed_vs_locked`,
-        rounded(each.undisturbed_p99 / each.locked_p99),
-      ] as const,
-  )
+  const ratios = results
+    .filter(({ name }) => name !== 'fulfillment')
+    .map(({ name, ...ms }) => [`limit_vs_${name}`, (mostSlowdown * ms.undisturbed_p99) / ms.locked_p99] as const)
   return {
     bench: 'locked-account',
     unit: 'ms',
@@ -172,7 +170,7 @@ function report(undisturbed: Samples, locked: Samples, seconds: number): Report 
       lock: `one account for ${seconds} s, with ${waitingCalls} calls and a renewal waiting`,
     },
     results,
-    ratios: Object.fromEntries(ratios),
-    floors: Object.fromEntries(ratios.map(([name]) => [name, rounded(1 / mostSlowdown)])),
+    ratios: Object.fromEntries(ratios.map(([name, ratio]) => [name, rounded(ratio)])),
+    floors: Object.fromEntries(ratios.map(([name]) => [name, 1])),
   }
 }

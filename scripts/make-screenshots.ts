@@ -19,6 +19,9 @@ interface Picture {
   readonly path: string
 }
 
+/** The other pages of the navigation, which are taken wide and narrow. */
+const otherPages = ['inbox/failures', 'ledger', 'reconciliation', 'findings', 'bulk', 'grant', 'exports', 'promises', 'workflows', 'audit-log', 'sessions']
+
 const pictures: readonly Picture[] = [
   { name: 'overview', theme: 'light', width: 1280, path: '/' },
   { name: 'overview-dark', theme: 'dark', width: 1280, path: '/' },
@@ -29,6 +32,14 @@ const pictures: readonly Picture[] = [
   { name: 'sales', theme: 'light', width: 1280, path: '/sales' },
   { name: 'inbox', theme: 'light', width: 1280, path: '/inbox' },
   { name: 'outbox', theme: 'dark', width: 1280, path: '/outbox' },
+  { name: 'overview-narrow', theme: 'light', width: 390, path: '/' },
+  ...otherPages.flatMap((page): Picture[] => {
+    const [name, path] = [page.replace('/', '-'), `/${page}`]
+    return [
+      { name, theme: 'light', width: 1280, path },
+      { name: `${name}-narrow`, theme: 'light', width: 390, path },
+    ]
+  }),
 ]
 
 const { values, positionals } = parseArgs({

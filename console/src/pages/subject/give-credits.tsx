@@ -47,7 +47,7 @@ export function GiveCreditsDialog({
           </select>
         </label>
       )}
-      <Field label="Amount" hint="500" value={typed} set={setTyped} />
+      <Field label="Amount" value={typed} set={setTyped} />
       <p aria-live="polite">
         {isValid
           ? `${visibleText(subject)} gets ${groupedText(amount)} ${visibleText(credit)} that never expire. The balance goes from ${groupedText(before)} to ${groupedText(String(BigInt(before) + BigInt(amount)))}.`
