@@ -31,7 +31,12 @@ export function benchLockedAccount({ server, options }: BenchContext): Promise<R
     const { apiBase, renewal } = await seed(site, subscribers)
     const pool = createBenchPool(server.url, connections)
     // The first reconciliation run would disturb the first half.
-    const app = createHookledger({ ...stripeOptions(apiBase), database: pool, schema: site.schema, reconcile: false })
+    const app = createHookledger({
+      ...stripeOptions(apiBase),
+      database: pool,
+      schema: site.schema,
+      reconcile: false,
+    })
     try {
       await settle(server.url)
       await app.start()
@@ -161,7 +166,10 @@ function report(halves: readonly Samples[], locked: Samples, seconds: number): R
   }))
   const ratios = results
     .filter(({ name }) => name !== 'fulfillment')
-    .map(({ name, ...ms }) => [`limit_vs_${name}`, (mostSlowdown * ms.undisturbed_p99) / ms.locked_p99] as const)
+    .map(
+      ({ name, ...ms }) =>
+        [`limit_vs_${name}`, (mostSlowdown * ms.undisturbed_p99) / ms.locked_p99] as const,
+    )
   return {
     bench: 'locked-account',
     unit: 'ms',

@@ -20,7 +20,19 @@ interface Picture {
 }
 
 /** The other pages of the navigation, which are taken wide and narrow. */
-const otherPages = ['inbox/failures', 'ledger', 'reconciliation', 'findings', 'bulk', 'grant', 'exports', 'promises', 'workflows', 'audit-log', 'sessions']
+const otherPages = [
+  'inbox/failures',
+  'ledger',
+  'reconciliation',
+  'findings',
+  'bulk',
+  'grant',
+  'exports',
+  'promises',
+  'workflows',
+  'audit-log',
+  'sessions',
+]
 
 const pictures: readonly Picture[] = [
   { name: 'overview', theme: 'light', width: 1280, path: '/' },

@@ -18,7 +18,11 @@ export function OrderRows({ record }: { record: OrderRecord }): ReactNode {
     <div className="columns">
       <Rows
         title="Payments"
-        none="Nothing was paid."
+        none={
+          /^billing-.+-subscription$/.test(record.order?.workflow ?? '')
+            ? 'Each payment is a sale of its own. The customer’s page lists them.'
+            : 'Nothing was paid.'
+        }
         columns={paymentColumns(returned[record.order?.state ?? ''])}
         rows={record.payments}
         keyOf={({ payment_id: id }) => id}

@@ -197,7 +197,7 @@ function Schema({ overview }: { overview: Overview }): ReactNode {
           ['Duplicates in the last day', <Count key="a" of={duplicates} />],
           ['Schema', `${schema.name}, migration ${schema.migration}`],
           ['Schema status', drift],
-          ['Payload partitions until', schema.partitions_until],
+          ['Event storage is ready until', schema.partitions_until],
         ]}
       />
     </Section>
