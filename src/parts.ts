@@ -194,6 +194,7 @@ export class HookledgerParts {
       {
         work,
         sweep,
+        lostPayments: { db: work.db, config: this.config, signals: this.signals },
         poller: this.#poller(),
         upkeep: async () => {
           await this.#support.run(this)
@@ -343,6 +344,7 @@ export class HookledgerParts {
     return {
       ...contexts,
       db: this.database(),
+      config: this.config,
       dispatcher,
       gatherer: await this.#gathererIfAsked(),
       limits,

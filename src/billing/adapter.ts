@@ -158,6 +158,8 @@ export interface BillingAdapter<Api = unknown> {
   readonly subscriptions: SubscriptionEvents<Api>
   /** Runs on the unvalidated body as a delivery arrives. It affects only the order of work. Default: `change`. */
   readonly kindOf?: ((type: string, body: unknown) => EventKind) | undefined
+  /** The events that attach a `payment_intent` to its sale. Called once if a refund or dispute names an unknown one. */
+  paymentEvents?(api: Api, payment: string): Promise<readonly MadeEvent[]>
   /** The kinds of the source's `records` that `billing import` lists. */
   readonly records: { readonly sales: readonly string[]; readonly subscription: string }
   /** Called once by an import of many subscriptions. `list` yields all records of a kind. */

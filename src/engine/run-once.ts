@@ -1,13 +1,12 @@
 /** Work within a budget, for hosts with no long-lived worker: decides, sends, and looks after retention. */
 import type { Limits } from '../core/limits.ts'
-import type { Signals } from '../core/signals.ts'
 import type { Gatherer } from './gather/gatherer.ts'
+import { findLostPayment, type LostPaymentContext } from './lost-payments.ts'
 import { runSuspect } from './run-batch.ts'
 import { createScan } from './scan.ts'
 import { sweepOnce, type SweepContext } from './sweep.ts'
 import type { WorkContext } from './work-batch.ts'
 import type { Dispatcher } from '../outbox/dispatcher.ts'
-import type { Database } from '../postgres/executor.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './outcome-signals.ts'
 import { runUpkeep } from '../maintenance/upkeep.ts'
@@ -23,15 +22,13 @@ export interface WorkDone {
 }
 
 /** What it works with. */
-export interface RunOnceParts {
-  readonly db: Database
+export interface RunOnceParts extends LostPaymentContext {
   readonly work: WorkContext
   readonly sweep: SweepContext
   readonly dispatcher: Dispatcher
   /** Null where no workflow asks a provider. */
   readonly gatherer: Gatherer | null
   readonly limits: Limits
-  readonly signals: Signals
   /** Tells of changed entitlements; resolves with how many were told. */
   readonly tellChanges: () => Promise<number>
   /** Queues notifications and indexes customers; resolves with the number of notifications. */
@@ -90,6 +87,7 @@ export async function drain(parts: RunOnceParts, until: number): Promise<WorkDon
     if (gathered?.idle === false) return { events, operations, idle: false }
     // what was answered can be decided
     if (gathered !== undefined && gathered.requests > 0) continue
+    if (await findLostPayment(parts)) continue
     const dispatched = await parts.dispatcher.drain(until)
     operations += dispatched.operations
     if (!dispatched.idle) return { events, operations, idle: false }

@@ -23,6 +23,7 @@ import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './outcome-si
 import type { Poller } from '../postgres/poller.ts'
 import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
 import { runUpkeep } from '../maintenance/upkeep.ts'
+import { findLostPayment, lostPaymentCondition, type LostPaymentContext } from './lost-payments.ts'
 import { hasUserSql } from './run-user-sql.ts'
 
 /** How a worker runs. */
@@ -47,6 +48,7 @@ export interface WorkerParts {
   readonly work: WorkContext
   readonly sweep: SweepContext
   readonly poller: Poller
+  readonly lostPayments: LostPaymentContext
   /** Runs once a minute. */
   readonly upkeep: () => Promise<void>
   /** Tells of changed entitlements; resolves with how many were told. */
@@ -75,6 +77,7 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
     suspects,
     slowLoop(shared),
     tellingLoop(shared),
+    ...lostPaymentLoops(parts),
     ...claims,
     ...urgent,
   ]
@@ -253,6 +256,22 @@ function tellingLoop({ parts }: SharedWork): Loop {
     signals: parts.work.signals,
     turn: async () => (await parts.tellChanges()) > 0,
   })
+}
+
+/** It has a loop of its own, because it waits for the provider. */
+function lostPaymentLoops({ lostPayments, poller }: WorkerParts): Loop[] {
+  const condition = lostPaymentCondition(lostPayments)
+  if (condition === undefined) return []
+  return [
+    createLoop({
+      name: 'lost payments',
+      watch: poller.when(condition),
+      minIdleMs: 250,
+      maxIdleMs: 1000,
+      signals: lostPayments.signals,
+      turn: () => findLostPayment(lostPayments),
+    }),
+  ]
 }
 
 /** How often a worker without events runs retention, in milliseconds. A busy one does every minute. */

@@ -12,6 +12,7 @@ import {
 } from './checkout.ts'
 import { creditNoteEvents } from './credit-notes.ts'
 import { stripeEventKind } from './event-kind.ts'
+import { paymentEvents } from './invoice-payments.ts'
 import { invoiceEvents } from './invoices.ts'
 import { purchaseEvents } from './purchases.ts'
 import { returnEvents } from './returns.ts'
@@ -24,6 +25,7 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   kindOf: stripeEventKind,
   records: { sales: ['checkout.session', 'invoice'], subscription: 'subscription' },
   bulk: readInBulk,
+  paymentEvents,
   permissions: {
     read: ['Customers', 'Prices', 'Products', 'Credit notes'],
     write: ['Checkout Sessions', 'Customers', 'Customer portal'],

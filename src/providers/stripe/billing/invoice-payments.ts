@@ -2,8 +2,10 @@
 import type Stripe from 'stripe'
 import type { SaleFacts } from '../../../billing/facts.ts'
 import type { Name } from '../../../workflow/order.ts'
+import type { MadeEvent } from '../../../workflow/records.ts'
 import { names } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, type Json } from '../records/json-fields.ts'
+import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { stripeEventsOf } from '../records/stripe-events-of.ts'
 import { paymentOf } from '../stripe-names.ts'
 import { allOf, matching, type PageParameters } from '../subscription/pages.ts'
 import { moneyIn } from './fields.ts'
@@ -20,9 +22,21 @@ export async function fetchPayments(
   const own = ownPayments(invoice)
   if (amount_paid === 0 || own.length > 0 || !('parent' in invoice)) return own
   const path = 'GET /v1/invoice_payments'
-  const found = await allOf({ path, ask: (page) => listPayments(api, id, page) })
+  const found = await allOf({ path, ask: (page) => listPayments(api, { invoice: id }, page) })
   return matching(path, { invoice: id }, found).filter(
     (each) => each['status'] === 'paid' && idIn(each, 'invoice') === id,
+  )
+}
+
+/** The `invoice_payment.paid` of a payment intent, with the id that reconciliation would give it. */
+export async function paymentEvents(api: Stripe, intent: string): Promise<MadeEvent[]> {
+  const filter = { 'payment[type]': 'payment_intent', 'payment[payment_intent]': intent }
+  const page = await listPayments(api, filter, { limit: 100 })
+  return recordsIn({ ...page }, 'data').flatMap((object) =>
+    stripeEventsOf(
+      { kind: 'invoice_payment', id: String(object['id']), createdAt: new Date(), account: '', object },
+      { apiVersion: null, stripeAccount: null },
+    ),
   )
 }
 
@@ -36,10 +50,10 @@ export function ownPayments(invoice: Json): Json[] {
 /** Version 17 of the SDK has no method for this list, and its API version does not have the list. */
 function listPayments(
   api: Stripe,
-  invoice: string,
+  filter: Readonly<Record<string, string>>,
   page: PageParameters,
 ): Promise<Stripe.ApiList<Stripe.InvoicePayment>> {
-  const query = new URLSearchParams({ invoice, ...page, limit: String(page.limit) })
+  const query = new URLSearchParams({ ...filter, ...page, limit: String(page.limit) })
   const options = api.getApiField('version') < firstVersion ? { apiVersion: firstVersion } : {}
   return api.rawRequest('GET', `/v1/invoice_payments?${query}`, undefined, options)
 }

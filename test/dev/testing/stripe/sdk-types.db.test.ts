@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { catalogueProblems } from '../../../../src/app/billing/check-ids.ts'
 import { removedIn, writeEndpoints } from '../../../../src/dev/testing/stripe/double/api-writes.ts'
+import { findLostPayment } from '../../../../src/engine/lost-payments.ts'
 import { importBilling } from '../../../../src/import/billing/import.ts'
 import { syncBilling } from '../../../../src/import/billing/sync.ts'
 import { useStore, type Store } from '../../../billing/store.ts'
@@ -41,6 +42,13 @@ const scenes: Record<string, (store: Store) => unknown> = {
     stripe.invoicePendingItems(id)
     stripe.renewSubscription(id, { outcome: 'failed' })
     stripe.pauseSubscription(store.subscribe('team').id)
+  },
+  async 'the search for a lost payment'(store) {
+    const subscription = store.subscribe('gold', { metadata: { hookledger: 'app:eve' } })
+    store.take()
+    store.stripe.refund(store.paymentOf(subscription))
+    await store.deliver()
+    await findLostPayment(await store.parts.runOnceParts())
   },
   async 'actions and prices'(store) {
     const { billing, stripe } = store
