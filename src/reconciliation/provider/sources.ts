@@ -3,6 +3,7 @@ import { registerSources } from '../../inbox/source.ts'
 import type { BillingAdapter } from '../../billing/adapter.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Environment } from '../../workflow/event.ts'
+import type { ProviderApi } from '../../workflow/provider-api.ts'
 import type { Records } from '../../workflow/records.ts'
 
 /** The part of a configured source that reconciliation uses. */
@@ -14,6 +15,7 @@ export interface ConfiguredSourceLike {
     readonly provider: string
     readonly allowsAccount: (account: string) => boolean
     readonly records?: Records | undefined
+    readonly calls?: ProviderApi | undefined
     readonly billing?: BillingAdapter | undefined
   }
 }

@@ -35,6 +35,7 @@ type RecoverRun = ObjectPagesRun &
   RefreshRun & {
     readonly options: RunOptions
     readonly steps: Steps
+    readonly signal: AbortSignal
     progress(stage: StageProgress): void
     count(findings: { readonly opened?: number; readonly closed?: number }): void
   }

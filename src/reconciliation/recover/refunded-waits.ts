@@ -1,12 +1,13 @@
 /** Ends the wait of sales that have no subject and were refunded in full, because nothing is owed for them. */
+import type { SaleFacts } from '../../billing/facts.ts'
+import { findOpening } from '../../billing/openings.ts'
+import { priority } from '../../core/priority.ts'
 import { readSubjectWaits, waitFinding, type SubjectWait } from '../../engine/subject-waits.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { MalformedRecord, type PaymentFact } from '../../workflow/records.ts'
-import { idsOf } from '../compare/judge-facts.ts'
-import { namedRecords } from '../compare/unconfirmed.ts'
+import { RecordsError } from '../../workflow/records.ts'
 import type { FindingsWriter } from '../findings/write.ts'
-import type { ProviderClient } from '../provider/client.ts'
-import { accountSource, type ApiSource } from '../provider/sources.ts'
+import { BudgetSpent, type ProviderClient } from '../provider/client.ts'
+import type { ApiSource } from '../provider/sources.ts'
 
 interface WaitDeps {
   readonly db: Database
@@ -16,11 +17,13 @@ interface WaitDeps {
 interface WaitRun {
   readonly source: ApiSource
   readonly client: ProviderClient
+  readonly signal: AbortSignal
   count(findings: { readonly closed: number }): void
 }
 
 /** The others get their finding first, and are checked by later runs. */
 const maxPerRun = 100
+const salePrefix = /^[^:]+:sale:/
 
 /** The next sweep ignores their events. A link still wakes them, which records the sale and its refund. */
 export async function releaseRefunded(
@@ -31,7 +34,7 @@ export async function releaseRefunded(
   const s = db.schema
   const waits = (await readSubjectWaits(s, db)).filter(
     ({ first, isDue, orderIds }) =>
-      isDue && first.sourceId === sourceId && orderIds.every((id) => /^[^:]+:sale:/.test(id)),
+      isDue && first.sourceId === sourceId && orderIds.every((id) => salePrefix.test(id)),
   )
   if (waits.length === 0) return
   const idOf = ({ first }: SubjectWait): string =>
@@ -45,7 +48,7 @@ export async function releaseRefunded(
   const checkedMs = new Map(rows.map(({ id, ms }) => [id, ms]))
   const unchecked = waits.filter((wait) => wait.changedMs > (checkedMs.get(idOf(wait)) ?? 0))
   for (const wait of unchecked.sort((a, b) => b.keys.length - a.keys.length).slice(0, maxPerRun)) {
-    if (!(await isRefunded(db, run, wait))) continue
+    if (!(await isRefunded(run, wait))) continue
     const closed = await db.transaction(async (tx) => {
       await tx.query({
         text: `update ${s}inbox_deferred set at_deadline = 'ignore', deadline_at = now(), overdue = false where event_key in (
@@ -59,26 +62,41 @@ export async function releaseRefunded(
   }
 }
 
-async function isRefunded(
-  db: Database,
-  { source, client }: WaitRun,
-  wait: SubjectWait,
-): Promise<boolean> {
-  const at = await accountSource(db, source, source.account)
-  for (const orderId of wait.orderIds) {
-    const paid: PaymentFact[] = []
-    for (const reference of await namedRecords(db, db.schema, at, orderId)) {
-      const record = await client.fetch(reference).catch((error: unknown) => {
-        if (!(error instanceof MalformedRecord)) throw error
-        return null
-      })
-      for (const fact of record === null ? [] : source.source.records.factsOf(record))
-        if (fact.fact === 'payment' && fact.standing === 'paid' && fact.amount > 0n) paid.push(fact)
-    }
-    // Several records can show one payment, and only some of them its refunds.
-    const refunded = paid.filter((fact) => fact.refunded >= fact.amount).flatMap(idsOf)
-    const isKept = (fact: PaymentFact): boolean => !idsOf(fact).some((id) => refunded.includes(id))
-    if (paid.length === 0 || paid.some(isKept)) return false
+async function isRefunded(run: WaitRun, { orderIds }: SubjectWait): Promise<boolean> {
+  for (const orderId of orderIds) {
+    const { sale, refunds = [], refunded } = await fetchFacts(run, orderId.replace(salePrefix, ''))
+    // A credit note can name a refund that is also listed by itself.
+    const distinct = new Map(refunds.map((each) => [each.id, each]))
+    const returned = [...distinct.values()].reduce(
+      (sum, { status, money }) => (status === 'succeeded' ? sum + money.amount : sum),
+      refunded?.cumulative.amount ?? 0n,
+    )
+    if (!sale?.total.amount || returned < sale.total.amount) return false
   }
   return true
+}
+
+/** The sale with its history, as its adapter reads it now. A failure leaves the finding open. */
+async function fetchFacts({ source, client, signal }: WaitRun, id: string): Promise<SaleFacts> {
+  const { name, account, environment } = source
+  const { provider, billing, calls, records } = source.source
+  // A sale that is not recorded does not say which kind of record it is.
+  for (const kind of billing?.records.sales ?? []) {
+    try {
+      const record = await client.fetch({ kind, id, account })
+      const made = record === null ? [] : records.eventsOf(record)
+      const opening = findOpening(billing?.sales ?? [], { name, provider, account, environment }, made)
+      if (opening?.id !== id) continue
+      const { event, events } = opening
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(30_000)])
+      const api = calls?.client(account, limit, priority.background)
+      const search = { needsBuyer: false, needsEmail: () => false, withHistory: true }
+      const input = { ...search, event, api, account, source: name, signal: limit }
+      return events.facts(event, await events.gather?.(input))
+    } catch (error) {
+      const isDown = error instanceof RecordsError && error.trouble === 'unavailable'
+      if (isDown || error instanceof BudgetSpent || signal.aborted) throw error
+    }
+  }
+  return {}
 }
