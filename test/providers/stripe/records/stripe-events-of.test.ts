@@ -23,6 +23,19 @@ async function madeFrom(served: ServedRecords): Promise<MadeEvent[]> {
   return made
 }
 
+test.each(['live', 'test'] as const)(
+  'an event made from a refund, which has no livemode, has that of the %s source',
+  async (environment) => {
+    await using served = await serveRecords()
+    served.double.refund({ paymentIntent: paidSession(served.double).intent })
+    const [refund] = (await served.walk('refund')).records
+    expect(refund!.object).not.toHaveProperty('livemode')
+    const { records } = stripe({ signingSecrets: ['whsec_0123456789abcdef'], apiKey: `sk_${environment}_123` })
+    const made = records!.eventsOf(refund!).find(({ eventType }) => eventType === 'refund.created')
+    expect(made!.body['livemode']).toBe(environment === 'live')
+  },
+)
+
 /** A life with every way in which orders go on. */
 function liveEveryWay(served: ServedRecords): void {
   const { double, clock } = served
