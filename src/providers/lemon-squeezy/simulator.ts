@@ -13,6 +13,7 @@ interface Checkout {
   variant_id: string
   checkout_data: { custom: Json; email?: string; variant_quantities: [{ quantity: number }] }
 }
+type Sold = { price_id: unknown; quantity: number }
 type Created = { data: { attributes: Json; relationships: { variant?: { data: { id: string } } } } }
 
 /** The API never returns a checkout's custom data with its order or subscription. */
@@ -28,6 +29,8 @@ function resource(type: string, { id, custom: _, ...attributes }: Row): Json {
 /** An empty Lemon Squeezy store. */
 export class LemonSqueezySimulator extends SimulatedAccount implements SellerSimulator {
   readonly losesTag: boolean = true
+  /** While a payment is retried, `renews_at` is the next attempt and hides the period's end. */
+  readonly #periodEnds = new Map<string, string>()
 
   addPrice(id: string, interval: string): void {
     const terms =
@@ -80,8 +83,8 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     const [known] = this.filter('customers', { email: data.email })
     const customer_id = Number(known?.id ?? id)
     const buyer = { custom: data.custom, customer_id, user_email: 'buyer@example.com' }
-    const total = free ? 0 : 1000 * quantity
-    const subtotal = trial_ends_at ? 0 : 1000 * quantity
+    const total = free ? 0 : this.#cost(item)
+    const subtotal = trial_ends_at ? 0 : this.#cost(item)
     const amounts = { subtotal, discount_total: subtotal - total, total }
     const sale = this.#emit('order_created', 'orders', null, {
       ...buyer,
@@ -102,6 +105,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       renews_at: now(30),
       first_subscription_item: trial_ends_at ? null : item,
     })
+    this.#periodEnds.set(subscription, now(30))
     this.#bill(subscription, { billing_reason: 'initial', status: 'paid', ...amounts })
     return { sale, subscription }
   }
@@ -129,31 +133,37 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   renew(id: string, paid: boolean): void {
     const item = this.#item(id)
+    this.#periodEnds.set(id, now(30))
     this.#bill(id, { billing_reason: 'renewal', status: paid ? 'paid' : 'pending' })
-    this.#update(id, paid, {
-      first_subscription_item: item,
-      trial_ends_at: null,
-      renews_at: now(30),
-    })
+    this.#update(id, paid, { first_subscription_item: item, trial_ends_at: null })
+  }
+
+  /** A paused subscription's periods go on, and their invoices are void. */
+  skipRenewal(id: string): void {
+    this.#periodEnds.set(id, now(30))
+    this.#bill(id, { billing_reason: 'renewal', status: 'void' })
+    this.#emit('subscription_updated', 'subscriptions', id, { renews_at: now(30) })
+  }
+
+  /** Pays what is overdue. */
+  recover(subscription_id: string): void {
+    const list = 'subscription-invoices'
+    for (const { id } of this.filter(list, { subscription_id, status: 'pending' }))
+      this.#emit('subscription_payment_success', list, id, { status: 'paid' })
+    this.#update(subscription_id, true, {})
   }
 
   /** The change applies even if its payment fails. */
-  changeQuantity(id: string, quantity: number, paid: boolean): void {
-    const item = this.#item(id)
-    const end = Date.parse(String(this.get('subscriptions', id)['renews_at']))
-    const left = shareLeft(
-      new Date(end - 30 * 86_400_000).toISOString(),
-      new Date(end).toISOString(),
-    )
-    const total = Math.round(1000 * (quantity - item.quantity) * left)
-    const status = paid ? 'paid' : 'pending'
-    this.#bill(id, {
-      billing_reason: 'updated',
-      status,
-      subtotal: total,
-      total: Math.max(0, total),
-    })
-    this.#update(id, paid, { first_subscription_item: { ...item, quantity } })
+  changeQuantity(id: string, quantity: number, paid: boolean, to?: string): void {
+    const before = this.#item(id)
+    const plan = to === undefined ? {} : { variant_id: to, product_id: to }
+    const item = { ...before, ...plan, price_id: to ?? before.price_id, quantity }
+    const end = this.#periodEnds.get(id) ?? now(30)
+    const left = shareLeft(new Date(Date.parse(end) - 30 * 86_400_000).toISOString(), end)
+    this.addUnbilled(id, [Math.round((this.#cost(item) - this.#cost(before)) * left)])
+    if (!this.proratesLater)
+      this.#bill(id, { billing_reason: 'updated', status: paid ? 'paid' : 'pending' })
+    this.#update(id, paid, { ...plan, first_subscription_item: item })
   }
 
   pause(id: string): void {
@@ -163,8 +173,9 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     })
   }
 
+  /** The new status replaces `paused` and `past_due`. */
   cancel(id: string): void {
-    const scheduled = { status: 'cancelled', ends_at: now(30) }
+    const scheduled = { status: 'cancelled', pause: null, ends_at: this.#periodEnds.get(id) }
     this.#emit('subscription_cancelled', 'subscriptions', id, scheduled)
   }
 
@@ -172,29 +183,35 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     this.#emit('subscription_expired', 'subscriptions', id, { status: 'expired', ends_at: now() })
   }
 
-  /** While a payment is retried, `renews_at` is the next attempt. */
   #update(id: string, paid: boolean, changes: Json): void {
-    const status = paid ? { status: 'active' } : { status: 'past_due', renews_at: now(3) }
-    this.#emit('subscription_updated', 'subscriptions', id, { ...changes, ...status })
+    this.#emit('subscription_updated', 'subscriptions', id, {
+      ...changes,
+      status: paid ? 'active' : 'past_due',
+      pause: null,
+      renews_at: paid ? this.#periodEnds.get(id) : now(3),
+    })
   }
 
-  #item(id: string): { quantity: number } {
+  #item(id: string): Sold {
     const { first_subscription_item: item, order_id } = this.get('subscriptions', id)
-    return (item ?? this.get('orders', String(order_id))['first_order_item']) as {
-      quantity: number
-    }
+    return (item ?? this.get('orders', String(order_id))['first_order_item']) as Sold
+  }
+
+  #cost({ price_id, quantity }: Sold): number {
+    return Number(this.get('prices', String(price_id))['unit_price']) * quantity
   }
 
   #bill(subscription_id: string, fields: Json): void {
     const { customer_id } = this.get('subscriptions', subscription_id)
-    const total = 1000 * this.#item(subscription_id).quantity
+    const period = fields['billing_reason'] === 'updated' ? 0 : this.#cost(this.#item(subscription_id))
+    const subtotal = this.takeUnbilled<number>(subscription_id).reduce((a, b) => a + b, period)
     const type = `subscription_payment_${fields['status'] === 'paid' ? 'success' : 'failed'}`
     this.#emit(type, 'subscription-invoices', null, {
       subscription_id: Number(subscription_id),
       customer_id,
       currency: 'USD',
-      subtotal: total,
-      total,
+      subtotal,
+      total: Math.max(0, subtotal),
       ...fields,
     })
   }

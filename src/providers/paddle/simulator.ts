@@ -1,5 +1,6 @@
 /** Paddle in memory, with the fields that the adapter and Paddle's SDK read. */
 import type { SellerSimulator, SimulatedRequest, SimulatedSale } from '../../billing/simulator.ts'
+import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { now, pageSize, partsOfRequest, Rejection, shareLeft } from '../seller/simulated-account.ts'
 import { SimulatedAccount, type Row } from '../seller/simulated-account.ts'
@@ -84,7 +85,7 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
 
   pay(id: string, free: boolean, trial_period: Json | null = null): SimulatedSale {
     const sale = this.get<Order>('transactions', id)
-    Object.assign(sale, this.#draft(sale, free ? 0 : 1000))
+    Object.assign(sale, this.#draft(sale, free))
     const { items, custom_data, customer_id = this.#guest() } = sale
     for (const item of items) item.price = { ...item.price, trial_period }
     const billing_period = items[0]?.price?.['billing_cycle'] ? period() : null
@@ -137,14 +138,22 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     this.bill(id, { origin: 'subscription_recurring', status: paid ? 'completed' : 'past_due' })
   }
 
+  /** Pays what is overdue. */
+  recover(subscription_id: string): void {
+    for (const sale of this.filter('transactions', { subscription_id, status: 'past_due' }))
+      this.#emit('transaction.completed', sale, { status: 'completed' })
+    this.#change('activated', subscription_id, { status: 'active' })
+  }
+
   changeQuantity(id: string, quantity: number, paid: boolean, to?: string): void {
     const [item] = this.get<Order>('subscriptions', id).items
     const price_id = to ?? String(item?.price_id)
-    const lines = this.#prorations(id, price_id, quantity)
+    this.addUnbilled(id, this.#prorations(id, price_id, quantity))
     const price = to === undefined ? item?.price : this.get('prices', to)
     const status = paid ? 'active' : 'past_due'
     this.#change('updated', id, { status, items: [{ ...item, price_id, price, quantity }] })
-    this.bill(id, { origin: 'subscription_update', status: paid ? 'completed' : 'past_due' }, lines)
+    if (this.proratesLater) return
+    this.bill(id, { origin: 'subscription_update', status: paid ? 'completed' : 'past_due' }, [])
   }
 
   /** The old items are returned on the same transaction, with negative quantities. */
@@ -163,7 +172,10 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
   }
 
   cancel(id: string): void {
-    this.#change('updated', id, { scheduled_change: { action: 'cancel', effective_at: now(30) } })
+    const effective_at = fieldOf(this.get('subscriptions', id), 'current_billing_period.ends_at')
+    // A paused subscription has no period to finish.
+    if (!effective_at) return this.end(id)
+    this.#change('updated', id, { scheduled_change: { action: 'cancel', effective_at } })
   }
 
   end(id: string): void {
@@ -176,11 +188,12 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     this.#change('canceled', id, ended)
   }
 
-  /** Bills a subscription's own items, or the given ones. */
+  /** Bills a subscription's unbilled changes, and its own items or the given ones. */
   bill(subscription_id: string, fields: Json, items?: Order['items']): void {
     const plan = this.get<Order>('subscriptions', subscription_id)
+    const unbilled = this.takeUnbilled<Order['items'][number]>(subscription_id)
     const sale = this.add('transactions', {
-      ...this.#draft({ ...plan, items: items ?? plan.items }),
+      ...this.#draft({ ...plan, items: [...(items ?? plan.items), ...unbilled] }),
       subscription_id,
       billing_period: plan['current_billing_period'],
       billed_at: now(),
@@ -194,17 +207,19 @@ export class PaddleSimulator extends SimulatedAccount implements SellerSimulator
     return this.add('customers', { email: 'buyer@example.com' }).id
   }
 
-  #draft({ items, custom_data, customer_id }: Order, unitAmount = 1000): Json {
+  #draft({ items, custom_data, customer_id }: Order, free = false): Json {
     const priced = items.map((item) => ({ ...item, price: this.get('prices', item.price_id) }))
-    const amounts = items.map(({ quantity, proration }) =>
-      Math.round(unitAmount * quantity * Number(proration?.['rate'] ?? 1)),
+    const unitAmount = (price: Json): number =>
+      free ? 0 : Number(fieldOf(price, 'unit_price.amount') ?? 1000)
+    const amounts = priced.map(({ price, quantity, proration }) =>
+      Math.round(unitAmount(price) * quantity * Number(proration?.['rate'] ?? 1)),
     )
     const line_items = priced.map(({ price, ...item }, n) => ({
       ...item,
       id: `txnitm_${n}`,
       product: { id: price['product_id'] },
       totals: totalsOf(amounts[n] ?? 0),
-      unit_totals: totalsOf(unitAmount),
+      unit_totals: totalsOf(unitAmount(price)),
     }))
     const total = amounts.reduce((sum, each) => sum + each, 0)
     const totals = {

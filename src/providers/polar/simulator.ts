@@ -1,5 +1,6 @@
 /** Polar in memory, with the fields that the adapter reads. */
 import type { SellerSimulator, SimulatedRequest, SimulatedSale } from '../../billing/simulator.ts'
+import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
 import {
   now,
@@ -16,10 +17,6 @@ const period = (): Json => ({ current_period_start: now(), current_period_end: n
 function returned(order_id: string, total: number): Json {
   const tax_amount = Math.floor(total / 5)
   return { order_id, amount: total - tax_amount, tax_amount, currency: 'usd' }
-}
-
-function proratedCost({ current_period_start, current_period_end }: Json, seats: number): number {
-  return Math.trunc(800 * seats * shareLeft(current_period_start, current_period_end))
 }
 
 function rejection(field: string, msg: string): Rejection {
@@ -64,7 +61,7 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     if (proration_behavior === 'next_period')
       this.#emit('subscription.updated', subscription, { pending_update: body })
     else if (seats) this.changeQuantity(id, Number(seats), true)
-    else if (product_id) this.#switchProduct(subscription, String(product_id))
+    else if (product_id) this.changeProduct(id, String(product_id))
     else if (body['revoke']) this.end(id)
     else if (body['cancel_at_period_end']) this.cancel(id)
     else this.#emit('subscription.updated', subscription, { ...body, ends_at: null })
@@ -72,18 +69,26 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
   }
 
   /** The rest of the period is credited at the old price and billed at the new one. */
-  #switchProduct(subscription: Row, product_id: string): void {
+  changeProduct(id: string, product_id: string): void {
+    const subscription = this.get('subscriptions', id)
     const seats = Number(subscription['seats'] ?? 1)
-    const items = [subscription['product_id'], product_id].map((product, isNew) => ({
-      ...this.#item(product, subscription, String(seats)),
-      proration: true,
-      start_timestamp: now(),
-      amount: (isNew ? 1 : -1) * proratedCost(subscription, seats),
-    }))
-    const { prices } = this.get('products', product_id)
-    this.#emit('subscription.updated', subscription, { product_id, prices })
-    const billing_reason = 'subscription_update'
-    this.bill(subscription, { subscription, billing_reason, items, total_amount: 0 })
+    this.#prorate(subscription, subscription['product_id'], -seats, String(seats))
+    this.#prorate(subscription, product_id, seats, String(seats))
+    this.#change(subscription, { product_id, prices: this.get('products', product_id)['prices'] })
+  }
+
+  #prorate(subscription: Row, product: unknown, seats: number, label: string): void {
+    const item = this.#item(product, subscription, seats, label)
+    const left = shareLeft(item['start_timestamp'], item['end_timestamp'])
+    const amount = Math.trunc(item.amount * left)
+    this.addUnbilled(subscription.id, [{ ...item, proration: true, start_timestamp: now(), amount }])
+  }
+
+  #change(subscription: Row, changes: Json): void {
+    this.#emit('subscription.updated', subscription, changes)
+    if (this.proratesLater) return
+    const items = this.takeUnbilled(subscription.id)
+    this.bill(subscription, { subscription, billing_reason: 'subscription_update', items })
   }
 
   #withRefundable(order_id: string): Json {
@@ -139,6 +144,7 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
       ? this.add('subscriptions', {
           ...bought,
           ...period(),
+          seats: seats ?? 1,
           status: trial_end ? 'trialing' : 'active',
           trial_end,
           checkout_id,
@@ -195,7 +201,19 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     const next = { ...(subscription['pending_update'] as Json), pending_update: null }
     this.#emit('subscription.updated', subscription, { ...period(), ...status, ...next })
     const pending = !paid && { status: 'pending', paid: false, next_payment_attempt_at: now(2) }
-    this.bill(subscription, { subscription, billing_reason: 'subscription_cycle', ...pending })
+    const whole = this.#item(subscription['product_id'], subscription, subscription['seats'])
+    const items = [...this.takeUnbilled(id), whole]
+    const billing_reason = 'subscription_cycle'
+    this.bill(subscription, { subscription, billing_reason, items, ...pending })
+  }
+
+  /** Pays what is overdue. */
+  recover(subscription_id: string): void {
+    const paid = { status: 'paid', paid: true, next_payment_attempt_at: null }
+    for (const order of this.filter('orders', { subscription_id, status: 'pending' }))
+      this.#emit('order.paid', order, paid)
+    const active = { status: 'active', past_due_at: null }
+    this.#emit('subscription.active', this.get('subscriptions', subscription_id), active)
   }
 
   /** One item bills the difference, and only its label has the counts. A failed payment changes nothing. */
@@ -203,17 +221,8 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     if (!paid) return
     const subscription = this.get('subscriptions', id)
     const before = Number(subscription['seats'] ?? 1)
-    const amount = proratedCost(subscription, seats - before)
-    const item = this.#item(subscription['product_id'], subscription, `${before} → ${seats}`)
-    const items = [{ ...item, proration: true, start_timestamp: now(), amount }]
-    this.#emit('subscription.updated', subscription, { seats })
-    const total_amount = Math.round(amount * 1.25)
-    this.bill(subscription, {
-      subscription,
-      billing_reason: 'subscription_update',
-      items,
-      total_amount,
-    })
+    this.#prorate(subscription, subscription['product_id'], seats - before, `${before} → ${seats}`)
+    this.#change(subscription, { seats })
   }
 
   pause(id: string): void {
@@ -224,8 +233,11 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
   }
 
   cancel(id: string): void {
-    const scheduled = { cancel_at_period_end: true, ends_at: now(30) }
-    this.#emit('subscription.canceled', this.get('subscriptions', id), scheduled)
+    const subscription = this.get('subscriptions', id)
+    // A paused subscription can only be revoked.
+    if (subscription['status'] === 'paused') return this.end(id)
+    const scheduled = { cancel_at_period_end: true, ends_at: subscription['current_period_end'] }
+    this.#emit('subscription.canceled', subscription, scheduled)
   }
 
   /** The closing order bills only usage. */
@@ -239,8 +251,9 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
 
   /** Adds an order for what was bought. Only the order of a checkout has `seats`. */
   bill({ metadata, customer, customer_id, product_id, seats }: Json, fields: Json): string {
-    const count = Number(seats ?? 1)
-    const item = this.#item(product_id, fields['subscription'] as Json | null, String(count))
+    const whole = this.#item(product_id, fields['subscription'] as Json | null, seats)
+    const items = (fields['items'] ?? [whole]) as { amount?: number }[]
+    const net = items.reduce((sum, { amount = whole.amount }) => sum + amount, 0)
     const order = this.add('orders', {
       metadata,
       customer,
@@ -250,17 +263,24 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
       status: 'paid',
       paid: true,
       currency: 'usd',
-      total_amount: 1000 * count,
-      items: [{ ...item, amount: 800 * count }],
+      total_amount: Math.round(net * 1.25),
+      items,
       ...fields,
     })
     return this.#emit(order.paid ? 'order.paid' : 'order.created', order)
   }
 
-  #item(product: unknown, subscription: Json | null | undefined, seats: string): Json {
+  #item(
+    product: unknown,
+    subscription: Json | null | undefined,
+    seats: unknown,
+    label = String(seats ?? 1),
+  ): Json & { readonly amount: number } {
     const [price] = this.get<{ prices: Row[] }>('products', String(product)).prices
+    const perSeat = fieldOf(price, 'seat_tiers.tiers.0.price_per_seat') ?? 800
     return {
-      label: `Plan (${seats} seats)`,
+      label: `Plan (${label} seats)`,
+      amount: Number(perSeat) * Number(seats ?? 1),
       proration: false,
       product_price_id: price?.id,
       start_timestamp: subscription?.['current_period_start'],

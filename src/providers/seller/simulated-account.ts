@@ -37,9 +37,23 @@ export class SimulatedAccount {
   #count = 0
   /** Whether the payment of a change through the API succeeds. */
   cardsWork = true
+  /** Whether a change is billed with the subscription's next bill instead of at once. */
+  proratesLater = false
+  readonly #unbilled = new Map<string, unknown[]>()
 
   declineCards(): void {
     this.cardsWork = false
+  }
+
+  /** Keeps a change's items for the subscription's next bill. */
+  protected addUnbilled(subscription: string, items: readonly unknown[]): void {
+    this.#unbilled.set(subscription, [...this.takeUnbilled(subscription), ...items])
+  }
+
+  protected takeUnbilled<T>(subscription: string): T[] {
+    const items = this.#unbilled.get(subscription) ?? []
+    this.#unbilled.delete(subscription)
+    return items as T[]
   }
 
   all(list: string): Row[] {

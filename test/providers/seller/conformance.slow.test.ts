@@ -6,7 +6,8 @@ import { mockAcme, mockLemonSqueezy, mockPaddle, mockPolar } from './mocks.ts'
 
 async function mockStripe() {
   const secret = 'whsec_conformance_0123456789'
-  const double = createStripeDouble({ signingSecret: secret, clock: () => Date.now() - 5000 })
+  let lateMs = 10_000
+  const double = createStripeDouble({ signingSecret: secret, clock: () => Date.now() - lateMs })
   const served = await serveStripeDouble(double)
   onTestFinished(() => served.close())
   double.createPrice({ id: 'price_once', unitAmount: 1000 })
@@ -53,8 +54,11 @@ async function mockStripe() {
       if (earlier) double.reverseDispute(earlier.id)
       else double.closeDispute(double.openDispute({ paymentIntent }).id, outcome)
     },
-    renew: (id, paid) =>
-      double.renewSubscription(id, { early: true, outcome: paid ? 'paid' : 'failed' }),
+    renew(id, paid) {
+      // Within one second, two periods would have the same end, and their seats would add up.
+      lateMs -= 1000
+      double.renewSubscription(id, { early: true, outcome: paid ? 'paid' : 'failed' })
+    },
     end: (id) => double.cancelSubscription(id),
     takeDeliveries: () =>
       bodies.splice(0).map((body) => ({ body, headers: signStripe(body, secret) })),
