@@ -179,6 +179,10 @@ export interface Subscription extends SubscriptionTerms {
   readonly status: SubscriptionStatus | { readonly unknown: string }
   /** The mode of a billing pause that leaves the status unchanged. Compared with `pausedBy`. */
   readonly pause?: string | undefined
+  /** True if its scheduled end has replaced the status, which may have been paused. `bills` then decide. */
+  readonly hidesPause?: boolean | undefined
+  /** Identifies the items' prices where events lack their intervals. Renewals compare it instead. */
+  readonly pricing?: string | undefined
   /** When it actually ended. */
   readonly endedAt?: string | undefined
   readonly trialEnd?: string | undefined

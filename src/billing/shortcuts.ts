@@ -26,7 +26,8 @@ export function subscriptionShortcut({ adapter, catalogue }: BillingSetup): Shor
       if (memo == null || order.state !== 'active' || !hasStarted) return undefined
       const payload = attempt(() => events.read(events.snapshot?.(event), event))
       if (payload === undefined) return undefined
-      const verdict = judgePayload(memo, payload, settledFetch !== null)
+      const changedAt = event.occurredAt?.toISOString()
+      const verdict = judgePayload(memo, payload, settledFetch !== null, changedAt)
       const unknown = unknownIds(catalogue, event.source.name ?? '', recalled(payload.items, memo))
       if (verdict === 'fetch' || unknown.length > 0) return undefined
       if (verdict === 'unchanged') return skip('the event shows the state that is stored')

@@ -199,7 +199,11 @@ const worker: readonly Right[] = [
   ...execute('subject_address(text)'),
   ['insert, delete, update (overdue)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],
-  ['insert, delete, update (overdue, at_deadline, deadline_at, is_searched)', 'table', 'inbox_deferred'],
+  [
+    'insert, delete, update (overdue, at_deadline, deadline_at, is_searched)',
+    'table',
+    'inbox_deferred',
+  ],
   ['insert, delete', 'table', 'inbox_waits'],
   ['insert, delete, update (ignored_at)', 'table', 'inbox_ignored'],
   ['insert, delete, update (died_at)', 'table', 'inbox_dead'],

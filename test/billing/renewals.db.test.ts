@@ -130,6 +130,41 @@ it('takes back a refund whose payment event was lost, once reconciliation has fo
   expect(await store.holdings()).toEqual({ seats: 2, tokens: 8000 })
 })
 
+it.each([
+  ['refund', (stripe, payment) => stripe.refund(payment)],
+  ['dispute', (stripe, payment) => stripe.closeDispute(stripe.openDispute(payment).id, 'lost')],
+])('takes back a %s whose payment event was lost, with one search', async (_, takeBack) => {
+  const { store, id } = await subscribed({ reconcile: false })
+  const searches = () =>
+    store.stripe.log.entries('api_call').filter(({ path }) => path.includes('invoice_payments'))
+  const before = searches().length
+  store.stripe.renewSubscription(id)
+  await store.deliver(store.take(/^(?!invoice_payment)/))
+  takeBack(store.stripe, store.paymentOf(store.stripe.find('subscription', id)))
+  await store.receive(store.take())
+  await store.hookledger.runOnce({ budgetMs: 30_000 })
+  await expectCurrent(store, id, { seats: 2, tokens: 8000 })
+  expect(searches()).toHaveLength(before + 1)
+  expect(await store.failedChecks()).toEqual([])
+})
+
+it('searches for a lost payment in a worker, and only once if it finds none', async () => {
+  const { store, id } = await subscribed({ reconcile: false })
+  const { paymentIntent } = store.buy('pack')
+  store.stripe.renewSubscription(id)
+  await store.deliver(store.take(/^(invoice.paid|customer.subscription)/))
+  const before = requests(store)
+  store.stripe.refund({ paymentIntent })
+  store.stripe.refund(store.paymentOf(store.stripe.find('subscription', id)))
+  await store.hookledger.start()
+  await store.receive(store.take(/^refund.created/))
+  await expect.poll(() => store.holdings(), { timeout: 20_000 }).toEqual({ seats: 2, tokens: 8000 })
+  await store.hookledger.stop()
+  await store.deploy({ reconcile: false })
+  await store.hookledger.runOnce({ budgetMs: 30_000 })
+  expect(requests(store)).toBe(before + 2)
+})
+
 it('restores a never-paid subscription by a fetch when an invoice alone reports its payment', async () => {
   const { store, id } = await subscribed({}, { outcome: 'processing' })
   store.stripe.settleDebit(store.stripe.find('subscription', id).latest_invoice, 'failed')
@@ -151,11 +186,11 @@ it('needs no fetch for renewals once a first bank debit has succeeded', async ()
 })
 
 it.each([
-  ['paddle', mockPaddle, false],
-  ['polar', mockPolar, false],
-  ['lemon', mockLemonSqueezy, true],
+  ['paddle', mockPaddle, 0],
+  ['polar', mockPolar, 0],
+  ['lemon', mockLemonSqueezy, 1],
 ])(
-  'follows a renewal on %s, with a fetch only if its events have no period',
+  'follows a renewal on %s, with a fetch only for an invoice without lines',
   async (source, mock, fetches) => {
     const seller = await mock()
     const shop = await sellerShop({ [source]: seller })
@@ -172,6 +207,6 @@ it.each([
     expect(await shop.settle()).toEqual({ access: ['monthly'], tokens: 200 })
     const after = await state()
     expect(after.end > before.end).toBe(true)
-    expect(after.responses > before.responses).toBe(fetches)
+    expect(after.responses - before.responses).toBe(fetches)
   },
 )

@@ -22,7 +22,7 @@ import type { Followed, SubscriptionInput } from './input.ts'
 import { recalled } from './memo.ts'
 import { milestones } from './milestones.ts'
 import { nextMemo, productKey } from './next-memo.ts'
-import { isNeverPaid } from './paid-time.ts'
+import { isNeverPaid, isUnpaidUntil, lacksPeriod } from './paid-time.ts'
 
 /** The statuses that can give access. */
 export const standings: Readonly<Partial<Record<string, AccessInput<Item>['standing']>>> = {
@@ -68,7 +68,7 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
   const to = stateOf(catalogue, { ...subscription, status }, context)
   const { unknown = [] } = subscription
   const standing = standings[to]
-  if (standing !== undefined && isServed) requireReadable(subscription)
+  if (standing !== undefined && isServed) requireReadable(subscription, standing)
   // Paid time that cannot be read must not end early.
   if (unknown.length > 0 && standing !== undefined && standing !== 'current')
     return withExtras(mirrored({ flag: unknownValues({ subscription: id }, unknown) }), { learn })
@@ -80,16 +80,18 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
 
 function stateOf(
   { pausedBy }: Catalogue,
-  { status, pause, bills }: Subscription & { readonly status: SubscriptionStatus },
+  subscription: Subscription & { readonly status: SubscriptionStatus },
   context: SubscriptionContext | undefined,
 ): SubscriptionStatus {
+  const { status, pause, bills, hidesPause, endsAt = '' } = subscription
   // A provider can leave a subscription active after its first debit failed.
   if (status === 'active' && isNeverPaid(bills ?? context?.memo?.bills)) return 'unpaid'
+  if (hidesPause === true && isUnpaidUntil(bills ?? [], endsAt)) return 'paused'
   return standings[status] !== undefined && pausedBy.includes(pause ?? '') ? 'paused' : status
 }
 
 /** Facts like these would silently end access. As a dead letter they change nothing and open a finding. */
-function requireReadable(subscription: Subscription): void {
+function requireReadable(subscription: Subscription, standing: string): void {
   const { id, items, endsAt, unpaidSince, periodStart, bills = [], paid = [] } = subscription
   const lines = bills.flatMap((bill) => bill.lines)
   const ends = [...lines.map(({ period }) => period?.end), ...paid.map(({ until }) => until)]
@@ -100,7 +102,8 @@ function requireReadable(subscription: Subscription): void {
     ([endsAt, unpaidSince, periodStart, ...ends].some(
       (time) => time !== undefined && Number.isNaN(Date.parse(time)),
     ) &&
-      'has a time that cannot be read')
+      'has a time that cannot be read') ||
+    (standing !== 'current' && lacksPeriod(bills) && 'has a paid bill without a period')
   if (flaw !== false)
     throw new PermanentError(
       `subscription ${id} ${flaw}, so its access is unchanged: check it at the provider`,

@@ -54,6 +54,29 @@ export function firstUnpaidBill(bills: readonly Bill[] = []): Bill | undefined {
   return bills.find(({ reason, status }) => reason === 'start' && status !== 'waived')
 }
 
+/** Whether the latest paid bill for a period sells something, but does not say until when. */
+export function lacksPeriod(bills: readonly Bill[]): boolean {
+  const { lines = [] } =
+    oldestFirst(bills).findLast(({ status, reason }) => status === 'paid' && reason !== 'change') ??
+    {}
+  const sells = lines.some(({ quantity, trial }) => quantity > 0 && trial !== true)
+  return sells && lines.every(({ period }) => period === undefined)
+}
+
+/** Periods that are computed from an invoice's date miss the end of a month by up to three days. */
+const periodSlackMs = 4 * 86_400_000
+
+/** Whether the latest bill is waived, or paid for time that ends well before `end`. False if the bills cannot tell. */
+export function isUnpaidUntil(bills: readonly Bill[], end: string): boolean {
+  const { status, lines = [] } = oldestFirst(bills).at(-1) ?? {}
+  if (status !== 'paid') return status === 'waived'
+  // A trial's line does not show how long the trial lasts.
+  const ends = lines.flatMap(({ period, trial }) =>
+    period && !trial ? Date.parse(period.end) : [],
+  )
+  return ends.length > 0 && Math.max(...ends) + periodSlackMs < Date.parse(end)
+}
+
 /** Usage adds nothing to the units that were bought. A product that has only usage counts once. */
 export function countedItems<I extends Item>(
   items: readonly I[],

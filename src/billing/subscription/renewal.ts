@@ -11,10 +11,11 @@ export type KnownState = Pick<Memo, 'terms' | 'periodStart' | 'periodEnd'>
 /** All that decides access, except the period. Undefined if that also depends on the bills. */
 export function termsOf(subscription: Subscription): string | undefined {
   const { status, items, endsAt, trialEnd, pause, hasMoreItems, unknown = [] } = subscription
+  const { pricing } = subscription
   if (status !== 'active' && status !== 'trialing') return undefined
   if (pause !== undefined || hasMoreItems === true || unknown.length > 0) return undefined
   const sold = items.map(({ ids, quantity, interval }) =>
-    [...ids, quantity, interval?.count, interval?.unit].join(' '),
+    [...ids, quantity, ...(pricing ? [pricing] : [interval?.count, interval?.unit])].join(' '),
   )
   return JSON.stringify([status, endsAt, trialEnd, ...sold.sort()])
 }
@@ -31,16 +32,23 @@ export function isUnchanged(known: KnownState, seen: Subscription): boolean {
  *
  * @param isSettled - No fetch is waiting, in flight or unapplied. Its response could show a state
  * that this event has ended, and nothing would correct that.
+ * @param changedAt - When the provider made the payload. It is the proof where periods have no start:
+ * no state after the stored period can have that period's end, because an end is set in the future.
  */
 export function judgePayload(
   known: KnownState,
   payload: Subscription,
   isSettled: boolean,
+  changedAt: string = '',
 ): 'unchanged' | 'renewed' | 'fetch' {
-  const { status, endsAt, periodStart = '', periodEnd = '' } = payload
+  const { status, endsAt, periodStart, periodEnd = '' } = payload
   if (!isSettled || status !== 'active' || endsAt !== undefined) return 'fetch'
   if (isUnchanged(known, payload)) return 'unchanged'
-  const isNext = periodStart === known.periodEnd && periodEnd > periodStart
+  const { periodEnd: knownEnd = periodEnd } = known
+  const isNext =
+    periodStart === undefined
+      ? knownEnd <= changedAt && changedAt < periodEnd
+      : periodStart === known.periodEnd && periodEnd > periodStart
   return isNext && hasSameTerms(known, payload) ? 'renewed' : 'fetch'
 }
 

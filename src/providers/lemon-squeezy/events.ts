@@ -68,7 +68,7 @@ async function firstOrderOf(api: RestApi, { attributes }: Resource): Promise<Res
 async function historyOf(api: RestApi, current: Resource): Promise<Json> {
   const first = await firstOrderOf(api, current)
   const listed = pages('subscription-invoice', 'subscription_id', current.id)
-  const { items: bills } = await listed(api, undefined)
+  const bills = [...(await listed(api, undefined)).items]
   return { first, firstPlan: first && (await priceOfOrder(api, first)), bills }
 }
 
@@ -164,7 +164,7 @@ const invoices: SaleEvents<RestApi> = {
     if (paid.billing_reason === 'initial') return { names: [], ignore: 'its order is the sale' }
     return { ...opening(event, `invoice-${paid.id}`, paid), subscription: paid.subscription_id }
   },
-  // An invoice has no lines and no period, so it is never complete.
+  // An invoice names no plan. The stored one could be another that costs the same, so it is always fetched.
   async gather({ api, event, withHistory }) {
     const { id, subscription_id } = read(invoice, event['data'])
     const current = await get(api, 'subscription', subscription_id)
@@ -247,6 +247,8 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       tag: customData(event)['hookledger'],
     }
   },
+  snapshot: (event) =>
+    fieldOf(event, 'meta.event_name') === 'subscription_updated' ? event['data'] : undefined,
   async fetch({ api, object, withBills }) {
     const current = await get(api, 'subscription', object.value)
     const { status, first_subscription_item: item } = current.attributes
@@ -279,6 +281,8 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       createdAt: current.created_at,
       status: status ?? { unknown: current.status },
       pause: isFree ? 'free' : undefined,
+      hidesPause: isCancelled && !owes && !(current.updated_at < (current.trial_ends_at ?? '')),
+      pricing: read(optional(id), fieldOf(current.first_subscription_item, 'price_id')),
       items: [itemOf(known)],
       periodEnd: current.renews_at,
       trialEnd: current.trial_ends_at,

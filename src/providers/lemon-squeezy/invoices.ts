@@ -27,7 +27,9 @@ const subscription = resource(
   variant.extend({
     status: z.string(),
     order_id: optional(id),
-    first_subscription_item: optional(bought),
+    first_subscription_item: optional(
+      bought.refine((item) => item.quantity !== undefined || item.is_usage_based),
+    ),
     trial_ends_at: optional(time),
     renews_at: optional(time),
   }),
@@ -140,15 +142,31 @@ function renewalLines(known: History, paid: Invoice): Line[] {
     String([first.item.ids, first.item.quantity]) === String([plan.item.ids, plan.item.quantity])
   // A checkout's custom price also applies to the renewals.
   if (isFirstPlan && known.first && bills(known.first, paid.subtotal)) return [whole]
-  // The plan was changed after this renewal.
-  if (first && bills(paid, first.cost) && changedAfter(known, paid))
-    return [wholePeriod(paid, first)]
+  // The plan may have been changed after this renewal, so the amount must tell what it billed.
+  if (changedAfter(known, paid)) {
+    if (first && bills(paid, first.cost)) return [wholePeriod(paid, first)]
+    const [earlier, other] = [plan, first].flatMap((each) => inAmount(each, paid.subtotal) ?? [])
+    const isAmbiguous = other !== undefined && other.item.ids[0] !== earlier?.item.ids[0]
+    if (earlier) return [wholePeriod(paid, earlier), ...(isAmbiguous ? [unexplained(other)] : [])]
+  }
   const before = paidBefore(known, paid)
   const left = (paid.subtotal - plan.cost) / (plan.cost - (before?.plan.cost ?? NaN))
   const isExact = !(paid.tax_inclusive && paid.tax)
   if (before && isExact && sameInterval(before.plan, plan) && left > 0 && left <= 1)
     return [{ ...whole, amount: undefined }, ...halves(before, plan, left)]
-  return [whole, { ...lineOf(before?.plan ?? plan, null, undefined, 'change'), quantity: 0 }]
+  return [whole, unexplained(before?.plan ?? plan)]
+}
+
+/** It grants nothing, and opens `unknown_proration`. */
+function unexplained(plan: Plan): Line {
+  return { ...lineOf(plan, null, undefined, 'change'), quantity: 0 }
+}
+
+/** The plan with the whole number of units that costs exactly this much. */
+function inAmount(plan: Plan | undefined, cost = NaN): Plan | undefined {
+  const quantity = cost / (plan?.unitAmount ?? NaN)
+  if (plan === undefined || !Number.isInteger(quantity) || quantity < 1) return undefined
+  return { ...plan, cost, item: { ...plan.item, quantity } }
 }
 
 function changedAfter(known: History, paid: Invoice): boolean {

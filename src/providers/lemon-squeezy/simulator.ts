@@ -203,7 +203,8 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   #bill(subscription_id: string, fields: Json): void {
     const { customer_id } = this.get('subscriptions', subscription_id)
-    const period = fields['billing_reason'] === 'updated' ? 0 : this.#cost(this.#item(subscription_id))
+    const period =
+      fields['billing_reason'] === 'updated' ? 0 : this.#cost(this.#item(subscription_id))
     const subtotal = this.takeUnbilled<number>(subscription_id).reduce((a, b) => a + b, period)
     const type = `subscription_payment_${fields['status'] === 'paid' ? 'success' : 'failed'}`
     this.#emit(type, 'subscription-invoices', null, {

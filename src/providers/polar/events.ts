@@ -262,6 +262,9 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       ids: [product],
       ...(isUsage ? { isUsage, quantity: 0 } : { quantity: current.seats ?? current.units ?? 1 }),
     }
+    const isCounted = prices.some((each) => /^(seat|unit)_based$/.test(each.amount_type))
+    if (isCounted && (current.seats ?? current.units) === undefined)
+      words.meaning('seats', 'missing', {})
     const period = unbilledPeriod(current)
     const interval = {
       unit: current.recurring_interval,

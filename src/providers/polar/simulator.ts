@@ -81,7 +81,9 @@ export class PolarSimulator extends SimulatedAccount implements SellerSimulator 
     const item = this.#item(product, subscription, seats, label)
     const left = shareLeft(item['start_timestamp'], item['end_timestamp'])
     const amount = Math.trunc(item.amount * left)
-    this.addUnbilled(subscription.id, [{ ...item, proration: true, start_timestamp: now(), amount }])
+    this.addUnbilled(subscription.id, [
+      { ...item, proration: true, start_timestamp: now(), amount },
+    ])
   }
 
   #change(subscription: Row, changes: Json): void {

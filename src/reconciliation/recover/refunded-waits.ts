@@ -85,7 +85,11 @@ async function fetchFacts({ source, client, signal }: WaitRun, id: string): Prom
     try {
       const record = await client.fetch({ kind, id, account })
       const made = record === null ? [] : records.eventsOf(record)
-      const opening = findOpening(billing?.sales ?? [], { name, provider, account, environment }, made)
+      const opening = findOpening(
+        billing?.sales ?? [],
+        { name, provider, account, environment },
+        made,
+      )
       if (opening?.id !== id) continue
       const { event, events } = opening
       const limit = AbortSignal.any([signal, AbortSignal.timeout(30_000)])

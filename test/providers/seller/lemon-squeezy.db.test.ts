@@ -79,6 +79,7 @@ function start(id, quantity, total, { at = 'now-15d', order, ...fields } = {}) {
 
 const started = start(small, 2, 2000)
 const paused = { status: 'paused', pause: { mode: 'void' } }
+const cancelled = { status: 'cancelled', ends_at: 'now+20d' }
 const purchase = (total, fields) =>
   step(
     {
@@ -102,6 +103,44 @@ it.each([
       update(small, 7, { status: 'cancelled', ends_at: 'now+15d' }),
     ],
     { access: { small: 2 }, until: 'now+15d', tokens: 200 },
+  ],
+  [
+    'canceling a pause gives no period whose invoice is void',
+    [
+      start(small, 1, 1000, { at: 'now-40d' }),
+      invoice(91, 'renewal', 1000, 'now-10d', { status: 'void' }),
+      update(small, 1, cancelled),
+    ],
+    { access: {} },
+  ],
+  [
+    'canceling a pause gives no period that was never billed',
+    [
+      start(small, 1, 1000, { at: 'now-70d' }),
+      update(small, 1, paused),
+      update(small, 1, cancelled),
+    ],
+    { access: {} },
+  ],
+  [
+    'canceling a pause keeps the paid time, and no more',
+    [started, update(small, 2, paused), update(small, 2, { ...cancelled, ends_at: 'now+45d' })],
+    { access: { small: 2 }, until: 'now+15d' },
+  ],
+  [
+    'canceling an unpaid subscription starts no new grace period',
+    [
+      start(small, 1, 1000, { at: 'now-50d' }),
+      invoice(91, 'renewal', 1000, 'now-20d', { status: 'pending' }),
+      update(small, 1, { status: 'unpaid' }),
+      update(small, 1, cancelled),
+    ],
+    { access: {} },
+  ],
+  [
+    'a canceled trial that is longer than a period lasts to its end',
+    [start(small, 1, 0, { at: 'now-40d' }), update(small, 1, cancelled)],
+    { access: { small: 1 }, until: 'now+20d' },
   ],
   [
     'a change to yearly billing grants the year',
@@ -131,6 +170,18 @@ it.each([
     'a renewal with an unexplained difference grants its period and is reported',
     [started, invoice(91, 'renewal', 2600, 'now')],
     { tokens: 400, findings: ['unknown_proration'] },
+  ],
+  [
+    'a renewal that arrives after a failed upgrade pays only for the seats of its amount',
+    [
+      start(small, 2, 2000, { at: 'now-40d' }),
+      invoice(92, 'renewal', 3000, 'now-10d', { status: 'pending' }),
+      invoice(93, 'updated', 4000, 'now-9d', { status: 'pending' }),
+      update(small, 7, { status: 'past_due' }),
+      invoice(92, 'renewal', 3000, 'now-10d'),
+      update(small, 7, { status: 'unpaid' }),
+    ],
+    { access: { small: 3 }, until: 'now+20d', tokens: 500 },
   ],
   [
     "a checkout's custom price is no change",

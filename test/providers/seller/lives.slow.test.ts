@@ -118,7 +118,8 @@ class Life {
     const amount = (this.cost() - before) * left
     seller.proratesLater = below(3) === 0
     const owed = amount + sum(this.unbilled.map((line) => line.amount))
-    const fails = !this.provider.refusesUnpaidChanges && !seller.proratesLater && owed > 0 && below(3) === 0
+    const fails =
+      !this.provider.refusesUnpaidChanges && !seller.proratesLater && owed > 0 && below(3) === 0
     this.provider.change(seller, this.id, this.plan, !fails)
     if (seller.proratesLater) this.unbilled.push({ period: this.period, amount })
     const outcome = seller.proratesLater ? 'later' : this.bill(this.later(), amount, !fails)
@@ -229,7 +230,9 @@ async function expectModel(shop, lives, name) {
   const wrong = []
   for (const life of lives) {
     const report = (what, has, due) =>
-      wrong.push(`${what} ${JSON.stringify(has)}, not ${JSON.stringify(due)}: ${life.story.join('; ')}`)
+      wrong.push(
+        `${what} ${JSON.stringify(has)}, not ${JSON.stringify(due)}: ${life.story.join('; ')}`,
+      )
     const { entitlements, balances } = await shop.hookledger.billing.access(life.subject)
     const access = Object.fromEntries(Object.entries(entitlements).filter(([, count]) => count > 0))
     if (!life.access().some((each) => isDeepStrictEqual(each, access)))
@@ -246,7 +249,7 @@ async function expectModel(shop, lives, name) {
 }
 
 /** HOOKLEDGER_SEED=2,3 plays other lives. */
-const seeds = (process.env.HOOKLEDGER_SEED || "1").split(",").map(Number)
+const seeds = (process.env.HOOKLEDGER_SEED || '1').split(',').map(Number)
 
 describe.each(Object.entries(providers))('on %s', (name, provider) => {
   test.each(seeds)('credits match money, and access what was paid (seed %i)', async (seed) => {
@@ -257,7 +260,12 @@ describe.each(Object.entries(providers))('on %s', (name, provider) => {
     for (const life of lives) {
       const { subject, plan } = life
       const product = plan.price === solo ? 'solo' : 'team'
-      const request = { subject, product, quantity: plan.quantity, successUrl: 'https://app.example' }
+      const request = {
+        subject,
+        product,
+        quantity: plan.quantity,
+        successUrl: 'https://app.example',
+      }
       life.checkout = (await shop.hookledger.billing.checkout(request)).id
     }
     const startMs = Date.now()

@@ -1,7 +1,7 @@
 /** A subscription's invoices as bills. Billing computes paid time from them. */
 import type Stripe from 'stripe'
 import type { Bill, UnknownValue } from '../../../billing/facts.ts'
-import { recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { invoiceLines, priceFinder, withPrices } from '../subscription/prices.ts'
 import { timeIn } from './fields.ts'
 import { readInvoiceLine, unknownOfInvoice } from './invoice-lines.ts'
@@ -62,7 +62,12 @@ export function readBills(
       },
     ]
   })
-  return { bills, unknown: invoices.flatMap((each) => unknownOfInvoice(each, each.lines)) }
+  return {
+    bills,
+    unknown: invoices.flatMap((each) =>
+      unknownOfInvoice({ ...each, status: textIn(each, 'status') ?? 'missing' }, each.lines),
+    ),
+  }
 }
 
 const reasons = new Map<unknown, Bill['reason']>([

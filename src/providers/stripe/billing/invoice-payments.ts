@@ -34,7 +34,13 @@ export async function paymentEvents(api: Stripe, intent: string): Promise<MadeEv
   const page = await listPayments(api, filter, { limit: 100 })
   return recordsIn({ ...page }, 'data').flatMap((object) =>
     stripeEventsOf(
-      { kind: 'invoice_payment', id: String(object['id']), createdAt: new Date(), account: '', object },
+      {
+        kind: 'invoice_payment',
+        id: String(object['id']),
+        createdAt: new Date(),
+        account: '',
+        object,
+      },
       { apiVersion: null, stripeAccount: null },
     ),
   )

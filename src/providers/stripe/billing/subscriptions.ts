@@ -84,7 +84,8 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     if (found.id !== subscriptionEvents.route(event).opens) throw unexpected('subscription id')
     if (!hasItems(found)) throw unexpected('items')
     const terms = termsOf(found)
-    for (const { quantity } of terms.items) wholeNumber(quantity, 'quantity')
+    for (const { item, isUsage } of terms.items)
+      wholeNumber(isUsage ? 0 : item.quantity, 'quantity')
     if (found.status === 'past_due' && (terms.unpaidSince ?? terms.periodStart) === undefined)
       throw unexpected('current_period_start')
     return {

@@ -50,7 +50,8 @@ export function termsOf(
     periodEnd,
     // Older versions leave `cancel_at` out if the subscription ends with its period.
     endsAt:
-      timeOf(subscription.cancel_at) ?? (subscription.cancel_at_period_end ? periodEnd : undefined),
+      timeOf(subscription.cancel_at) ??
+      (subscription.cancel_at_period_end === true ? periodEnd : undefined),
     unpaidSince: timeOf(unpaidSince),
     ...billsOf(subscription),
     returnsUnusedTime: subscription.status === 'paused',

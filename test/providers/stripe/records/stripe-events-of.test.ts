@@ -30,7 +30,10 @@ test.each(['live', 'test'] as const)(
     served.double.refund({ paymentIntent: paidSession(served.double).intent })
     const [refund] = (await served.walk('refund')).records
     expect(refund!.object).not.toHaveProperty('livemode')
-    const { records } = stripe({ signingSecrets: ['whsec_0123456789abcdef'], apiKey: `sk_${environment}_123` })
+    const { records } = stripe({
+      signingSecrets: ['whsec_0123456789abcdef'],
+      apiKey: `sk_${environment}_123`,
+    })
     const made = records!.eventsOf(refund!).find(({ eventType }) => eventType === 'refund.created')
     expect(made!.body['livemode']).toBe(environment === 'live')
   },

@@ -13,7 +13,11 @@ it('opens one finding five minutes after the payment, and closes it when the sub
     effects: { receipt: {} },
   })
     .mirror(parts.types, parts.mirror)
-    .on('invoice.paid', { ...parts.invoices, decide: ({ event }) => fulfill({ effects: [{ type: 'receipt', reference: event.data.object.id }] }) })
+    .on('invoice.paid', {
+      ...parts.invoices,
+      decide: ({ event }) =>
+        fulfill({ effects: [{ type: 'receipt', reference: event.data.object.id }] }),
+    })
   const store = await open({ billing: null, workflows: [workflow] })
   const findings = async () => {
     await store.deliver()

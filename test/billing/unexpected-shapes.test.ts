@@ -1,0 +1,110 @@
+/** Whichever field of a fetched subscription is missing or has another type, no access goes without a finding. */
+import { createHookledger, stripe } from 'hookledger'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { decideSubscription } from '../../src/billing/subscription/decide.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { serveWithClient } from '../dev/testing/stripe/double/stripe-client.ts'
+import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
+
+const tag = { hookledger: 'app:ada' }
+const clientOf = ({ calls }) => calls.client('shop', AbortSignal.timeout(30_000))
+
+/** Each returns a subscription of three seats, and the steps that lead to its other states. */
+const onSeller = (mock) => async () => {
+  const seller = await mock()
+  const { source } = seller
+  const input = { id: '1002', quantity: 3, tag, params: {}, successUrl: 'https://app.example' }
+  const checkout = await source.billing.checkout(clientOf(source), input)
+  const { subscription: id } = seller.pay(checkout.id, false)
+  const steps = {
+    'past due': () => seller.renew(id, false),
+    paused: () => seller.pause(id),
+    canceled: () => seller.cancel(id),
+  }
+  return { source, id, steps }
+}
+
+async function onStripe() {
+  const served = await serveWithClient()
+  onTestFinished(() => served[Symbol.asyncDispose]())
+  const { double, url: apiBase } = served
+  const price = double.createPrice({ id: 'price_team', unitAmount: 1000, interval: 'month' }).id
+  const customer = double.createCustomer().id
+  const { id } = double.createSubscription({ customer, price, quantity: 3, metadata: tag })
+  const upgrade = { quantity: 5, proration: 'invoice', outcome: 'failed' }
+  const steps = {
+    'past due': () => double.renewSubscription(id, { outcome: 'failed' }),
+    paused: () => (double.changeSubscription(id, upgrade), double.giveUpPayment(id, 'unpaid')),
+    canceled: () => double.cancelAtPeriodEnd(id),
+  }
+  const source = stripe({
+    signingSecrets: ['whsec_0123456789abcdef'],
+    apiKey: 'sk_test_123',
+    apiBase,
+  })
+  return { source, id, steps, price }
+}
+
+/** Removes or replaces one field at a time, and yields its path meanwhile. */
+function* damage(object, path = '') {
+  for (const [key, value] of Object.entries(object)) {
+    if (value == null) continue
+    for (const other of [undefined, typeof value === 'object' ? 'text' : { a: 1 }]) {
+      object[key] = other
+      yield `${path}${key} = ${JSON.stringify(other)}`
+    }
+    object[key] = value
+    if (typeof value === 'object') yield* damage(value, `${path}${key}.`)
+  }
+}
+
+/** The first five are the adapters' own keys. Stripe and Lemon Squeezy document the others as optional. */
+const harmless =
+  /^(fetched|orders|bills|firstPlan|recent_invoices|.*lines.0.quantity|.*first_subscription_item|.*first_order_item.quantity) = undefined/
+
+describe.each([
+  ['Stripe', onStripe],
+  ['Paddle', onSeller(mockPaddle)],
+  ['Polar', onSeller(mockPolar)],
+  ['Lemon Squeezy', onSeller(mockLemonSqueezy)],
+])('on %s', (_, subscribe) => {
+  it.each(['active', 'past due', 'paused', 'canceled'])('while it is %s', async (state) => {
+    const { source, id, steps, price = '1002' } = await subscribe()
+    steps[state]?.()
+    const products = { team: { ids: { shop: price }, entitlements: { seats: 1 } } }
+    const options = { sources: { shop: source }, billing: { products } }
+    const { catalogue } = partsOf(createHookledger(options)).config.billing
+    const fetched = await source.billing.subscriptions.fetch({
+      api: clientOf(source),
+      object: { kind: 'subscription', value: id },
+      needsBuyer: false,
+      needsEmail: () => false,
+    })
+    const current = JSON.parse(JSON.stringify(fetched))
+    const input = {
+      event: { source: { name: 'shop' }, receivedAt: new Date(), data: { object: { id } } },
+      order: { id, state: 'active', subject: 'ada' },
+      entitlements: [{ entitlement: 'seats', quantity: 3, validUntil: null, active: true }],
+      effects: [],
+      current,
+    }
+    const decide = () => decideSubscription({ catalogue, adapter: source.billing }, input)
+    const endOf = ({ validUntil }) => validUntil?.getTime() ?? Infinity
+    const [right] = decide().entitle
+    expect(right.quantity).toBe(3)
+    const takesAway = () => {
+      try {
+        const { entitle } = decide()
+        const [seats] = entitle ?? [right]
+        return !(seats?.quantity >= 3 && endOf(seats) >= endOf(right) - 1000)
+      } catch {
+        // The event becomes a dead letter, which opens a finding.
+        return false
+      }
+    }
+    const harmful = []
+    for (const change of damage(current))
+      if (!harmless.test(change) && takesAway()) harmful.push(change)
+    expect(harmful).toEqual([])
+  })
+})
