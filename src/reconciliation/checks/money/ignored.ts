@@ -3,7 +3,7 @@ import type { Database } from '../../../postgres/executor.ts'
 import { readOnlySetup } from '../../preview/preview.ts'
 import type { Account } from './records.ts'
 
-export interface IgnoredPayment extends Pick<Account, 'orderId' | 'subject'> {
+interface IgnoredPayment extends Pick<Account, 'orderId' | 'subject'> {
   readonly sale: string
   /** The amount and currency. */
   readonly money: string

@@ -6,7 +6,7 @@
 import type { Executor } from '../../../postgres/executor.ts'
 
 /** A number, or a time in Unix seconds or ISO 8601. */
-export type Figure = string | number | undefined
+type Figure = string | number | undefined
 
 export interface StatedLine {
   readonly id?: string
