@@ -37,7 +37,8 @@ export function OperationActs({ operation }: { operation: ActedOperation }): Rea
             open: (close) => <Reveal operation={operation} close={close} />,
           },
         mayOperate &&
-          state === 'sent' && {
+          state === 'sent' &&
+          !operation.destination.startsWith('billing:') && {
             name: 'Resend',
             open: (close) => <ResendDialog operation={operation} close={close} />,
           },
