@@ -1,9 +1,11 @@
 /**
- * Compiles the checkout into .build/, file by file and only what changed. Child processes of tests start
- * from there in a third of the time that tsx takes. `hookledger` means the compiled source in that folder.
+ * Compiles what changed in the checkout into .build/. Child processes of tests start from there in a
+ * fraction of the time that tsx takes. `hookledger` means the compiled source in that folder.
  */
 import * as fs from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build } from 'rolldown'
 import { transformWithOxc } from 'vite'
 
 function sourcesIn(root, folder) {
@@ -15,14 +17,61 @@ function sourcesIn(root, folder) {
   })
 }
 
-/** Compiles these folders of the checkout at `root` into its .build/. */
+const builtPath = (root, path) => join(root, '.build', path.replace(/\.ts$/, '.js'))
+
+const isNewer = (target, source) =>
+  fs.statSync(target, { throwIfNoEntry: false })?.mtimeMs > fs.statSync(source).ctimeMs
+
+/** Packages of many files that only the source imports, so that a second copy does no harm. */
+const inlined = /^(zod|hono|@hono|pino|prom-client|citty|qs|csv-parse|dotenv)(\/|$)/
+
+/** These import optional packages, which other programs must not pay for. */
+const apart = /\/src\/(adapters\/|outbox\/destinations\/nats)/
+
+/**
+ * Puts src/ into one file, which Node loads much faster than hundreds. Every module keeps a file that
+ * re-exports it, and runs only when that file is imported.
+ */
+async function bundleSource(root) {
+  const sources = sourcesIn(root, 'src')
+  const target = builtPath(root, 'src/bundle.ts')
+  if (sources.every((path) => isNewer(target, join(root, path)))) return
+  const ownUrl = (id) => JSON.stringify(pathToFileURL(builtPath(root, relative(root, id))))
+  const transform = {
+    filter: { id: /\.ts$/, code: 'import.meta.url' },
+    handler: (code, id) => code.replaceAll('import.meta.url', ownUrl(id)),
+  }
+  await build({
+    input: Object.fromEntries(sources.map((path) => [path.slice(0, -3), join(root, path)])),
+    platform: 'node',
+    tsconfig: false,
+    transform: { target: 'node20' },
+    preserveEntrySignatures: 'allow-extension',
+    external: (id, importer) =>
+      importer.endsWith('.ts')
+        ? !/^[./]/.test(id) && !inlined.test(id)
+        : id === '@opentelemetry/api',
+    plugins: [{ name: 'own-url', transform }],
+    checks: { ineffectiveDynamicImport: false, pluginTimings: false },
+    output: {
+      dir: join(root, '.build'),
+      chunkFileNames: 'src/[name].js',
+      comments: false,
+      strictExecutionOrder: true,
+      codeSplitting: {
+        includeDependenciesRecursively: false,
+        groups: [{ name: 'bundle', test: (id) => !apart.test(id) }],
+      },
+    },
+  })
+}
+
+/** Compiles src/ and these other folders of the checkout at `root` into its .build/. */
 export async function compile(root, folders) {
-  const build = join(root, '.build')
+  await bundleSource(root)
   for (const path of folders.flatMap((folder) => sourcesIn(root, folder))) {
-    const source = join(root, path)
-    const target = join(build, path.replace(/\.ts$/, '.js'))
-    if (fs.statSync(target, { throwIfNoEntry: false })?.mtimeMs > fs.statSync(source).ctimeMs)
-      continue
+    const [source, target] = [join(root, path), builtPath(root, path)]
+    if (isNewer(target, source)) continue
     const { code } = await transformWithOxc(fs.readFileSync(source, 'utf8'), source, {
       target: 'node20',
       typescript: { rewriteImportExtensions: 'rewrite' },
@@ -31,12 +80,13 @@ export async function compile(root, folders) {
     fs.writeFileSync(target, code)
   }
   const manifest = fs.readFileSync(join(root, 'package.json'), 'utf8')
-  fs.writeFileSync(join(build, 'package.json'), manifest.replaceAll('./dist/', './src/'))
-  if (!fs.existsSync(join(build, 'console'))) fs.symlinkSync('../console', join(build, 'console'))
+  fs.writeFileSync(builtPath(root, 'package.json'), manifest.replaceAll('./dist/', './src/'))
+  const link = builtPath(root, 'console')
+  if (!fs.existsSync(link)) fs.symlinkSync('../console', link)
 }
 
 /** Brings .build/ up to date. Vitest calls it before any test. */
 export const setup = () =>
-  compile(join(import.meta.dirname, '..'), ['src', 'test', 'examples', 'campaign', 'bench'])
+  compile(join(import.meta.dirname, '..'), ['test', 'examples', 'campaign', 'bench'])
 
 if (process.argv[1] === import.meta.filename) await setup()

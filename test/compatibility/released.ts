@@ -29,7 +29,7 @@ export async function checkOutRelease(version: keyof typeof releases) {
   try {
     await lock.query('select pg_advisory_lock(hashtext($1))', [folder])
     if (!fs.existsSync(source)) extract(releases[version], source)
-    await compile(source, ['src', 'examples', 'test/compatibility'])
+    await compile(source, ['examples', 'test/compatibility'])
     for (const name of ['examples', 'test']) copyNewer(join(released, name), join(upgraded, name))
   } finally {
     await lock.end()
