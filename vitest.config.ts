@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { fastestTmpdir } from './test/support/data-dirs.ts'
 import { fileTimes } from './test/support/file-times.ts'
 
 const local = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
@@ -64,6 +65,8 @@ export default defineConfig({
   test: {
     maxWorkers: Math.min(availableParallelism(), 6),
     isolate: false,
+    // A killed process loses no more in memory than on a disk, where only a power failure loses writes.
+    env: { TMPDIR: fastestTmpdir() },
     reporters: ['default', fileTimes],
     setupFiles: ['test/support/reset.ts'],
     experimental: { fsModuleCache: true, fsModuleCachePath: local('.build/cache') },
@@ -87,7 +90,7 @@ export default defineConfig({
         exclude: ['**/*.long.crash.test.ts'],
         ...after(1),
       }),
-      project('slow', ['test/**/*.slow.test.ts'], { isolate: true }),
+      project('slow', ['test/**/*.slow.test.ts']),
       project('shared', ['test/**/*.shared.test.ts']),
       project('browser', ['test/**/*.e2e.test.ts']),
       project('alerts', ['test/**/*.prom.test.ts']),

@@ -19,11 +19,13 @@ import { stopOrphanedPostgres } from '../../src/dev/postgres/start.ts'
 
 const prefix = 'hookledger-test-'
 
-const sharedMemory = '/dev/shm'
+export const sharedMemory = '/dev/shm'
 
 /** In memory where there is room: creating and dropping hundreds of databases is mostly file system work. */
 export function fastestTmpdir(): string {
-  if (!existsSync(sharedMemory)) return tmpdir()
+  if (!existsSync(sharedMemory) || !existsSync('/proc/mounts')) return tmpdir()
+  // Tests install programs there.
+  if (/ \/dev\/shm .*\bnoexec\b/.test(readFileSync('/proc/mounts', 'utf8'))) return tmpdir()
   const { bavail, bsize } = statfsSync(sharedMemory)
   return bavail * bsize > 6 * 2 ** 30 ? sharedMemory : tmpdir()
 }

@@ -12,6 +12,7 @@ import {
   fastestTmpdir,
   makeTestDir,
   removeDataDir,
+  sharedMemory,
   sweepKilledRuns,
 } from './data-dirs.ts'
 
@@ -21,6 +22,8 @@ declare module 'vitest' {
     postgresAdminUrl: string
     /** Data directory of a server that was set up and stopped. Copy it, never start it. */
     postgresTemplateDir: string
+    /** Whether the run's server keeps its data in memory. */
+    isPostgresInMemory: boolean
   }
 }
 
@@ -42,6 +45,7 @@ export async function setup(project: TestProject): Promise<() => Promise<void>> 
   const { server, template } = await entry.started
   project.provide('postgresAdminUrl', server.url)
   project.provide('postgresTemplateDir', template)
+  project.provide('isPostgresInMemory', server.clusterDir.startsWith(sharedMemory))
   return async () => {
     entry.users -= 1
     if (entry.users > 0) return
@@ -53,10 +57,9 @@ export async function setup(project: TestProject): Promise<() => Promise<void>> 
 async function start(): Promise<Shared> {
   await sweepKilledRuns()
   await sweepKilledRuns(fastestTmpdir())
-  const fast = makeTestDir(fastestTmpdir())
-  const directory = makeTestDir()
+  const directory = makeTestDir(fastestTmpdir())
   const template = join(directory, 'template')
-  const main = join(fast, 'main')
+  const main = join(directory, 'main')
   const first = await startEmbeddedPostgres({ dataDir: template })
   await first.stop()
   copyDataDir(template, main)
@@ -69,7 +72,7 @@ async function start(): Promise<Shared> {
       await server.stop('immediate')
       removeDataDir(main)
       removeDataDir(template)
-      for (const each of [directory, fast]) rmSync(each, { recursive: true, force: true })
+      rmSync(directory, { recursive: true, force: true })
     },
   }
 }

@@ -30,7 +30,14 @@ export async function createTestDatabase(
   const source = options.template
     ? await ensureTemplate(options.template)
     : (options.from ?? 'template0')
-  await asAdmin((admin) => admin.query(`create database ${name} template ${source}`))
+  await asAdmin(async (admin) => {
+    // In memory, copying files takes half the time of the default since PostgreSQL 15. On a disk it is slower.
+    const { rows } = await admin.query('show server_version_num')
+    const copiesFiles = inject('isPostgresInMemory') && rows[0].server_version_num >= 150_000
+    await admin.query(
+      `create database ${name} template ${source} ${copiesFiles ? 'strategy file_copy' : ''}`,
+    )
+  })
   const url = databaseUrl(name)
   const pools = new Set<pg.Pool>()
   return {
