@@ -166,7 +166,7 @@ describe('hookledger dev', () => {
 
   it('starts another worker when one is killed, and loses nothing that was received meanwhile', async () => {
     const { process, at } = await dev()
-    const first = workerOf(process.pid) ?? 0
+    const first = workerOf(process.pid)!
     globalThis.process.kill(first, 'SIGKILL')
     const sent = await hookledger(
       'send',
@@ -219,8 +219,7 @@ describe('hookledger dev', () => {
 
   it('starts its database again when that is killed, and takes events as before', async () => {
     const { process, at } = await dev()
-    const server =
-      childrenOf(process.pid).find((pid) => childCommand(pid).includes('bin/postgres')) ?? 0
+    const server = childrenOf(process.pid).find((pid) => childCommand(pid).includes('bin/postgres'))!
     globalThis.process.kill(server, 'SIGKILL')
     await process.until(async () => (await post(at.url, product('fine', 'after_kill'))) === 200)
     // an event of a type that every configuration handles: which one is the newest does not matter here

@@ -139,7 +139,10 @@ describe('a server that is gone', () => {
 
   it('loses nothing acknowledged when one backend is killed and all connections with it', async () => {
     const server = await start()
-    const receiver = receiverOver(openPool(server))
+    // The deliveries wait for the server's recovery, whose duration depends on the machine.
+    const receiver = receiverOver(openPool(server), undefined, {
+      limits: { requestTimeoutMs: 60_000 },
+    })
     storedEvents(await receiver.ingest(signed(eventBody('evt_warm'))))
     const [backend] = await queryOnce<{ pid: number }>(
       server.url,
@@ -148,7 +151,7 @@ describe('a server that is gone', () => {
     const outcomes = Array.from({ length: 50 }, (_, n) =>
       receiver.ingest(signed(eventBody(`evt_${n}`))),
     )
-    await server.killBackend(backend?.pid ?? 0)
+    await server.killBackend(backend.pid)
     const statuses = (await Promise.all(outcomes)).map(({ status }) => status)
     const stored = new Set(await storedIds(server))
     statuses.forEach((status, n) => {

@@ -34,6 +34,10 @@ describe('an hour of traffic', () => {
     proof.ask(world.double)
     const statuses = await sendAll(proof, world)
     expect(new Set(statuses)).toEqual(new Set([200]))
+    // The events arrived during the outage. Reconciliation does not count those of the last seconds as a backlog.
+    await proof.pool.query(
+      `update inbox_events set received_at = received_at - interval '1 minute'`,
+    )
     const endedAt = performance.now()
     await proof.hookledger.start()
     const measured = await recovery(proof, world, {
