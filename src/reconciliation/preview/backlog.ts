@@ -12,9 +12,14 @@ const backlogMs = 10_000
  * one of them would postpone a whole page.
  */
 export function backlogSql(s: string): string {
+  return `${anyBacklogSql(s)} and e.event_type = k.event_type`
+}
+
+/** The same for every type: any of these events may bring the name or order that another waits for. */
+export function anyBacklogSql(s: string): string {
   return `
   select 1 from ${s}inbox_ready r join ${s}inbox_events e on e.event_key = r.event_key
-  where e.source_id = $1 and e.event_type = k.event_type and r.attempts = 0
+  where e.source_id = $1 and r.attempts = 0
     and e.received_at < now() - interval '${backlogMs} milliseconds'
     and not exists (select 1 from ${s}ledger_decisions d where d.event_key = r.event_key and not d.final offset 0)
     and not exists (select 1 from ${s}inbox_gathers g where g.event_key = r.event_key offset 0)`

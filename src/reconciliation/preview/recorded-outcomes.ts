@@ -14,7 +14,7 @@ import {
   unchangingFetches,
 } from './recorded-fetches.ts'
 import type { Previewed } from './inputs.ts'
-import { backlogSql, wokenFor, type OrderAndType } from './backlog.ts'
+import { anyBacklogSql, backlogSql, wokenFor, type OrderAndType } from './backlog.ts'
 
 export interface OutcomeReader {
   readonly db: Database
@@ -54,6 +54,7 @@ export async function recordedOutcomes(
   const waits = await knownWaits(context, events)
   const failed = await typesIn(context, events.filter(isFailure), failedSql)
   const pending = await typesIn(context, events.filter(isChanging), backlogSql)
+  const overtaken = await typesIn(context, events.filter(isDeferred), anyBacklogSql)
   const woken = await wokenFor(context, events.filter(isChanging).map(claimOf))
   const wokenEvents = new Set([...woken].map(({ each }) => each))
   const undecided = await undecidedKeys(context, [...keys.values()])
@@ -62,7 +63,9 @@ export async function recordedOutcomes(
   return events.map((each) => {
     const eventKey = keys.get(each.made.eventId) ?? null
     const { eventType } = each.made
-    const isHeldUp = isChanging(each) && (pending.has(eventType) || wokenEvents.has(each))
+    const isHeldUp = isDeferred(each)
+      ? overtaken.has(eventType)
+      : isChanging(each) && (pending.has(eventType) || wokenEvents.has(each))
     return {
       eventKey,
       isKnown:
@@ -100,6 +103,10 @@ function isFailure({ outcome, failure }: Candidate): boolean {
 
 function claimOf(each: Candidate): OrderAndType & { readonly each: Candidate } {
   return { each, orderId: each.orderId, eventType: each.made.eventType }
+}
+
+function isDeferred({ outcome }: Candidate): boolean {
+  return outcome?.kind === 'deferred'
 }
 
 function isChanging({ outcome }: Candidate): boolean {

@@ -97,6 +97,16 @@ describe('a payment that only the provider has', () => {
     expect(await made.findings()).toEqual([])
   })
 
+  it('is not without an order while the event that leads to one waits for a worker', async () => {
+    const made = await create({ decides: false, settings: { settleMs: 10 } })
+    await made.deliver(probe('note', { order: '1', learns: 'cart-1' }))
+    await made.rows(`update inbox_events set received_at = now() - interval '1 minute'`)
+    made.pays('p1', { waits: 'cart-1' })
+    expect(await made.pass()).toMatchObject({ injected: 0, opened: 0 })
+    await made.work()
+    expect(await made.pass()).toMatchObject({ injected: 1 })
+  })
+
   it('is no order’s where nothing leads to one, and is over when one is there', async () => {
     const made = await create()
     made.pays('p1', { waits: 'cart-1' })
