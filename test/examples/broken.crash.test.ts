@@ -1,6 +1,6 @@
 /**
  * The broken examples: each is drilled as its user would, and the drill ends with exit 3 and names what is broken. Those
- * whose fault only processes show are drilled by `npm run test:crash`.
+ * whose fault only processes show are drilled by broken.long.crash.test.ts.
  */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'

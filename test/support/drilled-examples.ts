@@ -48,7 +48,10 @@ export const broken: readonly (readonly [
   ['checkpoint-before-rows', 'checkpoint_ahead', 'P7', 'reconcile'],
 ]
 
-/** The case that catches each example whose fault needs processes. Unlike a budget, it does not depend on machine speed. */
+/**
+ * The case that catches each example whose fault needs processes. Unlike a budget, it does not depend on machine speed.
+ * Few events leave the drill little to shrink.
+ */
 export const catchingCases: Readonly<Record<string, string>> = {
   'adds-outside-an-effect': 'twin/-/sale/bought/0.1.2.3',
   'own-connection-in-apply': 'kill/W6.kill/sale/bought/1',
@@ -56,7 +59,7 @@ export const catchingCases: Readonly<Record<string, string>> = {
   'new-operation-id-on-retry': 'destination/lose/sale/bought/1',
   'acknowledges-before-commit': 'kill/R6.kill/sale/bought/1',
   'no-unique-index': 'twin/-/sale/bought/1',
-  'checkpoint-before-rows': 'reconcile/lost/sale/bought/0.1',
+  'checkpoint-before-rows': 'reconcile/lost/sale/bought/1',
 }
 
 /** Runs `hookledger drill` on a configuration: the given cases, or in memory without any. */

@@ -290,7 +290,8 @@ class CaseRun {
       const waits = !this.#hasStruck() && performance.now() < faultUntil
       // asked twice: what was decided may have something sent that is recorded a moment later
       if (calm >= 2 && !waits) return true
-      await sleep(25)
+      // Each check opens a connection, so a case that takes long is checked less often.
+      await sleep(quiet ? 25 : 25 + (quietMs - (until - performance.now())) / 20)
     }
     return false
   }
