@@ -20,6 +20,8 @@ const alias = Object.entries(exports).flatMap(([entry, { default: file }]) =>
       },
 )
 
+const maxWorkers = Math.min(availableParallelism(), 6)
+
 const globalSetup = ['scripts/compile.mjs', 'test/support/global-postgres.ts']
 
 /** These load a configuration, mock a module or register a global, so they cannot share modules. */
@@ -63,7 +65,7 @@ function project(
 export default defineConfig({
   resolve: { alias },
   test: {
-    maxWorkers: Math.min(availableParallelism(), 6),
+    maxWorkers,
     isolate: false,
     // A killed process loses no more in memory than on a disk, where only a power failure loses writes.
     env: { TMPDIR: fastestTmpdir() },
@@ -94,7 +96,12 @@ export default defineConfig({
       project('shared', ['test/**/*.shared.test.ts']),
       project('browser', ['test/**/*.e2e.test.ts']),
       project('alerts', ['test/**/*.prom.test.ts']),
-      project('infrastructure', ['test/**/*.infra.test.ts'], { testTimeout: 240_000, ...after(2) }),
+      project('infrastructure', ['test/**/*.infra.test.ts'], {
+        testTimeout: 240_000,
+        // These mostly wait for simulated traffic, and have deadlines of minutes.
+        maxWorkers: maxWorkers + 1,
+        ...after(2),
+      }),
       project('long', ['test/**/*.long.crash.test.ts'], { testTimeout: 600_000, ...after(1) }),
     ],
   },

@@ -219,7 +219,9 @@ describe('hookledger dev', () => {
 
   it('starts its database again when that is killed, and takes events as before', async () => {
     const { process, at } = await dev()
-    const server = childrenOf(process.pid).find((pid) => childCommand(pid).includes('bin/postgres'))!
+    const server = childrenOf(process.pid).find((pid) =>
+      childCommand(pid).includes('bin/postgres'),
+    )!
     globalThis.process.kill(server, 'SIGKILL')
     await process.until(async () => (await post(at.url, product('fine', 'after_kill'))) === 200)
     // an event of a type that every configuration handles: which one is the newest does not matter here
