@@ -92,7 +92,7 @@ export default defineConfig({
         exclude: ['**/*.long.crash.test.ts'],
         ...after(1),
       }),
-      project('slow', ['test/**/*.slow.test.ts']),
+      project('slow', ['test/**/*.slow.test.ts'], { isolate: true }),
       project('shared', ['test/**/*.shared.test.ts']),
       project('browser', ['test/**/*.e2e.test.ts']),
       project('alerts', ['test/**/*.prom.test.ts']),
