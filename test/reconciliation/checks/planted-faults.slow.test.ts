@@ -1,24 +1,24 @@
 /**
  * Measures the money checks on faults in the adapters' translation. To add one, give it a row in the last
- * table, and a history if none fits. Do not replace one that is missed: the results are in
- * docs/operations/reconciliation.md.
+ * table, and a history in planted-histories.ts if none fits. Do not replace one that is missed: the results
+ * are in docs/operations/reconciliation.md.
  */
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { stripeBilling } from '../../../src/providers/stripe/billing/adapter.ts'
 import { moneyFindingKinds } from '../../../src/reconciliation/checks/money/kinds.ts'
 import { day, useStore, type Store } from '../../billing/store.ts'
-import { mockLemonSqueezy, mockPaddle, mockPolar } from '../../providers/seller/mocks.ts'
+import { ago, histories } from './planted-histories.ts'
 
 const open = useStore()
-const ago = (days: number) => Math.floor(Date.now() / 1000 - days * day)
 
 /** The real adapter, with a fault in what it returns. */
-function planted(adapter, { facts, route, read }) {
+function planted(adapter, { facts, gather, route, read }) {
   return {
     ...adapter,
     sales: adapter.sales.map((real) => ({
       ...real,
       ...(facts && { facts: (event, fetched) => facts(real.facts(event, fetched)) }),
+      ...(gather && real.gather && { gather: (input) => real.gather(input).then(gather) }),
       ...(route && { route: (event) => route(real, event) }),
     })),
     subscriptions: {
@@ -34,118 +34,13 @@ const inLines = (change) => inSale(({ lines }) => ({ lines: lines.flatMap(change
 const inEach = (list, change) =>
   inFacts((facts) => ({ [list]: facts[list]?.map((each) => ({ ...each, ...change(each) })) }))
 const inSubscription = (change) => ({ read: (real) => ({ ...real, ...change(real) }) })
-
-/** A customer of a simulated seller pays, and `then` happens. A seat gives 100 tokens, and a trial 7. */
-const paid = (seller, right, then = (_seller, _bought) => {}, options = {}) => ({
-  seller,
-  right,
-  ...options,
-  *history({ seller, checkout }) {
-    const bought = options.isTrial ? seller.startTrial(checkout) : seller.pay(checkout, false)
-    yield
-    then(seller, bought)
-  },
+/** An adapter reads the lines of sales and bills with one function, so a mistake there is in both. */
+const inAllLines = (change) => ({
+  ...inLines(change),
+  ...inSubscription(({ bills }) => ({
+    bills: bills?.map((bill) => ({ ...bill, lines: bill.lines.flatMap(change) })),
+  })),
 })
-
-/** The same for a Stripe subscription that started some days ago. */
-const subscribed = (plan, days, right, then, options = {}) => ({
-  right,
-  ...options,
-  *history({ store }) {
-    const subscription = store.subscribe(plan, { start: ago(days) })
-    yield
-    yield* then(store.stripe, subscription.id, store.paymentOf(subscription))
-  },
-})
-
-/** Each `yield` delivers the webhooks so far. `right` is what the customer has two days later. */
-const histories = {
-  stripeUpgrade: subscribed('solo', 16, { seats: 1, tokens: 2500 }, function* (stripe, id) {
-    yield stripe.changeSubscription(id, { price: 'price_team', proration: 'invoice', elapsed: 0.5 })
-  }),
-  stripeUnpaid: subscribed('team', 45, { tokens: 4000 }, function* (stripe, id) {
-    yield stripe.renewSubscription(id, { outcome: 'failed' })
-    stripe.giveUpPayment(id, 'unpaid')
-  }),
-  stripeGrace: subscribed(
-    'team',
-    33,
-    { seats: 1, tokens: 4000 },
-    function* (stripe, id) {
-      yield stripe.renewSubscription(id, { outcome: 'failed' })
-    },
-    { billing: { grace: { days: 14 } } },
-  ),
-  stripeRenewal: subscribed('team', 45, { seats: 1, tokens: 8000 }, function* (stripe, id) {
-    yield stripe.renewSubscription(id, { outcome: 'paid' })
-  }),
-  stripeCancel: subscribed('team', 10, { seats: 1, tokens: 4000 }, function* (stripe, id) {
-    yield stripe.cancelAtPeriodEnd(id)
-  }),
-  stripeReturns: subscribed(
-    'team',
-    10,
-    { seats: 1, tokens: 3000 },
-    function* (stripe, id, payment) {
-      const { latest_invoice: invoice } = stripe.find('subscription', id)
-      yield stripe.createCreditNote({ invoice, amount: 2000, refund: 1000 })
-      const failing = stripe.refund({ ...payment, amount: 4000 })
-      yield
-      stripe.failRefund(failing.id)
-    },
-  ),
-  stripePack: {
-    right: { tokens: 500 },
-    *history({ store }) {
-      yield store.buy('pack')
-    },
-  },
-  paddleSeats: paid(mockPaddle, { seats: 3, tokens: 300 }, (seller, { subscription }) =>
-    seller.changeQuantity(subscription, 3, true),
-  ),
-  paddleUnpaidSeats: paid(mockPaddle, { seats: 1, tokens: 100 }, (seller, { subscription }) =>
-    seller.changeQuantity(subscription, 5, false),
-  ),
-  paddleRefund: paid(mockPaddle, { seats: 1, tokens: 10 }, (seller, { sale }) =>
-    seller.refund(sale, 900),
-  ),
-  paddleChargeback: paid(
-    mockPaddle,
-    { seats: 1 },
-    (seller, { sale }) => seller.dispute(sale, 'lost'),
-    { findings: ['refunded_but_running'] },
-  ),
-  paddleTrial: paid(mockPaddle, { seats: 1, tokens: 7 }, undefined, { isTrial: true }),
-  paddleRenewal: paid(mockPaddle, { seats: 1, tokens: 200 }, (seller, { subscription }) =>
-    seller.renew(subscription, true),
-  ),
-  polarSeats: paid(mockPolar, { seats: 3, tokens: 300 }, undefined, { quantity: 3 }),
-  polarEnd: paid(mockPolar, { tokens: 100 }, (seller, { subscription }) =>
-    seller.end(subscription),
-  ),
-  polarPause: paid(mockPolar, { seats: 1, tokens: 100 }, (seller, { subscription }) =>
-    seller.pause(subscription),
-  ),
-  polarPendingRefund: paid(mockPolar, { seats: 1, tokens: 100 }, (seller, { sale }) =>
-    seller.requestRefund(sale, 500),
-  ),
-  lemonStart: paid(mockLemonSqueezy, { seats: 1, tokens: 100 }),
-  lemonCancel: paid(mockLemonSqueezy, { seats: 1, tokens: 100 }, (seller, { subscription }) =>
-    seller.cancel(subscription),
-  ),
-  lemonSeats: paid(mockLemonSqueezy, { seats: 3, tokens: 300 }, (seller, { subscription }) =>
-    seller.changeQuantity(subscription, 3, true),
-  ),
-  lemonRefund: paid(mockLemonSqueezy, { seats: 1, tokens: 50 }, (seller, { sale }) =>
-    seller.refund(sale, 500),
-  ),
-  lemonTrial: paid(
-    mockLemonSqueezy,
-    { seats: 1, tokens: 107 },
-    (seller, { subscription }) => seller.renew(subscription, true),
-    { isTrial: true },
-  ),
-}
 
 const dropCredit = inLines((line) => (line.share < 0 ? [] : line))
 const ignoreRenewal = {
@@ -356,19 +251,136 @@ const sets = {
       'record_differs',
     ],
   ],
+  'the second blind set, chosen after the checks were finished': [
+    [
+      "Stripe ignores a Checkout line's quantity",
+      'stripePacks',
+      inLines((line) => ({ ...line, quantity: 1 })),
+      { tokens: 500 },
+      'credits_differ record_differs',
+    ],
+    [
+      'Stripe takes a failed refund for a successful one',
+      'stripeFailedRefund',
+      inEach('refunds', ({ status }) => status === 'failed' && { status: 'succeeded' }),
+      {},
+      'record_differs',
+    ],
+    [
+      'Stripe gives a renewal the period that has just ended',
+      'stripeExpiring',
+      inAllLines((line) => {
+        const previous = { start: new Date(ago(45) * 1000).toJSON(), end: line.period.start }
+        return Date.parse(line.period.end) > Date.now() ? { ...line, period: previous } : line
+      }),
+      { seats: 1 },
+      'record_differs',
+    ],
+    [
+      'Paddle leaves a reversed chargeback lost',
+      'paddleReversal',
+      inEach('disputes', () => ({ status: 'lost' })),
+      {},
+      'record_differs',
+    ],
+    [
+      'Paddle reads the proration rate as the used part',
+      'paddleUpgrade',
+      inAllLines((line) =>
+        line.share === 1 ? line : { ...line, share: Math.sign(line.share) - line.share },
+      ),
+      { support: 1, tokens: 200 },
+      'record_differs',
+    ],
+    [
+      "Paddle reads only a subscription's first item",
+      'paddleAddOn',
+      inSubscription(({ items }) => ({ items: items.slice(0, 1) })),
+      { seats: 1, tokens: 600 },
+      'quantity_differs record_differs',
+    ],
+    [
+      'Polar sells the plan once for its flat price and once for its seats',
+      'polarBaseFee',
+      inAllLines((line) => [
+        { ...line, quantity: 1, amount: 400, unitAmount: 400 },
+        { ...line, id: 'seats', amount: 2400, unitAmount: 800 },
+      ]),
+      { seats: 3, tokens: 400 },
+      'quantity_differs record_differs',
+    ],
+    [
+      'Polar reads a seat change as the new total',
+      'polarMoreSeats',
+      inAllLines((line) => (line.share < 1 ? { ...line, quantity: 5 } : line)),
+      { seats: 5, tokens: 550 },
+      'credits_differ',
+    ],
+    [
+      'Polar lets a revoked subscription run to the end of its period',
+      'polarEnd',
+      inSubscription(
+        ({ status, periodEnd }) =>
+          status === 'ended' && { status: 'active', endsAt: periodEnd, endedAt: undefined },
+      ),
+      { seats: 1, tokens: 100 },
+      'record_differs',
+    ],
+    [
+      'Lemon Squeezy takes a partial refund for a full one',
+      'lemonPartialRefund',
+      inFacts(
+        ({ refunded }) =>
+          refunded.cumulative.amount > 0n && {
+            refunded: { ...refunded, cumulative: { ...refunded.cumulative, amount: 1000n } },
+          },
+      ),
+      {},
+      'record_differs',
+    ],
+    [
+      "Lemon Squeezy takes a subscription's order for a purchase, and does not fetch the subscription",
+      'lemonEnd',
+      { gather: ({ current: _, ...fetched }) => fetched },
+      { seats: 1, tokens: 100 },
+      'record_differs',
+    ],
+    [
+      "Lemon Squeezy reads a renewal with the first order's variant",
+      'lemonSwitch',
+      inAllLines((line) => ({ ...line, ids: ['1002', 'product:1002'] })),
+      { support: 1, tokens: 200 },
+      'record_differs',
+    ],
+  ],
 }
 
-async function openSeller({ seller: mock, quantity, billing }, fault) {
+async function openSeller({ seller: mock, product = 'team', quantity, daysAgo, billing }, fault) {
   const seller = await mock()
   const credits = { tokens: { amount: 100, trial: 7 } }
   const team = { ids: { shop: seller.ids.monthly }, entitlements: { seats: 1 }, credits }
+  const plus = {
+    ids: { shop: seller.ids.other },
+    entitlements: ['support'],
+    credits: { tokens: 500 },
+  }
+  const lifetime = {
+    ids: { shop: seller.ids.once },
+    entitlements: ['pro'],
+    credits: { tokens: 100 },
+  }
   const store = await open({
     sources: { shop: { ...seller.source, billing: planted(seller.source.billing, fault) } },
-    billing: { products: { team }, grace: { days: 0 }, ...billing },
+    billing: { products: { team, plus, lifetime }, grace: { days: 0 }, ...billing },
   })
+  // A sale from before the cutover would grant no credits.
+  if (daysAgo)
+    await store.bench.rows(
+      `update workflow_versions set first_registered_at = now() - interval '30 days'`,
+    )
   const { id: checkout } = await store.billing.checkout({
     subject: 'ada',
-    product: 'team',
+    product,
     quantity,
     successUrl: 'https://app.example/paid',
   })
@@ -409,7 +421,7 @@ test.each(Object.entries(histories))('without a fault, %s raises no alarm', asyn
 describe.each(Object.entries(sets))('%s', (_, faults) => {
   test.each(faults)('%s', async (_, history, fault, wrong, reported) => {
     const { holdings, findings } = await play(histories[history], fault)
-    const kinds = findings.filter((kind) => moneyFindingKinds.includes(kind)).join(' ')
-    expect({ holdings, kinds }).toEqual({ holdings: wrong, kinds: reported })
+    expect({ holdings, kinds: findings.join(' ') }).toEqual({ holdings: wrong, kinds: reported })
+    expect(moneyFindingKinds).toEqual(expect.arrayContaining(findings))
   })
 })
