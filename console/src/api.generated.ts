@@ -2716,6 +2716,7 @@ interface Responses {
           amount: string
           key: string | null
           reason: string | null
+          order_id: string | null
         }[]
       } | null
       operator_actions: ('cancel' | 'refund')[]

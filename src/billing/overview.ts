@@ -44,6 +44,8 @@ export interface BillingOverview<
     readonly currency: string
     readonly paidAt: string
   }[]
+  /** Paid sales with a subscription's line. `refund` takes their `order`. */
+  readonly invoices: BillingOverview<Product>['purchases']
   readonly entitlements: readonly {
     readonly entitlement: Entitlement
     /** 10^15 or more if it is unlimited, because JSON has no `Infinity`. */
@@ -94,27 +96,27 @@ export async function subscriptionsOf(
   })
 }
 
-async function purchasesOf(
+async function salesOf(
   catalogue: Catalogue,
   s: string,
   q: Queryable,
   subject: string,
-): Promise<Purchase[]> {
+): Promise<Pick<BillingOverview, 'purchases' | 'invoices'>> {
   const rows = await q.query<Purchase & { sold: readonly ItemData[]; lines: readonly Line[] }>({
     text: `select o.order_id as "order", e.effect_reference as id, o.state,
         (select coalesce(jsonb_agg(i.data - 'lots' order by i.effect_reference), '[]')
           from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item' and not i.data ? 'isSupplement') as sold,
         e.data -> 'lines' as lines, e.amount::float8 as amount, e.currency, e.data ->> 'paidAt' as "paidAt"
       from ${s}orders o join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = 'sale'
-      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'
-        and e.data -> 'lines' @> '[{"recurring": false}]'
+      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale' and e.data ? 'lines'
       order by "paidAt" desc, o.opened_at desc, o.order_id`,
     values: [subject],
   })
-  return rows.map(({ sold, lines, ...row }) => ({
-    ...row,
-    items: presentItems(catalogue, sold, lines),
-  }))
+  const withLine = (isRecurring: boolean): Purchase[] =>
+    rows
+      .filter(({ lines }) => lines.some(({ recurring }) => recurring === isRecurring))
+      .map(({ sold, lines, ...row }) => ({ ...row, items: presentItems(catalogue, sold, lines) }))
+  return { purchases: withLine(false), invoices: withLine(true) }
 }
 
 /** Reads the overview, which includes the free plan. Every credit of the catalogue has a balance. */
@@ -125,7 +127,7 @@ export async function overviewOf(
   subject: string,
 ): Promise<BillingOverview> {
   const subscriptions = await subscriptionsOf(s, q, subject, catalogue)
-  const purchases = await purchasesOf(catalogue, s, q, subject)
+  const sales = await salesOf(catalogue, s, q, subject)
   const stored = await currentEntitlements({ schema: s, query: q.query.bind(q) }, subject)
   const held = await holdingsOf(catalogue, s, q, { subject, withCredits: true })
   // A credit that has left the catalogue stays listed, also when nothing of it is left.
@@ -133,7 +135,7 @@ export async function overviewOf(
   return {
     free: held.isFree,
     subscriptions,
-    purchases,
+    ...sales,
     entitlements: [...held.entitlements]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([entitlement, quantity]) => ({

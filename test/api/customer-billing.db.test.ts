@@ -121,6 +121,7 @@ it('gives credits once per key, and explains what it refuses', async () => {
     [{ amount: 6 }, 409],
     [{ amount: 0 }, 400],
     [{ credit: 'token' }, 400],
+    [{ key: 't-3', subject: 'user:undefined' }, 400],
     [{ key: 't-2', expires_at: '2020-01-01T00:00:00Z' }, 400],
   ])
     expect((await api.ask('POST', '/credits/grant', { body: { ...body, ...change } })).status).toBe(

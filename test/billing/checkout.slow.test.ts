@@ -61,9 +61,14 @@ test('checkout, confirm and overview serve a buyer before any webhook', async ()
         currency: 'USD',
       },
     ],
+    invoices: [{ order: expect.stringContaining(':sale:in_'), items: [{ product: 'solo' }] }],
     entitlements: [{ entitlement: 'pro' }, seats],
     balances: { tokens: 1200 },
   })
+  const { entries } = await billing.history({ subject: 'ada' })
+  expect(entries.map(({ order }) => order)).toEqual(
+    [...overview.invoices, ...overview.purchases].map(({ order }) => order),
+  )
   await store.deliver()
   await store.bench.db.transaction((tx) =>
     store.hookledger.mergeSubjects(

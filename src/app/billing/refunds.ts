@@ -117,7 +117,7 @@ async function recordedSale(
   const record = isSale ? readRecord(viewEffects(found?.effects ?? [], [])) : undefined
   if (record === undefined)
     throw invalid(
-      'the order is no paid sale of the catalogue: pass the order of a purchase or an invoice, such as stripe:sale:in_1',
+      'the order is no paid sale of the catalogue: pass an order from the purchases or invoices of billing.overview, such as stripe:sale:in_1',
     )
   return {
     record,

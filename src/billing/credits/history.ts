@@ -28,6 +28,8 @@ export interface HistoryPage<Credit extends string = string> {
     readonly key: string | null
     /** Of a manual grant, or `free plan`. */
     readonly reason: string | null
+    /** The sale that granted or took back the credits, as `overview` lists it. */
+    readonly order: string | null
   }[]
   /** Null on the last page. */
   readonly cursor: string | null
@@ -75,7 +77,7 @@ function historySql(s: string): string {
         over (partition by b.credit order by b.expires_at, b.lot_id) - d.debt) end) as lost
       from booked b left join debts d using (credit) where b.is_grant and b.remaining > 0 and b.expires_at <= ${s}billing_time()),
     events as (
-      select e.recorded_at as at, 2 * e.entry_id as place, e.credit, e.kind, e.key, null as reason,
+      select e.recorded_at as at, 2 * e.entry_id as place, e.credit, e.kind, e.key, null as reason, null as order_id,
         (select sum(p.amount) from ${s}credit_entries p
           where p.account_id = e.account_id and p.credit = e.credit and p.key = e.key and p.kind = e.kind) as amount
       from account a, unnest(a.ids) id, unnest(array['spend', 'unspend']) k, lateral (
@@ -84,14 +86,16 @@ function historySql(s: string): string {
           and e.recorded_at <= ${before} and (e.recorded_at, 2 * e.entry_id) < (${before}, $4::text::bigint)
         order by e.recorded_at desc, e.entry_id desc limit $5::text::int) e
       union all
-      select min(greatest(recorded_at, starts_at)), 2 * min(entry_id), credit, kind, min(key), min(reason), sum(amount) from booked
+      select min(greatest(recorded_at, starts_at)), 2 * min(entry_id), credit, kind, min(key), min(reason),
+        case when min(order_id) = max(order_id) then min(order_id) end, sum(amount) from booked
       where starts_at <= ${s}billing_time()
       group by credit, kind, case when kind = 'grant' then coalesce(order_id, lot_id::text) end,
         case when kind <> 'grant' then recorded_at when recorded_at < starts_at then starts_at end
       union all
-      select max(greatest(expires_at, recorded_at)), 2 * max(entry_id) + 1, credit, 'expire', null, null, -sum(lost)
+      select max(greatest(expires_at, recorded_at)), 2 * max(entry_id) + 1, credit, 'expire', null, null, null, -sum(lost)
       from expired group by credit, expires_at)
-    select json_build_object('at', ${isoTimeSql('at')}, 'credit', credit, 'kind', kind, 'amount', amount, 'key', key, 'reason', reason)::text as line,
+    select json_build_object('at', ${isoTimeSql('at')}, 'credit', credit, 'kind', kind, 'amount', amount, 'key', key, 'reason', reason,
+        'order', order_id)::text as line,
       (extract(epoch from at) * 1000000)::bigint || '.' || place as cursor
     from events where amount <> 0 and (at, place) < (${before}, $4::text::bigint) order by at desc, place desc limit $5::text::int`
 }

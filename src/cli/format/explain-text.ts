@@ -205,7 +205,7 @@ function nowLines(record: ExplainedRecord, style: Style): string[] {
     ]),
     ...record.entitlements.map((row) => [
       'entitlement',
-      `${row.subject} ${row.entitlement}${row.quantity === 1n ? '' : ` ×${row.quantity}`}`,
+      `${row.subject} ${row.entitlement}${row.quantity === 1n ? '' : ` ×${Number(row.quantity) >= unlimited ? 'unlimited' : row.quantity}`}`,
       entitlementState(row, style),
     ]),
     ...record.operations.map((operation) => [

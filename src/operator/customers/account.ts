@@ -49,6 +49,7 @@ export const accountView = z.strictObject({
       amount: digits,
       key: text.nullable(),
       reason: text.nullable(),
+      order_id: text.nullable(),
     }),
   ),
 })
@@ -77,7 +78,11 @@ export async function readAccount(
         upcoming: String(parts?.upcoming ?? 0),
       }
     }),
-    history: entries.map((entry) => ({ ...entry, amount: String(entry.amount) })),
+    history: entries.map(({ order, ...entry }) => ({
+      ...entry,
+      amount: String(entry.amount),
+      order_id: order,
+    })),
   }
 }
 

@@ -1,6 +1,7 @@
 /** Gives credits without a sale, for the console, the API and `credits grant`. */
 import { z } from 'zod'
 import { allowanceRules } from '../../app/billing/billing-api.ts'
+import { refusePlaceholder } from '../../app/billing/checkout.ts'
 import { billingOf, checkedSubject } from '../../app/billing/sellers.ts'
 import { grantWarnings } from '../../app/subjects/suggestions.ts'
 import { grantCreditsOnce, type CreditGrant } from '../../billing/credits/spending.ts'
@@ -27,7 +28,8 @@ export async function giveCredits(
 ): Promise<View<typeof givenView>> {
   const rules = allowanceRules(billingOf(config).catalogue)
   requireKnown('credit', grant.credit, rules.keys())
-  const warnings = await grantWarnings(db, checkedSubject(grant.subject), [])
+  refusePlaceholder(checkedSubject(grant.subject))
+  const warnings = await grantWarnings(db, grant.subject, [])
   const { balance, replayed } = await grantCreditsOnce(
     db.schema,
     db,
