@@ -82,19 +82,27 @@ it('serves a buyer while every other claim loop is stuck in a renewal', async ()
     stuck++
     await held
   }
-  const store = await open({ billing: { inTransaction: { paid } }, reconcile: false })
-  await burst(store, 30)
+  const store = await open({ reconcile: false })
+  // The subscriptions must be known. Otherwise their invoices could start access, and be urgent too.
+  const plans = Array.from({ length: 10 }, (_, n) =>
+    store.subscribe('solo', { metadata: { hookledger: `app:old${n}` } }),
+  )
+  await store.deliver()
+  for (const { id } of plans) store.stripe.renewSubscription(id)
+  await store.receive(store.take(read))
   await store.deploy({
     billing: { inTransaction: { paid } },
     reconcile: false,
-    limits: { workBatch: 1 },
+    // No hook may time out, because that would free a loop for the buyer.
+    limits: { workBatch: 1, watchdogMs: 100_000 },
   })
   await store.hookledger.start()
   try {
-    await expect.poll(() => stuck, { timeout: 20_000 }).toBe(7)
+    await expect.poll(() => stuck, { timeout: 20_000 }).toBe(8)
     store.buy('lifetime')
     await store.receive(store.take(read))
     await expect.poll(() => store.holdings(), { timeout: 20_000 }).toEqual({ pro: 1 })
+    expect(stuck).toBe(8)
   } finally {
     release()
   }
