@@ -84,8 +84,10 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     if (found.id !== subscriptionEvents.route(event).opens) throw unexpected('subscription id')
     if (!hasItems(found)) throw unexpected('items')
     const terms = termsOf(found)
+    // An item without a quantity counts as one, which is safe only if the subscription says so too.
+    const isSingle = 'quantity' in found && found.quantity === 1
     for (const { item, isUsage } of terms.items)
-      wholeNumber(isUsage ? 0 : item.quantity, 'quantity')
+      wholeNumber(item.quantity ?? (isUsage || isSingle ? 1 : undefined), 'quantity')
     if (found.status === 'past_due' && (terms.unpaidSince ?? terms.periodStart) === undefined)
       throw unexpected('current_period_start')
     return {
