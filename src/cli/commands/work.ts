@@ -44,8 +44,8 @@ export const workCommand: CommandDef = command(
     const { parts } = await openProject(world, args.config)
     // If the parent died while this process was loading, `disconnect` has fired unheard.
     if (!process.connected) return 0
-    // checked and registered by the parent, which has told the warnings; this learns what is newest
-    await parts.register()
+    // The parent has already played the workflows' histories, which can take seconds.
+    await parts.registration.ensure()
     logSignals(parts.signals, log)
     // whatever this process remembers of what is gone: the next one remembers nothing
     parts.signals.on('database.went_back', ({ lost }) => {
