@@ -185,6 +185,30 @@ describe('preview', () => {
     expect([own?.isPending, others?.isPending]).toEqual([true, false])
   })
 
+  it('is kept by an event that was woken by a name of the order, and by none with another name', async () => {
+    await probe.deliver(body('note', { order: '1', learns: 'cart_1' }))
+    await probe.deliver(body('note', { order: '2', learns: 'cart_2' }))
+    await probe.work()
+    await probe.deliver(body('pay', { waits: 'cart_1' }))
+    await probe.rows(`update inbox_ready set waits_for = 'charge ch_1 or ref cart_1'`)
+    const [own, others] = await preview(
+      made('pay', { waits: 'cart_1', payment: 'p1' }),
+      made('pay', { waits: 'cart_2', payment: 'p2' }),
+    )
+    expect([own, others].map((each) => each?.outcome?.kind)).toEqual(['fulfilled', 'fulfilled'])
+    expect([own?.isPending, others?.isPending]).toEqual([true, false])
+  })
+
+  it('is kept by the events of an interrupted batch, until they have failed alone', async () => {
+    await probe.deliver(body('note', { order: '1' }))
+    await received('1 minute')
+    await probe.rows(`with gone as (delete from inbox_ready returning *)
+      insert into inbox_suspects (event_key, received_on, attempts) select event_key, received_on, 0 from gone`)
+    expect(await preview(made('note', { order: '1' }))).toMatchObject([{ isPending: true }])
+    await probe.rows(`update inbox_suspects set attempts = 1`)
+    expect(await preview(made('note', { order: '1' }))).toMatchObject([{ isPending: false }])
+  })
+
   it('is kept by a backlog of its type, whoever it is about', async () => {
     await probe.deliver(body('note', { order: '1' }))
     expect(await preview(made('note', { order: '2' }))).toMatchObject([{ isPending: false }])
