@@ -281,6 +281,7 @@ it('shows neither a refused nor a queued action as a success', async () => {
   )
   await go(`/operations/${refused}`)
   await page.getByText('Refused, so it changed nothing').waitFor()
+  expect((await rows('Attempts')).map((row) => row[2])).toEqual(['refused'])
   await picture(page, 'operation-refused')
   expect(faults).toEqual([])
 })

@@ -55,7 +55,7 @@ function OperationBody({ record }: { record: Record }): ReactNode {
         title="Attempts"
         none="No attempts yet."
         columns={attemptColumns}
-        rows={operation.tries.toReversed()}
+        rows={attemptsOf(operation)}
         keyOf={({ number, kind }) => `${kind} ${number}`}
       />
       {hasFields(operation.receipt) && (
@@ -165,6 +165,14 @@ function OperationFacts({ operation }: { operation: Operation }): ReactNode {
 }
 
 type Attempt = Operation['tries'][number]
+
+/** Newest first. The attempt that brought the provider's refusal is stored as sent. */
+function attemptsOf(operation: Operation): Attempt[] {
+  const sent = refusalOf(operation) === null ? 'sent' : 'refused'
+  return operation.tries
+    .map((each) => (each.outcome === 'sent' ? { ...each, outcome: sent } : each))
+    .toReversed()
+}
 
 const attemptColumns: readonly Column<Attempt>[] = [
   {
