@@ -180,6 +180,7 @@ const creditWrites = execute(
   'settle_credits(text, text, bigint, text, jsonb)',
   'unspend_credits(text, text, text)',
   'grant_credits(text, text, bigint, text, text, text, timestamptz)',
+  'locked_due_allowance(text, text, jsonb)',
   'state_sale_credits(jsonb)',
   'lock_credit_accounts(jsonb)',
   'advance_billing_clock(bigint)',

@@ -50,11 +50,6 @@ export interface CreditEntry {
 /** A credit's rule in the free plan, as the JSON text that the SQL functions take. */
 export type AllowanceRule = string | undefined
 
-/** SQL for the allowance that is due to the subject `$1` in the credit `$2`. */
-export function dueSql(schema: string, rule: string): string {
-  return `case when ${rule}::text is null then 0 else ${schema}due_allowance($1::text, $2::text, ${rule}::text::jsonb) end`
-}
-
 /** What the subject can spend now: 0 if it is unknown, negative in debt. */
 export async function creditBalance(
   schema: string,
@@ -63,7 +58,8 @@ export async function creditBalance(
   credit: string,
   allowance?: AllowanceRule,
 ): Promise<number> {
-  const due = allowance === undefined ? '0' : dueSql(schema, '$3')
+  const due =
+    allowance === undefined ? '0' : `${schema}due_allowance($1::text, $2::text, $3::text::jsonb)`
   const [row] = await q.query<{ balance: string }>({
     text: `select (${schema}credit_balance($1::text, $2::text) + ${due})::text as balance`,
     values: [

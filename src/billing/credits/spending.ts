@@ -9,7 +9,7 @@ import {
   checkedNote,
   invalidCredit,
 } from './input.ts'
-import { dueSql, type AllowanceRule } from './reads.ts'
+import type { AllowanceRule } from './reads.ts'
 
 /** Identifies one spend. */
 export interface UnspendRequest {
@@ -184,7 +184,8 @@ const amountAndKey = '$1::text, $2::text, $4::text::bigint, $3::text'
 
 /** A call that does not grant the allowance still reports the balance with it. */
 function withDue(schema: string, rule: string): string {
-  return `(balance + ${dueSql(schema, rule)})::text as balance`
+  const due = `${schema}locked_due_allowance($1::text, $2::text, ${rule}::text::jsonb)`
+  return `(balance + case when ${rule}::text is null then 0 else ${due} end)::text as balance`
 }
 
 function spendResult({ outcome, balance }: Written): SpendResult {

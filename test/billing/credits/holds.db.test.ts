@@ -1,9 +1,10 @@
 /** Every row of the guide's tables for holds, the free plan, limits and the history, through the public API. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { applyErasure, planErasure } from '../../../src/app/erase.ts'
 import { writeMerge } from '../../../src/ledger/merge-subjects.ts'
 import { explain } from '../../../src/operator/explain/explain.ts'
 import { exportCsv } from '../../../src/operator/ledger/export.ts'
+import { untilLocked } from '../../support/probe.ts'
 import { at, line, useFactsStore } from '../facts-store.ts'
 import { advance, auditViolations, by } from './store.ts'
 
@@ -397,6 +398,30 @@ describe('the free plan', () => {
     const [end] = (await store.column('select expires_at from credit_lots')) as [Date]
     expect([dayOf(end), end.getTime() % 86_400_000]).toEqual([1, 0])
   })
+
+  it.each(['grant', 'unspend'])(
+    'counts once an allowance that began while %s waited',
+    async (call) => {
+      const { ada, store, wait } = await scene({ free })
+      await ada.spend(10, 'job')
+      await wait(1)
+      const [first, tx] = await times(2, () => store.bench.pool.connect())
+      onTestFinished(() => [first, tx].forEach((client) => client.release(true)))
+      for (const client of [first, tx]) await client.query('begin')
+      const account = { subject: 'ada', credit: 'tokens' }
+      await store.billing.spend({ ...account, amount: 30, key: 'other', tx: first })
+      const waiting =
+        call === 'grant'
+          ? store.billing.grantCredits({ ...account, amount: 5, key: 'gift', ...by, tx })
+          : store.billing.unspend({ ...account, key: 'job', tx })
+      await untilLocked(store.bench)
+      await first.query('commit')
+      const result = await waiting
+      await tx.query('commit')
+      const balance = call === 'grant' ? 75 : 70
+      expect([result, await ada.balance()]).toEqual([{ balance }, balance])
+    },
+  )
 
   it('pays off debt in each period with an attempt', async () => {
     const { ada, wait } = await scene({ free })
