@@ -96,7 +96,8 @@ test.each(runs)('%s on %s, %s', async (_, target, variation, each) => {
   onTestFinished(() => bench.close())
   const { hookledger, pool } = bench
   if (target === 'shop') await setup(pool)
-  await partsOf(hookledger).register()
+  // Unlike a start, this does not play the shop's histories again for each case.
+  await partsOf(hookledger).registration.ensure()
   await bench.rows(`update installation set created_at = now() - interval '1 hour';
     update workflow_versions set first_registered_at = now() - interval '1 hour'`)
   const receive = createNodeHandler({ ...hookledger, source })

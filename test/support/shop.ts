@@ -19,7 +19,8 @@ export const shopOptions = {
   destinations: {
     email: custom({ contract: { idempotency: 'key' }, call: async () => ({ id: 'email_1' }) }),
   },
-  workflows: [license, credits],
+  // Other tests play the histories, which would slow down every start.
+  workflows: [license, credits].map((workflow) => ({ ...workflow, histories: undefined })),
   handlers: [
     handle('stripe', 'customer.updated', async ({ event, db }) => {
       await db.query(
