@@ -80,7 +80,10 @@ export async function compile(root, folders) {
     fs.writeFileSync(target, code)
   }
   const manifest = fs.readFileSync(join(root, 'package.json'), 'utf8')
-  fs.writeFileSync(builtPath(root, 'package.json'), manifest.replaceAll('./dist/', './src/'))
+  // Another process may be reading it, so it is replaced in one step.
+  const draft = builtPath(root, `package.${process.pid}`)
+  fs.writeFileSync(draft, manifest.replaceAll('./dist/', './src/'))
+  fs.renameSync(draft, builtPath(root, 'package.json'))
   const link = builtPath(root, 'console')
   if (!fs.existsSync(link)) fs.symlinkSync('../console', link)
 }
