@@ -80,8 +80,11 @@ export async function callBilling<Name extends keyof Calls>(
       if (!response.ok) throw new Error(await response.text())
       return (await response.json()) as Awaited<ReturnType<Calls[Name]>>
     } catch (cause) {
-      if (performance.now() > until)
-        throw new Error(`${name} did not finish: ${String(cause)}`, { cause })
+      if (performance.now() > until) {
+        // `fetch` gives its reason only as the cause of its error.
+        const reason = String((cause as Error).cause ?? cause)
+        throw new Error(`${name} did not finish on port ${port}: ${reason}`, { cause })
+      }
       await sleep(700)
     }
   }

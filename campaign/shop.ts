@@ -150,13 +150,13 @@ export function handledTypes(): ReadonlySet<string> {
   ])
 }
 
-/** The next port to try. The system assigns ports from 32768 to other sockets, so these stay below. */
+/** The next port to try. `fetch` refuses some ports up to 10080, and the system assigns those from 32768. */
 let nextPort = randomInt(10_000)
 
 /** A free port that a receiver gets back after a restart. */
 async function freePort(): Promise<number> {
   for (;;) {
-    const port = 10_000 + (nextPort++ % 10_000)
+    const port = 10_100 + (nextPort++ % 9900)
     const server = createServer().listen(port, '127.0.0.1')
     try {
       await once(server, 'listening')
