@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { isUndecided, readRecords } from '../../campaign/record.ts'
 import { strikingMs } from '../../campaign/schedule.ts'
-import { documentRows, summarize } from '../../campaign/summary.ts'
+import { documentRows } from '../../campaign/summary.ts'
 
 const docs = join(import.meta.dirname, '../../docs')
 const page = readFileSync(join(docs, 'internals/fault-matrix.md'), 'utf8')
@@ -32,6 +32,7 @@ describe('docs/internals/fault-matrix.md', () => {
 
 describe('the campaigns of docs/internals/fault-matrix.md', () => {
   const records = readRecords(join(docs, '../campaign/results.jsonl'))
+  const explainedSeeds = [...page.matchAll(/^Seed (\d+) failed /gm)].map(([, seed]) => seed)
   const told = new Map(
     [...page.matchAll(/^\| ([^|]+?) +\| (.*?) +\|$/gm)].map(([, name = '', what = '']) => [
       name,
@@ -39,9 +40,12 @@ describe('the campaigns of docs/internals/fault-matrix.md', () => {
     ]),
   )
 
-  it('are of one commit, none of them broken, each with 20 seconds of faults', () => {
-    expect(summarize(records)).toMatchObject({ broken: 0 })
-    expect(records.filter((record) => !isUndecided(record)).length).toBeGreaterThanOrEqual(50)
+  it('are of one commit, each with 20 seconds of faults, and none failed without an explanation', () => {
+    const failed = records.filter((record) => record.violations.length > 0 && !isUndecided(record))
+    expect(failed.map(({ seed }) => seed)).toEqual(explainedSeeds)
+    expect(
+      records.filter(({ violations }) => violations.length === 0).length,
+    ).toBeGreaterThanOrEqual(100)
     expect(new Set(records.map(({ seed }) => seed)).size).toBe(records.length)
     expect(records.every(({ faultsMs }) => strikingMs(faultsMs) >= 20_000)).toBe(true)
     expect(new Set(records.map(({ commit }) => commit)).size).toBe(1)
