@@ -1,0 +1,174 @@
+-- How erasure recognizes a name in stored text.
+
+-- Whether a name can be looked for in prose and in bodies: a number or a very short word stands there for other things.
+create or replace function /* schema */is_telling(name text) returns boolean
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select char_length(name) >= 4 and name ~ '[^0-9]'
+$$;
+
+-- The address of `ada@example.com` or `email:ada@example.com`; otherwise null.
+create or replace function /* schema */address_in(name text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select substring(name from '^(?:[^:@]+:)?([^\s:@]+@[^\s:@]+\.[^\s:@]+)$')
+$$;
+
+create or replace function /* schema */regexp_quote(value text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select regexp_replace(value, '([\\.^$*+?(){}\[\]|\-])', '\\\1', 'g')
+$$;
+
+-- Adds word boundaries. An escape such as `\n` or `%3A` is one, and an address also ends at `/` or `:`.
+create or replace function /* schema */bounded_pattern(pattern text, name text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select '(?:(?<![[:alnum:]_@]|[[:alnum:]_][.-])|(?<=\\[nrt]|(?:%|%25|\\u00)(?:0[9aAdD]|2[0278cCfF]|3[a-fA-F])))(?:' || pattern
+    || ')(?![[:alnum:]_@]|' || case when name ~ '@|%40' then '[.-]' else '[.:/-]' end || '[[:alnum:]_])'
+$$;
+
+-- A pattern for a name as a word of its own: `user:4` is no part of `user:42`, nor of `user:4.1` or `a.user:4`.
+create or replace function /* schema */word_pattern(name text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select /* schema */bounded_pattern(/* schema */regexp_quote(name), name)
+$$;
+
+-- One character: plain, or as a JSON, URL, quoted-printable or HTML escape.
+create or replace function /* schema */character_pattern(letter text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select concat_ws('|', /* schema */regexp_quote(letter), '\\+u' || lpad(to_hex(ascii(letter)), 4, '0'),
+    regexp_replace(encode(convert_to(letter, 'UTF8'), 'hex'), '..', '(?:%|%25|=)\&', 'g'),
+    '&#0*' || ascii(letter) || ';', '&#x0*' || to_hex(ascii(letter)) || ';',
+    case letter when '@' then '&commat;' when ' ' then '\+' when '/' then '\\+/' end)
+$$;
+
+-- An address inside base64 (at its three alignments) or hex. A character of either holds at most one case bit, so
+-- the encodings of the lower and upper case address together cover every mixture.
+create or replace function /* schema */encoded_pattern(address text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select string_agg(pattern, '|') from (
+    select string_agg('[' || replace(replace(substr(low, n, 1) || substr(high, n, 1), '+', '+\-'), '/', '/_') || ']', '' order by n) as pattern
+    from (values ('base64', 6, 0), ('base64', 6, 1), ('base64', 6, 2), ('hex', 4, 0)) f(format, bits, shift),
+      replace(encode(convert_to(repeat(' ', shift) || lower(address collate "C"), 'UTF8'), format), E'\n', '') low,
+      replace(encode(convert_to(repeat(' ', shift) || upper(address collate "C"), 'UTF8'), format), E'\n', '') high,
+      generate_series((shift * 8 + bits - 1) / bits + 1, (shift + octet_length(address)) * 8 / bits) n
+    group by format, shift) p
+$$;
+
+-- Every spelling of these names. Addresses and names with a space match in any case and encoding. Ids match
+-- exactly, since `user:aB` and `user:Ab` are two people. Without `bounded` it is a fast prefilter.
+create or replace function /* schema */spelling_pattern(names text[], bounded boolean) returns text
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  name text;
+  pattern text;
+  letter text;
+  patterns text[];
+begin
+  foreach name in array names loop
+    pattern := /* schema */regexp_quote(name);
+    if name ~ '[@ ]' then
+      select string_agg('(?:' || (select string_agg(distinct /* schema */character_pattern(v), '|')
+        from unnest(array[c, /* schema */with_case(c, true), /* schema */with_case(c, false)]) v) || ')', '' order by n)
+      into pattern from string_to_table(name, null) with ordinality t(c, n);
+      foreach letter in array '{a,b,c,d,e,f}'::text[] loop
+        pattern := replace(pattern, letter, '[' || letter || upper(letter) || ']');
+      end loop;
+    end if;
+    patterns := patterns || case when bounded then /* schema */bounded_pattern(pattern, name) else pattern end;
+    if /* schema */address_in(name) is not null then
+      patterns := patterns || format('%1$s(?:%2$s)%1$s', case when bounded then '[[:alnum:]+/_.-]*' end, /* schema */encoded_pattern(name));
+    end if;
+  end loop;
+  return array_to_string(patterns, '|');
+end $$;
+
+-- A text with every name replaced. `exact` is for what other records are compared with (`user:42 team`): only a text
+-- that is the name, or begins with it and a space, and only the first `subjects` of the names.
+create or replace function /* schema */erased_text(value text, names text[], pseudonyms text[], subjects integer, exact boolean) returns text
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  changed text := value;
+begin
+  if value is null then return null; end if;
+  for i in 1 .. cardinality(names) loop
+    if exact then
+      if i <= subjects and (value = names[i] or starts_with(value, names[i] || ' ')) then
+        return pseudonyms[i] || substr(value, char_length(names[i]) + 1);
+      end if;
+    end if;
+    -- An address, plain or encoded, also goes from fields such as `from`, unless it is part of another subject.
+    if position(names[i] in changed) > 0
+        and (not exact or (i > subjects and names[i] ~ '[@%\\&=]|^[[:alnum:]+/_.-]{16,}$' and strpos(changed, ':' || names[i]) = 0)) then
+      if /* schema */is_telling(names[i]) then
+        changed := regexp_replace(changed collate "C", /* schema */word_pattern(names[i]), pseudonyms[i], 'g');
+      elsif i <= subjects and value = names[i] then
+        return pseudonyms[i];
+      end if;
+    end if;
+  end loop;
+  return changed;
+end $$;
+
+-- The same for every text in a document, keys too, but for the plain words that are fields of ours; numbers stay as they are.
+create or replace function /* schema */erased_json(value jsonb, names text[], pseudonyms text[], subjects integer, field text) returns jsonb
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  exact constant boolean := field in ('granted', 'revoked', 'stated', 'subject', 'into', 'from', 'before');
+begin
+  if value is null then return null; end if;
+  if jsonb_typeof(value) = 'object' then
+    return coalesce((select jsonb_object_agg(
+        case when field is null and e.key ~ '^[a-z_]+$' then e.key else /* schema */erased_text(e.key, names, pseudonyms, subjects, exact) end,
+        /* schema */erased_json(e.value, names, pseudonyms, subjects, e.key))
+      from jsonb_each(value) e), '{}');
+  elsif jsonb_typeof(value) = 'array' then
+    return coalesce((select jsonb_agg(/* schema */erased_json(e.value, names, pseudonyms, subjects, coalesce(field, '')) order by e.n)
+      from jsonb_array_elements(value) with ordinality e(value, n)), '[]');
+  elsif jsonb_typeof(value) = 'string' and (exact or field is null or field not in ('order', 'order_id', 'orders', 'name', 'names')) then
+    return to_jsonb(/* schema */erased_text(value #>> '{}', names, pseudonyms, subjects, exact));
+  end if;
+  return value;
+end $$;
+
+-- Searches every text, JSON and byte column of the schema.
+create or replace function /* schema */erasure_scan(names text[]) returns table (place text, matches bigint, spellings text[])
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  rough constant text := /* schema */spelling_pattern(names, false);
+  exact constant text := /* schema */spelling_pattern(names, true);
+  shortest constant integer := (select min(char_length(name)) from unnest(names) name);
+  col record;
+begin
+  if exact is null then return; end if;
+  for col in
+    select c.oid::regclass as relation, c.relname || '.' || a.attname as name,
+      format(case a.atttypid when 'bytea'::regtype then '/* schema */readable_text(%I)' else '%I::text' end, a.attname) as content
+    from pg_class c join pg_attribute a on a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
+    where c.relnamespace = (select relnamespace from pg_class where oid = '/* schema */erasures'::regclass)
+      and c.relkind in ('r', 'p') and not c.relispartition and has_table_privilege(c.oid, 'select')
+      and a.atttypid = any ('{text,text[],varchar,json,jsonb,bytea}'::regtype[]) and a.attname !~ '_sha256$'
+    order by 2
+  loop
+    -- JSON doubles a backslash, so both forms are returned.
+    return query execute format($scan$
+      with found as materialized (
+        select row_number() over () as n, content from (select %s collate "C" as content from %s offset 0) t
+        where octet_length(content) >= $4 and content ~ $2)
+      select $1 collate "default", count(distinct n), array_agg(distinct spelling)
+      from found, regexp_matches(content, $3, 'g') m, unnest(array[m[1], replace(m[1], '\\', '\')]) spelling
+      having count(*) > 0$scan$, col.content, col.relation) using col.name, rough, exact, shortest;
+  end loop;
+end $$;
+
+-- Whether stored bytes hold one of these texts as a word of its own. Bytes of any kind: they need not be text.
+create or replace function /* schema */holds_word(bytes bytea, texts text[]) returns boolean
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  content constant text collate "C" := /* schema */readable_text(bytes);
+  word text;
+begin
+  foreach word in array texts loop
+    if strpos(content, word) > 0 then
+      if content ~ /* schema */word_pattern(word) then return true; end if;
+    end if;
+  end loop;
+  return false;
+end $$;

@@ -1,0 +1,112 @@
+-- What belongs to the subject of an erasure.
+
+-- The subject first, then the subjects that are one of the person's addresses, and what was merged into them.
+create or replace function /* schema */erasure_subjects(asked text, also text[]) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  with named as (
+    select subject, word = asked as is_asked
+    from unnest(asked || also) word, /* schema */subjects_like(/* schema */address_in(word)) subject),
+  roots as (
+    select subject from named where is_asked or not exists (select from /* schema */subject_merges m where m.from_subject = subject)
+    union select asked where /* schema */next_subject(asked) = asked or not exists (select from named where is_asked))
+  select array_agg(subject order by subject <> asked, subject) from (
+    select subject from roots
+    union select m.from_subject from /* schema */subject_merges m join roots r on m.into_subject = r.subject) s
+$$;
+
+-- Events that share a provider customer, subscription or payment with these orders. Those that no workflow handles,
+-- such as customer.created, hold the address but not the subject. An id that another subject's order has too is skipped.
+create or replace function /* schema */erasure_linked_events(order_ids text[]) returns setof bigint
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  with unindexed as materialized (
+    select * from /* schema */event_terms(array(
+      select e.event_key from /* schema */inbox_events e
+      where e.event_key > coalesce((select event_key from /* schema */customer_index_progress), 0)
+        and not exists (select from /* schema */customer_index i where i.event_key = e.event_key)))),
+  own as materialized (
+    select distinct unnest(i.links) as link
+    from (select event_key, links from /* schema */customer_index union all select event_key, links from unindexed) i
+    where i.event_key = any (array(select event_key from /* schema */ledger_decisions where order_id = any (order_ids)))),
+  linked as materialized (
+    select link, i.event_key from own, lateral (select event_key from /* schema */customer_index where terms @> array[link] offset 0) i
+    union select link, event_key from own join unindexed on link = any (terms))
+  select event_key from linked where link not in (
+    select link from linked join /* schema */ledger_decisions d using (event_key) join /* schema */orders o using (order_id)
+    where o.order_id <> all (order_ids)
+      and (o.subject is not null or exists (select from /* schema */entitlements e where e.order_id = o.order_id)))
+$$;
+
+-- What an erasure concerns: the subject with what was merged into it, its orders, their events and operations, and
+-- every kept body, request and answer in which it, one of the other texts or a customer of it is found. Reads all of them.
+create or replace function /* schema */erasure_scope(asked text, also text[], spellings text[], out subjects text[], out order_ids text[],
+  out event_keys bigint[], out operation_ids uuid[], out evidence_ids bigint[])
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  words text[];
+  ids text[];
+begin
+  subjects := /* schema */erasure_subjects(asked, also);
+  select coalesce(array_agg(o.order_id order by o.order_id), '{}') into order_ids from (
+    select r.order_id from /* schema */orders r where r.subject = any (subjects)
+    union select e.order_id from /* schema */entitlements e where e.subject = any (subjects)) o;
+  select coalesce(array_agg(distinct w.word), '{}') into words from (
+    select k.word from unnest(subjects || spellings) as k(word) where /* schema */is_telling(k.word)
+    union select l.customer_id from /* schema */customer_links l
+      where l.subject = any (subjects) and /* schema */is_telling(l.customer_id)) k
+    -- as JSON may write it
+    cross join lateral (values (k.word), (trim('"' from to_json(k.word)::text)), (replace(k.word, '/', '\/'))) as w(word);
+  -- an event that nobody has looked at yet may say no more than the order
+  select coalesce(array_agg(i.id), '{}') into ids from (
+    select n.name as id from /* schema */order_names n where n.order_id = any (order_ids)
+    union select unnest(order_ids)) i where char_length(i.id) >= 8;
+  select coalesce(array_agg(e.event_key order by e.event_key), '{}') into event_keys from (
+    select d.event_key from /* schema */ledger_decisions d where d.order_id = any (order_ids)
+    union select /* schema */erasure_linked_events(order_ids)
+    union select g.event_key from /* schema */inbox_gathers g where g.order_id = any (order_ids)
+    union select v.event_key from /* schema */evidence v where v.order_id = any (order_ids)
+    union select f.event_key from /* schema */findings f where f.order_id = any (order_ids)
+    union select w.event_key from /* schema */inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = any (order_ids)
+    union select w.event_key from /* schema */customer_links l join /* schema */inbox_waits w
+      on w.kind = 'customer' and w.source_id = l.source_id and w.name = l.customer_id where l.subject = any (subjects)
+    union select i.event_key from /* schema */customer_index i
+      where i.terms && array(select /* schema */term_hash(n.secret, word) from /* schema */installation n, unnest(words) word)
+    union select p.event_key from /* schema */payloads p where /* schema */holds_word(p.body, words)
+    union select h.event_key from /* schema */payloads_held h where /* schema */holds_word(h.body, words)
+    union select p.event_key from (
+        select event_key, received_on from /* schema */inbox_ready
+        union all select event_key, received_on from /* schema */inbox_delayed
+        union all select event_key, received_on from /* schema */inbox_suspects) u
+      join /* schema */payloads p on p.event_key = u.event_key and p.received_on = u.received_on
+      where /* schema */holds_word(p.body, ids)) e
+  where e.event_key is not null;
+  select coalesce(array_agg(o.operation_id order by o.operation_id), '{}') into operation_ids from (
+    select p.operation_id from /* schema */outbox_operations p where p.order_id = any (order_ids)
+    union select r.operation_id from /* schema */outbox_requests r where /* schema */holds_word(r.request, words)
+    -- what the app sent has no order, and its request may be gone while what was answered stays
+    union select t.operation_id from /* schema */outbox_answers w join /* schema */outbox_attempts t on t.attempt_id = w.attempt_id
+      where /* schema */holds_word(w.answer, words)) o;
+  select coalesce(array_agg(v.evidence_id order by v.evidence_id), '{}') into evidence_ids from /* schema */evidence v
+  where v.body is not null
+    and (v.order_id = any (order_ids) or v.event_key = any (event_keys) or /* schema */holds_word(v.body, words));
+end $$;
+
+-- What has to come to its end first, as rows of a report. Ignored events are finished.
+create or replace function /* schema */erasure_unfinished(subjects text[], event_keys bigint[], operation_ids uuid[])
+returns table (kind text, id text, state text, can_give_up boolean)
+language sql stable security definer set search_path = pg_catalog, pg_temp as $$
+  select 'event', 'event:' || u.event_key, u.state, u.can_give_up from (
+    select event_key, 'pending' as state, false as can_give_up from /* schema */inbox_ready
+    union all select event_key, 'pending', false from /* schema */inbox_delayed
+    union all select event_key, 'pending', false from /* schema */inbox_suspects
+    union all select event_key, 'pending', false from /* schema */inbox_gathers where waiting
+    union all select event_key, 'deferred', true from /* schema */inbox_deferred
+    union all select event_key, 'dead', true from /* schema */inbox_dead) u
+  where u.event_key = any (event_keys)
+    and not exists (select from /* schema */ledger_decisions d where d.event_key = u.event_key and d.final)
+  union all
+  select 'operation', o.operation_id::text, o.state, false from /* schema */outbox_operations o
+  where o.operation_id = any (operation_ids) and o.state in ('pending', 'sending', 'uncertain', 'dead')
+  union all
+  select 'change', 'change:' || c.change_id, 'untold', false from /* schema */entitlement_changes c
+  where c.subject = any (subjects)
+$$;

@@ -1,0 +1,101 @@
+-- Reading the ledger, and noticing lost commits.
+
+create or replace view /* schema */decisions as
+select
+  d.decision_id, d.event_key, s.provider, s.provider_account, s.environment, e.event_id, e.event_type,
+  d.order_id, d.workflow, d.kind, d.final, d.from_state, d.to_state, d.entitles, d.reason, d.evidence,
+  d.workflow_version, d.actor, d.attempts, d.supersedes, d.decided_at, d.xid
+from /* schema */ledger_decisions d
+left join /* schema */inbox_events e on e.event_key = d.event_key
+left join /* schema */sources s on s.source_id = e.source_id;
+
+create or replace view /* schema */payments as
+select
+  s.provider || ':' || s.provider_account || ':' || s.environment as source,
+  s.provider, s.provider_account, s.environment,
+  p.payment_id, p.order_id, p.amount, p.currency, p.applied, p.decision_id, p.recorded_at
+from /* schema */ledger_payments p
+join /* schema */sources s on s.source_id = p.source_id;
+
+-- Locks the orders of a batch that nobody else holds, and reads them with all that hangs on them: rows of
+-- five tables in columns that they share. One round trip, and still two readings: inside a function each
+-- statement sees what was committed before it began, so that nothing is read from before the locks.
+-- Of an operation: name, destination (other), effect type and reference (workflow, provider), state and receipt.
+create or replace function /* schema */locked_orders(ids text[])
+returns table (kind text, order_id text, name text, other text, source_id integer, amount bigint, currency text,
+  active boolean, stated boolean, data jsonb, valid_until timestamptz, decision_id bigint, at timestamptz,
+  workflow text, state text, provider text, provider_account text, version bigint)
+language plpgsql volatile set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan rows 1000 as $$
+#variable_conflict use_column
+declare
+  locked text[];
+begin
+  select array_agg(l.order_id) into locked from (
+    select o.order_id from /* schema */orders o where o.order_id = any (ids) order by o.order_id
+    for no key update skip locked) l;
+  return query
+  select 'order', o.order_id, o.subject, null::text, o.source_id, o.expected_amount, o.currency,
+    true, true, null::jsonb, null::timestamptz, null::bigint, null::timestamptz,
+    o.workflow, o.state, s.provider, o.provider_account, o.version
+  from /* schema */orders o left join /* schema */sources s on s.source_id = o.source_id
+  where o.order_id = any (locked);
+  return query
+  select r.kind, r.order_id, r.name, r.other, r.source_id, r.amount, r.currency, r.active, r.stated, r.data,
+    r.valid_until, r.decision_id, r.at, r.workflow, r.state, r.provider, null::text, null::bigint
+  from (
+    select 'payment' as kind, p.order_id, p.payment_id as name, null::text as other, p.source_id,
+      p.amount, p.currency, p.applied as active, true as stated, null::jsonb as data,
+      null::timestamptz as valid_until, p.recorded_at as at, p.decision_id,
+      null::text as workflow, null::text as state, null::text as provider
+    from /* schema */ledger_payments p where p.order_id = any (locked)
+    union all
+    select 'effect ' || f.effect_type, f.order_id, f.effect_reference, f.payment_id, null,
+      f.amount, f.currency, true, true, f.data, null, null, f.decision_id, null, null, null
+    from /* schema */fulfillment_effects f where f.order_id = any (locked)
+    union all
+    select 'entitlement', e.order_id, e.subject, e.entitlement, null,
+      e.quantity, null, e.active, e.stated, null, e.valid_until, null, e.granted_by, null, null, null
+    from /* schema */entitlements e where e.order_id = any (locked)
+    union all
+    select 'operation', b.order_id, b.name, b.destination, null,
+      null, null, true, true, b.receipt, null, b.created_at, b.decision_id,
+      b.effect_type, b.state, b.effect_reference
+    from /* schema */outbox_operations b where b.order_id = any (locked) and b.effect_type is not null) r
+  order by r.at, r.decision_id, r.kind, r.name, r.other;
+end $$;
+
+-- Detects whether user SQL read the tables that a batch writes, also through a view, function, trigger or foreign key.
+-- The first call in a transaction records how often they and their indexes have been scanned. A call with `verify`
+-- raises HK001 if that number has changed, or if the server does not count scans. It returns no rows.
+create or replace function /* schema */watch_ledger(verify boolean) returns setof boolean
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
+declare
+  tables constant oid[] := array[
+    '/* schema */orders', '/* schema */order_names', '/* schema */ledger_decisions', '/* schema */ledger_payments',
+    '/* schema */fulfillment_effects', '/* schema */entitlements', '/* schema */findings', '/* schema */outbox_operations',
+    '/* schema */inbox_ready', '/* schema */credit_accounts', '/* schema */credit_lots', '/* schema */credit_entries']::regclass[];
+  scans constant text := (
+    select sum(pg_stat_get_xact_numscans(relation))
+    from unnest(tables || array(select indexrelid from pg_index where indrelid = any (tables))) relation
+    where current_setting('track_counts')::boolean);
+begin
+  if not verify then
+    perform set_config('hookledger_watch.scans', scans, true);
+  elsif (scans = current_setting('hookledger_watch.scans', true)) is not true then
+    raise exception 'user SQL read the ledger before it was written' using errcode = 'HK001';
+  end if;
+end $$;
+
+-- Numbers that were told to somebody are not given again, though this database does not know that it gave them: leases and
+-- attempts of calls that are still under way, and the order in which subscribers read what changed. They go on far
+-- behind whatever was lost. A role that may call this can take numbers away, and bring none back.
+create or replace function /* schema */skip_told_numbers() returns void
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  far constant bigint := 1000000000000;
+begin
+  perform setval('/* schema */outbox_lease_seq', nextval('/* schema */outbox_lease_seq') + far);
+  perform setval('/* schema */outbox_attempts_attempt_id_seq', nextval('/* schema */outbox_attempts_attempt_id_seq') + far);
+  perform setval('/* schema */entitlement_telling_seq', nextval('/* schema */entitlement_telling_seq') + far);
+end $$;

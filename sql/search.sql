@@ -1,0 +1,211 @@
+-- Finding customers by subject, address or provider id.
+
+-- lower() and upper() for Latin, Greek and Cyrillic letters, with the same result in every database locale.
+create or replace function /* schema */with_case(value text, capital boolean) returns text
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  capitals constant text := 'ÀÁÂÃÄÅÆÇÈÉÊËÌÍÎÏÐÑÒÓÔÕÖØÙÚÛÜÝÞĀĂĄĆĈĊČĎĐĒĔĖĘĚĜĞĠĢĤĦĨĪĬĮĲĴĶĹĻĽĿŁŃŅŇŊŌŎŐŒŔŖŘŚŜŞŠŢŤŦŨŪŬŮŰŲŴŶŸŹŻŽΆΈΉΊΌΎΏΑΒΓΔΕΖΗΘΙΚΛΜΝΞΟΠΡΣΤΥΦΧΨΩΪΫЀЁЂЃЄЅІЇЈЉЊЋЌЍЎЏАБВГДЕЖЗИЙКЛМНОПРСТУФХЦЧШЩЪЫЬЭЮЯ';
+  small constant text := 'àáâãäåæçèéêëìíîïðñòóôõöøùúûüýþāăąćĉċčďđēĕėęěĝğġģĥħĩīĭįĳĵķĺļľŀłńņňŋōŏőœŕŗřśŝşšţťŧũūŭůűųŵŷÿźżžάέήίόύώαβγδεζηθικλμνξοπρστυφχψωϊϋѐёђѓєѕіїјљњћќѝўџабвгдежзийклмнопрстуфхцчшщъыьэюя';
+begin
+  if capital then return translate(upper(value collate "C"), small, capitals); end if;
+  if octet_length(value) = char_length(value) then return lower(value collate "C"); end if;
+  return translate(lower(value collate "C"), capitals, small);
+end $$;
+
+-- Bytes as searchable text: UTF-8, or else Latin-1 without NUL bytes, which also exposes UTF-16.
+create or replace function /* schema */readable_text(bytes bytea) returns text
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  return convert_from(bytes, 'UTF8');
+exception when character_not_in_repertoire or untranslatable_character then
+  return convert_from(decode(replace(replace(encode(bytes, 'escape'), '\\', '\134'), '\000', ''), 'escape'), 'LATIN1');
+end $$;
+
+create or replace function /* schema */term_hash(secret bytea, term text) returns bigint
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  if strpos(term, '@') > 0 then term := /* schema */with_case(term, false); end if;
+  return ('x' || left(encode(sha256(secret || convert_to('term:' || term, 'UTF8')), 'hex'), 16))::bit(64)::bigint;
+end $$;
+
+-- Only addresses and id fields become terms, so a search cannot probe the rest of a body.
+create or replace function /* schema */body_terms(secret bytea, body bytea, out terms bigint[], out links bigint[])
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  content text collate "C" := /* schema */readable_text(body);
+  pair text collate "C";
+  value text;
+begin
+  terms := '{}';
+  links := '{}';
+  if body is null then return; end if;
+  if strpos(content, '\') > 0 then
+    begin
+      content := regexp_replace(content::jsonb::text, '\\[nrt]', ' ', 'g');
+    exception when data_exception or program_limit_exceeded then
+      null; -- not JSON: index it as it is
+    end;
+  end if;
+  for value in
+    select distinct btrim(m[1], '.''') from string_to_table(content, '"') part,
+      regexp_matches(part, '[^\s<>(),;:\\/=?@]+@[^\s<>(),;:\\/=?@&]+', 'g') m
+    where strpos(part, '@') > 0 and octet_length(part) <= 2000 limit 100
+  loop
+    terms := terms || /* schema */term_hash(secret, value);
+  end loop;
+  for pair in
+    select distinct m[1] from regexp_matches(content,
+      '"(?:(?:\w*_)?(?:id|uid|user|subject|customer|subscription|invoice|charge|intent|payment|payment_method|transaction|refund|dispute)|\w+I[dD])"\s*:\s*(?:"[^"]+"|\d+)', 'g') m
+    limit 500
+  loop
+    value := btrim(substr(pair, strpos(pair, ':') + 1), E'" \t\r\n');
+    terms := terms || /* schema */term_hash(secret, value);
+    if pair ~* '^"(?:customer|subscription|payment_intent)(?:_?id)?"[^"]+"[^"]*[_-]|^"id"[^"]+"(?:cus|ctm)_' then
+      links := links || terms[cardinality(terms)];
+    elsif pair ~* '^"(?:\w*_)?(?:user(?:_?id)?|uid|subject)"' then
+      -- tells user 42 from order 42
+      terms := terms || /* schema */term_hash(secret, 'user:' || value);
+    end if;
+  end loop;
+end $$;
+
+-- The search terms of these events, with one for the subject in billing's tag.
+create or replace function /* schema */event_terms(keys bigint[]) returns setof /* schema */customer_index
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select e.event_key, t.terms || array(
+    select distinct /* schema */term_hash(i.secret, 'subject:' || m[1])
+    from regexp_matches(/* schema */readable_text(b.body) collate "C", '"hookledger"\s*:\s*"[^:"]+:([^"]+)"', 'g') m
+    where position('"hookledger"' in b.body) > 0), t.links
+  from /* schema */inbox_events e, /* schema */installation i, lateral (select coalesce(
+      (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
+      (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)) as body offset 0) b,
+    /* schema */body_terms(i.secret, b.body) t
+  where e.event_key = any (keys)
+$$;
+
+-- Indexes the next events and returns their number. Gives way to a backlog, an erasure and another indexer.
+create or replace function /* schema */index_customers(batch integer) returns integer
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  done constant bigint := coalesce((select event_key from /* schema */customer_index_progress), 0);
+  keys bigint[];
+begin
+  if exists (select from /* schema */inbox_ready offset 1000) then return 0; end if;
+  begin
+    -- Without this lock a body could be indexed while it is being erased.
+    lock table /* schema */erasures in share update exclusive mode nowait;
+  exception when lock_not_available then
+    return 0;
+  end;
+  keys := array(select e.event_key from /* schema */inbox_events e where e.event_key > done
+    and not exists (select from /* schema */customer_index i where i.event_key = e.event_key and i.event_key > done) order by 1 limit batch);
+  insert into /* schema */customer_index select * from /* schema */event_terms(keys);
+  -- Keys can commit out of order, so recent ones are checked again.
+  insert into /* schema */customer_index_progress (event_key)
+  select e.event_key from /* schema */inbox_events e
+  where e.event_key > done and e.event_key <= coalesce(keys[batch], (select max(event_key) from /* schema */customer_index))
+    and e.received_at < now() - interval '15 minutes'
+  order by 1 desc limit 1
+  on conflict (one_row) do update set event_key = excluded.event_key;
+  return cardinality(keys);
+end $$;
+
+-- The newest events that name one of these terms. Events without an order, such as customer.created, are followed
+-- through their links. Up to `unindexed` recent bodies are read directly; `complete` is false if there are more.
+create or replace function /* schema */events_naming(wanted text[], unindexed integer, out keys bigint[], out complete boolean)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = on set jit = off as $$
+declare
+  done constant bigint := coalesce((select event_key from /* schema */customer_index_progress), 0);
+  hashes constant bigint[] := array(select /* schema */term_hash(i.secret, term) from /* schema */installation i, unnest(wanted) term);
+  recent constant bigint[] := array(select e.event_key from /* schema */inbox_events e where e.event_key > done
+    and not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0) order by 1 desc limit unindexed + 1);
+begin
+  complete := cardinality(recent) <= unindexed;
+  with fresh as materialized (select * from /* schema */event_terms(recent)),
+  direct as (
+    (select event_key, links from /* schema */customer_index where terms && hashes offset 0)
+    union all select event_key, links from fresh where terms && hashes order by 1 desc limit 500),
+  onward as (
+    select array_agg(distinct link) as links from direct, unnest(direct.links) link
+    where not exists (select from /* schema */ledger_decisions d where d.event_key = direct.event_key and d.final and d.order_id is not null offset 0))
+  select array(
+    select event_key from direct
+    union (select event_key from /* schema */customer_index where terms && (select links from onward) offset 0)
+    union select event_key from fresh where terms && (select links from onward) order by 1 desc limit 500) into keys;
+end $$;
+
+create or replace function /* schema */unindex_events() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  delete from /* schema */customer_index where event_key = any (array(select event_key from deleted));
+  return null;
+end $$;
+
+-- The first known subject at or after this text.
+create or replace function /* schema */next_subject(start text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+begin
+  return least(
+    (select subject from /* schema */credit_accounts where subject >= start collate "C" order by 1 limit 1),
+    (select subject from /* schema */orders where subject >= start collate "C" order by 1 limit 1),
+    (select subject from /* schema */entitlements where subject >= start collate "C" order by 1 limit 1),
+    (select subject from /* schema */customer_links where subject >= start collate "C" order by 1 limit 1),
+    (select from_subject from /* schema */subject_merges where from_subject >= start collate "C" order by 1 limit 1),
+    (select into_subject from /* schema */subject_merges where into_subject >= start collate "C" order by 1 limit 1));
+end $$;
+
+-- Known subjects that are this text, with or without a prefix such as `user:`. An address matches in any letter
+-- case: the existing indexes are walked letter by letter, so writes need no case-insensitive index.
+create or replace function /* schema */subjects_like(wanted text) returns setof text
+language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+  with recursive prefixes(prefix, n) as (
+    select split_part(/* schema */next_subject(''), ':', 1), 1
+    union all
+    select split_part(/* schema */next_subject(prefix || ';'), ':', 1), n + 1 from prefixes where prefix is not null and n < 30),
+  walk(subject, rest) as (
+    select prefix, wanted from (select prefix || ':' from prefixes union values (''), ('email:'), ('user:'), ('org:')) p(prefix)
+    union all
+    select subject || letter, substr(rest, 2) from walk, lateral (
+      select left(rest, 1)
+      union select /* schema */with_case(left(rest, 1), capital) from unnest(array[true, false]) capital where strpos(wanted, '@') > 0) l(letter)
+    where rest <> '' and starts_with(/* schema */next_subject(subject || letter), subject || letter))
+  select subject from walk where rest = '' and /* schema */next_subject(subject) = subject
+$$;
+
+-- The buyer's email address in the newest events of a subject's orders. It returns no other part of a body and stores
+-- nothing, so an address goes when its bodies expire or are erased.
+create or replace function /* schema */subject_address(asked text) returns text
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  latest bigint;
+  content text;
+  body jsonb;
+  address text;
+begin
+  for latest in
+    select d.event_key from (
+      select o.order_id from /* schema */orders o
+      where o.subject = any (asked || array(select m.from_subject from /* schema */subject_merges m where m.into_subject = asked))
+      order by o.opened_at desc limit 4) o
+    cross join lateral (select x.event_key from /* schema */ledger_decisions x where x.order_id = o.order_id and x.event_key is not null
+      order by x.decision_id limit 3) d
+    order by d.event_key desc
+  loop
+    select /* schema */readable_text(coalesce(
+      (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
+      (select h.body from /* schema */payloads_held h where h.event_key = e.event_key))) into content
+    from /* schema */inbox_events e where e.event_key = latest;
+    continue when (strpos(content, '@') > 0) is not true;
+    begin
+      body := content::jsonb;
+    exception when data_exception or program_limit_exceeded then
+      continue;
+    end;
+    address := coalesce(body #>> '{data,object,customer_details,email}', body #>> '{data,object,customer_email}',
+      body #>> '{data,customer,email}', body #>> '{data,attributes,user_email}');
+    if address like '%_@_%' then return left(address, 320); end if;
+  end loop;
+  return null;
+end $$;
