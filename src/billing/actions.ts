@@ -1,5 +1,5 @@
 /** What an adapter implements to change, cancel and refund, and when a subscription needs no call. */
-import type { Interval, Sale } from './facts.ts'
+import type { Interval, Sale, Subscription } from './facts.ts'
 
 /** Now, or at the end of the billing period. */
 export type When = 'now' | 'period_end'
@@ -10,11 +10,77 @@ export interface Plan {
   readonly quantity: number
 }
 
+/** An item of a subscription, as the provider has it now. */
+export interface CurrentItem extends Plan {
+  /** The ids under which the catalogue may list it, most specific first. */
+  readonly ids: readonly string[]
+  readonly interval: Interval | undefined
+  readonly isUsage?: boolean | undefined
+}
+
+/** A change of items. An adapter gets an optional field only if its `supports` lists the feature. */
+export interface Change {
+  readonly kind: 'change'
+  readonly when: When
+  /** The plan's item. */
+  readonly to: Plan
+  /** The complete target, including `to`. Set if the subscription has or gets several items. */
+  readonly items?: readonly Plan[] | undefined
+  /** Default: prorate and invoice now. */
+  readonly prorate?: 'next_invoice' | 'none' | undefined
+  /** Also withdraw the scheduled cancellation. An adapter gets it only with `resumes: 'with'`. */
+  readonly resume?: boolean | undefined
+  readonly endTrial?: boolean | undefined
+  /** A coupon to add to the existing discounts. */
+  readonly coupon?: string | undefined
+  /** Replaces `prorate`. `noCredit` credits no unused time, and `noCharge` bills nothing during a pause. */
+  readonly step?: 'noCredit' | 'noCharge' | undefined
+  /** True if `to` has another interval than the present plan. */
+  readonly isNewInterval?: boolean | undefined
+}
+
+/**
+ * A request of its own that clears the way for a command. Repeating it must be harmless.
+ *
+ * - `voidChange` withdraws `unpaid`, and `dropChange` withdraws `scheduled`.
+ * - `dropPause` withdraws a scheduled pause.
+ * - `stopRetries` stops the collection of every bill with `willRetry`.
+ */
+export type Preparation = 'voidChange' | 'dropChange' | 'dropPause' | 'stopRetries'
+
+/** What the table of actions can add to a command. `endNow` is sent as a cancellation `now`. */
+export type Step = Preparation | 'noCredit' | 'noCharge' | 'endNow'
+
+/** A step, a value of `prorate`, or an optional field of {@link Change}. `items` also covers checkouts. */
+export type Feature = Step | 'next_invoice' | 'none' | 'items' | 'endTrial' | 'coupon'
+
+/** An invoice of a subscription. Amounts are minor units with tax. */
+export interface CurrentBill {
+  readonly id: string
+  /** `period` starts or renews the subscription. */
+  readonly reason: 'period' | 'change'
+  /**
+   * `pending` is a draft, or is not due yet. `processing` is a bank debit under way. `failed` is
+   * still owed after a failed attempt or its due date. `waived` was voided, written off or put on hold.
+   */
+  readonly status: 'paid' | 'pending' | 'processing' | 'failed' | 'waived'
+  /** Before the customer's balance is applied. Negative if it added to that balance. */
+  readonly total: number
+  /** What went back by refunds, credit notes and lost disputes. Default: 0. */
+  readonly returned?: number | undefined
+  /** True while a dispute is open. */
+  readonly isDisputed?: boolean | undefined
+  /** True if the buyer is asked to pay it, and is not charged automatically. */
+  readonly isSent?: boolean | undefined
+  /** True if it failed, and the provider will charge it again. */
+  readonly willRetry?: boolean | undefined
+  /** True if it belongs to an earlier period. */
+  readonly isEarlier?: boolean | undefined
+}
+
 /** What is wanted of a subscription. Targets are absolute, so a repeat changes nothing. */
 export type Command =
-  | { readonly kind: 'change'; readonly when: When; readonly to: Plan }
-  | { readonly kind: 'cancel'; readonly when: When }
-  | { readonly kind: 'resume' }
+  Change | { readonly kind: 'cancel'; readonly when: When } | { readonly kind: 'resume' }
 
 /** A record of the source's `records`. */
 export type RecordName = Pick<Sale, 'id' | 'record'>
@@ -34,8 +100,28 @@ export interface CurrentSubscription<Raw = unknown> {
   readonly ends: 'never' | 'period_end' | 'later' | 'ended'
   /** A change that applies at the next renewal. */
   readonly scheduled?: Plan | undefined
-  /** A change whose invoice is not paid. */
-  readonly unpaid?: { readonly plan: Plan; readonly invoice: string } | undefined
+  /** All items after that change. Default: only `scheduled`. */
+  readonly scheduledItems?: readonly Plan[] | undefined
+  /** A change whose invoice is not paid. `items` are all of its items, by default only `plan`. */
+  readonly unpaid?:
+    | {
+        readonly plan: Plan
+        readonly invoice: string
+        readonly items?: readonly Plan[] | undefined
+        readonly endsTrial?: boolean | undefined
+        readonly coupons?: readonly string[] | undefined
+      }
+    | undefined
+  /** Without it, the subscription counts as paid, and commands are sent without steps. */
+  readonly status?: Subscription['status'] | undefined
+  /** The mode of a billing pause that leaves the status unchanged. */
+  readonly pause?: string | undefined
+  readonly hasScheduledPause?: boolean | undefined
+  readonly periodStart?: string | undefined
+  /** All items. Required for the feature `items`. */
+  readonly items?: readonly CurrentItem[] | undefined
+  /** The coupons of its discounts. Required for the feature `coupon`. */
+  readonly coupons?: readonly string[] | undefined
   /** Fetched after a change, so that its credits need not wait for the webhook. */
   readonly latestSale?: RecordName | undefined
   /** Whatever the adapter's other functions need. It is not stored. */
@@ -67,6 +153,10 @@ export interface CurrentPrice {
   readonly currency: string
   readonly interval: Interval | undefined
   readonly isUsage?: boolean | undefined
+  /** The provider raises a lower quantity to this one. Default: 1. */
+  readonly minQuantity?: number | undefined
+  /** Whatever `cannotUpdate` needs to know of a change's price. It is not stored. */
+  readonly raw?: unknown
 }
 
 /** The payment of a change. `url` is where the buyer can pay. */
@@ -81,14 +171,39 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
   readonly permissions?: readonly string[] | undefined
   /** True if a refund that is repeated under its `key` within a day is made once. */
   readonly hasIdempotencyKeys?: boolean | undefined
+  /** What the adapter translates beyond a plain change, cancellation and resumption. Default: nothing. */
+  readonly supports?: readonly Feature[] | undefined
+  /**
+   * When a change with `resume` withdraws the cancellation: `with` the change in one request, or by a
+   * `resume` command `before` or `after` it. If the change is then refused, billing undoes `before`.
+   * Default: `after`.
+   */
+  readonly resumes?: 'with' | 'before' | 'after' | undefined
   /** Null if the catalogue id names no single price. */
   price(api: Api, id: string): Promise<CurrentPrice | null>
   subscription(api: Api, id: string): Promise<CurrentSubscription<Subscribed>>
-  /** Why the provider cannot do it, then what to do instead. `hasCredits` is about either product. */
+  /** The bills of the present period, and earlier ones that are still owed. Without it, `status` decides. */
+  bills?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly CurrentBill[]>
+  /** Required if `supports` lists a {@link Preparation}. Billing fetches the subscription again afterwards. */
+  prepare?(api: Api, current: CurrentSubscription<Subscribed>, step: Preparation): Promise<unknown>
+  /**
+   * Whether the provider's records prove that it accepted `update` under this key, which was sent at
+   * `since` or later. Without it, a change whose response was lost is not sent again if a bill appeared.
+   */
+  wasAccepted?(
+    api: Api,
+    current: CurrentSubscription<Subscribed>,
+    call: { readonly key: string; readonly since: Date },
+  ): Promise<boolean>
+  /**
+   * Why the provider cannot do it, then what to do instead. `hasCredits` is about either product, and
+   * `price` is that of a change's `to`. With `resumes: 'before'`, `current` is shown as already resumed.
+   */
   cannotUpdate(
     current: CurrentSubscription<Subscribed>,
     command: Command,
     hasCredits: boolean,
+    price?: CurrentPrice,
   ): string | undefined
   update(
     api: Api,
@@ -96,13 +211,18 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
     command: Command,
     key: string,
   ): Promise<unknown>
-  /** What a change costs now, in minor units. */
+  /** What a change costs now, and the `credit` that it adds to the balance, in minor units with tax. */
   preview?(
     this: void,
     api: Api,
     current: CurrentSubscription<Subscribed>,
     to: Plan,
-  ): Promise<{ readonly amount: number; readonly currency: string }>
+    change?: Change,
+  ): Promise<{
+    readonly amount: number
+    readonly currency: string
+    readonly credit?: number | undefined
+  }>
   /** Required if `subscription` can return `unpaid`. */
   payment?(api: Api, invoice: string): Promise<ChangePayment>
   sale(api: Api, sale: RecordName): Promise<CurrentSale<Sold>>
@@ -113,7 +233,7 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
     current: CurrentSale<Sold>,
     input: { readonly amount: number; readonly operation: string; readonly key: string },
   ): Promise<MadeRefund>
-  /** What an error of `update` or `refund` proves. `retry` means that nothing was done yet. */
+  /** What an error of `prepare`, `update` or `refund` proves. `retry` means that nothing was done yet. */
   failureOf(error: unknown): 'declined' | 'refused' | 'retry' | 'uncertain'
 }
 

@@ -9,7 +9,7 @@ import type { FetchInput } from '../workflow/gathering.ts'
 import type { Name } from '../workflow/order.ts'
 import type { MadeEvent, ProviderRecord } from '../workflow/records.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
-import type { BillingActions } from './actions.ts'
+import type { BillingActions, Plan } from './actions.ts'
 import type { Buyer, Sale, SaleFacts, Subscription } from './facts.ts'
 import type { SellerSimulator } from './simulator.ts'
 
@@ -119,6 +119,8 @@ export interface CheckoutInput {
   /** Whether the catalogue lists an id. */
   readonly isListed?: ((id: string) => boolean) | undefined
   readonly quantity: number
+  /** Further prices by the provider's own id, if its actions support `items`. Metered ones have the quantity 0. */
+  readonly addOns?: readonly Plan[] | undefined
   readonly tag: { readonly hookledger: string }
   readonly successUrl: string
   readonly cancelUrl: string | undefined
@@ -169,6 +171,8 @@ export interface BillingAdapter<Api = unknown> {
   /** True if only a price can have a trial. The option `trialDays` is then refused. */
   readonly trialBelongsToPrice?: boolean | undefined
   checkout(api: Api, input: CheckoutInput): Promise<{ readonly url: string; readonly id: string }>
+  /** The id of the free subscription that a checkout with these `params` upgrades, so that it starts no second one. */
+  upgradedBy?(params: CheckoutInput['params']): string | undefined
   /** Null if the provider has no such checkout. */
   findCheckout(api: Api, id: string): Promise<CheckoutResult | null>
   portal(

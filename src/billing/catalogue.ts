@@ -15,6 +15,9 @@ export interface CatalogueProduct extends Hooks {
   readonly credits: Readonly<Record<string, CreditRule>>
   readonly group: string | undefined
   readonly trialDays: number | undefined
+  /** The names of the products that come with it. */
+  readonly with?: readonly string[] | undefined
+  readonly meter?: string | undefined
 }
 
 /** How `Infinity` is stored. Any quantity from here up is unlimited. */

@@ -186,6 +186,8 @@ export interface Subscription extends SubscriptionTerms {
   /** When it actually ended. */
   readonly endedAt?: string | undefined
   readonly trialEnd?: string | undefined
+  /** A change that applies later, with all items that the subscription will then have. */
+  readonly scheduled?: { readonly at: string; readonly items: readonly Item[] } | undefined
   /** True if the event is the provider's notice that the trial ends soon. */
   readonly isTrialEnding?: boolean | undefined
   /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */

@@ -68,6 +68,10 @@ export interface Product extends Hooks {
     readonly string[] | Readonly<Record<string, number | { readonly flat: number }>> | undefined
   /** A subject has one subscription and one trial per group. */
   readonly group?: string | undefined
+  /** Products that always come with this plan. `checkout` adds them, and `change` replaces them. */
+  readonly with?: readonly string[] | undefined
+  /** The name under which the usage of this product's metered price is reported. */
+  readonly meter?: string | undefined
   /** `checkout` starts a trial of this length, once per subject and group (or product). */
   readonly trialDays?: number | undefined
   /** Credits per unit bought, for each purchase or paid period. */

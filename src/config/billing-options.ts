@@ -79,6 +79,7 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
     resolveProduct(name, product as Product, around),
   )
   check(products.length > 0, 'billing.products is empty: add what you sell')
+  for (const product of products) checkCompanions(product, products)
   const sources = [...around.sources.values()].map(({ source }) => source)
   if (sources.every(({ problem }) => problem === undefined)) {
     const pauses = sources.flatMap(({ billing }) => billing?.subscriptions.pauses ?? [])
@@ -103,8 +104,10 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
 function resolveProduct(name: string, product: Product, around: Surroundings): CatalogueProduct {
   const at = `billing.products.${name}`
   requireName(`the name of ${at}`, name)
-  fields(at, product, ['ids', 'entitlements', 'credits', 'group', 'trialDays', ...hookKinds])
-  const { credits = {}, group, trialDays } = product
+  const known = ['ids', 'entitlements', 'credits', 'group', 'trialDays', 'with', 'meter']
+  fields(at, product, [...known, ...hookKinds])
+  const { credits = {}, group, trialDays, meter } = product
+  if (meter !== undefined) requireName(`${at}.meter`, meter)
   if (group !== undefined) requireName(`${at}.group`, group)
   check(
     trialDays === undefined || (Number.isInteger(trialDays) && trialDays >= 1 && trialDays <= 730),
@@ -138,7 +141,26 @@ function resolveProduct(name: string, product: Product, around: Surroundings): C
     credits,
     group,
     trialDays,
+    with: product.with,
+    meter,
     ...resolveHooks(at, product, around),
+  }
+}
+
+function checkCompanions(plan: CatalogueProduct, products: readonly CatalogueProduct[]): void {
+  const at = `billing.products.${plan.name}.with`
+  const { with: names = [] } = plan
+  check(Array.isArray(names), `${at} must be a list of product names`)
+  check(new Set(names).size === names.length, `${at} must list each product once`)
+  const byName = new Map(products.map((each) => [each.name, each]))
+  for (const name of names) {
+    requireKnown(`product in ${at}`, String(name), byName.keys())
+    const { with: nested = [], group } = byName.get(name) as CatalogueProduct
+    check(nested.length === 0, `${at}: "${name}" has a with of its own; list its products here`)
+    check(
+      group === undefined || group !== plan.group,
+      `${at}: "${name}" is in the plan's own group; remove its group`,
+    )
   }
 }
 
