@@ -12,6 +12,7 @@ import type { AnyEvent } from '../workflow/workflow.ts'
 import type { BillingActions, Plan } from './actions.ts'
 import type { Buyer, Sale, SaleFacts, Subscription } from './facts.ts'
 import type { SellerSimulator } from './simulator.ts'
+import type { BillingUsage } from './usage/adapter.ts'
 
 /** Where an event belongs, from the event alone. */
 export interface Route {
@@ -187,6 +188,8 @@ export interface BillingAdapter<Api = unknown> {
   checkSetup?(api: Api, firstIds: readonly string[]): Promise<readonly SetupRemark[]>
   /** For `change`, `cancel`, `resume`, `refund` and `prices`. */
   readonly actions?: BillingActions<Api> | undefined
+  /** For products with a `meter`. */
+  readonly usage?: BillingUsage<Api> | undefined
   /** A new, empty account of the provider in memory, for `drill` and `simulateSeller`. */
   readonly simulate?: (() => Promise<SellerSimulator>) | undefined
 }
