@@ -95,7 +95,7 @@ export interface SubscriptionEvents<Api = unknown> {
    * finds the same items and period there, and in a list entry, as in a result of `fetch`.
    */
   snapshot?(event: AnyEvent): unknown
-  /** An event that has this subscription fetched. For providers that send none when its first payment succeeds. */
+  /** An event that has this subscription fetched. For providers that send none after a first payment or a change. */
   hint?(id: string): Pick<MadeEvent, 'eventType' | 'body'>
   /** The values that `pausedBy` accepts. */
   readonly pauses?: readonly string[] | undefined

@@ -121,6 +121,8 @@ export interface SaleFacts {
   /** The total refunded so far, for providers whose refunds have no ids. */
   readonly refunded?: { readonly payment: string; readonly cumulative: Money } | undefined
   readonly disputes?: readonly Dispute[] | undefined
+  /** True if the sale may be the only report of a change to its subscription, which `hint` then fetches. */
+  readonly changesSubscription?: boolean | undefined
   /** Names of the sale that only the fetched data contains. */
   readonly names?: readonly Name[] | undefined
   /** Leave out the facts that depend on these values, or give their lines a null `share`. */
@@ -192,6 +194,8 @@ export interface Subscription extends SubscriptionTerms {
   readonly isTrialEnding?: boolean | undefined
   /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */
   readonly unbilled?: readonly Line[] | undefined
+  /** True if the event reports the subscription's creation. It then grants `unbilled` however late it arrives. */
+  readonly isCreation?: boolean | undefined
   /** Plain JSON for `SaleEvents.renewal`, by price. It is stored permanently, so keep it short and impersonal. */
   readonly prices?: Readonly<Record<string, unknown>> | undefined
   /** True if its latest invoice is known to be paid, although `bills` were not fetched. */

@@ -73,7 +73,7 @@ export function saleShortcut(
 }
 
 /**
- * Queues a fetch of each subscription that a sale has paid for the first time. The sale must not
+ * Queues a fetch of each subscription that a sale has changed or paid for the first time. The sale must not
  * restore access itself, because the subscription may have ended since.
  */
 export function refetchProjection({ adapter }: BillingSetup): Projection {

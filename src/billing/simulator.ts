@@ -49,6 +49,8 @@ export interface SellerSimulator extends SellerActions {
   addPrice(id: string, interval: 'once' | 'month'): void
   /** The response's JSON, or undefined for 404. */
   respond(request: SimulatedRequest): object | undefined
+  /** The headers of the response to a request with these headers. It may throw, as `respond` may. */
+  headersFor?(request: Readonly<Record<string, unknown>>): Readonly<Record<string, string>>
   /** The bodies of the webhooks sent since the last call. */
   takeEvents(): object[]
 }

@@ -17,7 +17,7 @@ export { lemonSqueezy, type LemonSqueezyOptions } from './lemon-squeezy/lemon-sq
 export { paddle } from './paddle/paddle.ts'
 export { paypal, type PayPalOptions } from './paypal.ts'
 export { paystack } from './paystack.ts'
-export { polar } from './polar/polar.ts'
+export { polar, type PolarOptions } from './polar/polar.ts'
 export { razorpay } from './razorpay.ts'
 export { revenueCat, type RevenueCatOptions } from './revenue-cat.ts'
 export { shopify } from './shopify.ts'

@@ -19,6 +19,12 @@ export type FetchFailure =
   /** Nothing that is known: perhaps a fault of the code that asks. Later, and told. */
   | { readonly kind: 'unknown' }
 
+/** The API version that a source is configured with, and the one that its provider responds in. */
+export interface VersionInUse {
+  readonly requested: string
+  readonly served: string
+}
+
 /** How a source's API is called. */
 export interface ProviderApi {
   /**
@@ -28,6 +34,8 @@ export interface ProviderApi {
   client(account: string, signal: AbortSignal, priority?: Priority): unknown
   /** Receives the highest request rate that the configuration allows for one account. */
   readonly allow?: ((perSecond: number) => void) | undefined
+  /** For a provider that removes old API versions. Undefined until it has responded. */
+  readonly version?: (() => VersionInUse | undefined) | undefined
   /** What a failure of a call through `client` means; never throws. The text is without payload and key. */
   failureOf(error: unknown): FetchFailure & { readonly text: string }
 }

@@ -206,9 +206,11 @@ function apply(
       ...takeOverEffects(command, names, sale.subscription === undefined),
     ],
     entitle: entitlementClaims(catalogue, record, assessment),
-    // The subscription was never paid before, and its provider may not report that this has changed.
+    // The provider may report a subscription's first payment, or a change of it, only as this sale.
     ...(isNew &&
-      context?.memo?.needsBills === true && { evidence: { refetches: sale.subscription ?? null } }),
+      (context?.memo?.needsBills === true || (facts.changesSubscription === true && !isSilent)) && {
+        evidence: { refetches: sale.subscription ?? null },
+      }),
   })
   const isOver = to !== 'paid' && to !== 'disputed'
   const flags = grants && !isOver ? flagsOf(catalogue, source, record) : []

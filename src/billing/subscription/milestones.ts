@@ -90,7 +90,9 @@ function unbilledPeriod(
   progress: Progress,
 ): AnyEffectClaim[] {
   const { subscription, source, to, at } = progress
-  if ((to !== 'active' && to !== 'trialing') || !isNewStart(input, progress)) return []
+  const isFirstNews = subscription.isCreation === true && !input.event.synthetic
+  if ((to !== 'active' && to !== 'trialing') || !(isFirstNews || isNewStart(input, progress)))
+    return []
   const lots = (subscription.unbilled ?? []).flatMap((line) => {
     const { name: product = '', credits = {} } = productOf(catalogue, source, line) ?? {}
     const { graceDays } = catalogue

@@ -1,6 +1,6 @@
 /** Serves a billing adapter's simulator over HTTP, and signs its webhooks. */
 import { once } from 'node:events'
-import { createServer, type IncomingMessage } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import type { SellerSimulator } from '../../billing/simulator.ts'
@@ -41,17 +41,23 @@ export async function simulateSeller({
   simulator.addPrice(ids.monthly, 'month')
   simulator.addPrice(ids.other, 'month')
   let losesResponse = false
-  const respond = async (request: IncomingMessage): Promise<object | undefined> =>
-    simulator.respond({
+  const respond = async (
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<object | undefined> => {
+    for (const header of Object.entries(simulator.headersFor?.(request.headers) ?? {}))
+      response.setHeader(...header)
+    return simulator.respond({
       url: new URL(request.url ?? '/', 'http://localhost'),
       method: request.method,
       body:
         request.method === 'POST' || request.method === 'PATCH' ? await json(request) : undefined,
     })
+  }
   const server = createServer((request, response) => {
     seller.requests++
     response.setHeader('content-type', 'application/json')
-    respond(request).then(
+    respond(request, response).then(
       (body) => {
         if (!losesResponse || request.method === 'GET')
           return response.writeHead(body ? 200 : 404).end(JSON.stringify(body ?? {}))

@@ -26,7 +26,7 @@ const common = z.object({
 const paid = common.extend({ total: cents, currency: z.string(), refunded_amount: optional(cents) })
 const payment = resource(paid)
 const invoice = resource(paid.extend({ subscription_id: id, billing_reason: z.string() }))
-const owned = resource(common)
+const owned = resource(z.object({ customer_id: optional(id) }))
 const subscription = resource(
   common.extend({
     first_subscription_item: z.unknown().optional(),
@@ -187,7 +187,7 @@ const invoices: SaleEvents<RestApi> = {
       lines: invoiceLines(event['data'], fetched, words),
       reason: billing_reason === 'renewal' ? 'period' : 'change',
     } as const
-    return saleOf(event, fetched, sale, words)
+    return { ...saleOf(event, fetched, sale, words), changesSubscription: sale.reason === 'change' }
   },
 }
 
@@ -232,11 +232,21 @@ function unpaidSince(bills: readonly Bill[], updatedAt: string): string | undefi
   return failed?.createdAt ?? (due < updatedAt ? due : updatedAt)
 }
 
+/** A change of quantity may send no webhook, so its invoice causes this event. Lemon Squeezy has no such type. */
+const itemChanged = 'subscription_item_changed'
+
 /** The events about subscriptions. */
 export const subscriptions: SubscriptionEvents<RestApi> = {
-  types: ['created', 'updated', 'cancelled', 'resumed', 'expired', 'paused', 'unpaused'].map(
-    (each) => `subscription_${each}`,
-  ),
+  types: ['created', 'updated', 'cancelled', 'resumed', 'expired', 'paused', 'unpaused']
+    .map((each) => `subscription_${each}`)
+    .concat(itemChanged),
+  hint: (id) => ({
+    eventType: itemChanged,
+    body: {
+      meta: { event_name: itemChanged },
+      data: { type: 'subscriptions', id, attributes: {} },
+    },
+  }),
   pauses: ['free'],
   route(event) {
     const { id, customer_id: customer } = read(owned, event['data'])

@@ -115,12 +115,17 @@ export const polarBilling: BillingAdapter<RestApi> = {
   portal,
   knows: async (api, id) => (await findProduct(api, id)) !== null,
   isOneTime: async (api, id) => (await findProduct(api, id))?.['is_recurring'] === false,
-  checkSetup: (api, ids) =>
-    remarksOn(ids, async (id) => {
+  async checkSetup(api, ids) {
+    const remarks = await remarksOn(ids, async (id) => {
       if ((await findProduct(api, id))?.['is_archived'] !== true) return undefined
       return {
         text: `Polar product "${id}" is archived, so checkout fails: list an active product first`,
         isProblem: true,
       }
-    }),
+    })
+    const { requested, served } = api.version?.() ?? {}
+    if (requested === served) return remarks
+    const text = `Polar has no API version ${requested}, so requests use ${served}: update Hookledger, or check a purchase and set apiVersion to '${served}'`
+    return [...remarks, { text }]
+  },
 }

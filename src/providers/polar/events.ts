@@ -1,14 +1,22 @@
 /** Polar's events about sales and subscriptions, and what is fetched for them. */
 import * as z from 'zod'
 import type { Route, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
-import type { Buyer, Dispute, Line, Refund, SaleFacts } from '../../billing/facts.ts'
+import type { Buyer, Dispute, Interval, Line, Refund, SaleFacts } from '../../billing/facts.ts'
 import { money } from '../../core/money.ts'
 import { name } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
 import { fieldOf } from '../define-source.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { path, type RestApi } from '../seller/rest-api.ts'
-import { id, intervalUnit, metadata, optional, read, time } from '../seller/translate.ts'
+import {
+  id,
+  intervalUnit,
+  metadata,
+  optional,
+  periodFrom,
+  read,
+  time,
+} from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { pages } from './lists.ts'
 import { billsOf, needsLookup, saleOf } from './orders.ts'
@@ -219,11 +227,18 @@ const statuses = {
 const isStopped = (status: unknown): boolean =>
   status === 'past_due' || status === 'paused' || status === 'unpaid'
 
-/** The API subscribes a customer to a free product without a checkout, and creates no order for it. */
-function unbilledPeriod(current: z.infer<typeof subscription>): Line['period'] {
-  const { current_period_start: start, current_period_end: end } = current
+/**
+ * The API subscribes a customer to a free product without a checkout, and creates no order for its
+ * first period. That period may be over when the subscription's subject becomes known.
+ */
+function unbilledPeriod(current: z.infer<typeof subscription>, interval: Interval): Line['period'] {
+  const { started_at: start, current_period_end: end } = current
   const isFree = current.status === 'active' && current.checkout_id === null && current.amount === 0
-  return isFree && end && start === current.started_at ? { start, end } : undefined
+  if (!isFree || !start || !end) return undefined
+  if (start === current.current_period_start) return { start, end }
+  // A subscription that was moved to Polar started long before it was created there.
+  const isOwn = Math.abs(Date.parse(start) - Date.parse(current.created_at)) < 60_000
+  return isOwn ? periodFrom(start, interval) : undefined
 }
 
 /** The events about subscriptions. */
@@ -251,7 +266,7 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       ? { ...current, ...(await historyOf(api, object.value)) }
       : current
   },
-  read(object) {
+  read(object, event) {
     const current = read(subscription, object)
     const { id, status, product_id: product, prices = [] } = current
     const words = new Vocabulary()
@@ -265,11 +280,11 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
     const isCounted = prices.some((each) => /^(seat|unit)_based$/.test(each.amount_type))
     if (isCounted && (current.seats ?? current.units) === undefined)
       words.meaning('seats', 'missing', {})
-    const period = unbilledPeriod(current)
     const interval = {
       unit: current.recurring_interval,
       count: current.recurring_interval_count ?? 1,
     }
+    const period = unbilledPeriod(current, interval)
     return {
       id,
       buyer: buyerOf(current),
@@ -286,6 +301,7 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       unbilled: period && [
         { ...item, id: product, recurring: true, trial: false, share: 1, period },
       ],
+      isCreation: event['type'] === 'subscription.created',
       isSummary: isStopped(status) && bills === undefined,
       unknown: words.unknown,
     }

@@ -25,6 +25,16 @@ function rejection(field: string, msg: string): Rejection {
 
 /** An empty Polar organization. */
 export class PolarSimulator extends SimulatedAccount implements SellerSimulator {
+  /** The version of a request that names none. */
+  currentVersion = '2026-10'
+  readonly removedVersions: string[] = []
+
+  headersFor({ 'polar-version': version = this.currentVersion }: Json): Record<string, string> {
+    if (this.removedVersions.includes(String(version)))
+      throw new Rejection(404, { detail: 'Not Found' })
+    return { 'polar-version': String(version) }
+  }
+
   addPrice(id: string, interval: string): void {
     const is_recurring = interval !== 'once'
     // The first plan has the short price ids, which tests pass to `bill`.

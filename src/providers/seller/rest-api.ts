@@ -1,8 +1,9 @@
 /** A JSON API with a bearer token, paced below the provider's rate limit. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { priority, type Priority } from '../../core/priority.ts'
-import type { ProviderApi } from '../../workflow/provider-api.ts'
+import type { ProviderApi, VersionInUse } from '../../workflow/provider-api.ts'
 import { fieldOf, parseJson } from '../define-source.ts'
+import { ApiVersion, type VersionHeader } from './api-version.ts'
 
 /** The client that adapters get. Responses are not validated here. */
 export interface RestApi {
@@ -12,6 +13,8 @@ export interface RestApi {
   post<T = unknown>(path: string, body: object): Promise<T>
   patch<T = unknown>(path: string, body: object): Promise<T>
   delete<T = unknown>(path: string): Promise<T>
+  /** With `versionHeader`, the API version of the latest response. */
+  version?(): VersionInUse | undefined
 }
 
 /** Where and how fast to call. */
@@ -19,6 +22,8 @@ export interface RestSettings {
   readonly base: string
   readonly headers?: Readonly<Record<string, string>>
   readonly callsPerMinute: number
+  /** For a provider that removes old API versions. Requests then continue in its current one. */
+  readonly versionHeader?: VersionHeader
 }
 
 /** A failed request. Status 0 means no response. */
@@ -70,42 +75,52 @@ export function path(texts: TemplateStringsArray, ...values: readonly string[]):
 
 const mostRemembered = 1000
 
+/** Allows half of the limit as a burst and spreads the other half evenly, so no minute can exceed it. */
+function pacer(callsPerMinute: number): (rank: Priority, signal: AbortSignal) => Promise<void> {
+  const gapMs = 120_000 / callsPerMinute
+  let next = -Infinity
+  return async (rank, signal) => {
+    // Each class leaves part of the burst to those above it. The two lowest share theirs, so both advance.
+    const reserveMs = Math.min(rank, priority.renewal) * 5000
+    while (next + reserveMs > performance.now())
+      await sleep(next + reserveMs - performance.now(), undefined, { signal })
+    next = Math.max(next, performance.now() - 60_000) + gapMs
+  }
+}
+
 /** Fetches, reconciliation and checkouts of one source share one budget in each process. */
 export function restCalls(
   apiKey: string,
-  { base, headers, callsPerMinute }: RestSettings,
+  { base, headers, callsPerMinute, versionHeader }: RestSettings,
 ): ProviderApi {
-  // Half of the limit as a burst and half spread evenly: no minute can exceed it.
-  const gapMs = 120_000 / callsPerMinute
-  let next = -Infinity
+  const takeTurn = pacer(callsPerMinute)
   const remembered = new Map<string, unknown>()
   const urlOf = (to: string): URL => new URL(base.replace(/\/$/, '') + to)
+  const version = versionHeader && new ApiVersion(versionHeader)
   const send = async <T>(
     url: URL,
     init: RequestInit & { signal: AbortSignal },
     rank: Priority,
   ): Promise<T> => {
-    // Each class leaves part of the burst to those above it. The two lowest share theirs, so both advance.
-    const reserveMs = Math.min(rank, priority.renewal) * 5000
     const request = `${init.method} ${url.host}${url.pathname}`
-    let response: Response
-    let text: string
-    let isSent = false
-    try {
-      while (next + reserveMs > performance.now())
-        await sleep(next + reserveMs - performance.now(), undefined, { signal: init.signal })
-      next = Math.max(next, performance.now() - 60_000) + gapMs
-      isSent = true
+    const once = async (more = {}): Promise<[Response, string]> => {
+      await takeTurn(rank, init.signal).catch(() => {
+        throw new RestError(`${request} was held back by callsPerMinute and`)
+      })
       const all = {
         'content-type': 'application/json',
         ...headers,
+        ...more,
         authorization: `Bearer ${apiKey}`,
       }
-      response = await fetch(url, { ...init, headers: all, redirect: 'manual' })
-      text = await response.text()
-    } catch {
-      throw new RestError(isSent ? request : `${request} was held back by callsPerMinute and`)
+      try {
+        const response = await fetch(url, { ...init, headers: all, redirect: 'manual' })
+        return [response, await response.text()]
+      } catch {
+        throw new RestError(request)
+      }
     }
+    const [response, text] = await (version?.send(once) ?? once())
     if (!response.ok) throw new RestError(request, response, text)
     return JSON.parse(text) as T
   }
@@ -128,18 +143,22 @@ export function restCalls(
       patch: (to, body) =>
         send(urlOf(to), { method: 'PATCH', body: JSON.stringify(body), signal }, rank),
       delete: (to) => send(urlOf(to), { method: 'DELETE', signal }, rank),
+      version: () => version?.inUse,
     }),
-    failureOf(error) {
-      if (!(error instanceof RestError))
-        return {
-          kind: 'unknown',
-          text: "the provider's response is incomplete or has an unexpected shape",
-        }
-      const { status, retryAfterMs, message: text } = error
-      if (status === 0 || status === 429 || status >= 500)
-        return { kind: 'later', retryAfterMs, isRateLimit: status === 429, text }
-      // Sales and subscriptions are never deleted, so a 404 means a wrong key and must not end access.
-      return { kind: 'refused', isObjectMissing: status === 404, text }
-    },
+    version: () => version?.inUse,
+    failureOf,
   }
+}
+
+function failureOf(error: unknown): ReturnType<ProviderApi['failureOf']> {
+  if (!(error instanceof RestError))
+    return {
+      kind: 'unknown',
+      text: "the provider's response is incomplete or has an unexpected shape",
+    }
+  const { status, retryAfterMs, message: text } = error
+  if (status === 0 || status === 429 || status >= 500)
+    return { kind: 'later', retryAfterMs, isRateLimit: status === 429, text }
+  // Sales and subscriptions are never deleted, so a 404 means a wrong key and must not end access.
+  return { kind: 'refused', isObjectMissing: status === 404, text }
 }

@@ -7,6 +7,7 @@
  */
 import { reopenDismissed } from '../findings/actions.ts'
 import type { WrittenFindings } from '../findings/write.ts'
+import { checkApiVersions } from './api-versions.ts'
 import type { Check, CheckDeps, CheckResult, CheckWindow } from './check.ts'
 import { checkCreditDebt } from './credit-debt.ts'
 import { checkDuplicates } from './duplicates.ts'
@@ -23,6 +24,7 @@ const checks: readonly Check[] = [
   checkCreditDebt,
   checkDuplicates,
   checkSilence,
+  checkApiVersions,
   checkOverdueWaits,
   checkOperations,
   checkSubjects,
