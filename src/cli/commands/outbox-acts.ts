@@ -3,10 +3,9 @@
  * recorded in the commit of what it changes.
  */
 import type { CommandDef } from 'citty'
-import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
+import type { OutboxActs } from '../../outbox/outbox.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { installation } from '../../postgres/migrate.ts'
 import { requireDestination } from '../../operator/outbox/controls.ts'
 import { listOperations } from '../../operator/outbox/list.ts'
 import { noneInSequence } from '../../operator/outbox/operations.ts'
@@ -115,14 +114,7 @@ async function acting(
   return withDatabase(world, args.config, async (db, { parts }) => {
     if (args.destination !== undefined)
       await requireDestination(db, parts.config.destinations, args.destination)
-    const { destinations, findings: policy, limits } = parts.config
-    const { id: installationId } = await installation(db)
-    const { signals } = parts
-    return work({
-      db,
-      acts: outboxActs({ db, installationId, destinations, policy, limits, signals }),
-      by,
-    })
+    return work({ db, acts: await parts.outboxActs(), by })
   })
 }
 
