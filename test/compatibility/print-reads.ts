@@ -1,14 +1,14 @@
 /**
  * Prints what the version it runs in returns for every read command and GET route, as one JSON
- * object. The ids come from the database, and the clock stands at the time given as argument.
+ * object. The ids come from the database, and the arguments are the time and the config file.
  */
 import { mock } from 'node:test'
 import { createConsole } from 'hookledger/console'
 import { Environment } from '../../src/cli/environment.ts'
 import { runCli } from '../../src/cli/run-cli.ts'
-import { hookledger, pool } from './billing.config.ts'
 import { csvRows } from './differences.ts'
 
+const { hookledger, pool } = await import(`./${process.argv[3]}`)
 mock.timers.enable({ apis: ['Date'], now: Number(process.argv[2]) })
 const column = async (text) => (await pool.query({ text, rowMode: 'array' })).rows.flat()
 const ids = {
@@ -23,7 +23,7 @@ const ids = {
   name: await column('select distinct workflow from hookledger.orders order by 1'),
   source: ['stripe:stripe:test'],
 }
-const [dead] = await column(`select event_id from hookledger.webhook_inbox where state = 'dead'`)
+const dead = await column(`select event_id from hookledger.webhook_inbox where state = 'dead'`)
 const results = {}
 
 const api = createConsole(hookledger, { authorize: () => ({ actor: 'ada', roles: ['admin'] }) })
@@ -55,7 +55,8 @@ for (const path of Object.keys(paths).sort()) {
   const { next } = await get(`${path}?limit=2`)
   if (next) await get(`${path}?limit=2&cursor=${encodeURIComponent(next)}`)
 }
-const searches = ['user:paid', 'paid@example.com', ids.order_id[1], dead]
+const subject = ids.subject.includes('user:paid') ? 'user:paid' : 'user:done'
+const searches = [subject, `${subject.slice(5)}@example.com`, ids.order_id[1], ...dead]
 for (const text of searches) await get(`/api/search?q=${encodeURIComponent(text)}`)
 
 async function run(...args) {
@@ -67,7 +68,7 @@ async function run(...args) {
     },
   })
   const isCsv = args[0] === 'export'
-  const flags = ['--config', 'test/compatibility/billing.config.js', ...(isCsv ? [] : ['--json'])]
+  const flags = ['--config', `test/compatibility/${process.argv[3]}`, ...(isCsv ? [] : ['--json'])]
   const status = await runCli([...args, ...flags], {
     environment: new Environment(),
     cwd: process.cwd(),
@@ -85,11 +86,11 @@ async function run(...args) {
 }
 
 const commands = `status, audit, doctor, graph, findings list --state all, dead list, dead errors,
-  outbox list, outbox list --state sent, outbox list --state dead, shadow list, erase user:paid,
+  outbox list, outbox list --state sent, outbox list --state dead, shadow list, erase ${subject},
   billing sync, billing import, replay --dry-run --since 1d, migrate --dry-run`
 for (const command of commands.split(/,\s+/)) await run(...command.split(' '))
 for (const list of ['payments', 'refunds', 'entitlements', 'credits']) await run('export', list)
-await run('dead', 'show', dead)
+for (const id of dead) await run('dead', 'show', id)
 for (const id of [...ids.order_id, ...ids.subject, ...ids.operation_id, ...searches])
   await run('explain', id)
 for (const id of ids.operation_id) await run('outbox', 'show', id)
@@ -97,4 +98,10 @@ for (const id of ids.finding_id) {
   await run('findings', 'show', id)
   await run('repair', 'plan', id)
 }
+// Release 0.2.0 has only the first of these.
+for (const method of ['overview', 'access', 'history'].filter((name) => hookledger.billing[name]))
+  for (const subject of ids.subject) {
+    const output = await hookledger.billing[method](method === 'history' ? { subject } : subject)
+    results[`billing.${method} ${subject}`] = { status: 0, output }
+  }
 process.stdout.write(JSON.stringify(results), () => process.exit(0))

@@ -1,0 +1,25 @@
+/** Runs the calls that `remote-app.ts` sends. */
+import { stripeDelivery } from 'hookledger/testing'
+import { hookledger, pool } from './remote.config.ts'
+
+const [secret] = JSON.parse(process.env['APP_OPTIONS']).source.signingSecrets
+const methods = {
+  ...hookledger.billing,
+  start: async () => void (await hookledger.start()),
+  runOnce: () => hookledger.runOnce({ budgetMs: 60_000, checks: false }),
+  linkCustomer: (link) => hookledger.linkCustomer(pool, link),
+  async receive(events) {
+    for (const event of events) {
+      const { status } = await hookledger.ingest(stripeDelivery(event, { secret }))
+      if (status !== 200) throw new Error(`${event.type} got status ${status}`)
+    }
+  },
+}
+
+process.on('message', ({ id, method, args }) =>
+  methods[method](...args).then(
+    (result) => process.send({ id, result }),
+    ({ code, message }) => process.send({ id, error: { code, message } }),
+  ),
+)
+process.on('disconnect', () => process.exit())

@@ -1,0 +1,16 @@
+/** A billing app whose options come from the test that starts it. See `remote-app.ts`. */
+import { createHookledger, stripe } from 'hookledger'
+import pg from 'pg'
+
+const { source, ...options } = JSON.parse(process.env['APP_OPTIONS'])
+
+export const pool = new pg.Pool({
+  connectionString: process.env['DATABASE_URL'],
+  allowExitOnIdle: true,
+})
+
+export const hookledger = createHookledger({
+  sources: { stripe: stripe(source) },
+  gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
+  ...options,
+})
