@@ -16,6 +16,8 @@ export interface CurrentItem extends Plan {
   readonly ids: readonly string[]
   readonly interval: Interval | undefined
   readonly isUsage?: boolean | undefined
+  /** As in {@link CurrentPrice}. Without it, billing fetches the price. */
+  readonly amount?: number | null | undefined
 }
 
 /** A change of items. An adapter gets an optional field only if its `supports` lists the feature. */
@@ -118,6 +120,8 @@ export interface CurrentSubscription<Raw = unknown> {
   readonly pause?: string | undefined
   readonly hasScheduledPause?: boolean | undefined
   readonly periodStart?: string | undefined
+  /** When a scheduled cancellation takes effect. Default: `periodEnd`. */
+  readonly endsAt?: string | undefined
   /** All items. Required for the feature `items`. */
   readonly items?: readonly CurrentItem[] | undefined
   /** The coupons of its discounts. Required for the feature `coupon`. */
@@ -182,8 +186,15 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
   /** Null if the catalogue id names no single price. */
   price(api: Api, id: string): Promise<CurrentPrice | null>
   subscription(api: Api, id: string): Promise<CurrentSubscription<Subscribed>>
-  /** The bills of the present period, and earlier ones that are still owed. Without it, `status` decides. */
-  bills?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly CurrentBill[]>
+  /**
+   * The bills of the present period, and earlier ones that are still owed. Without it, `status` decides.
+   * `returned` and `isDisputed` are needed only `withReturns`.
+   */
+  bills?(
+    api: Api,
+    current: CurrentSubscription<Subscribed>,
+    withReturns: boolean,
+  ): Promise<readonly CurrentBill[]>
   /** Required if `supports` lists a {@link Preparation}. Billing fetches the subscription again afterwards. */
   prepare?(api: Api, current: CurrentSubscription<Subscribed>, step: Preparation): Promise<unknown>
   /**
@@ -204,6 +215,12 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
     command: Command,
     hasCredits: boolean,
     price?: CurrentPrice,
+  ): string | undefined
+  /** Why this change would do harm at the provider, then what to do instead. It ends as `refused`, and does not throw. */
+  refuses?(
+    current: CurrentSubscription<Subscribed>,
+    change: Change,
+    price: CurrentPrice | undefined,
   ): string | undefined
   update(
     api: Api,
