@@ -317,7 +317,7 @@ export class HookledgerParts {
   /** What a person, or a rule of the configuration, does about findings. */
   repairs(): Promise<Repairs> {
     const { config, signals } = this
-    return repairsOf({ db: this.database(), config, signals })
+    return repairsOf({ db: this.database(), config, signals, isDev: this.isDev })
   }
 
   /** What a person decides about operations. */

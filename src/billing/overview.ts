@@ -105,7 +105,7 @@ async function salesOf(
   const rows = await q.query<Purchase & { sold: readonly ItemData[]; lines: readonly Line[] }>({
     text: `select o.order_id as "order", e.effect_reference as id, o.state,
         (select coalesce(jsonb_agg(i.data - 'lots' order by i.effect_reference), '[]')
-          from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item' and not i.data ? 'isSupplement') as sold,
+          from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item' and i.data ? 'line' and not i.data ? 'isSupplement') as sold,
         e.data -> 'lines' as lines, e.amount::float8 as amount, e.currency, e.data ->> 'paidAt' as "paidAt"
       from ${s}orders o join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = 'sale'
       where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale' and e.data ? 'lines'

@@ -56,6 +56,7 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   quantity_differs: { class: 'contradiction', severity: 'medium' },
   credits_differ: { class: 'contradiction', severity: 'medium' },
   record_differs: { class: 'contradiction', severity: 'medium' },
+  order_unreadable: { class: 'contradiction', severity: 'high' },
   deleted_there: { class: 'contradiction', severity: 'high' },
   database_went_back: { class: 'lag', severity: 'high' },
 }
@@ -112,6 +113,7 @@ export type FindingKind =
   | 'quantity_differs'
   | 'credits_differ'
   | 'record_differs'
+  | 'order_unreadable'
   | 'deleted_there'
   | 'database_went_back'
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { allowedActions } from '../../src/operator/customers/money-actions.ts'
+import { allowedActions } from '../../src/config/operator-actions.ts'
 import { useStore } from '../billing/store.ts'
 import { run } from './memory-world.ts'
 

@@ -65,7 +65,9 @@ export function emptyRecord(sale: SaleData, total: bigint, currency: string): Sa
 }
 
 /** Undefined until the sale is recorded. The order of the effects does not matter. */
-export function readRecord(effects: readonly Effect[]): SaleRecord | undefined {
+export function readRecord(all: readonly Effect[]): SaleRecord | undefined {
+  // Release 0.3 and earlier let a repair add effects that are not the provider's facts.
+  const effects = all.filter(({ reference }) => !reference.startsWith('finding:'))
   const sale = effects.find(({ type }) => type === 'sale')
   if (sale === undefined) return undefined
   const record = emptyRecord(sale.data as SaleData, sale.amount ?? 0n, sale.currency ?? '')

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import type { Action } from '../../app/billing/action-operations.ts'
 import { createActions, type Actions } from '../../app/billing/actions.ts'
 import { refundableOf } from '../../app/billing/refunds.ts'
+import { allowedActions } from '../../config/operator-actions.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import { digits, text, type View } from '../shared/columns.ts'
@@ -11,14 +12,6 @@ import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
 export const operatorAction = z.enum(['cancel', 'refund'])
 type OperatorAction = z.output<typeof operatorAction>
-
-/** `dev` allows both, unless it was given live keys. */
-export function allowedActions({ config, isDev }: HookledgerParts): readonly OperatorAction[] {
-  if (config.billing === null) return []
-  return isDev && config.environment === 'test'
-    ? operatorAction.options
-    : config.billing.catalogue.operatorActions
-}
 
 /** @throws HookledgerError HKL_API_FORBIDDEN unless the configuration allows the action */
 export function requireAllowed<Name extends OperatorAction>(

@@ -18,13 +18,14 @@ export function ownerSql(s: string, orderId: string): string {
     (select subject from ${s}entitlements where order_id = ${orderId} order by stated desc, subject limit 1)) as subject offset 0) own)`
 }
 
-/** SQL for refunds: as in the engine, effects with an amount that counts against a payment. */
+/** SQL for refunds: as in the engine, effects with an amount that counts against a payment. A compensation of billing's sale is none. */
 export function refundsSql(s: string): string {
   return `select f.effect_reference as refund_id, f.*,
       exists (select from ${s}fulfillment_effects r where r.order_id = f.order_id
         and r.effect_type = f.effect_type || ':reversed' and r.effect_reference = f.effect_reference offset 0) as reversed
     from ${s}fulfillment_effects f
-    where f.amount is not null and (f.payment_id is not null or f.effect_type = 'refund') and f.effect_type not like '%:reversed'`
+    where f.amount is not null and (f.payment_id is not null or f.effect_type = 'refund') and f.effect_type not like '%:reversed'
+      and not (f.order_id like '%:sale:%' and f.effect_reference like 'finding:%')`
 }
 
 function definitions(

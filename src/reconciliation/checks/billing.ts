@@ -72,7 +72,7 @@ export async function checkBillingOrders(
  */
 function twiceSql(s: string): string {
   const items = (order: string): string =>
-    `from ${s}fulfillment_effects i where i.order_id = ${order}.order_id and i.effect_type = 'item'`
+    `from ${s}fulfillment_effects i where i.order_id = ${order}.order_id and i.effect_type = 'item' and i.data ? 'line'`
   const products = (order: string): string =>
     `array(select i.data ->> 'product' ${items(order)} order by 1)`
   return `select o.order_id as "order", min(earlier.order_id) as earlier_order

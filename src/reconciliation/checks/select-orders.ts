@@ -12,6 +12,7 @@ import { readByTime } from '../read-by-time.ts'
 import { billingKinds, isBillingFinding } from './billing.ts'
 import type { CheckDeps, CheckResult, CheckWindow } from './check.ts'
 import { checkOrders, orderKinds } from './orders.ts'
+import { UnreadableOrders } from './unreadable.ts'
 
 export const batchSize: number = 500
 const rotatedPerRun = 5000
@@ -25,12 +26,15 @@ export async function checkSelectedOrders(
 ): Promise<CheckResult> {
   const found = new Map<string, Discrepancy>()
   const checked = new IdSet()
+  const unreadable = new UnreadableOrders('orders')
   let compared = 0
   const check: Visit = async (tx, ids) => {
     const unchecked = [...new Set(ids)].filter((id) => !checked.has('', id))
     for (const batch of inSlices(unchecked, batchSize)) {
-      for (const each of await checkOrders(deps, tx, batch))
-        found.set(deps.findings.idOf(each), each)
+      await unreadable.isolate(tx, batch, async (some) => {
+        for (const each of await checkOrders(deps, tx, some))
+          found.set(deps.findings.idOf(each), each)
+      })
       for (const id of batch) checked.add('', id)
       compared += batch.length
     }
@@ -47,16 +51,16 @@ export async function checkSelectedOrders(
   await visitInRotation(deps, window, 'orders', check)
 
   const resolved: Resolution[] = []
-  for await (const page of openFindings(deps.db, [...orderKinds, ...billingKinds])) {
+  for await (const page of openFindings(deps.db, [...orderKinds, ...billingKinds, 'order_unreadable'])) {
     const own = page.filter(
       ({ kind, evidence }) => orderKinds.includes(kind) || isBillingFinding(kind, evidence),
     )
-    const ids = own.flatMap(({ orderId }) => orderId ?? [])
+    const ids = page.flatMap(({ orderId }) => orderId ?? [])
     await deps.db.transaction((tx) => check(tx, ids), { setup: readOnlySetup })
-    for (const { id } of own)
-      if (!found.has(id)) resolved.push({ id, because: 'the rows match the decisions' })
+    for (const { id, orderId } of own)
+      if (!found.has(id) && !unreadable.has(orderId)) resolved.push({ id, because: 'the rows match the decisions' })
   }
-  return { found: [...found.values()], resolved, compared }
+  return unreadable.report(deps, { found: [...found.values()], resolved, compared })
 }
 
 /** Visits the orders with a decision in the window. An order may be visited more than once. */

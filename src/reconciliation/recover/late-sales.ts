@@ -26,7 +26,7 @@ export async function examineLateSales(
     {
       text: `select l.order_id as "order", f.data ->> 'record' as kind, f.effect_reference as id, o.subject like 'erased:%' as erased
       from ${s}late_sales l cross join lateral (select * from ${s}orders where order_id = l.order_id offset 0) o
-      cross join lateral (select * from ${s}fulfillment_effects where order_id = l.order_id and effect_type = 'sale' offset 0) f
+      cross join lateral (select * from ${s}fulfillment_effects where order_id = l.order_id and effect_type = 'sale' and data ? 'record' offset 0) f
       where o.source_id = $1 order by l.order_id limit ${maxPerRun}`,
       values: [sourceId],
     },

@@ -2,6 +2,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import { nearest } from '../../core/nearest.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
+import { billingRefusal, type BillingLimits } from './billing-choices.ts'
 import type { FindingRow } from './finding.ts'
 import { readChoice, type ChoiceName, type ChoiceOffer } from './plan.ts'
 
@@ -77,6 +78,8 @@ const elsewhere: Readonly<Record<string, string>> = {
   credits_differ: 'call billing.grantCredits if credits are due, then: hookledger findings dismiss',
   record_differs:
     "correct the customer's access or credits if they are wrong, then: hookledger findings dismiss",
+  order_unreadable:
+    'find who changed its rows with hookledger explain; it closes when the order can be read',
   beyond_reach: "compare manually with the provider's reports, then: hookledger findings dismiss",
 }
 
@@ -100,6 +103,8 @@ export interface OfferContext {
   readonly canRefund: boolean
   /** Whether the provider's records say what an order is whose own decisions may not. */
   readonly saysProvider?: boolean | undefined
+  /** Set if the order is billing's. */
+  readonly billing?: BillingLimits | null | undefined
 }
 
 /** Every choice that there is for a finding, as it would be typed. */
@@ -116,7 +121,8 @@ export function offersOf(offers: OfferContext): ChoiceOffer[] {
 }
 
 function offerOf(name: ChoiceName, offers: OfferContext): ChoiceOffer[] {
-  const { finding, workflow, payments, canRefund } = offers
+  const { finding, workflow, payments, canRefund, billing } = offers
+  if (billing && billingRefusal(name, billing) !== null) return []
   switch (name) {
     case 'accept':
       return finding.source === null
@@ -145,7 +151,7 @@ function offerOf(name: ChoiceName, offers: OfferContext): ChoiceOffer[] {
         : [
             {
               choice: 'target',
-              does: `moves the order to the state in --to: ${statesOf(workflow)}`,
+              does: `moves the order to the state in --to: ${(billing?.states ?? [...workflow.states.keys()]).join(', ')}`,
             },
           ]
     case 'keep':
@@ -153,10 +159,6 @@ function offerOf(name: ChoiceName, offers: OfferContext): ChoiceOffer[] {
     default:
       return []
   }
-}
-
-function statesOf(workflow: Workflow): string {
-  return [...workflow.states.keys()].join(', ')
 }
 
 function compensating(workflow: Workflow | null): string[] {
@@ -193,12 +195,15 @@ export function checkedChoice(
 }
 
 /** Why a choice that there is otherwise is not offered; null for one that there never is. */
-function whyNot(name: string, { finding, workflow, canRefund }: OfferContext): string | null {
+function whyNot(name: string, from: OfferContext): string | null {
+  const { finding, workflow, canRefund, billing } = from
   const { plain, others } = choicesOf(finding.kind)
   if (plain === 'restore' && name === 'provider')
     return "the provider's records do not determine the order's state"
   if (name !== plain && !others.some((each) => each === name))
     return isChoice(name) ? `it does not resolve a finding of kind ${finding.kind}` : null
+  if (billing)
+    return billingRefusal(name, billing) ?? (name === 'refund' ? billing.advice : null)
   switch (name) {
     case 'refund':
       return canRefund

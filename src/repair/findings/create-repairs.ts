@@ -1,4 +1,5 @@
 /** Wires repairs to the ledger, the inbox, the outbox and the sources that can be asked. */
+import { allowedActions } from '../../config/operator-actions.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Signals } from '../../core/signals.ts'
 import { EventFailure } from '../../engine/batch-failure.ts'
@@ -30,6 +31,7 @@ export interface RepairParts {
   readonly db: Database
   readonly config: ResolvedConfig
   readonly signals: Signals
+  readonly isDev?: boolean
 }
 
 /** How long one call to a provider may take, in milliseconds. */
@@ -47,6 +49,10 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
     installationId: installed.id,
     environment,
     workflows: new Map([...registry.workflows, [grantWorkflow.name, grantWorkflow]]),
+    billing: config.billing && {
+      mayRefund: allowedActions(parts).includes('refund'),
+      isAlone: [...registry.workflows.values()].every(({ generated }) => generated !== undefined),
+    },
     destinations: config.destinations,
     ledger,
     fold: createRepairFold({

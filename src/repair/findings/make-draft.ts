@@ -7,6 +7,7 @@ import type { Executor } from '../../postgres/executor.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { PaymentFact } from '../../workflow/records.ts'
 import type { Answers } from './ask.ts'
+import { billingLimits, type BillingLimits } from './billing-choices.ts'
 import { compensation, orderAsItIs, providerChange } from './change.ts'
 import { checkedChoice, choicesOf, noChoice, offersOf } from './choices.ts'
 import { NothingToDo, type OrderChange, type RepairDraft } from './draft.ts'
@@ -64,7 +65,9 @@ export async function makeDraft(
   const payments = paymentCandidates(finding, answers.facts, held?.before ?? null)
   const restoring =
     plain === 'restore' && held !== null ? await restoringOf(context, tx, input, held) : null
+  const billing = billingLimits(context, finding, held?.workflow ?? null)
   const about = {
+    billing,
     finding,
     workflow: held?.workflow ?? null,
     payments,
@@ -72,7 +75,7 @@ export async function makeDraft(
     saysProvider: restoring?.provided != null,
   }
   const offers = offersOf(about)
-  const all = { context, tx, input, held, payments, offers, restoring }
+  const all = { context, tx, input, held, payments, offers, restoring, billing }
   const typed = asked.choice ?? (asked.to === undefined ? undefined : 'target')
   if (asked.to !== undefined && typed !== 'target')
     throw new HookledgerError('HKL_REPAIR_CHOICE', `--to cannot be combined with ${typed}`)
@@ -105,9 +108,11 @@ export async function makeDraft(
  *
  * @throws HookledgerError HKL_REPAIR_CHOICE where somebody must choose
  */
-function plainName({ input, offers, restoring }: Choosing): ChoiceName {
+function plainName({ input, offers, restoring, billing }: Choosing): ChoiceName {
   const { kind } = input.finding
-  const { plain } = choicesOf(kind)
+  const { plain, others } = choicesOf(kind)
+  if (plain === null && billing !== null && others.includes('refund'))
+    throw noChoice(`a finding of kind ${kind} needs your decision: ${billing.advice}`, offers)
   if (plain === null)
     throw noChoice(`a finding of kind ${kind} has several possible repairs`, offers)
   if (restoring === null || restoring.doubt === null) return plain
@@ -145,7 +150,7 @@ function requireTold(
   if (kind === 'tampered' && change.workflow.states.has(state)) return
   throw new HookledgerError(
     'HKL_REPAIR_IMPOSSIBLE',
-    `order ${id} is ${state}, and its decisions lead to ${decided}: its row was changed outside Hookledger; repair that first (its finding is of kind tampered), or name the state with --to`,
+    `order ${id} is ${state}, and its decisions lead to ${decided}: its row was changed outside Hookledger; repair that first (its finding is of kind tampered)${change.workflow.generated ? '' : ', or name the state with --to'}`,
   )
 }
 
@@ -158,6 +163,7 @@ interface Choosing {
   readonly offers: readonly ChoiceOffer[]
   /** Of findings about an order that somebody changed. */
   readonly restoring: Restoring | null
+  readonly billing: BillingLimits | null
 }
 
 async function choose(all: Choosing, name: ChoiceName, about: string | null): Promise<Chosen> {
@@ -174,6 +180,8 @@ async function choose(all: Choosing, name: ChoiceName, about: string | null): Pr
     case 'target': {
       const { to } = input.asked
       if (to === undefined) throw noChoice('--to is missing: the state of the order', all.offers)
+      if (all.billing?.states.includes(to) === false)
+        throw noChoice(`billing's order cannot be moved to "${to.slice(0, 80)}"`, all.offers)
       const order = requireOrder(held, input.finding)
       const { finding, answers, decisionId } = input
       const change = await targetChange(context, tx, order, { finding, answers, to, decisionId })

@@ -67,6 +67,8 @@ export interface RepairContext {
   readonly installationId: string
   readonly environment: Environment
   readonly workflows: ReadonlyMap<string, Workflow>
+  /** Null without a catalogue. `isAlone` means that the app has no workflow of its own. */
+  readonly billing: { readonly mayRefund: boolean; readonly isAlone: boolean } | null
   readonly ledger: Ledger
   readonly destinations: Destinations
   /** The configured source of a row; null where none is configured. */

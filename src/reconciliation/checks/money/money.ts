@@ -11,6 +11,7 @@ import { inSlices } from '../../in-slices.ts'
 import { readOnlySetup } from '../../preview/preview.ts'
 import type { CheckDeps, CheckResult, CheckWindow } from '../check.ts'
 import { batchSize, visitDecided, visitInRotation, type Visit } from '../select-orders.ts'
+import { UnreadableOrders } from '../unreadable.ts'
 import { accessMismatches, lacksBill } from './access.ts'
 import { creditMismatches } from './credits.ts'
 import { ignoredPayments } from './ignored.ts'
@@ -58,21 +59,22 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
   const terms = deps.billing?.catalogue
   if (terms === undefined) return {}
   const open: OpenFinding[] = []
-  for await (const page of openFindings(db, Object.keys(fixes))) open.push(...page)
+  for await (const page of openFindings(db, [...Object.keys(fixes), 'order_unreadable'])) open.push(...page)
   const results = new Map<string, Result>()
   const run = { terms, results, reported: groupBy(open, ({ orderId }) => orderId ?? '') }
+  const unreadable = new UnreadableOrders('money')
+  const check: Visit = (tx, ids) =>
+    unreadable.isolate(tx, ids, (some) => checkAccounts(db.schema, tx, run, some))
   const checkAgain = async (ids: readonly string[]): Promise<void> => {
     for (const batch of inSlices(ids, batchSize))
-      await db.transaction((tx) => checkAccounts(db.schema, tx, run, batch), {
-        setup: readOnlySetup,
-      })
+      await db.transaction((tx) => check(tx, batch), { setup: readOnlySetup })
   }
   const checked = new IdSet()
   const unchecked = (ids: readonly string[]): string[] =>
     ids.filter((id) => !checked.has('', id) && (checked.add('', id), true))
   const visit: Visit = async (tx, ids) => {
     for (const batch of inSlices(unchecked(await accountIds(db.schema, tx, ids)), batchSize))
-      await checkAccounts(db.schema, tx, run, batch)
+      await check(tx, batch)
   }
   await visitDecided(deps, window, visit)
   await visitInRotation(deps, window, 'money', visit)
@@ -95,9 +97,9 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
     ]),
   )
   const resolved = open
-    .filter(({ id }) => !standing.has(id))
+    .filter(({ id, kind, orderId }) => kind in fixes && !standing.has(id) && !unreadable.has(orderId))
     .map(({ id }): Resolution => ({ id, because: 'it matches the payments now' }))
-  return { found, resolved }
+  return unreadable.report(deps, { found, resolved })
 }
 
 async function checkAccounts(

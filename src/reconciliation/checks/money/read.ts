@@ -10,6 +10,9 @@ const iso = (time: string): string =>
   `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
 const ms = (time: string): string => `extract(epoch from ${time})::float8 * 1000`
 
+/** Release 0.3 and earlier let a repair add effects that are not the provider's facts. */
+const isFact = `effect_reference not like 'finding:%'`
+
 /** The order in which billing stores memos: by fetch, and then by the renewals that needed none. */
 const newestMemoFirst = `coalesce(d.evidence #>> '{fetch,number}', d.evidence #>> '{memo,afterFetch}')::bigint desc nulls last,
   d.evidence #>> '{memo,periodEnd}' desc nulls last, d.decision_id desc`
@@ -27,7 +30,7 @@ export async function accountIds(s: string, tx: Query, ids: readonly string[]): 
   if (sales.length === 0) return subscriptions
   const rows = await tx.query<{ id: string }>({
     text: `select ${accountOf('f')} as id from unnest($1::text[]) k(id) cross join lateral (
-      select * from ${s}fulfillment_effects where order_id = k.id collate "C" and effect_type = 'sale' offset 0) f`,
+      select * from ${s}fulfillment_effects where order_id = k.id collate "C" and effect_type = 'sale' and ${isFact} offset 0) f`,
     values: [sales],
   })
   return [...subscriptions, ...rows.map(({ id }) => id)]
@@ -119,12 +122,12 @@ function readSales(
     text: `select o.order_id as "orderId", o.state, f.amount::float8 as total, f.currency, f.decision_id::text as decision, f.data, ${accountOf('f')} as account,
         (select coalesce(json_agg(json_build_object('type', e.effect_type, 'reference', e.effect_reference, 'amount', e.amount,
             'decision', e.decision_id::text, 'data', coalesce(e.data - 'lots' - 'entitlements', '{}'))), '[]')
-          from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type not in ('sale', 'hook')) as effects
+          from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type not in ('sale', 'hook') and ${isFact}) as effects
       from (select o.* from unnest($1::text[]) k(subject) cross join lateral (
             select order_id, state from ${s}orders where subject = k.subject collate "C" and workflow like 'billing-%-sale' offset 0) o
           union select o.* from unnest($2::text[]) k(id) cross join lateral (
             select order_id, state from ${s}orders where order_id = k.id collate "C" offset 0) o) o
-      cross join lateral (select * from ${s}fulfillment_effects where order_id = o.order_id and effect_type = 'sale' offset 0) f
+      cross join lateral (select * from ${s}fulfillment_effects where order_id = o.order_id and effect_type = 'sale' and ${isFact} offset 0) f
       where ${accountOf('f')} = any ($3::text[]) order by f.data ->> 'paidAt', f.decision_id`,
     values: [
       [...subjects],
