@@ -16,6 +16,7 @@ import type { HookledgerParts } from '../parts.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { requireOwnPage, WrongContentType } from './cross-site.ts'
 import { problemOf, problemResponse } from './problem.ts'
+import { blameInput } from './unstorable-input.ts'
 
 /** What the API is made of. */
 export interface ApiOptions {
@@ -80,11 +81,12 @@ async function answer(
   request: Request,
   params: Readonly<Record<string, string>>,
 ): Promise<Response> {
+  let input: object = {}
   try {
     const visitor = await door.visitor(request)
     requireRight(route, visitor)
     if (route.method === 'POST') requireOwnPage(request, door, visitor)
-    const input = await readInput(route, request, params)
+    input = await readInput(route, request, params)
     const context: ApiContext = {
       parts,
       db: parts.database(),
@@ -99,7 +101,7 @@ async function answer(
       headers: { 'content-type': 'application/json; charset=utf-8' },
     })
   } catch (error) {
-    return failed(parts, route, error)
+    return failed(parts, route, blameInput(error, input))
   }
 }
 
@@ -134,7 +136,7 @@ async function readInput(
   { shape, method }: ApiRoute,
   request: Request,
   params: Readonly<Record<string, string>>,
-): Promise<unknown> {
+): Promise<object> {
   const given = queryOf(new URL(request.url).searchParams)
   const query = shape.query === undefined ? nothing(given, 'query') : parsed(shape.query, given)
   const body = method === 'POST' ? await readBody(request) : undefined

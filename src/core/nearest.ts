@@ -9,6 +9,8 @@ export function nearest(
   let best: string | null = null
   let bestDistance = edits + 1
   for (const candidate of known) {
+    // The distance is at least the difference in length, so a huge value costs nothing.
+    if (Math.abs(value.length - candidate.length) >= bestDistance) continue
     const distance = editDistance(value.toLowerCase(), candidate.toLowerCase())
     if (distance < bestDistance) {
       best = candidate

@@ -27,37 +27,53 @@ export function lostPaymentCondition({ db, config }: LostPaymentContext): string
   return `exists (select from ${db.schema}inbox_deferred where ${isUnsearched})`
 }
 
-/** Marks the events that wait for one payment. The row locks give it to one process. */
-function claimSql(s: string): string {
-  return `with next as materialized (
-      select w.* from ${s}inbox_deferred d cross join lateral (select * from ${s}inbox_waits
-        where event_key = d.event_key and kind = 'payment_intent' offset 0) w
-      where ${isUnsearched} limit 1 for update of d skip locked),
-    marked as (update ${s}inbox_deferred set is_searched = true where event_key in (
-      select event_key from ${s}inbox_deferred where event_key in (
-        select event_key from ${s}inbox_waits w where (w.kind, w.source_id, w.name) = (select kind, source_id, name from next))
-      order by event_key for update skip locked))
-    select next.name as payment, n.source_id as "sourceId", n.provider, n.provider_account as account
-    from next join ${s}sources n using (source_id)`
+interface Wait {
+  readonly payment: string
+  readonly provider: string
+  readonly account: string
+  readonly sourceId: number
+}
+
+/** The order is random, so that several processes rarely search for the same payment. Doing so is harmless. */
+function nextSql(s: string): string {
+  return `select w.name as payment, n.source_id as "sourceId", n.provider, n.provider_account as account
+    from ${s}inbox_deferred d cross join lateral (select * from ${s}inbox_waits
+      where event_key = d.event_key and kind = 'payment_intent' offset 0) w join ${s}sources n using (source_id)
+    where ${isUnsearched} order by random() limit 1`
+}
+
+/** Marks the events that wait for one payment. An event that is locked is being woken. */
+function markSql(s: string): string {
+  return `update ${s}inbox_deferred set is_searched = true where event_key in (
+    select event_key from ${s}inbox_deferred where event_key in (
+      select event_key from ${s}inbox_waits where kind = 'payment_intent' and source_id = $1 and name = $2)
+    order by event_key for update skip locked)`
 }
 
 /**
- * Returns false if nothing was left to search for. A search is not retried, because reconciliation
- * recovers the same event.
+ * Returns false if nothing was left to search for. A search is marked after it ends, so another process
+ * repeats it if this one dies. A failed request is not retried, because reconciliation recovers the same event.
  */
 export async function findLostPayment(context: LostPaymentContext): Promise<boolean> {
   if (lostPaymentCondition(context) === undefined) return false
-  const { db, config, signals } = context
-  const [wait] = await db.query<
-    Record<'payment' | 'provider' | 'account', string> & { sourceId: number }
-  >({ text: claimSql(db.schema) })
+  const { db } = context
+  const [wait] = await db.query<Wait>({ text: nextSql(db.schema) })
   if (wait === undefined) return false
+  try {
+    await search(context, wait)
+  } finally {
+    await db.query({ text: markSql(db.schema), values: [wait.sourceId, wait.payment] })
+  }
+  return true
+}
+
+async function search({ db, config, signals }: LostPaymentContext, wait: Wait): Promise<void> {
   const { payment, provider, account, sourceId } = wait
   const { billing, calls } =
     [...config.sources.values()].find(
       (each) => each.source.provider === provider && each.account === account,
     )?.source ?? {}
-  if (billing?.paymentEvents === undefined || calls === undefined) return true
+  if (billing?.paymentEvents === undefined || calls === undefined) return
   const api = calls.client(account, AbortSignal.timeout(config.gather.callMs), priority.change)
   const found = await billing.paymentEvents(api, payment).catch((error: unknown) => {
     const message = failureOf(error, calls).text
@@ -66,5 +82,4 @@ export async function findLostPayment(context: LostPaymentContext): Promise<bool
   })
   const events = found.map((event) => ({ sourceId, event }))
   await injectEvents(db, db.schema, events, 'reconciliation', priority.change)
-  return true
 }

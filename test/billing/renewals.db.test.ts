@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest'
+import { findLostPayment } from '../../src/engine/lost-payments.ts'
 import { createGatherer } from '../../src/engine/gather/gatherer.ts'
 import { decideUntil } from '../../src/engine/run-once.ts'
 import { dryRun } from '../../src/repair/dry-run/dry-run.ts'
@@ -146,6 +147,22 @@ it.each([
   await expectCurrent(store, id, { seats: 2, tokens: 8000 })
   expect(searches()).toHaveLength(before + 1)
   expect(await store.failedChecks()).toEqual([])
+})
+
+it('repeats a search for a lost payment whose process never finished it', async () => {
+  const { store, id } = await subscribed({ reconcile: false })
+  store.stripe.renewSubscription(id)
+  await store.deliver(store.take(/^(?!invoice_payment)/))
+  store.stripe.refund(store.paymentOf(store.stripe.find('subscription', id)))
+  await store.deliver()
+  let resolve
+  const started = new Promise((done) => (resolve = done))
+  await store.deploy({ reconcile: false, adapter: { paymentEvents: () => new Promise(resolve) } })
+  void findLostPayment(await store.parts.runOnceParts())
+  await started
+  await store.deploy({ reconcile: false })
+  await store.hookledger.runOnce({ budgetMs: 30_000 })
+  await expectCurrent(store, id, { seats: 2, tokens: 8000 })
 })
 
 it('searches for a lost payment in a worker, and only once if it finds none', async () => {

@@ -1,6 +1,7 @@
 /** `hookledger credits grant`. */
 import type { CommandDef } from 'citty'
 import { giveCredits } from '../../operator/customers/credits.ts'
+import { printable } from '../../observe/printable.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'
 import { optionalTime } from '../time-option.ts'
@@ -35,7 +36,7 @@ const grantCommand: CommandDef = command(
     const grant = { ...terms, expiresAt, reason, actor: args.actor ?? actorOf(world) }
     return withDatabase(world, args.config, async (db, { parts }) => {
       const { balance, replayed, warnings } = await giveCredits(db, parts.config, grant)
-      for (const warning of warnings) out.warn(warning)
+      for (const warning of warnings) out.warn(printable(warning))
       out.result({ ...terms, balance: Number(balance), replayed }, (safe) =>
         replayed
           ? `key ${safe.key} was used before, so nothing was added; ${safe.subject} has ${balance} ${safe.credit}`

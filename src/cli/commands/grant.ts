@@ -4,6 +4,7 @@
  */
 import type { CommandDef } from 'citty'
 import { endGiven, giveAway } from '../../app/subjects/doors.ts'
+import { printable } from '../../observe/printable.ts'
 import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
@@ -67,7 +68,7 @@ export const grantCommand: CommandDef = command(
       const names = entitlements.map((each) => (typeof each === 'string' ? each : each.entitlement))
       const warnings = await grantWarnings(db, subject, names, parts.config.billing?.catalogue)
       const id = await db.transaction((tx) => giveAway(db, tx, request))
-      for (const warning of warnings) out.warn(warning)
+      for (const warning of warnings) out.warn(printable(warning))
       out.result(
         { order_id: id, subject, entitlements: list('entitlement'), until },
         (safe) =>

@@ -4,7 +4,7 @@
  */
 import { styleText } from 'node:util'
 import { toJson } from '../../core/json.ts'
-import { printableData, printableJson } from '../../observe/printable.ts'
+import { printable, printableData, printableJson } from '../../observe/printable.ts'
 
 /** What output needs of a stream. */
 export interface OutputStream {
@@ -74,19 +74,25 @@ export class Output {
   note(text: string): void {
     if (this.#options.quiet) return
     this.#clearProgress()
-    this.#lines(this.#options.stderr, text)
+    this.#lines(this.#options.stderr, printableLines(text))
   }
 
   /** What a person must know, also with `--quiet`. */
   warn(text: string): void {
     this.#clearProgress()
-    this.#lines(this.#options.stderr, `${this.#narration.warning('warning:')} ${text}`)
+    this.#lines(
+      this.#options.stderr,
+      `${this.#narration.warning('warning:')} ${printableLines(text)}`,
+    )
   }
 
   /** Why the command ends: one line. */
   error(text: string): void {
     this.#clearProgress()
-    this.#lines(this.#options.stderr, `${this.#narration.bad('hookledger:')} ${text}`)
+    this.#lines(
+      this.#options.stderr,
+      `${this.#narration.bad('hookledger:')} ${printableLines(text)}`,
+    )
   }
 
   /** How far it is: one line that rewrites itself on a terminal, a new one every few seconds elsewhere. */
@@ -94,13 +100,13 @@ export class Output {
     const { stderr, quiet } = this.#options
     if (quiet) return
     if (stderr.isTTY === true) {
-      stderr.write(`\r\u001b[2K${text}`)
+      stderr.write(`\r\u001b[2K${printable(text)}`)
       this.#progressShown = true
       return
     }
     if (performance.now() - this.#progressAt < progressEveryMs) return
     this.#progressAt = performance.now()
-    stderr.write(`${text}\n`)
+    stderr.write(`${printable(text)}\n`)
   }
 
   #clearProgress(): void {
@@ -116,6 +122,11 @@ export class Output {
   #lines(stream: OutputStream, text: string): void {
     if (text !== '') stream.write(text.endsWith('\n') ? text : `${text}\n`)
   }
+}
+
+/** Narration can quote names from the database. Only its own line breaks reach the terminal unescaped. */
+function printableLines(text: string): string {
+  return text.split('\n').map(printable).join('\n')
 }
 
 function styleOf(color: boolean): Style {

@@ -9,7 +9,7 @@ import { requireKnown } from '../../config/config-problem.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
-import { by, idText, reasonText } from '../shared/inputs.ts'
+import { by, idText, reasonText, timeInput } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
 const givenView = z.strictObject({
@@ -53,7 +53,7 @@ export const creditRoutes: readonly ApiRoute[] = [
         key: idText,
         reason: reasonText,
         /** Default: never. */
-        expires_at: z.iso.datetime({ offset: true }).optional(),
+        expires_at: timeInput.optional(),
       }),
       answer: givenView,
     },

@@ -7,7 +7,14 @@ import { endGiven, giveAway } from '../../app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from '../../app/subjects/subjects.ts'
 import { creditWarnings, grantWarnings } from '../../app/subjects/suggestions.ts'
 import { text } from '../shared/columns.ts'
-import { by, confirmText, idText, reasonText, requireConfirmed } from '../shared/inputs.ts'
+import {
+  by,
+  confirmText,
+  idText,
+  reasonText,
+  requireConfirmed,
+  timeInput,
+} from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
 export const grantRoutes: readonly ApiRoute[] = [
@@ -48,7 +55,7 @@ export const grantRoutes: readonly ApiRoute[] = [
           )
           .min(1)
           .max(50),
-        until: z.iso.datetime({ offset: true }).nullable().default(null),
+        until: timeInput.nullable().default(null),
         reason: reasonText,
         confirm: confirmText,
       }),

@@ -7,7 +7,15 @@ import type { ApiContext } from './route.ts'
 export const idText = z.string().min(1).max(512)
 export const reasonText = z.string().trim().min(3).max(2000)
 export const confirmText = z.string().max(512)
-export const timeInput = z.iso.datetime({ offset: true })
+export const timeInput = z.iso
+  .datetime({ offset: true })
+  .refine(isStorableTime, 'must be in the years 1 to 9999, with an offset under 16 hours')
+
+/** PostgreSQL refuses the year 0, larger offsets and endless fractions, although ISO 8601 allows them. */
+function isStorableTime(text: string): boolean {
+  const year = new Date(text).getUTCFullYear()
+  return year >= 1 && year <= 9999 && !/^0000|\.\d{64}|[+-](?:1[6-9]|2\d):\d\d$/.test(text)
+}
 
 export const textFilter = idText.optional()
 export const timeFilter = timeInput.optional()

@@ -51,14 +51,19 @@ export async function checkSelectedOrders(
   await visitInRotation(deps, window, 'orders', check)
 
   const resolved: Resolution[] = []
-  for await (const page of openFindings(deps.db, [...orderKinds, ...billingKinds, 'order_unreadable'])) {
+  for await (const page of openFindings(deps.db, [
+    ...orderKinds,
+    ...billingKinds,
+    'order_unreadable',
+  ])) {
     const own = page.filter(
       ({ kind, evidence }) => orderKinds.includes(kind) || isBillingFinding(kind, evidence),
     )
     const ids = page.flatMap(({ orderId }) => orderId ?? [])
     await deps.db.transaction((tx) => check(tx, ids), { setup: readOnlySetup })
     for (const { id, orderId } of own)
-      if (!found.has(id) && !unreadable.has(orderId)) resolved.push({ id, because: 'the rows match the decisions' })
+      if (!found.has(id) && !unreadable.has(orderId))
+        resolved.push({ id, because: 'the rows match the decisions' })
   }
   return unreadable.report(deps, { found: [...found.values()], resolved, compared })
 }

@@ -202,8 +202,7 @@ function whyNot(name: string, from: OfferContext): string | null {
     return "the provider's records do not determine the order's state"
   if (name !== plain && !others.some((each) => each === name))
     return isChoice(name) ? `it does not resolve a finding of kind ${finding.kind}` : null
-  if (billing)
-    return billingRefusal(name, billing) ?? (name === 'refund' ? billing.advice : null)
+  if (billing) return billingRefusal(name, billing) ?? (name === 'refund' ? billing.advice : null)
   switch (name) {
     case 'refund':
       return canRefund

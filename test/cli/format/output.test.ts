@@ -31,6 +31,13 @@ describe('Output', () => {
     expect(stderr()).toBe('working\n')
   })
 
+  it('escapes what narration quotes, and keeps its lines', () => {
+    const { out, stderr } = capture()
+    for (const kind of ['note', 'warn', 'error']) out[kind]('a\u001b[2J\rb\nc')
+    const text = 'a\\x1b[2J\\x0db\nc\n'
+    expect(stderr()).toBe(`${text}warning: ${text}hookledger: ${text}`)
+  })
+
   it('writes one object with --json, bigint amounts as exact integers', () => {
     const { out, stdout } = capture({ json: true })
     out.result({ amount: 9007199254740993n, id: 'x' }, () => 'never')

@@ -18,7 +18,12 @@ async function paidTwice() {
   await store.deliver()
   await store.reconcile()
   const [found] = await store.bench.rows(`select finding_id, order_id from findings`)
-  return { store, id: found.finding_id, order: found.order_id, repairs: await store.parts.repairs() }
+  return {
+    store,
+    id: found.finding_id,
+    order: found.order_id,
+    repairs: await store.parts.repairs(),
+  }
 }
 
 const damage = (store, sql) =>
@@ -117,9 +122,13 @@ test('damaged orders get a finding each, and the run checks the others', async (
     delete from findings`,
   )
   const unreadable = () =>
-    store.column(`select distinct order_id from findings where kind = 'order_unreadable' and state = 'open'`)
+    store.column(
+      `select distinct order_id from findings where kind = 'order_unreadable' and state = 'open'`,
+    )
   await store.reconcile()
-  expect((await unreadable()).sort()).toEqual([...sales.map(({ order }) => order), subscription].sort())
+  expect((await unreadable()).sort()).toEqual(
+    [...sales.map(({ order }) => order), subscription].sort(),
+  )
   expect(await store.findings()).toContain('paid_twice')
 
   await damage(

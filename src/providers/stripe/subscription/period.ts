@@ -42,10 +42,16 @@ export function termsOf(
 ): SubscriptionTerms<StripeItem> & Pick<Subscription, 'unknown'> {
   const { items, unpaid_since: unpaidSince } = subscription
   const periodEnd = latest(subscription, 'current_period_end')
+  const present = items.data
+    .filter((item) => (item as { readonly deleted?: unknown }).deleted !== true)
+    .map(itemOf)
+  // Only a metered item may lack a quantity. Another counts as one only if the subscription says so too.
+  const isSingle = 'quantity' in subscription && subscription.quantity === 1
+  const isUncounted =
+    !isSingle && present.some(({ item, isUsage }) => !isUsage && item.quantity == null)
+  const billed = billsOf(subscription)
   return {
-    items: items.data
-      .filter((item) => (item as { readonly deleted?: unknown }).deleted !== true)
-      .map(itemOf),
+    items: present,
     periodStart: latest(subscription, 'current_period_start'),
     periodEnd,
     // Older versions leave `cancel_at` out if the subscription ends with its period.
@@ -53,7 +59,10 @@ export function termsOf(
       timeOf(subscription.cancel_at) ??
       (subscription.cancel_at_period_end === true ? periodEnd : undefined),
     unpaidSince: timeOf(unpaidSince),
-    ...billsOf(subscription),
+    ...billed,
+    ...(isUncounted && {
+      unknown: [{ field: 'quantity', value: 'missing' }, ...(billed.unknown ?? [])],
+    }),
     returnsUnusedTime: subscription.status === 'paused',
     paid: subscription.paid_items?.flatMap((item) => {
       const until = timeOf(item.current_period_end)

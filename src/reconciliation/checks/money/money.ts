@@ -59,7 +59,8 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
   const terms = deps.billing?.catalogue
   if (terms === undefined) return {}
   const open: OpenFinding[] = []
-  for await (const page of openFindings(db, [...Object.keys(fixes), 'order_unreadable'])) open.push(...page)
+  for await (const page of openFindings(db, [...Object.keys(fixes), 'order_unreadable']))
+    open.push(...page)
   const results = new Map<string, Result>()
   const run = { terms, results, reported: groupBy(open, ({ orderId }) => orderId ?? '') }
   const unreadable = new UnreadableOrders('money')
@@ -97,7 +98,9 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
     ]),
   )
   const resolved = open
-    .filter(({ id, kind, orderId }) => kind in fixes && !standing.has(id) && !unreadable.has(orderId))
+    .filter(
+      ({ id, kind, orderId }) => kind in fixes && !standing.has(id) && !unreadable.has(orderId),
+    )
     .map(({ id }): Resolution => ({ id, because: 'it matches the payments now' }))
   return unreadable.report(deps, { found, resolved })
 }

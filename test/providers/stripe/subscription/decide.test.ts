@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { StripeSubscriptionOptions } from '../../../../src/providers/stripe/subscription/options.ts'
 import { stripeSubscription } from '../../../../src/providers/stripe/subscription/stripe-subscription.ts'
 import type { EntitlementClaim } from '../../../../src/workflow/decision.ts'
+import { extrasOf } from '../../../../src/workflow/extras.ts'
 import { day, input, item, older, start, subscription } from './subscription-objects.ts'
 
 type Decided = Record<string, unknown> & { entitle?: readonly EntitlementClaim[] }
@@ -33,6 +34,14 @@ const setOf = ({ entitle }: Decided): string | undefined =>
       return `${entitlement}${count}${until}`
     })
     .join(', ')
+
+test('an item that is not metered and has no quantity opens a finding', () => {
+  const found = subscription('active')
+  const data = found.items.data.map((each) => ({ ...each, quantity: undefined }))
+  const decided = decide(input({ ...found, items: { ...found.items, data } }))
+  expect(decided['settles']).toEqual(['unknown_price'])
+  expect(extrasOf(decided).flags).toMatchObject([{ figures: { quantity: 'missing' } }])
+})
 
 describe('status', () => {
   test.each(['trialing', 'active'])('%s entitles, without an end', (status) => {
