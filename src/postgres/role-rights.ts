@@ -170,6 +170,7 @@ const creditReads: readonly Right[] = [
   ...execute('credit_balance(text, text)', 'has_entitlement(text, text)'),
   ...execute('subject_access(text, boolean, boolean)', 'due_allowance(text, text, jsonb)'),
   ...execute('credit_balance_after_refunds(text, text)'),
+  ...select('top_ups', 'top_up_rules', 'card_purchases'),
 ]
 
 /** No role writes the credit tables directly. */
@@ -197,6 +198,10 @@ const worker: readonly Right[] = [
   ...select('installation'),
   ...creditReads,
   ...creditWrites,
+  ...execute('record_purchase(uuid, text, jsonb, text, text)', 'end_purchase(uuid, text)'),
+  ...execute('set_top_up(text, text, jsonb, jsonb, text, text)'),
+  ...execute('remove_top_up(text, text, text, text)'),
+  ['update (order_id)', 'table', 'card_purchases'],
   ...execute('subject_address(text)'),
   ['insert, delete, update (overdue)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],

@@ -116,6 +116,7 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
     'credit',
     'product',
     'aliases',
+    'stop_reason',
     'entitlement',
     'currency',
     'via',

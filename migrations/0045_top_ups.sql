@@ -1,0 +1,250 @@
+-- Purchases with a saved card, and automatic top-up.
+
+-- Spends read the rules only if this is set.
+alter table /* schema */credit_accounts add column has_top_ups boolean not null default false;
+
+create table /* schema */top_up_rules (
+  account_id bigint not null,
+  credit text collate "C" not null,
+  source text collate "C" not null,
+  -- The provider's customer whose card the buyer agreed to have charged.
+  customer_id text collate "C" not null,
+  product text collate "C" not null,
+  quantity integer not null,
+  below bigint not null,
+  max_per_month integer not null,
+  -- Why it stopped: declined, no_payment_method, refunded or failed.
+  stop_reason text,
+  -- The last month for which the hook has reported the limit.
+  limit_month timestamptz,
+  set_at timestamptz not null default now(),
+  constraint top_up_rules_pkey primary key (account_id, credit),
+  constraint top_up_rules_amounts_check check (least(quantity, below, max_per_month) > 0)
+);
+
+create table /* schema */card_purchases (
+  operation_id uuid not null,
+  account_id bigint not null,
+  -- Null for `buy`.
+  credit text collate "C",
+  source text collate "C" not null,
+  customer_id text collate "C" not null,
+  product text collate "C" not null,
+  quantity integer not null,
+  -- The sale of its invoice. It is set once, and no other invoice is ever charged.
+  order_id text collate "C",
+  -- paid, declined, no_payment_method, failed, expired or superseded
+  outcome text,
+  -- Whether it may still block the next top-up. The view top_ups has the whole rule.
+  is_open boolean not null,
+  started_at timestamptz not null default /* schema */billing_time(statement_timestamp()),
+  constraint card_purchases_pkey primary key (operation_id),
+  constraint card_purchases_order_key unique (order_id)
+);
+create unique index card_purchases_open_key on /* schema */card_purchases (account_id, credit) where is_open;
+create index card_purchases_account_idx on /* schema */card_purchases (account_id, credit, started_at);
+
+-- Generated from sql/ by "npm run migration". Edit the definitions there.
+
+-- The rules with their state. A purchase counts for its UTC month unless it is known not to have been charged.
+-- It stays open until its credits are in the ledger, or an operator has discarded its operation.
+create or replace view /* schema */top_ups as
+select a.subject, r.credit, r.below, r.product, r.quantity, r.max_per_month, p.bought_this_month,
+  case when r.stop_reason is not null then 'stopped' when p.operation_id is not null then 'buying'
+    when p.bought_this_month >= r.max_per_month then 'at_limit' else 'on' end as state,
+  r.stop_reason, p.operation_id, r.set_at
+from /* schema */top_up_rules r join /* schema */credit_accounts a on a.account_id = r.account_id
+cross join lateral (select
+  (select count(*)::integer from /* schema */card_purchases c
+    where c.account_id = any (a.merged_ids || a.account_id) and c.credit = r.credit and coalesce(c.outcome, 'paid') = 'paid'
+      and c.started_at >= date_trunc('month', /* schema */billing_time(statement_timestamp()), 'UTC')) as bought_this_month,
+  (select c.operation_id from /* schema */card_purchases c
+    where c.account_id = any (a.merged_ids || a.account_id) and c.credit = r.credit and c.is_open
+      and not exists (select from /* schema */credit_lots l where l.order_id = c.order_id and l.credit = c.credit offset 0)
+      and not exists (select from /* schema */outbox_operations o where o.operation_id = c.operation_id and o.state = 'discarded' offset 0)
+    limit 1) as operation_id offset 0) p;
+
+-- Adds an operation to the purchases of a source. False if the id is taken.
+create or replace function /* schema */add_purchase_operation(operation uuid, source text, operation_name text, body jsonb) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  bytes constant bytea := convert_to(body::text, 'UTF8');
+  target constant text := 'billing:' || source || ':purchases';
+begin
+  insert into /* schema */outbox_operations (operation_id, destination, name, request_sha256, request_bytes, promise, window_ms)
+  values (operation, target, operation_name, sha256(bytes), length(bytes), 'once',
+    coalesce((select d.window_ms from /* schema */outbox_destinations d where d.destination = target), 0))
+  on conflict (operation_id) do nothing;
+  if not found then return false; end if;
+  insert into /* schema */outbox_requests (operation_id, request) values (operation, bytes);
+  return true;
+end $$;
+revoke execute on function /* schema */add_purchase_operation from public;
+
+-- Records `buy`. It does nothing if the operation exists. `item` is {source, customer, product, quantity}.
+create or replace function /* schema */record_purchase(operation uuid, asked text, item jsonb, why text, who text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, true);
+begin
+  if not /* schema */add_purchase_operation(operation, item ->> 'source', 'buy', item - 'customer') then return; end if;
+  insert into /* schema */card_purchases (operation_id, account_id, source, customer_id, product, quantity, is_open)
+  values (operation, account.account_id, item ->> 'source', item ->> 'customer', item ->> 'product', (item ->> 'quantity')::integer, false);
+  insert into /* schema */operator_acts (act, target, reason, actor, details)
+  values ('billing buy', 'subject:' || account.subject, why, who, item || jsonb_build_object('operation', operation));
+end $$;
+revoke execute on function /* schema */record_purchase from public;
+
+-- Stops a rule and queues its hook, once. The monthly limit only queues the hook, once a month.
+create or replace function /* schema */stop_top_up(account /* schema */credit_accounts, credit_name text, why text) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  this_month constant timestamptz := date_trunc('month', /* schema */billing_time(statement_timestamp()), 'UTC');
+  source text;
+begin
+  update /* schema */top_up_rules r set stop_reason = nullif(why, 'at_limit'), limit_month = case when why = 'at_limit' then this_month else r.limit_month end
+  where r.account_id = account.account_id and r.credit = credit_name and r.stop_reason is null
+    and (why <> 'at_limit' or r.limit_month is distinct from this_month)
+  returning r.source into source;
+  if not found then return; end if;
+  perform /* schema */add_purchase_operation(gen_random_uuid(), source, 'top-up stopped',
+    jsonb_build_object('stopped', jsonb_build_object('account', account.account_id::text, 'credit', credit_name, 'reason', why)));
+  insert into /* schema */operator_acts (act, target, reason, actor, details)
+  values ('top-up stop', 'subject:' || account.subject, why, 'billing', jsonb_build_object('credit', credit_name));
+end $$;
+revoke execute on function /* schema */stop_top_up from public;
+
+-- Records a purchase if the rule asks for one. The caller holds the account's lock, and `balance` is what it leaves.
+create or replace function /* schema */start_top_up(account /* schema */credit_accounts, credit_name text, balance bigint) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  rule /* schema */top_up_rules;
+  state text;
+  operation uuid;
+begin
+  select * into rule from /* schema */top_up_rules r
+  where r.account_id = account.account_id and r.credit = credit_name and r.stop_reason is null and balance < r.below;
+  if not found then return; end if;
+  select t.state into state from /* schema */top_ups t where t.subject = account.subject and t.credit = credit_name;
+  if state = 'at_limit' then perform /* schema */stop_top_up(account, credit_name, 'at_limit'); end if;
+  if state is distinct from 'on' then return; end if;
+  update /* schema */card_purchases c set is_open = false
+  where c.account_id = any (account.merged_ids || account.account_id) and c.credit = credit_name and c.is_open;
+  operation := gen_random_uuid();
+  perform /* schema */add_purchase_operation(operation, rule.source, 'top-up',
+    jsonb_build_object('source', rule.source, 'product', rule.product, 'quantity', rule.quantity, 'credit', credit_name, 'balance', balance));
+  insert into /* schema */card_purchases (operation_id, account_id, credit, source, customer_id, product, quantity, is_open)
+  values (operation, account.account_id, credit_name, rule.source, rule.customer_id, rule.product, rule.quantity, true);
+end $$;
+revoke execute on function /* schema */start_top_up from public;
+
+-- Records how a purchase ended, once, and what follows for its rule.
+create or replace function /* schema */end_purchase(operation uuid, ending text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  account constant /* schema */credit_accounts := /* schema */lock_credit_account((select a.subject
+    from /* schema */card_purchases c join /* schema */credit_accounts a on a.account_id = c.account_id where c.operation_id = operation), false);
+  credit_name text;
+begin
+  update /* schema */card_purchases c set outcome = ending, is_open = c.is_open and ending = 'paid'
+  where c.operation_id = operation and c.outcome is null returning c.credit into credit_name;
+  if ending in ('declined', 'no_payment_method', 'failed') then
+    -- The card of a merged subject says nothing about the remaining subject's rule.
+    perform /* schema */stop_top_up(account, credit_name, ending) from /* schema */card_purchases c join /* schema */top_up_rules r using (credit, customer_id)
+    where c.operation_id = operation and r.account_id = account.account_id;
+  elsif ending = 'paid' then
+    perform /* schema */stop_top_up(account, credit_name, 'at_limit') from /* schema */top_ups t
+    where t.subject = account.subject and t.credit = credit_name and t.bought_this_month >= t.max_per_month;
+  end if;
+end $$;
+revoke execute on function /* schema */end_purchase from public;
+
+-- `rule` is {source, customer, product, quantity, below, maxPerMonth}, and `allowance` is the credit's rule in the free plan.
+create or replace function /* schema */set_top_up(asked text, credit_name text, rule jsonb, allowance jsonb, why text, who text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, true);
+begin
+  insert into /* schema */top_up_rules as r (account_id, credit, source, customer_id, product, quantity, below, max_per_month)
+  values (account.account_id, credit_name, rule ->> 'source', rule ->> 'customer', rule ->> 'product', (rule ->> 'quantity')::integer,
+    (rule ->> 'below')::bigint, (rule ->> 'maxPerMonth')::integer)
+  on conflict (account_id, credit) do update set source = excluded.source, customer_id = excluded.customer_id, product = excluded.product,
+    quantity = excluded.quantity, below = excluded.below, max_per_month = excluded.max_per_month, set_at = excluded.set_at, stop_reason = null,
+    limit_month = case when excluded.max_per_month <= r.max_per_month then r.limit_month end;
+  update /* schema */credit_accounts a set has_top_ups = true where a.account_id = account.account_id;
+  insert into /* schema */operator_acts (act, target, reason, actor, details)
+  values ('top-up set', 'subject:' || account.subject, why, who, rule || jsonb_build_object('credit', credit_name));
+  perform /* schema */start_top_up(account, credit_name, /* schema */credit_balance(asked, credit_name)
+    + case when allowance is null then 0 else /* schema */due_allowance(asked, credit_name, allowance) end);
+end $$;
+revoke execute on function /* schema */set_top_up from public;
+
+-- Removes the rule of a credit, or all rules if `credit_name` is null. The caller holds the account's lock.
+create or replace function /* schema */drop_top_ups(account /* schema */credit_accounts, credit_name text, why text, who text) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  with removed as (
+    delete from /* schema */top_up_rules r where r.account_id = account.account_id and r.credit = coalesce(credit_name, r.credit) returning r.credit)
+  insert into /* schema */operator_acts (act, target, reason, actor, details)
+  select 'top-up remove', 'subject:' || account.subject, why, who, jsonb_build_object('credit', r.credit) from removed r;
+  if not found then return false; end if;
+  update /* schema */credit_accounts a set has_top_ups = exists (select from /* schema */top_up_rules r where r.account_id = a.account_id)
+  where a.account_id = account.account_id;
+  return true;
+end $$;
+revoke execute on function /* schema */drop_top_ups from public;
+
+create or replace function /* schema */remove_top_up(asked text, credit_name text, why text, who text) returns boolean
+language sql security definer set search_path = pg_catalog, pg_temp as $$
+  select /* schema */drop_top_ups(/* schema */lock_credit_account(asked, false), credit_name, why, who)
+$$;
+revoke execute on function /* schema */remove_top_up from public;
+
+-- Without this, the credits that a refund or dispute takes back would buy themselves again.
+create or replace function /* schema */stop_refunded_top_up() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform /* schema */stop_top_up(/* schema */lock_credit_account(a.subject, false), c.credit, 'refunded')
+  from /* schema */card_purchases c join /* schema */credit_accounts a on a.account_id = c.account_id
+  where c.order_id = new.order_id and c.credit is not null and (new.effect_type = 'refund' or new.data ->> 'status' <> 'won');
+  return null;
+end $$;
+revoke execute on function /* schema */stop_refunded_top_up from public;
+
+-- It runs after merge_credit_accounts, which has locked both accounts.
+create or replace function /* schema */drop_merged_top_ups() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform /* schema */drop_top_ups(a, null, 'the subject was merged', 'billing') from /* schema */credit_accounts a
+  where a.subject = new.from_subject and a.has_top_ups;
+  return null;
+end $$;
+revoke execute on function /* schema */drop_merged_top_ups from public;
+
+-- A requested erasure can wait for weeks, and nothing must be bought meanwhile.
+create or replace function /* schema */drop_erased_top_ups() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  perform /* schema */remove_top_up(a.subject, null, 'an erasure was requested', new.actor) from /* schema */credit_accounts a
+  where a.subject = any (/* schema */erasure_subjects(new.subject, '{}')) and a.has_top_ups;
+  return null;
+end $$;
+revoke execute on function /* schema */drop_erased_top_ups from public;
+
+-- Called by erase_subject, after erase_step_credits has locked and renamed the accounts.
+create or replace function /* schema */erase_step_top_ups(names text[], pseudonyms text[], subjects integer) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform /* schema */drop_top_ups(a, null, 'the subject was erased', 'billing') from /* schema */credit_accounts a
+  where a.subject = any (pseudonyms[1:subjects]) and a.has_top_ups;
+end $$;
+revoke execute on function /* schema */erase_step_top_ups from public;
+
+-- End of the generated section.
+
+create trigger fulfillment_effects_top_ups after insert on /* schema */fulfillment_effects
+  for each row when (new.effect_type in ('refund', 'dispute')) execute function /* schema */stop_refunded_top_up();
+create trigger subject_merges_top_ups after insert on /* schema */subject_merges
+  for each row execute function /* schema */drop_merged_top_ups();
+create trigger erasure_requests_top_ups after insert on /* schema */erasure_requests
+  for each row execute function /* schema */drop_erased_top_ups();
