@@ -41,8 +41,8 @@ begin
   return exists (select from /* schema */current_entitlements c where c.subject = coalesce(present, asked) and c.entitlement = wanted);
 end $$;
 
--- The amounts of a kind and name add up. Starting an aggregate costs more than the whole read, so the usual subject
--- gets plain index scans, and only merges and debt need the views.
+-- The amounts of a kind and name add up. Starting `current_entitlements` costs more than the whole read, so only merged
+-- subjects use that view.
 create or replace function /* schema */subject_access(asked text, with_credits boolean, with_allowances boolean)
 returns table (kind text, name text, amount bigint)
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp
@@ -72,18 +72,11 @@ begin
   if not with_credits then return; end if;
   select * into account from /* schema */credit_accounts a where a.subject = present;
   if not found then return; end if;
-  perform from /* schema */credit_lots l where l.account_id = account.account_id and l.live and l.remaining < 0;
-  if found then
-    return query select 'credit', t.credit collate "default", t.balance from /* schema */credit_totals t where t.account_id = account.account_id;
-  else
-    return query select 'credit', l.credit collate "default", l.remaining from /* schema */credit_lots l
-    where l.account_id = account.account_id and l.live and not l.frozen and not l.closed
-      and l.starts_at <= /* schema */billing_time(statement_timestamp()) and l.expires_at > /* schema */billing_time(statement_timestamp());
-  end if;
+  return query select 'credit', t.credit collate "default", t.balance from /* schema */credit_totals t where t.account_id = account.account_id;
   if account.has_holds or account.merged_ids <> '{}' then
-    return query select 'credit', h.credit collate "default", -h.amount from /* schema */credit_holds h
+    return query select 'credit', h.credit collate "default", -sum(h.amount)::bigint from /* schema */credit_holds h
     where h.account_id = any (account.merged_ids || account.account_id) and h.settled is null
-      and h.expires_at > /* schema */billing_time(statement_timestamp());
+      and h.expires_at > /* schema */billing_time(statement_timestamp()) group by h.credit;
   end if;
   if with_allowances then
     return query select 'allowance', l.credit collate "default", l.granted from /* schema */credit_lots l

@@ -1,11 +1,16 @@
 -- Triggers that keep history unchanged, and restricted access to the secret.
 
--- Refuses every change except an update in the transaction of an erasure. `refuse_all_but_texts` limits that update.
+-- Refuses every change except two: an update by an erasure, which `refuse_all_but_texts` limits, and the removal of
+-- credit entries by `roll_up_entries`.
 create or replace function /* schema */refuse_change() returns trigger language plpgsql
 security definer set search_path = pg_catalog, pg_temp as $$
 begin
   if tg_op = 'UPDATE' and tg_level = 'STATEMENT'
     and exists (select from /* schema */erasures e where e.xid = pg_current_xact_id()) then
+    return null;
+  end if;
+  if tg_op = 'DELETE' and tg_table_name = 'credit_entries'
+    and exists (select from /* schema */credit_retention r where r.xid = pg_current_xact_id()) then
     return null;
   end if;
   raise exception '% is append-only: record a new row instead', tg_table_name using errcode = '42501';

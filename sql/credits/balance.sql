@@ -29,6 +29,15 @@ begin
     - /* schema */held_credits(account, credit_name, /* schema */billing_time(statement_timestamp()));
 end $$;
 
+-- Whether adding credits could take the balance past JavaScript's largest safe integer, now or later. Credits that are
+-- held, frozen or upcoming count, because they return to the balance without another check.
+create or replace function /* schema */would_overflow(account bigint, credit_name text, added numeric) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return added + coalesce((select t.balance::numeric + coalesce(t.frozen, 0) + coalesce(t.upcoming, 0)
+    from /* schema */credit_totals t where t.account_id = account and t.credit = credit_name), 0) > 9007199254740991;
+end $$;
+
 -- The balance as far as refunds and disputes explain it: without holds, and without settlements since the last take-back.
 create or replace function /* schema */credit_balance_after_refunds(asked text, credit_name text) returns bigint
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp

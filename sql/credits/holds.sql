@@ -65,10 +65,12 @@ begin
     outcome := 'done';
     balance := balance - wanted;
   end if;
+  if account.has_top_ups and outcome in ('done', 'refused') then perform /* schema */start_top_up(account, credit_name, balance); end if;
 end $$;
 
--- Charges a hold, earliest expiry first. While the hold is open, lots that were frozen since it began still count, and
--- its amount may come from lots that have expired since. What the lots lack goes to the overdraft lot.
+-- Charges a hold, earliest expiry first. While the hold is open, credits that were frozen or taken back since it began
+-- still count, as if the settlement had come first, and its amount may come from lots that have expired since.
+-- What the lots lack goes to the overdraft lot.
 create or replace function /* schema */charge_credit_hold(account bigint, hold /* schema */credit_holds, wanted bigint, moment timestamptz) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -79,17 +81,29 @@ declare
   taken bigint;
   parts integer := 0;
   overdraft bigint;
+  revoked_lots bigint[];
+  revoked_amounts bigint[];
 begin
   perform from /* schema */credit_lots l
   where l.account_id = account and l.credit = hold.credit and l.live and not l.closed and l.expires_at <= started;
   if found then perform /* schema */settle_credit_debt(account); end if;
+  if hold.expires_at > moment then
+    select array_agg(r.lot_id), array_agg(r.amount) into revoked_lots, revoked_amounts from (
+      select e.lot_id, -sum(e.amount) as amount from /* schema */credit_accounts a
+      join /* schema */credit_entries e on e.account_id = any (a.merged_ids || a.account_id)
+      where a.account_id = account and e.credit = hold.credit and e.kind in ('revoke', 'restore') and e.part = 1 and e.recorded_at > hold.held_at
+      group by e.lot_id) r where r.amount > 0;
+  end if;
   for lot in
-    select l.lot_id, l.remaining, l.closed from (
+    select l.lot_id, l.remaining + r.revoked as remaining, l.closed from (
       select * from /* schema */credit_lots x where x.account_id = account and x.credit = hold.credit and x.live and not x.closed
+      union all
+      select * from /* schema */credit_lots x where x.lot_id = any (revoked_lots) and not x.live and not x.closed
       union all
       select * from /* schema */credit_lots x where x.account_id = account and x.credit = hold.credit and x.closed
         and x.expires_at > hold.held_at and x.expires_at < 'infinity') l
-    where l.remaining > 0 and l.starts_at <= started and (not l.frozen or (l.frozen_at > hold.held_at and hold.expires_at > moment))
+    cross join lateral (select coalesce(revoked_amounts[array_position(revoked_lots, l.lot_id)], 0) as revoked) r
+    where l.remaining + r.revoked > 0 and l.starts_at <= started and (not l.frozen or (l.frozen_at > hold.held_at and hold.expires_at > moment))
     order by l.expires_at, l.lot_id
   loop
     taken := least(missing, lot.remaining, case when lot.closed then covered end);
@@ -112,7 +126,8 @@ begin
   values (hold.account_id, hold.credit, overdraft, 'spend', -missing, hold.key, parts + 1);
 end $$;
 
--- Never refuses, because the work is done. A release is not final: a late one must not make a retry free.
+-- Refuses only a debt that JavaScript could not count, because the work is done.
+-- A release is not final: a late one must not make a retry free.
 create or replace function /* schema */settle_credits(asked text, credit_name text, wanted bigint, hold_key text, rule jsonb,
   out outcome text, out balance bigint, out amount bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -121,6 +136,7 @@ declare
   account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, false);
   moment constant timestamptz := /* schema */billing_time(clock_timestamp());
   hold constant /* schema */credit_holds := /* schema */find_credit_hold(account, asked, credit_name, hold_key);
+  excess constant bigint := wanted - case when hold.expires_at > moment then hold.amount else 0 end;
 begin
   if (wanted >= 0) is not true then
     raise exception 'settling needs an amount from 0' using errcode = '22023';
@@ -133,10 +149,15 @@ begin
   amount := coalesce(hold.settled, wanted);
   outcome := case when hold.settled is null then 'done' else 'replayed' end;
   if outcome = 'done' then
+    if excess > 0 and /* schema */credit_balance(asked, credit_name) - excess < -9007199254740991 then
+      outcome := 'overflow';
+      return;
+    end if;
     if wanted > 0 then perform /* schema */charge_credit_hold(account.account_id, hold, wanted, moment); end if;
     update /* schema */credit_holds h set settled = nullif(wanted, 0), expires_at = case when wanted > 0 then h.expires_at else '-infinity' end
     where h.account_id = hold.account_id and h.credit = credit_name and h.key = hold_key;
   end if;
   balance := coalesce((select t.balance from /* schema */credit_totals t where t.account_id = account.account_id and t.credit = credit_name), 0)
     - /* schema */held_credits(account, credit_name, moment);
+  if account.has_top_ups and outcome = 'done' then perform /* schema */start_top_up(account, credit_name, balance); end if;
 end $$;

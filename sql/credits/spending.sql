@@ -1,11 +1,14 @@
 -- Spends, their reversal and manual grants.
+--
+-- The functions for apps return a refusal as an outcome, because an exception would abort the app's transaction.
+-- Versions 0.2.0 and 0.3.0 take an outcome that they do not know for success, so a function that they call must never
+-- return a new one. Both know used, unspent, unknown, expired and overflow.
 
--- The three functions for apps return refusals as an outcome: an exception would abort the app's transaction.
-create or replace function /* schema */spend_credits(asked text, credit_name text, wanted bigint, spend_key text, out outcome text, out balance bigint)
-language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+-- Spends from an account that the caller has locked, earliest expiry first.
+create or replace function /* schema */book_spend(account /* schema */credit_accounts, credit_name text, wanted bigint, spend_key text,
+  out outcome text, out balance bigint)
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  account /* schema */credit_accounts;
   lot record;
   missing bigint := wanted;
   taken bigint;
@@ -15,7 +18,6 @@ begin
   if (wanted > 0 and spend_key <> '') is not true then
     raise exception 'spending needs a positive amount and a key' using errcode = '22023';
   end if;
-  account := /* schema */lock_credit_account(asked, false);
   select t.balance into balance from /* schema */credit_totals t where t.account_id = account.account_id and t.credit = credit_name;
   balance := coalesce(balance, 0);
   if account.has_holds or account.merged_ids <> '{}' then
@@ -36,7 +38,7 @@ begin
     if found then return; end if;
   end if;
   if holder is not null or balance < wanted then
-    outcome := case when holder is null then 'refused' else 'held' end;
+    outcome := case when holder is null then 'refused' else 'used' end;
     return;
   end if;
   for lot in
@@ -55,6 +57,18 @@ begin
   end loop;
   outcome := 'done';
   balance := balance - wanted;
+end $$;
+
+create or replace function /* schema */spend_credits(asked text, credit_name text, wanted bigint, spend_key text, out outcome text, out balance bigint)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, false);
+  booked constant record := /* schema */book_spend(account, credit_name, wanted, spend_key);
+begin
+  outcome := booked.outcome;
+  balance := booked.balance;
+  if account.has_top_ups and outcome in ('done', 'refused') then perform /* schema */start_top_up(account, credit_name, balance); end if;
 end $$;
 
 create or replace function /* schema */spend_with_allowance(asked text, credit_name text, wanted bigint, spend_key text, rule jsonb,
@@ -78,6 +92,11 @@ begin
   order by a.subject <> asked, e.entry_id limit 1;
   if not found then
     outcome := 'unknown';
+    return;
+  end if;
+  if (select /* schema */would_overflow(account.account_id, credit_name, -sum(e.amount)) and sum(e.amount) < 0 from /* schema */credit_entries e
+    where e.key = spend_key and e.account_id = spender and e.credit = credit_name and e.kind in ('spend', 'unspend')) then
+    outcome := 'overflow';
     return;
   end if;
   perform /* schema */settle_credit_debt(account.account_id);
@@ -106,8 +125,7 @@ begin
     when bool_or(e.amount = wanted) then 'replayed'
     when count(*) > 0 then 'used'
     when expires <= /* schema */billing_time(statement_timestamp()) then 'expired'
-    -- JavaScript's largest safe integer
-    when wanted + /* schema */credit_balance(asked, credit_name) > 9007199254740991 then 'overflow'
+    when /* schema */would_overflow(account.account_id, credit_name, wanted) then 'overflow'
     else 'done' end
   into outcome from /* schema */credit_entries e
   where e.key = grant_key and e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name and e.kind = 'grant';

@@ -145,6 +145,8 @@ begin
     where c.relnamespace = (select relnamespace from pg_class where oid = '/* schema */erasures'::regclass)
       and c.relkind in ('r', 'p') and not c.relispartition and has_table_privilege(c.oid, 'select')
       and a.atttypid = any ('{text,text[],varchar,json,jsonb,bytea}'::regtype[]) and a.attname !~ '_sha256$'
+      -- These grow with every request. Erasure replaces all keys of its subject there, and leaves those of other subjects.
+      and c.relname not in ('credit_entries', 'credit_holds', 'usage_records')
     order by 2
   loop
     -- JSON doubles a backslash, so both forms are returned.

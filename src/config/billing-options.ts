@@ -216,8 +216,8 @@ function checkCreditRule(at: string, rule: unknown): void {
   if (typeof trial !== 'object') requireInteger(`${at}.trial`, trial, 0)
   else requireInteger(`${at}.trial.flat`, fields(`${at}.trial`, trial, ['flat'])[0]?.[1], 1)
   check(every === undefined || every === 'month', `${at}.every must be 'month'`)
-  if (expires === undefined || expires === 'period') return
-  check(typeof expires === 'object', `${at}.expires must be 'period' or { days }`)
+  if (expires === undefined || expires === 'period' || expires === 'renewal') return
+  check(typeof expires === 'object', `${at}.expires must be 'period', 'renewal' or { days }`)
   const { days } = Object.fromEntries(fields(`${at}.expires`, expires, ['days']))
   check(
     typeof days === 'number' && days > 0 && days <= 36_600,

@@ -214,7 +214,7 @@ export function resolveOptions(
     throw invalid('createHookledger takes an object of options')
   for (const key of Object.keys(given)) requireKnown('option', key, known)
   for (const key of Object.keys(given.limits ?? {}))
-    requireKnown('limit', key, Object.keys(defaultLimits))
+    requireKnown('limit', key, [...Object.keys(defaultLimits), 'creditRetentionDays'])
   const environment = environmentOf(given)
   const sources = resolveSources(given, environment)
   const schemaName = given.schema ?? environmentVariable('HOOKLEDGER_SCHEMA') ?? defaultSchema
@@ -361,6 +361,10 @@ function resolveLimits(given: Partial<Limits>): Limits {
       'limits.identityRetentionDays must be at least limits.payloadRetentionDays, so that no payload outlives its event',
     )
   }
+  if (limits.creditRetentionDays !== undefined && limits.creditRetentionDays < 35)
+    throw invalid(
+      'limits.creditRetentionDays must be at least 35, so that a key outlasts its billing month',
+    )
   return Object.freeze(limits)
 }
 

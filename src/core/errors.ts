@@ -62,6 +62,7 @@ export const errorCodes: Readonly<Record<ErrorCode, boolean>> = {
   HKL_BILLING_REFUSED: false,
   HKL_BILLING_UNSUPPORTED: false,
   HKL_BILLING_UNAVAILABLE: true,
+  HKL_BILLING_BUSY: true,
   HKL_CREDIT_INVALID: false,
   HKL_CREDIT_KEY: false,
   HKL_ADOPT_INVALID: false,
@@ -145,6 +146,7 @@ export type ErrorCode =
   | 'HKL_BILLING_REFUSED'
   | 'HKL_BILLING_UNSUPPORTED'
   | 'HKL_BILLING_UNAVAILABLE'
+  | 'HKL_BILLING_BUSY'
   | 'HKL_CREDIT_INVALID'
   | 'HKL_CREDIT_KEY'
   | 'HKL_ADOPT_INVALID'

@@ -35,6 +35,8 @@ export interface Limits {
   /** A sent request is kept, and can be resent, for at least this long. */
   readonly requestRetentionMinutes: number
   readonly partitionsAheadDays: number
+  /** From 35. Older spends and usage records are rolled up by day, and their keys are forgotten. Default: never. */
+  readonly creditRetentionDays?: number
 }
 
 /** The defaults of design.md, section 7. */

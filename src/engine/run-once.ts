@@ -9,6 +9,7 @@ import type { WorkContext } from './work-batch.ts'
 import type { Dispatcher } from '../outbox/dispatcher.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './outcome-signals.ts'
+import { rollUpCredits } from '../maintenance/roll-up.ts'
 import { runUpkeep } from '../maintenance/upkeep.ts'
 
 /** What `runOnce` came to. */
@@ -55,6 +56,7 @@ export class RunOnce {
       if (!notified.idle) return { events, operations, idle: false }
     }
     await this.#upkeep(parts)
+    await rollUpCredits(parts.db, parts.limits, until)
     return { events, operations, idle: true }
   }
 

@@ -22,6 +22,7 @@ import { createLoop, type Loop } from '../runtime/loop.ts'
 import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './outcome-signals.ts'
 import type { Poller } from '../postgres/poller.ts'
 import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
+import { rollUpCredits } from '../maintenance/roll-up.ts'
 import { runUpkeep } from '../maintenance/upkeep.ts'
 import { findLostPayment, lostPaymentCondition, type LostPaymentContext } from './lost-payments.ts'
 import { hasUserSql } from './run-user-sql.ts'
@@ -277,6 +278,9 @@ function lostPaymentLoops({ lostPayments, poller }: WorkerParts): Loop[] {
 /** How often a worker without events runs retention, in milliseconds. A busy one does every minute. */
 const idleMaintenanceMs = 1_800_000
 
+/** How long a worker rolls up old spends in each minute. It also delays `stop` by at most this. */
+const rollUpMs = 3000
+
 function slowLoop(shared: SharedWork): Loop {
   const { parts } = shared
   const { db, signals, limits } = parts.work
@@ -294,6 +298,7 @@ function slowLoop(shared: SharedWork): Loop {
         shared.maintainedAt = performance.now()
       }
       await parts.upkeep()
+      await rollUpCredits(db, limits, performance.now() + rollUpMs)
       return false
     },
   })

@@ -179,6 +179,8 @@ const creditWrites = execute(
   'spend_with_allowance(text, text, bigint, text, jsonb)',
   'reserve_credits(text, text, bigint, text, bigint, jsonb)',
   'settle_credits(text, text, bigint, text, jsonb)',
+  'run_credit_calls(text, jsonb, text[], text[], text[], bigint[], bigint[])',
+  'roll_up_credits(integer, integer)',
   'unspend_credits(text, text, text)',
   'grant_credits(text, text, bigint, text, text, text, timestamptz)',
   'locked_due_allowance(text, text, jsonb)',

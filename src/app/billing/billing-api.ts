@@ -2,6 +2,7 @@
 import { appExecutor, type AppTransaction } from '../../adapters/app-transaction.ts'
 import { creditNames, type Catalogue } from '../../billing/catalogue.ts'
 import { accessOfSubject, limitOf, type SubjectAccess } from '../../billing/credits/access.ts'
+import { groupedOver } from '../../billing/credits/call-queues.ts'
 import type { Queryable } from '../../billing/credits/call.ts'
 import { hasEntitlement } from '../../billing/credits/has.ts'
 import { historyOf, type HistoryPage, type HistoryRequest } from '../../billing/credits/history.ts'
@@ -97,9 +98,11 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
   const catalogue = (): Catalogue => billingOf(parts.config).catalogue
   const transaction = (tx?: AppTransaction): Queryable | undefined =>
     tx === undefined ? joinedTransaction(billingOf(parts.config).options) : appExecutor(tx)
+  let reader: Queryable | undefined
   const connection = (tx?: AppTransaction): [schema: string, Queryable] => {
     const q = transaction(tx)
-    return [parts.database().schema, q ?? parts.database()]
+    reader ??= groupedOver(parts.database(), parts.config.limits.statementTimeoutMs)
+    return [parts.database().schema, q ?? reader]
   }
   let credits: ReadonlyMap<string, AllowanceRule> | undefined
   const allowanceOf = (credit: unknown): AllowanceRule => {

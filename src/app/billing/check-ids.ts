@@ -9,6 +9,14 @@ export async function catalogueProblems(
   notes: string[] = [],
 ): Promise<string[]> {
   const problems: string[] = []
+  const { products: all = new Map<string, never>(), graceDays = 1 } =
+    config.billing?.catalogue ?? {}
+  for (const { name, credits } of graceDays * 24 < 2 ? all.values() : [])
+    for (const [credit, rule] of Object.entries(credits))
+      if (typeof rule === 'object' && rule.expires === 'period')
+        notes.push(
+          `billing.products.${name}.credits.${credit}.expires: without grace, these credits end before the renewal is paid, which takes Stripe about an hour; use 'renewal'`,
+        )
   for (const [source, products] of config.billing?.catalogue.byId ?? []) {
     try {
       for (const { call, adapter, provider } of sellersOf(config, source)) {

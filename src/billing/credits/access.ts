@@ -37,6 +37,12 @@ export async function holdingsOf(
     text: `select kind, name, amount::text from ${schema}subject_access($1::text, ${withCredits}, ${hasAllowances})`,
     repeated: true,
     values: [subject],
+    grouping: {
+      text: `select place, kind, name, amount::text from unnest($1::text[]) with ordinality c(subject, place),
+        ${schema}subject_access(subject, ${withCredits}, ${hasAllowances})`,
+      shared: [],
+      own: [subject],
+    },
   })
   return combineHoldings(catalogue, rows, withCredits)
 }

@@ -8,8 +8,11 @@ export type CreditRule =
       readonly amount: number
       /** Grants `amount` in each month of the period instead. */
       readonly every?: 'month' | undefined
-      /** Default: never. `'period'` is the end of the period, or of the month, plus grace. */
-      readonly expires?: 'period' | { readonly days: number } | undefined
+      /**
+       * Default: never. `'period'` is the end of the period, or of the month, plus grace.
+       * `'renewal'` ends them earlier, as soon as the next period's credits arrive.
+       */
+      readonly expires?: 'period' | 'renewal' | { readonly days: number } | undefined
       /** Credits for a trial, once per subject and product: per unit, or `{ flat }` for any number. Default: 0. */
       readonly trial?: number | { readonly flat: number } | undefined
     }
@@ -27,6 +30,8 @@ export type SaleLot = {
   readonly trial?: boolean
   readonly startsAt?: string
   readonly expiresAt?: string
+  /** The next period's credits end it before `expiresAt`. */
+  readonly endsWithRenewal?: boolean
   readonly periodStart?: string
   readonly periodEnd?: string
 }
@@ -75,6 +80,7 @@ export function lotsOfLine(line: CreditLine): SaleLot[] {
           ...(trial && installment.amount > 0 && { trial }),
           ...(installment.start !== undefined && { startsAt: installment.start }),
           ...(expiresAt !== undefined && { expiresAt }),
+          ...(rule.expires === 'renewal' && period && { endsWithRenewal: true }),
           ...(period && { periodStart: period.start, periodEnd: period.end }),
         }
       })
@@ -114,8 +120,11 @@ function expiry(
   { start, end }: Installment,
 ): string | undefined {
   if (expires === undefined) return undefined
-  if (expires !== 'period') return addDays(start ?? line.paidAt, expires.days)
-  return end === undefined ? undefined : addDays(end, line.graceDays)
+  if (typeof expires === 'object') return addDays(start ?? line.paidAt, expires.days)
+  if (end === undefined) return undefined
+  if (expires === 'period') return addDays(end, line.graceDays)
+  // The next installment starts on time. A renewal can be late even without grace: Stripe charges it after an hour.
+  return end === line.period?.end ? addDays(end, Math.max(line.graceDays, 1)) : end
 }
 
 /** Rounds toward zero, ignoring floating-point error: 100 × 0.29 is 29. */

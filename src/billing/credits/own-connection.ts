@@ -1,27 +1,23 @@
 /**
  * Runs credit writes that are in no transaction of the app, so that a locked account delays only its own subject.
- * A subject's calls take turns, and none of them waits for the lock while it holds a shared connection.
+ * A subject's calls keep their order, and none of them waits for the lock while it holds a shared connection.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Database, Statement } from '../../postgres/executor.ts'
+import type { Database, Row, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
-import type { Queryable } from './call.ts'
+import { CallQueues, groupedOver, type Queue } from './call-queues.ts'
+import type { GroupableStatement, Queryable } from './call.ts'
 
 /** Long enough for another process's call to finish. */
 const lockWaitMs = 20
 const longestPauseMs = 200
 
-interface Queue {
-  last: Promise<unknown>
-  /** Since when the account has been locked by someone else. */
-  lockedSince: number | undefined
-}
-
 /** The writer of one database. */
 export class CreditWriter {
   readonly #db: Database
   readonly #timeoutMs: number
-  readonly #queues = new Map<string, Queue>()
+  readonly #bySubject: CallQueues
+  readonly #acrossSubjects: Queryable
   /** True once the database's default isolation has turned out to be above READ COMMITTED. */
   #isStrict = false
 
@@ -29,51 +25,45 @@ export class CreditWriter {
   constructor(db: Database, timeoutMs: number) {
     this.#db = db
     this.#timeoutMs = timeoutMs
+    this.#bySubject = new CallQueues(1, timeoutMs, (...turn) => this.#takeTurn(...turn))
+    this.#acrossSubjects = groupedOver({ query: (each) => this.#execute(each) }, timeoutMs)
   }
 
   /** Runs statements that lock this subject's account. */
   of(subject: string): Queryable {
-    return { query: (statement) => this.#enqueue(subject, statement) }
+    return { query: (statement) => this.#bySubject.add(statement, subject) }
   }
 
-  async #enqueue<R extends object>(subject: string, statement: Statement): Promise<R[]> {
-    const calledAt = performance.now()
-    const queue = this.#queues.get(subject) ?? { last: Promise.resolve(), lockedSince: undefined }
-    const run = (): Promise<R[]> => this.#run(queue, statement, calledAt)
-    const turn = queue.last.then(run, run)
-    queue.last = turn
-    this.#queues.set(subject, queue)
-    try {
-      return await turn
-    } finally {
-      if (queue.last === turn) this.#queues.delete(subject)
-    }
-  }
-
-  async #run<R extends object>(queue: Queue, given: Statement, calledAt: number): Promise<R[]> {
-    // The subquery runs first, and its setting ends with the statement's transaction.
-    const text = `select * from (${given.text}) call where (select set_config('lock_timeout', '${lockWaitMs}', true)) is not null`
-    const statement = { ...given, text, repeated: true }
-    for (;;) {
-      const wasStrict = this.#isStrict
+  async #takeTurn(statement: GroupableStatement, queue: Queue, calledAt: number): Promise<Row[]> {
+    for (let isShared = statement.grouping?.spansSubjects === true; ; isShared = false) {
       try {
-        const rows = await (wasStrict
-          ? this.#db.transaction((tx) => tx.query<R>(statement))
-          : this.#db.query<R>(statement))
+        const rows = await (isShared
+          ? this.#acrossSubjects.query(statement)
+          : this.#execute<Row>(statement))
+        if (isShared && rows.length === 0) continue
         queue.lockedSince = undefined
         return rows
       } catch (error) {
-        const state = sqlstateOf(error)
-        if (state === '40001' && !wasStrict) {
-          this.#isStrict = true
-          continue
-        }
-        if (state !== '55P03') throw error
+        if (sqlstateOf(error) !== '55P03') throw error
         const now = performance.now()
         queue.lockedSince ??= now
         if (now - Math.max(calledAt, queue.lockedSince) >= this.#timeoutMs) throw error
         await sleep(Math.min(now - queue.lockedSince, longestPauseMs))
       }
+    }
+  }
+
+  async #execute<R extends object>(given: Statement): Promise<R[]> {
+    // The subquery runs first, and its setting ends with the statement's transaction.
+    const text = `select * from (${given.text}) call where (select set_config('lock_timeout', '${lockWaitMs}', true)) is not null`
+    const statement = { ...given, text, repeated: true }
+    if (this.#isStrict) return this.#db.transaction((tx) => tx.query<R>(statement))
+    try {
+      return await this.#db.query<R>(statement)
+    } catch (error) {
+      if (sqlstateOf(error) !== '40001') throw error
+      this.#isStrict = true
+      return this.#execute(given)
     }
   }
 }

@@ -1,6 +1,6 @@
 /** The credit writes that an app makes. Each is one statement, idempotent by its key. */
 import { HookledgerError } from '../../core/errors.ts'
-import { callLocking, type Queryable } from './call.ts'
+import { callLocking, type Grouping, type Queryable } from './call.ts'
 import {
   checkedAmount,
   checkedExpiry,
@@ -77,14 +77,12 @@ export async function spend(
   allowance?: AllowanceRule,
 ): Promise<SpendResult> {
   const amount = checkedAmount(request.amount)
-  return spendResult(
-    await (allowance === undefined
-      ? write(q, `${schema}spend_credits(${amountAndKey})`, request, [amount])
-      : write(q, `${schema}spend_with_allowance(${amountAndKey}, $5::text::jsonb)`, request, [
-          amount,
-          allowance,
-        ])),
-  )
+  const grouping = grouped(schema, request, allowance, ['spend', amount, null])
+  const [call, more] =
+    allowance === undefined
+      ? [`spend_credits(${amountAndKey})`, [amount]]
+      : [`spend_with_allowance(${amountAndKey}, $5::text::jsonb)`, [amount, allowance]]
+  return spendResult(await write(q, schema + call, request, more, { grouping }))
 }
 
 /**
@@ -99,8 +97,9 @@ export async function reserve(
   allowance?: AllowanceRule,
 ): Promise<SpendResult> {
   const call = `${schema}reserve_credits(${amountAndKey}, $5::text::bigint, $6::text::jsonb)`
-  const more = [checkedAmount(request.amount), checkedHoldMs(request.holdMs), allowance ?? null]
-  return spendResult(await write(q, call, request, more))
+  const [amount, ms] = [checkedAmount(request.amount), checkedHoldMs(request.holdMs)]
+  const grouping = grouped(schema, request, allowance, ['reserve', amount, ms])
+  return spendResult(await write(q, call, request, [amount, ms, allowance ?? null], { grouping }))
 }
 
 /**
@@ -115,14 +114,11 @@ export async function settle(
   allowance?: AllowanceRule,
 ): Promise<SettleResult> {
   const call = `${schema}settle_credits(${amountAndKey}, $5::text::jsonb)`
-  const more = [checkedAmount(request.amount, 0), allowance ?? null]
-  const { outcome, balance, amount } = await write(
-    q,
-    call,
-    request,
-    more,
-    'balance::text, amount::text',
-  )
+  const cost = checkedAmount(request.amount, 0)
+  const { outcome, balance, amount } = await write(q, call, request, [cost, allowance ?? null], {
+    columns: 'balance::text, amount::text',
+    grouping: grouped(schema, request, allowance, ['settle', cost, null]),
+  })
   return { amount, balance, replayed: outcome === 'replayed' }
 }
 
@@ -138,7 +134,9 @@ export async function unspend(
   allowance?: AllowanceRule,
 ): Promise<{ readonly balance: number }> {
   const call = `${schema}unspend_credits($1::text, $2::text, $3::text)`
-  const { balance } = await write(q, call, request, [allowance ?? null], withDue(schema, '$4'))
+  const { balance } = await write(q, call, request, [allowance ?? null], {
+    columns: withDue(schema, '$4'),
+  })
   return { balance }
 }
 
@@ -175,12 +173,28 @@ export async function grantCreditsOnce(
       checkedExpiry(grant.expiresAt),
       allowance ?? null,
     ],
-    withDue(schema, '$8'),
+    { columns: withDue(schema, '$8') },
   )
   return { balance, replayed: outcome === 'replayed' }
 }
 
 const amountAndKey = '$1::text, $2::text, $4::text::bigint, $3::text'
+
+/** Spends, holds and settlements of one credit can share a statement, in any mix and for any subjects. */
+function grouped(
+  schema: string,
+  { subject, credit, key }: UnspendRequest,
+  allowance: AllowanceRule,
+  call: readonly [kind: 'spend' | 'reserve' | 'settle', amount: string, holdMs: string | null],
+): Grouping {
+  return {
+    text: `select place, outcome, balance::text, amount::text from ${schema}run_credit_calls($1::text, $2::text::jsonb,
+      $3::text[], $4::text[], $5::text[], $6::bigint[], $7::bigint[])`,
+    shared: [credit, allowance ?? null],
+    own: [subject, key, ...call],
+    spansSubjects: true,
+  }
+}
 
 /** A call that does not grant the allowance still reports the balance with it. */
 function withDue(schema: string, rule: string): string {
@@ -197,20 +211,22 @@ const keyError = (message: string): HookledgerError =>
 
 const errorByOutcome: Readonly<Record<string, () => HookledgerError>> = {
   used: () =>
-    keyError('this key was used with another amount: repeat that amount, or use a new key'),
+    keyError(
+      'this key was used with another amount or for a hold: repeat that call, or use a new key',
+    ),
   unspent: () => keyError('the spend with this key was undone by unspend: use a new key'),
   unknown: () =>
     keyError(
       'nothing was spent with this key: pass the subject, credit and key of a successful spend',
     ),
-  held: () => keyError('this key belongs to a hold: call settle, or use a new key'),
   spent: () => keyError('this key belongs to a spend: use a new key'),
   unheld: () =>
     keyError(
       'nothing was reserved with this key: pass the subject, credit and key of a successful reserve',
     ),
   expired: () => invalidCredit('expiresAt is in the past: pass a future date, or omit it'),
-  overflow: () => invalidCredit('the balance would exceed the largest safe integer: grant less'),
+  overflow: () =>
+    invalidCredit('the balance would exceed the largest safe integer: use a smaller amount'),
 }
 
 interface Written {
@@ -225,7 +241,7 @@ async function write(
   call: string,
   { subject, credit, key }: UnspendRequest,
   more: readonly (string | null)[],
-  columns = 'balance::text',
+  { columns = 'balance::text', grouping }: { columns?: string; grouping?: Grouping },
 ): Promise<Written> {
   const [row] = await callLocking<Record<keyof Written, string>>(q, {
     text: `select outcome, ${columns} from ${call}`,
@@ -235,9 +251,14 @@ async function write(
       checkedName(key, 'key'),
       ...more,
     ],
+    grouping,
   })
   if (row === undefined) throw new Error('the database client returned no row for a credit call')
   const error = errorByOutcome[row.outcome]
   if (error !== undefined) throw error()
+  if (!['done', 'replayed', 'refused'].includes(row.outcome))
+    throw keyError(
+      `the schema refused this call as "${row.outcome}": deploy the version that migrated it`,
+    )
   return { outcome: row.outcome, balance: Number(row.balance), amount: Number(row.amount) }
 }

@@ -6,7 +6,7 @@ import { explain } from '../../../src/operator/explain/explain.ts'
 import { exportCsv } from '../../../src/operator/ledger/export.ts'
 import { untilLocked } from '../../support/probe.ts'
 import { at, line, useFactsStore } from '../facts-store.ts'
-import { advance, auditViolations, by } from './store.ts'
+import { account, advance, auditViolations, by, lot } from './store.ts'
 
 const open = useFactsStore()
 const keyError = { code: 'HKL_CREDIT_KEY' }
@@ -155,6 +155,60 @@ describe('holds', () => {
     await ada.reserve(30, 'second')
     await store.refund('a', 're_1', 1000)
     expect(await ada.settle(20, 'second')).toMatchObject({ balance: -90 })
+  })
+
+  it('take nothing from credits that were frozen before the hold', async () => {
+    const { ada, store } = await scene()
+    await store.sell('a', pack)
+    const money = { amount: 1000n, currency: 'USD' }
+    await store.state('a', { disputes: [{ id: 'dp', payment: 'pay', money, status: 'open' }] })
+    await ada.grant(50)
+    await ada.reserve(30)
+    expect(await ada.settle(30)).toMatchObject({ balance: 20 })
+  })
+
+  it.each([500, 1000])(
+    'cost no permanent credits if a refund of %i fails after the settlement',
+    async (returned) => {
+      const { ada, store, now, wait, audit } = await scene()
+      const plan = [lot(1000, { expiresAt: new Date(+(await now()) + 86_400_000).toISOString() })]
+      const sales = account(store.bench.db, 'ada')
+      await sales.sale('plan', plan)
+      await ada.grant(500)
+      await ada.reserve(900)
+      await sales.sale('plan', plan, { returned })
+      expect(await ada.settle(900)).toMatchObject({ balance: 600 - returned })
+      expect(await sales.sale('plan', plan)).toBe(600)
+      await wait(2)
+      expect(await ada.balance()).toBe(500)
+      await audit()
+    },
+  )
+
+  it('never take a balance or debt past the largest safe integer', async () => {
+    const { ada, of } = await scene()
+    const [most, invalid] = [Number.MAX_SAFE_INTEGER, { code: 'HKL_CREDIT_INVALID' }]
+    await ada.grant(most)
+    await ada.reserve(most)
+    await expect(ada.grant(1, 'second')).rejects.toMatchObject(invalid)
+    await ada.settle(most)
+    await ada.grant(1, 'second')
+    await expect(ada.unspend()).rejects.toMatchObject(invalid)
+    const bob = of('bob')
+    await bob.grant(2)
+    for (const key of ['a', 'b']) await bob.reserve(1, key)
+    await bob.settle(most, 'a')
+    await expect(bob.settle(3, 'b')).rejects.toMatchObject(invalid)
+    expect(await bob.settle(2, 'b')).toMatchObject({ balance: -most })
+  })
+
+  it('answer a spend under their key with an outcome that every released version refuses', async () => {
+    const { ada, store } = await scene()
+    await ada.grant(40)
+    await ada.reserve(1)
+    expect(
+      await store.column(`select outcome from spend_credits('ada', 'tokens', 5000, 'job')`),
+    ).toEqual(['used'])
   })
 
   it('may take only the held amount from a lot that expired meanwhile, and only while open', async () => {

@@ -1,6 +1,6 @@
 /** The rules for taking credits back, and the migration that brought them. */
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
-import type { SaleLot } from '../../../src/billing/credits/line-lots.ts'
+import { lotsOfLine, type SaleLot } from '../../../src/billing/credits/line-lots.ts'
 import { creditBalances } from '../../../src/billing/credits/reads.ts'
 import type { Database } from '../../../src/postgres/executor.ts'
 import { migrationSql } from '../../../src/postgres/migrate.ts'
@@ -40,6 +40,46 @@ it('counts the payout of a balance once, until later sales use the balance', asy
   expect(await a.sale('b', fewer, { total: 0 }), 'an older worker omits the balance').toBe(900)
   const next = [lot(900, { periodStart: day(20), periodEnd: day(50) })]
   expect(await a.sale('c', next, { total: 30, balance: -30 })).toBe(900)
+})
+
+it("pays a balance out of the newest sale's refund first", async () => {
+  const a = account(db)
+  const older = [lot(1000, month)]
+  const newer = [lot(3000, { ...rest, product: 'other' })]
+  await a.sale('older', older, { total: 100, returned: 50 })
+  await a.sale('newer', newer, { total: 100, returned: 50 })
+  // Only the older sale loses its refunded half. The other way round, 2,490 would be left.
+  expect(await a.sale('down', [lot(-10, rest)], { total: 0, balance: 50 })).toBe(500 + 3000 - 10)
+})
+
+it("takes no refund of another period for a balance's payout", async () => {
+  const a = account(db)
+  const earlier = [lot(1000, { periodStart: day(-40), periodEnd: day(-10) })]
+  await a.sale('earlier', earlier, { total: 100 })
+  await a.sale('present', [lot(1000, month)], { total: 100 })
+  expect(await a.sale('down', [lot(-500, rest)], { total: 0, balance: 50 })).toBe(1500)
+  expect(await a.sale('earlier', earlier, { total: 100, returned: 50 })).toBe(1000)
+})
+
+it.each([
+  ['in order', ['first', 'next']],
+  ['reversed', ['next', 'first']],
+])("ends a period's credits when the renewal's arrive, %s", async (_, order) => {
+  const a = account(db)
+  const lotsOf = (start: number, end: number) =>
+    lotsOfLine({
+      ...{ id: 'line', product: 'pro', quantity: 1, share: 1, trial: false, paidAt: day(start) },
+      credits: { tokens: { amount: 4000, expires: 'renewal' } },
+      period: { start: day(start), end: day(end) },
+      graceDays: 0,
+    })
+  // The first period ended half an hour ago, so its renewal is still a draft.
+  const lots = { first: lotsOf(-30, -0.02), next: lotsOf(-0.02, 30) }
+  expect(await a.sale(order[0], lots[order[0]])).toBe(4000)
+  await a.sale('another subscription', lotsOf(-0.01, 30), { subscription: 'other' })
+  expect(await a.balance()).toBe(8000)
+  expect(await a.sale(order[1], lots[order[1]])).toBe(8000)
+  expect(await a.sale('paid early', lotsOf(30, 60))).toBe(12_000)
 })
 
 it("takes a refund from a line's latest lots", async () => {

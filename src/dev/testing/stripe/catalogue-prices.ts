@@ -86,7 +86,7 @@ export function inferInterval(
   const rules = Object.values(credits).filter((rule) => typeof rule === 'object')
   if (rules.some((rule) => rule.every)) return 'year'
   const recurs =
-    rules.some((rule) => rule.expires === 'period' || rule.trial) ||
+    rules.some((rule) => typeof rule.expires === 'string' || rule.trial) ||
     (entitlements && /subscription|plan|team|seat/i.test(name))
   return recurs ? 'month' : 'once'
 }
