@@ -162,9 +162,14 @@ const partsByHookledger = processWide(
   () => new WeakMap<object, HookledgerParts>(),
 )
 
+/** The property through which the object of `perRequest` names the instance that it stands for now. */
+export const currentInstance: symbol = Symbol.for('hookledger.current')
+
 /** The wired parts behind a Hookledger, for its own server, command line and testing kit. */
 export function partsOf(hookledger: Hookledger): HookledgerParts {
-  const parts = partsByHookledger.get(hookledger)
+  const parts = partsByHookledger.get(
+    (Reflect.get(Object(hookledger), currentInstance) as object | undefined) ?? hookledger,
+  )
   if (parts === undefined) {
     throw new HookledgerError(
       'HKL_CONFIG_INVALID',

@@ -12,3 +12,8 @@ export function environmentVariable(
 export function isInNextJs(): boolean {
   return Boolean(process.env.NEXT_RUNTIME)
 }
+
+/** All variables, for a configuration that is a function of its environment. */
+export function processEnvironment(): NodeJS.ProcessEnv {
+  return process.env
+}

@@ -149,7 +149,8 @@ async function download(
   const request = `PayPal's ${step} request`
   let status: number
   try {
-    const response = await fetch(url, { ...init, redirect: 'error' })
+    // Cloudflare Workers reject redirect: 'error'.
+    const response = await fetch(url, { ...init, redirect: 'manual' })
     const bytes = Buffer.from(await response.arrayBuffer())
     if (response.ok) return bytes
     status = response.status

@@ -4,31 +4,13 @@
  */
 import { hash, timingSafeEqual } from 'node:crypto'
 import { HookledgerError } from '../core/errors.ts'
-import { partsOf, type Hookledger } from '../hookledger.ts'
-import type { LogTarget } from '../observe/log-target.ts'
-import { logSignals } from '../observe/log.ts'
+import type { Hookledger } from '../hookledger.ts'
 import { processWide } from '../runtime/process-wide.ts'
 import type { Console, ConsoleMountOptions } from './console/console.ts'
+import { logProblems } from './log-problems.ts'
 
 /** What a route file exports as `GET` or `POST`. */
 export type RouteHandler = (request: Request) => Promise<Response>
-
-const logged = new WeakSet<Hookledger>()
-
-/** Without a configured logger, warnings and errors go to the console, which every host collects. */
-function logProblems(hookledger: Hookledger): void {
-  const { options, signals } = partsOf(hookledger)
-  if (options.log !== undefined || logged.has(hookledger)) return
-  logged.add(hookledger)
-  const log: LogTarget = {
-    debug: () => {},
-    info: () => {},
-    warn: (_, message) => console.warn(`hookledger: ${message}`),
-    error: (_, message) => console.error(`hookledger: ${message}`),
-  }
-  // Advice would be repeated at every cold start. `doctor` shows it.
-  logSignals(signals, log, { advice: false })
-}
 
 /**
  * Stores a webhook, responds, and then processes it in the same invocation.

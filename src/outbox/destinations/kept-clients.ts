@@ -51,7 +51,8 @@ export class KeptClients {
   }
 
   async #load(): Promise<() => Client> {
-    const { buildConnector, Client } = await import('undici')
+    // Bun replaces the bare name with a stub that cannot send.
+    const { buildConnector, Client } = await import('undici/index.js')
     const connect = pinnedConnector(buildConnector, this.#options)
     return () =>
       new Client(this.#options.origin, {

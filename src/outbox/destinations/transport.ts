@@ -5,34 +5,17 @@
  */
 import type { Client } from 'undici'
 import { reach } from '../../core/failpoints.ts'
+import { isWorkerd } from '../../runtime/workerd.ts'
+import type { ExchangeRequest, Transport } from './exchange.ts'
+import { createFetchTransport } from './fetch-transport.ts'
 import { KeptClients, type ClientsOptions } from './kept-clients.ts'
 import { PendingExchange, type ExchangeResult } from './pending-exchange.ts'
 
-/** What is sent. */
-export interface ExchangeRequest {
-  readonly method: string
-  /** Of the transport's own origin. */
-  readonly url: URL
-  readonly headers: Readonly<Record<string, string>>
-  readonly body: Uint8Array
-  /** More than this is not read: the connection is cut instead. */
-  readonly maxAnswerBytes: number
-  /** Everything, from resolving the name to the last byte of the answer. */
-  readonly deadlineMs: number
-  /** A connection of its own, closed afterward: a kept one can be closed by the other side at the moment of writing. */
-  readonly isAlone: boolean
-}
-
-/** Sends requests to one origin. */
-export interface Transport {
-  /** Never rejects; over at the deadline, or at the signal before it. */
-  exchange(request: ExchangeRequest, signal: AbortSignal): Promise<ExchangeResult>
-  /** Ends the connections that it keeps. */
-  close(): Promise<void>
-}
+export type { Transport } from './exchange.ts'
 
 /** A transport; it loads its client and opens its first connection with the first request. */
 export function createTransport(options: ClientsOptions): Transport {
+  if (isWorkerd()) return createFetchTransport(options)
   const clients = new KeptClients(options)
   return Object.freeze({
     async exchange(request: ExchangeRequest, signal: AbortSignal): Promise<ExchangeResult> {

@@ -1,3 +1,4 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { Destination } from '../../../src/outbox/destination.ts'
 import { custom } from '../../../src/outbox/destinations/custom.ts'
 import { http } from '../../../src/outbox/destinations/http.ts'
@@ -86,7 +87,7 @@ async function overServer(
   return subject
 }
 
-conformance('http', (callMs) =>
+const overHttp = (callMs: number) =>
   overServer(
     (server) =>
       http({
@@ -108,8 +109,23 @@ conformance('http', (callMs) =>
       impossible: { body: { card: '4242', send: () => 'now' }, quote: '4242' },
       secrets: [bearer, signing, signing.slice(6)],
     },
-  ),
-)
+  )
+
+conformance('http', overHttp)
+
+describe('with the transport of Cloudflare Workers', () => {
+  beforeEach(() => void vi.stubGlobal('navigator', { userAgent: 'Cloudflare-Workers' }))
+  afterEach(() => void vi.unstubAllGlobals())
+  conformance('http', overHttp)
+
+  it("needs a listed host and no ca, except for Stripe's own host", () => {
+    const [url, allow] = ['https://mail.example.test', ['mail.example.test']]
+    expect(http({ url }).problem).toContain('must be fixed in the configuration')
+    expect(http({ url, allow, ca: 'x' }).problem).toContain('remove ca')
+    expect(http({ url, allow }).problem).toBeUndefined()
+    expect(stripeCalls({ apiKey: bearer }).problem).toBeUndefined()
+  })
+})
 
 conformance('stripe', (callMs) =>
   overServer(

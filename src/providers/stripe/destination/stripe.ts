@@ -25,6 +25,7 @@ import { createClient, type ClientOptions } from './stripe-sdk.ts'
 import { stripeVerdict } from './stripe-verdict.ts'
 import { createTransport, type Transport } from '../../../outbox/destinations/transport.ts'
 import { checkUrl } from '../../../outbox/destinations/url-rules.ts'
+import { isWorkerd } from '../../../runtime/workerd.ts'
 import { sdkProblem, sdkVersion } from '../sdk.ts'
 
 /** Options of `stripeCalls()`. */
@@ -106,7 +107,8 @@ function resolve(options: StripeCallsOptions): Resolved {
   const transport = createTransport({
     origin: url.origin,
     connections: contract.concurrency,
-    isListed,
+    // Workers cannot check addresses, and Stripe's host is as fixed as a listed one.
+    isListed: isListed || isWorkerd(),
     timeoutMs: Math.min(contract.callMs, 5000),
     ca: undefined,
   })
