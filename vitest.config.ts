@@ -79,7 +79,7 @@ export default defineConfig({
     projects: [
       project('unit', ['test/**/*.test.ts'], {
         exclude: [
-          'test/**/*.{db,slow,shared,crash,e2e,prom,infra}.test.ts',
+          'test/**/*.{db,slow,shared,crash,e2e,prom,infra,patroni}.test.ts',
           ...isolated,
           ...exhaustive,
         ],
@@ -102,6 +102,7 @@ export default defineConfig({
         maxWorkers: maxWorkers + 1,
         ...after(2),
       }),
+      project('patroni', ['test/**/*.patroni.test.ts'], { testTimeout: 900_000, globalSetup: [] }),
       project('long', ['test/**/*.long.crash.test.ts'], { testTimeout: 600_000, ...after(1) }),
     ],
   },

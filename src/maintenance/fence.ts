@@ -129,8 +129,10 @@ export class Fence {
       // whoever is told may end at once, and would be told again at each start of a file that was not written yet
       if (found !== null) this.#parts.signals.emit('database.went_back', found)
     }
+    // A standby has no identity. Remembering that for a server that had one would hide its promotion.
+    const isComparable = here !== null || newest?.systemIdentifier === null
     this.#unchanged =
-      found === null && newest !== undefined
+      found === null && newest !== undefined && isComparable
         ? { incarnation: newest.id, identity: here }
         : undefined
     return found
@@ -246,11 +248,14 @@ export class Fence {
       values: [id],
     })
     const gapMs = row?.until == null ? Infinity : Date.parse(row.noticed) - Date.parse(row.until)
+    const writes = `credit spends, grants, erasures, merges and customer links ${row?.until == null ? 'since the backup' : `from ${row.until}`} to ${row?.noticed}`
     const figures = {
       commits: at.lost ? 'lost' : 'perhaps lost',
       known_until: row?.until ?? null,
       noticed_at: row?.noticed ?? null,
-      not_recoverable: `credit spends, grants, erasures, merges and customer links ${row?.until == null ? 'since the backup' : `from ${row.until}`} to ${row?.noticed}: repeat them, then dismiss this finding`,
+      not_recoverable: at.lost
+        ? `${writes}: repeat them, then dismiss this finding`
+        : `nothing if a synchronous standby was promoted: then dismiss this finding. Otherwise check for missing ${writes}`,
       before: nameOf(before),
       now: nameOf(at.here),
       sources_without_records: named(unaskedSources),

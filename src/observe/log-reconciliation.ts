@@ -76,7 +76,7 @@ export function wentBackText({ findingId, lost }: WentBack): string {
   return [
     lost
       ? 'the database lost confirmed commits after a failover or restore'
-      : 'the database was promoted or restored: commits may be lost',
+      : 'the database was promoted or restored: commits may be lost, unless it was a synchronous standby',
     'the next reconciliation runs recover the missing events',
     ...(lost ? ['restart this process to clear your own cached state'] : []),
     `try: hookledger findings show ${findingId}`,

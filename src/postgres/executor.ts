@@ -57,6 +57,8 @@ export interface Database {
   readonly schema: string
   /** The schema's plain name. */
   readonly schemaName: string
+  /** The database, host and port, without credentials, if the pool shows them. */
+  readonly place?: string | undefined
   /** The pool's connection limit, if it is known. */
   readonly poolSize?: number | undefined
   /** One statement in a transaction of its own. */

@@ -42,6 +42,8 @@ export function createPool(options: PoolOptions): pg.Pool {
     // the client's own deadline stands behind the server's, for a connection that went silent
     query_timeout: (options.statementTimeoutMs ?? 5000) + 5000,
     keepAlive: true,
+    // After a switchover the old primary still serves reads, so only age moves a reader to the new one.
+    maxLifetimeSeconds: 60,
   })
   pool.on('error', () => {})
   if (!/[?&]statement_timeout=/.test(options.connectionString))
@@ -108,6 +110,18 @@ class PooledDatabase implements Database {
     this.#answerWithinMs = deadlines.length === 0 ? undefined : Math.min(...deadlines)
     this.schemaName = schemaName
     this.schema = schemaPrefix(schemaName)
+  }
+
+  get place(): string | undefined {
+    try {
+      const { connectionString, host, port, database, user } = (this.#pool as pg.Pool).options
+      // A client applies pg's own defaults and the PG* variables. It is never connected.
+      const client = new pg.Client({ connectionString, host, port, database, user })
+      return `database ${client.database} at ${client.host}:${client.port}`
+    } catch {
+      // The pool hides its options, or its URL is invalid, which connecting reports.
+      return undefined
+    }
   }
 
   async query<R extends object>(statement: Statement): Promise<R[]> {

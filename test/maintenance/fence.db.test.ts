@@ -556,7 +556,7 @@ describe('what is said of a database that went back', () => {
     expect(checks.find(({ check }) => check === 'database_went_back')?.holds).toBe(true)
     expect(await wentBackProblems(bench.db)).toEqual({
       lost: [],
-      perhaps: [expect.stringContaining('are perhaps lost')],
+      perhaps: [expect.stringContaining('the database was promoted or restored')],
     })
     expect((await firstThings(bench.db)).went_back).toBeNull()
     expect(await lostNow()).toBe(0)

@@ -128,11 +128,15 @@ function findingsText(report: StatusReport): string[] {
     String(each.open),
     each.overdue === 0 ? '' : `${each.overdue} overdue`,
   ])
-  const total = (name: string): string => {
-    const open = report.findings.filter((each) => each.class === name)
-    return `${open.reduce((sum, each) => sum + each.open, 0)} ${name}`
-  }
-  const totals = `${total('lag')} (resolves automatically), ${total('contradiction')} (needs an operator)`
+  const total = (counts: (each: StatusReport['findings'][number]) => boolean): number =>
+    report.findings.filter(counts).reduce((sum, each) => sum + each.open, 0)
+  // Its class is lag, but it never closes by itself.
+  const failovers = total(({ kind }) => kind === 'database_went_back')
+  const totals = [
+    `${total((each) => each.class === 'lag') - failovers} lag (resolves automatically)`,
+    `${total((each) => each.class === 'contradiction')} contradiction (needs an operator)`,
+    ...(failovers === 0 ? [] : [`${failovers} failover or restore (review, then dismiss)`]),
+  ].join(', ')
   return ['', columns([['class', 'finding', 'open', ''], ...rows], [2]), totals]
 }
 

@@ -13,11 +13,12 @@ const commands: Readonly<Record<string, string>> = {
 
 /** Returns one line per problem, worst first. */
 export function statusAdvice(report: StatusReport): string[] {
-  return adviceOf(factsOf(report)).map(({ code, text }) => {
+  const problems = adviceOf(factsOf(report)).map(({ code, text }) => {
     const command = commands[code]
     const [problem] = text.split(': ')
     return command === undefined ? text : `${problem}: hookledger ${command}`
   })
+  return [...problems, ...report.failovers.perhaps]
 }
 
 function factsOf(report: StatusReport): AdviceFacts {
@@ -26,7 +27,7 @@ function factsOf(report: StatusReport): AdviceFacts {
   return {
     ...report.reconciliation,
     at: new Date().toISOString(),
-    wentBack: findings.some(({ kind }) => kind === 'database_went_back'),
+    wentBack: report.failovers.lost.length > 0,
     unserved: { events: (pending.oldest_age_ms ?? 0) > lateMs ? events.pending : 0, items: [] },
     stages: [
       { stage: 'inbox', unfinished: events.pending - pending.gathering, dead: events.dead },

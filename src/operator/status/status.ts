@@ -6,6 +6,7 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/migrate.ts'
 import { gatheringStatus, type GatheringStatus } from '../events/looks.ts'
+import { wentBackProblems } from './went-back.ts'
 import { reconciliationStatus, type ReconciliationStatus } from '../findings/reconciliation.ts'
 import { countOrders } from '../ledger/workflows.ts'
 import { destinationStatus, type DestinationStatus } from '../outbox/destinations.ts'
@@ -56,6 +57,8 @@ export interface StatusReport {
   }[]
   readonly entitlements: { readonly active: Count }
   readonly findings: FindingCounts['by_kind']
+  /** One line for each open `database_went_back`, by whether commits are known to be lost. */
+  readonly failovers: { readonly lost: readonly string[]; readonly perhaps: readonly string[] }
   /** Where operations go, and what of them is not finished. */
   readonly destinations: readonly DestinationStatus[]
   /** Reads reconciliation's checkpoints, runs and repairs. */
@@ -95,6 +98,7 @@ export async function status(db: Database): Promise<StatusReport> {
     shadow,
     gatherings,
     processes,
+    failovers,
   ] = await Promise.all([
     schemaFacts(db, newestMigration),
     queryOne(db, totals, { text: countsSql(db.schema) }),
@@ -106,6 +110,7 @@ export async function status(db: Database): Promise<StatusReport> {
     shadowStatus(db),
     gatheringStatus(db),
     processesAtWork(db),
+    wentBackProblems(db),
   ])
   const { ready, delayed, suspects, gathering } = row
   return {
@@ -140,6 +145,7 @@ export async function status(db: Database): Promise<StatusReport> {
     orders: orders.map((each) => ({ ...each, orders: counted(each.orders) })),
     entitlements: { active: row.entitled },
     findings: findings.by_kind,
+    failovers,
     destinations,
     reconciliation,
     gathering: gatherings,

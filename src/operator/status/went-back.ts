@@ -13,9 +13,10 @@ export async function wentBackProblems(
   const told = (isLost: boolean): string[] =>
     rows
       .filter(({ commits }) => (commits === 'lost') === isLost)
-      .map(
-        ({ id, commits, known_until: until }) =>
-          `the database lost commits in a restore or failover: commits${until === null ? '' : ` after ${until}`} are ${commits}, and recovery is incomplete: hookledger findings show ${id}`,
+      .map(({ id, known_until: until }) =>
+        isLost
+          ? `the database lost commits in a restore or failover: commits${until === null ? '' : ` after ${until}`} are lost, and recovery is incomplete: hookledger findings show ${id}`
+          : `the database was promoted or restored, and no commit is known to be lost. A synchronous standby loses nothing, so after its promotion only dismiss the finding: hookledger findings show ${id}`,
       )
   return { lost: told(true), perhaps: told(false) }
 }

@@ -71,7 +71,7 @@ const elsewhere: Readonly<Record<string, string>> = {
   refunded_but_running: 'cancel the subscription at the provider, or: hookledger findings dismiss',
   late_cancellation: 'refund the renewal with billing.refund, then: hookledger findings dismiss',
   database_went_back:
-    'repeat the lost spends, grants, erasures, merges and links as docs/runbooks/database-went-back.md describes, then: hookledger findings dismiss',
+    'a promoted synchronous standby loses nothing; otherwise repeat the lost spends, grants, erasures, merges and links as docs/runbooks/database-went-back.md describes, then: hookledger findings dismiss',
   access_unpaid: 'collect the payment or cancel at the provider, or: hookledger findings dismiss',
   access_missing: 'refund the payment, or run hookledger grant, then: hookledger findings dismiss',
   quantity_differs: 'correct the subscription at the provider, or: hookledger findings dismiss',

@@ -6,6 +6,8 @@ export interface Address {
   readonly port: number
   /** Leads every new connection there, and cuts the old ones. */
   leadTo(port: number): void
+  /** Leads new connections there and leaves the old ones open, as a DNS name does. */
+  pointTo(port: number): void
   close(): Promise<void>
 }
 
@@ -33,6 +35,9 @@ export async function openAddress(first: number): Promise<Address> {
     leadTo(port) {
       target = port
       cut()
+    },
+    pointTo(port) {
+      target = port
     },
     async close() {
       const closed = new Promise((resolve) => server.close(resolve))
