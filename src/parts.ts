@@ -125,9 +125,11 @@ export class HookledgerParts {
 
   /** What `migrate` fixed, read once: on `tx` where one is given, since the pool may have no other connection. */
   installation(tx?: Executor): Promise<Installation> {
-    const { schema, schemaName } = this.database()
-    const db = tx === undefined ? this.database() : { schema, schemaName, query: tx.query.bind(tx) }
-    this.#installation ??= installation(db).catch((error: unknown) => {
+    if (this.#installation !== undefined) return this.#installation
+    const { schema, schemaName, place } = this.database()
+    const on = tx ?? this.database()
+    const db = { schema, schemaName, place, query: on.query.bind(on) }
+    this.#installation = installation(db).catch((error: unknown) => {
       this.#installation = undefined
       throw error
     })

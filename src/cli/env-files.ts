@@ -39,7 +39,7 @@ export function loadEnvFiles(
   const found: Record<string, string> = {}
   const notes = files.map((name) => {
     try {
-      Object.assign(found, parse(decode(readFileSync(join(cwd, name)))))
+      Object.assign(found, readEnvFile(join(cwd, name)))
       return `loaded ${name}`
     } catch (error) {
       return `could not read ${name} (${(error as NodeJS.ErrnoException).code})`
@@ -60,7 +60,16 @@ export function loadEnvFiles(
     else variables[name] = value
   }
   const where = isDevelopment ? ' in development' : ''
-  return notes.join(', ') + (ignored.length === 0 ? '' : `; ignored${where}: ${ignored.join(', ')}`)
+  const line =
+    notes.join(', ') + (ignored.length === 0 ? '' : `; ignored${where}: ${ignored.join(', ')}`)
+  const database = ignored.find((name) => /^postgres(?:ql)?:\/\//.test(found[name] ?? ''))
+  if (command !== 'dev' || database === undefined || variables['DATABASE_URL']) return line
+  return `${line}. To use the database in ${database}, if it is for development, set DATABASE_URL to it in this shell`
+}
+
+/** The variables of one file. */
+export function readEnvFile(path: string): Record<string, string> {
+  return parse(decode(readFileSync(path)))
 }
 
 function mayBeReal(name: string, value: string): boolean {

@@ -7,6 +7,7 @@ import { partsOf } from '../hookledger.ts'
 import type { Database } from '../postgres/executor.ts'
 import { installation, newestMigration, schemaVersion } from '../postgres/migrate.ts'
 import { createDatabase, createPool } from '../postgres/pool.ts'
+import { describeSchema } from '../postgres/schema-name.ts'
 import { findConfigFile, loadConfig, type LoadedConfig } from './config-file.ts'
 import { developmentKey, developmentSecret, findRunningDev, type DevFile } from './dev/dev-file.ts'
 import type { CommandWorld } from './command.ts'
@@ -112,6 +113,6 @@ async function requireCurrent(db: Database): Promise<void> {
   if (version >= newestMigration) return
   throw new HookledgerError(
     'HKL_SCHEMA_OLDER',
-    `schema ${db.schemaName} is at migration ${version}, this command needs ${newestMigration}: run "hookledger migrate"`,
+    `${describeSchema(db)} is at migration ${version}, this command needs ${newestMigration}: run "hookledger migrate"`,
   )
 }

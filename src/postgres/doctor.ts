@@ -9,6 +9,7 @@ import type { Diagnosis } from './diagnosis.ts'
 import type { Database } from './executor.ts'
 import { newerMessage, newestMigration, readVersions, schemaEnvironment } from './migrate.ts'
 import { diagnoseSchema } from './schema-checks.ts'
+import { describeSchema } from './schema-name.ts'
 import { diagnoseHorizon, diagnoseServer } from './server-checks.ts'
 
 export type { Diagnosis } from './diagnosis.ts'
@@ -35,29 +36,28 @@ export async function diagnose(db: Database, options: DiagnoseOptions = {}): Pro
 
 async function diagnoseContents(db: Database, options: DiagnoseOptions): Promise<Diagnosis[]> {
   const { version, runsFrom } = await readVersions(db)
-  const name = db.schemaName
   if (version === 0) {
     return [
       {
         code: 'HKL_SCHEMA_MISSING',
-        message: `the Hookledger schema ${name} does not exist: run "hookledger migrate"`,
+        message: `the Hookledger ${describeSchema(db)} does not exist: run "hookledger migrate"`,
         breaks: 'all',
       },
     ]
   }
   if (version < newestMigration) {
-    const message = `schema ${name} is at migration ${version}, this code needs ${newestMigration}: run "hookledger migrate"`
+    const message = `${describeSchema(db)} is at migration ${version}, this code needs ${newestMigration}: run "hookledger migrate"`
     return [{ code: 'HKL_SCHEMA_OLDER', message, breaks: 'all' }]
   }
   if (runsFrom > newestMigration)
-    return [{ code: 'HKL_SCHEMA_NEWER', message: newerMessage(name, version), breaks: 'all' }]
+    return [{ code: 'HKL_SCHEMA_NEWER', message: newerMessage(db, version), breaks: 'all' }]
   const newer: Diagnosis[] =
     version === newestMigration
       ? []
       : [
           {
             code: 'advice',
-            message: `schema ${name} is at migration ${version}, newer than this code (${newestMigration}): it is compatible, but deploy the newer version soon`,
+            message: `${describeSchema(db)} is at migration ${version}, newer than this code (${newestMigration}): it is compatible, but deploy the newer version soon`,
           },
         ]
   return [
@@ -94,13 +94,12 @@ async function diagnoseEnvironment(
   expected: Environment | undefined,
 ): Promise<Diagnosis[]> {
   const fixed = await schemaEnvironment(db)
-  const { schemaName } = db
   if (fixed === null) {
-    const message = `schema ${schemaName} has no environment yet: run "hookledger migrate"`
+    const message = `${describeSchema(db)} has no environment yet: run "hookledger migrate"`
     return [{ code: 'HKL_SCHEMA_OLDER', message, breaks: 'all' }]
   }
   if (expected === undefined || fixed === expected) return []
-  const message = `schema ${schemaName} holds the ${fixed} environment, the configuration's sources are ${expected}: use another schema (HOOKLEDGER_SCHEMA)`
+  const message = `${describeSchema(db)} holds the ${fixed} environment, the configuration's sources are ${expected}: use another schema (HOOKLEDGER_SCHEMA)`
   return [{ code: 'HKL_CONFIG_ENVIRONMENT', message, breaks: 'all' }]
 }
 

@@ -11,6 +11,7 @@ import { migrations } from './migrations.generated.ts'
 import { adviseRoles } from './role-advice.ts'
 import { mayActAs, renewRights, rolesExist } from './roles.ts'
 import { schemaPrefix } from './schema-name.ts'
+import { describeSchema } from './schema-name.ts'
 import { sqlstateOf } from './sqlstate.ts'
 
 /** What `migrate` did. */
@@ -186,12 +187,12 @@ export async function readVersions(
 async function requireRunnable(db: Database): Promise<void> {
   const { version, runsFrom } = await readVersions(db)
   if (runsFrom > newestMigration)
-    throw new HookledgerError('HKL_SCHEMA_NEWER', newerMessage(db.schemaName, version))
+    throw new HookledgerError('HKL_SCHEMA_NEWER', newerMessage(db, version))
 }
 
 /** Why code that is too old for the schema must not run. */
-export function newerMessage(schemaName: string, version: number): string {
-  return `schema ${schemaName} is at migration ${version}, which is incompatible with this code (migration ${newestMigration}): deploy the newer version`
+export function newerMessage(db: Database, version: number): string {
+  return `${describeSchema(db)} is at migration ${version}, which is incompatible with this code (migration ${newestMigration}): deploy the newer version`
 }
 
 /** The script has no values: the driver sends it whole, as one simple message. */
@@ -208,7 +209,7 @@ async function fixEnvironment(db: Database, environment: Environment): Promise<v
   if (fixed === environment) return
   throw new HookledgerError(
     'HKL_CONFIG_ENVIRONMENT',
-    `schema ${db.schemaName} holds the ${fixed} environment, but the configuration specifies ${environment}: use another schema (HOOKLEDGER_SCHEMA) for it`,
+    `${describeSchema(db)} holds the ${fixed} environment, but the configuration specifies ${environment}: use another schema (HOOKLEDGER_SCHEMA) for it`,
   )
 }
 
@@ -225,7 +226,7 @@ export interface Installation {
  * @throws HookledgerError HKL_SCHEMA_MISSING when `migrate` has not run.
  */
 export async function installation(
-  db: Pick<Database, 'query' | 'schema' | 'schemaName'>,
+  db: Pick<Database, 'query' | 'schema' | 'schemaName' | 'place'>,
 ): Promise<Installation> {
   try {
     const [row] = await db.query<{
@@ -242,7 +243,7 @@ export async function installation(
   }
   throw new HookledgerError(
     'HKL_SCHEMA_MISSING',
-    `the Hookledger schema ${db.schemaName} does not exist: run "hookledger migrate"`,
+    `the Hookledger ${describeSchema(db)} does not exist: run "hookledger migrate"`,
   )
 }
 

@@ -2,6 +2,7 @@
  * The schema's name is the only identifier that comes from outside; everything else in SQL is bound.
  */
 import { HookledgerError } from '../core/errors.ts'
+import type { Database } from './executor.ts'
 
 /** The schema that is used when none is configured. */
 export const defaultSchema = 'hookledger'
@@ -19,4 +20,10 @@ export function schemaPrefix(name: string): string {
     )
   }
   return `"${name}".`
+}
+
+/** Names a schema for a message, with its database, because the usual mistake is to mean another one. */
+export function describeSchema(db: Pick<Database, 'schemaName' | 'place'>): string {
+  const { schemaName, place } = db
+  return place === undefined ? `schema ${schemaName}` : `schema ${schemaName} in ${place}`
 }

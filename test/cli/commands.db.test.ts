@@ -1,5 +1,8 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { writeDevFile } from '../../src/cli/dev/dev-file.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { LedgerDatabase, type LedgerFixture } from '../operator/ledger-fixture.ts'
 import { run, type Ran } from './memory-world.ts'
@@ -30,6 +33,20 @@ function hookledger(...line: string[]): Promise<Ran> {
   return run([...line, '--config', config], {
     variables: { DATABASE_URL: database.url, USER: 'ada' },
   })
+}
+
+/** A data directory that names this process as a running `dev`. */
+function fakeDev(databaseUrl: string) {
+  const directory = mkdtempSync(join(tmpdir(), 'hookledger-dev-'))
+  const before = { ...process.env }
+  writeDevFile(directory, { url: '', databaseUrl, pid: process.pid, providerUrl: '', emailUrl: '' })
+  return {
+    variables: { HOOKLEDGER_DATA_DIR: directory },
+    async [Symbol.asyncDispose]() {
+      for (const name of Object.keys(process.env)) if (!(name in before)) delete process.env[name]
+      rmSync(directory, { recursive: true })
+    },
+  }
 }
 
 async function json<T = Record<string, unknown>>(...line: string[]): Promise<T> {
@@ -216,7 +233,18 @@ describe('hookledger migrate, doctor and prune', () => {
       expect(migrated.code).toBe(0)
       expect(migrated.stdout).toContain('0001_inbox')
       expect((await on('migrate', '--dry-run')).code).toBe(0)
-      expect((await on('migrate')).stdout).toContain('is already up to date')
+      const again = await on('migrate')
+      expect(again.stdout).toContain('is already up to date')
+      const { host, password } = new URL(empty.url)
+      for (const text of [status.stderr, again.stdout]) {
+        expect(text).toContain(`schema hookledger in database ${empty.name} at ${host}`)
+        expect(text).not.toContain(password || 'postgres://')
+      }
+      expect(again.stderr).toContain('guarantee P9')
+      await using dev = fakeDev(empty.url)
+      const beside = await run(['migrate', '--config', config], { variables: dev.variables })
+      expect(beside.stderr).toContain('the database of the running "hookledger dev"')
+      expect(beside.stderr).not.toContain('P9')
       expect((await on('migrate', '--environment', 'live')).code).toBe(2)
       expect((await on('prune')).code).toBe(0)
       const doctor = await on('doctor')

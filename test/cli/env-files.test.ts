@@ -33,7 +33,11 @@ it.each(['utf8', 'utf16le'])('reads %s with a byte order mark, CRLF and quotes',
 
 it.each(['dev', 'drill'])('gives %s no database and no live key', (command) => {
   expect(load(command, production)).toEqual({
-    line: 'loaded .env; ignored in development: DATABASE_URL, DIRECT, PGHOST, KEY',
+    line: `loaded .env; ignored in development: DATABASE_URL, DIRECT, PGHOST, KEY${
+      command === 'dev'
+        ? '. To use the database in DATABASE_URL, if it is for development, set DATABASE_URL to it in this shell'
+        : ''
+    }`,
     variables: { SHOP: 'tea' },
   })
   expect(load('internal-drill', production).variables).toEqual({})

@@ -42,6 +42,41 @@ describe('hookledger init', () => {
     expect((await run(['init'], { cwd: directory })).code).toBe(2)
   })
 
+  it('follows the package manager, variables and webhook route of an existing app', async () => {
+    const old = 'app/api/webhooks/stripe/route.ts'
+    const files = {
+      'package.json': '{"dependencies":{"next":"16","stripe":"23"}}',
+      'pnpm-lock.yaml': '',
+      '.env.example':
+        'TEST_DATABASE_URL=\nPOSTGRES_URL=postgres://u:hunter2@db/app\nSTRIPE_SECRET_KEY=\nSTRIPE_WEBHOOK_SECRET=',
+      [old]: 'stripe.webhooks\n  .constructEvent(body)',
+      'node_modules/other/index.js': 'stripe.webhooks.constructEvent(body)',
+    }
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(join(directory, path, '..'), { recursive: true })
+      writeFileSync(join(directory, path), text)
+    }
+    const { stdout } = await run(['init'], { cwd: directory })
+    expect(stdout).toContain('1. pnpm add pg\n')
+    expect(stdout.match(/hookledger dev.*/g)).toEqual([
+      'hookledger dev --forward-to http://localhost:3000/api/hookledger/stripe',
+    ])
+    expect(stdout).toContain('wrote app/api/hookledger/stripe/route.ts')
+    expect(stdout).toContain(`already receives Stripe webhooks in ${old}.`)
+    expect(stdout).toContain('docs/guides/moving-in.md')
+    const file = join(directory, 'hookledger.config.ts')
+    expect(stdout + readFileSync(file, 'utf8')).not.toContain('hunter2')
+
+    vi.stubEnv('DATABASE_URL', '')
+    vi.stubEnv('STRIPE_API_KEY', '')
+    vi.stubEnv('POSTGRES_URL', 'postgres://127.0.0.1/app')
+    vi.stubEnv('STRIPE_SECRET_KEY', 'sk_live_0123456789abcdef')
+    expect(partsOf((await loadConfig(file, directory)).hookledger).options).toMatchObject({
+      database: 'postgres://127.0.0.1/app',
+      environment: 'live',
+    })
+  })
+
   it('never overwrites', async () => {
     await run(['init'], { cwd: directory })
     const config = join(directory, 'hookledger.config.ts')

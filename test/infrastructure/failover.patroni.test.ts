@@ -54,7 +54,13 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
   const apps = [openApp(url, api.url), openApp(url, api.url)]
   const rows = (text: string) => partsOf(apps[0]).database().query({ text })
   await rows('create table public.handled (id text)')
-  await apps[0].billing.grantCredits({ ...account, amount: granted, key: 'g', reason: 'test', actor: 'test' })
+  await apps[0].billing.grantCredits({
+    ...account,
+    amount: granted,
+    key: 'g',
+    reason: 'test',
+    actor: 'test',
+  })
   for (const app of apps) await app.start()
 
   // Each caller repeats a failed call with the same key, as a provider or a job queue does.
@@ -71,11 +77,24 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
   }
   const load = apps.flatMap((app, index) => [
     repeat(acknowledged.events, `evt_${index}`, async (id) => {
-      const body = JSON.stringify({ id, type: 'coupon.created', livemode: false, data: { object: { id } } })
-      const delivery = { source: 'stripe', rawBody: Buffer.from(body), headers: signStripe(body, secret) }
+      const body = JSON.stringify({
+        id,
+        type: 'coupon.created',
+        livemode: false,
+        data: { object: { id } },
+      })
+      const delivery = {
+        source: 'stripe',
+        rawBody: Buffer.from(body),
+        headers: signStripe(body, secret),
+      }
       return (await app.ingest(delivery)).status === 200
     }),
-    repeat(acknowledged.spends, `job_${index}`, async (key) => (await app.billing.spend({ ...account, amount: 1, key })).ok),
+    repeat(
+      acknowledged.spends,
+      `job_${index}`,
+      async (key) => (await app.billing.spend({ ...account, amount: 1, key })).ok,
+    ),
   ])
   async function expectProgress() {
     for (const done of Object.values(acknowledged)) {
@@ -84,7 +103,9 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
     }
   }
   const promotions = () =>
-    rows(`select evidence ->> 'commits' as commits from hookledger.findings where kind = 'database_went_back'`)
+    rows(
+      `select evidence ->> 'commits' as commits from hookledger.findings where kind = 'database_went_back'`,
+    )
 
   await expectProgress()
   await first.switchTo(second.name)
@@ -99,9 +120,14 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
   isRunning = false
   await Promise.all(load)
 
-  const handled = async () => (await rows('select id from public.handled')).map(({ id }) => id).sort()
+  const handled = async () =>
+    (await rows('select id from public.handled')).map(({ id }) => id).sort()
   await expect.poll(handled, patience).toEqual(acknowledged.events.sort())
-  expect(await apps[1].billing.balance('user:1', 'tokens')).toBe(granted - acknowledged.spends.length)
+  expect(await apps[1].billing.balance('user:1', 'tokens')).toBe(
+    granted - acknowledged.spends.length,
+  )
   await expect.poll(promotions, patience).toEqual(Array(2).fill({ commits: 'perhaps lost' }))
-  console.log(`${acknowledged.events.length} webhooks and ${acknowledged.spends.length} spends, each once`)
+  console.log(
+    `${acknowledged.events.length} webhooks and ${acknowledged.spends.length} spends, each once`,
+  )
 })

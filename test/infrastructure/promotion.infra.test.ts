@@ -40,7 +40,11 @@ it('notices a promotion in the middle of a check, and does not report lost commi
   const db = parts.database()
   const query = db.query.bind(db)
   const { id } = await parts.installation()
-  const fence = fenceOf(parts.config, { db, signals: parts.signals, installationId: async () => id })
+  const fence = fenceOf(parts.config, {
+    db,
+    signals: parts.signals,
+    installationId: async () => id,
+  })
   await fence.look()
 
   await primary.stop('fast')
@@ -67,8 +71,9 @@ it('notices a promotion in the middle of a check, and does not report lost commi
     expect(text).toMatch(/the database was promoted.*A synchronous standby loses nothing/)
     expect(text).not.toContain('lost commits')
   }
-  expect(await standby.ask(`select evidence ->> 'not_recoverable' as lost from hookledger.findings`))
-    .toEqual([{ lost: expect.stringMatching(/^nothing if a synchronous standby was promoted/) }])
+  expect(
+    await standby.ask(`select evidence ->> 'not_recoverable' as lost from hookledger.findings`),
+  ).toEqual([{ lost: expect.stringMatching(/^nothing if a synchronous standby was promoted/) }])
 })
 
 it('moves a process that only reads off a server that is no longer the primary', async () => {

@@ -47,7 +47,9 @@ const commands = {
     return [
       tool('node-24/bin/node'),
       tool('wrangler/node_modules/wrangler/bin/wrangler.js'),
-      ...`dev --local --ip 127.0.0.1 --port ${PORT} --inspector-port ${await freePort()}`.split(' '),
+      ...`dev --local --ip 127.0.0.1 --port ${PORT} --inspector-port ${await freePort()}`.split(
+        ' ',
+      ),
     ]
   },
 }
@@ -94,7 +96,11 @@ async function openShop(runtime: keyof typeof commands) {
   onTestFinished(() => void (child.exitCode === null && process.kill(-child.pid, 'SIGKILL')))
 
   const url = `http://127.0.0.1:${variables.PORT}`
-  const isUp = () => fetch(url).then(({ ok }) => ok, () => false)
+  const isUp = () =>
+    fetch(url).then(
+      ({ ok }) => ok,
+      () => false,
+    )
   await expect.poll(async () => child.exitCode !== null || (await isUp()), patience).toBe(true)
   async function post(path: string, input: unknown) {
     const response = await fetch(url + path, { method: 'POST', body: JSON.stringify(input) })

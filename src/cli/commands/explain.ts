@@ -2,6 +2,7 @@
 import type { CommandDef } from 'citty'
 import { HookledgerError } from '../../core/errors.ts'
 import { explain } from '../../operator/explain/explain.ts'
+import { describeSchema } from '../../postgres/schema-name.ts'
 import { command } from '../command.ts'
 import { explainText } from '../format/explain-text.ts'
 import { withDatabase } from '../project.ts'
@@ -29,7 +30,7 @@ export const explainCommand: CommandDef = command(
         const near = await similarSubject(db, args.id)
         throw new HookledgerError(
           'HKL_NOT_FOUND',
-          `no customer, order, event, payment, operation or finding matches ${JSON.stringify(args.id)} in schema ${db.schemaName}; ` +
+          `no customer, order, event, payment, operation or finding matches ${JSON.stringify(args.id)} in ${describeSchema(db)}; ` +
             (near === null ? '' : `did you mean "${near}"? Otherwise `) +
             `try "hookledger status" (has anything arrived?), "hookledger findings list", or the id that your provider shows`,
         )

@@ -1,18 +1,29 @@
 /** What `hookledger init` writes: a configuration with a billing catalogue. */
+import type { VariableNames } from './init-project.ts'
 
-/** A file to be written, relative to the project. */
-export interface InitFile {
-  readonly path: string
-  readonly content: string
-}
-
-const config = `// Your app and the hookledger command both load this file. The database is DATABASE_URL.
+/** The text of the configuration. */
+export function configFile(names: VariableNames): string {
+  const hasOwnNames = Object.keys(names).length > 0
+  // Hookledger's names come first, because "hookledger dev" sets those.
+  const read = (name: keyof VariableNames): string =>
+    [name, names[name] ?? []]
+      .flat()
+      .map((each) => `process.env.${each}`)
+      .join(' || ')
+  const variables = hasOwnNames
+    ? `// "hookledger dev" sets the first name of each pair. For the real Stripe, leave STRIPE_API_BASE unset.
+const database = ${read('DATABASE_URL')}
+const apiKey = ${read('STRIPE_API_KEY')}
+const STRIPE_WEBHOOK_SECRET = ${read('STRIPE_WEBHOOK_SECRET')}
+const apiBase = process.env.STRIPE_API_BASE`
+    : `// "hookledger dev" sets all three for its simulated Stripe. For the real one, leave STRIPE_API_BASE unset.
+const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env`
+  return `// Your app and the hookledger command both load this file.${hasOwnNames ? '' : ' The database is DATABASE_URL.'}
 import { createHookledger, stripe } from 'hookledger'
 
-// "hookledger dev" sets all three for its simulated Stripe. For the real one, leave STRIPE_API_BASE unset.
-const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env
+${variables}
 
-export const hookledger = createHookledger({
+export const hookledger = createHookledger({${hasOwnNames ? '\n  database,' : ''}
   environment: apiKey?.includes('_live_') ? 'live' : 'test',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   billing: {
@@ -32,6 +43,4 @@ export const simulatedPrices = {
 
 export default hookledger
 `
-
-/** The files, the configuration first. */
-export const initFiles: readonly InitFile[] = [{ path: 'hookledger.config.ts', content: config }]
+}

@@ -1,7 +1,7 @@
 /** Detects the project's web framework and generates the routes for it. */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { usageError } from '../command.ts'
+import { dependenciesOf } from './init-project.ts'
 
 /** The files for one framework, and how to use them. */
 export interface FrameworkRoutes {
@@ -15,9 +15,9 @@ export interface FrameworkRoutes {
   readonly step: string
 }
 
-const nextRoutes = [
+const nextRoutes = (webhookFolder: string): Record<'folder' | 'helper' | 'code', string>[] => [
   {
-    folder: 'api/webhooks/stripe',
+    folder: webhookFolder,
     helper: 'webhookRoute',
     code: `export const POST = webhookRoute(hookledger, { source: 'stripe' })
 export const maxDuration = 60`,
@@ -84,15 +84,26 @@ import { createExpressHandler } from 'hookledger/express'`,
   },
 ]
 
-/** The routes for the framework in `package.json`, or null if none is recognized. */
-export function frameworkRoutes(cwd: string): FrameworkRoutes | null {
-  const dependencies = dependenciesOf(join(cwd, 'package.json'))
+/**
+ * The routes for the framework in `package.json`, or null if none is recognized.
+ *
+ * @param existing the files that already receive Stripe webhooks
+ */
+export function frameworkRoutes(
+  cwd: string,
+  existing: readonly string[] = [],
+): FrameworkRoutes | null {
+  const dependencies = dependenciesOf(cwd)
   const has = (path: string): boolean => existsSync(join(cwd, path))
   if ('next' in dependencies) {
     const isInSrc = !has('app') && !has('pages') && (has('src/app') || has('src/pages'))
+    const isTaken = existing.some((file) =>
+      /\bapi\/webhooks\/stripe(?:\/route|\/index)?\.\w+$/.test(file),
+    )
+    const webhookFolder = isTaken ? 'api/hookledger/stripe' : 'api/webhooks/stripe'
     return {
       framework: 'Next.js',
-      files: nextRoutes.map(({ folder, helper, code }) =>
+      files: nextRoutes(webhookFolder).map(({ folder, helper, code }) =>
         sourceFile(
           `${isInSrc ? 'src/' : ''}app/${folder}/route.ts`,
           `import { ${helper} } from 'hookledger/next'`,
@@ -100,7 +111,7 @@ export function frameworkRoutes(cwd: string): FrameworkRoutes | null {
         ),
       ),
       folder: '.',
-      path: '/api/webhooks/stripe',
+      path: `/${webhookFolder}`,
       step: 'in production, set CRON_SECRET and call /api/hookledger/cron every minute',
     }
   }
@@ -124,17 +135,4 @@ function sourceFile(
   config = posix.relative(posix.dirname(path), 'hookledger.config'),
 ): FrameworkRoutes['files'][number] {
   return { path, content: `${imports}\nimport { hookledger } from '${config}'\n\n${code}\n` }
-}
-
-function dependenciesOf(file: string): object {
-  if (!existsSync(file)) return {}
-  const text = readFileSync(file, 'utf8').trim()
-  try {
-    const { dependencies, devDependencies } = JSON.parse(text) as Record<string, object | undefined>
-    return { ...dependencies, ...devDependencies }
-  } catch {
-    throw usageError(
-      'package.json is not valid JSON, so nothing was written: fix it and run init again',
-    )
-  }
 }

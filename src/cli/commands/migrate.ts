@@ -12,6 +12,7 @@ import {
 } from '../../postgres/migrate.ts'
 import { adviseRoles } from '../../postgres/role-advice.ts'
 import { makeRoles, renewRights, rolesExist, rolesSql } from '../../postgres/roles.ts'
+import { describeSchema } from '../../postgres/schema-name.ts'
 import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
@@ -82,31 +83,52 @@ async function run(
   if (withRoles) await makeRoles(db)
   else if (present) await renewRights(db)
   const separate = withRoles || present
-  out.result({ schema: db.schemaName, environment, ...report, separate_roles: separate }, (safe) =>
+  out.result({ ...placeOf(db), environment, ...report, separate_roles: separate }, (safe) =>
     safe.applied.length === 0
-      ? `schema ${safe.schema} (${safe.environment}) is already up to date at migration ${safe.version}`
-      : `schema ${safe.schema} (${safe.environment}) is at migration ${safe.version}: ${safe.applied.join(', ')}`,
+      ? `${where(safe)} (${safe.environment}) is already up to date at migration ${safe.version}`
+      : `${where(safe)} (${safe.environment}) is at migration ${safe.version}: ${safe.applied.join(', ')}`,
   )
   if (separate)
     out.note(
       'roles created: set a password for each login role, and give each process its own DATABASE_URL',
     )
-  for (const advice of await adviseRoles(db)) out.note(advice)
+  const { dev } = project
+  const { database = dev?.databaseUrl } = project.parts.config
+  if (dev !== null && database === dev.databaseUrl)
+    out.note(
+      'this is the database of the running "hookledger dev": set DATABASE_URL for another one',
+    )
+  // Separate roles protect production payloads, and development has none.
+  if (dev === null || (typeof database === 'string' && database !== dev.databaseUrl))
+    for (const advice of await adviseRoles(db)) out.note(advice)
   return 0
+}
+
+interface Place {
+  readonly schema: string
+  readonly database: string | null
+}
+
+function placeOf(db: Database): Place {
+  return { schema: db.schemaName, database: db.place ?? null }
+}
+
+function where({ schema, database }: Place): string {
+  return describeSchema({ schemaName: schema, place: database ?? undefined })
 }
 
 async function plan(db: Database, out: Output): Promise<ExitCode> {
   const pending = (await pendingMigrations(db)).map((each) => each.name)
   const report = {
-    schema: db.schemaName,
+    ...placeOf(db),
     version: await schemaVersion(db),
     newest: newestMigration,
     pending,
   }
   out.result(report, (safe) =>
     safe.pending.length === 0
-      ? `schema ${safe.schema} is current, at migration ${safe.version}`
-      : `${plural(safe.pending.length, 'migration')} would run: ${safe.pending.join(', ')}`,
+      ? `${where(safe)} is current, at migration ${safe.version}`
+      : `${plural(safe.pending.length, 'migration')} would run on ${where(safe)}: ${safe.pending.join(', ')}`,
   )
   return pending.length === 0 ? 0 : 3
 }

@@ -10,6 +10,7 @@ import { createLog } from '../../observe/create-log.ts'
 import type { LogLevel } from '../../observe/log.ts'
 import { acquireDirectoryLock } from '../../dev/postgres/directory-lock.ts'
 import { migrate } from '../../postgres/migrate.ts'
+import { describeSchema } from '../../postgres/schema-name.ts'
 import { Closing } from '../closing.ts'
 import type { CommandWorld } from '../command.ts'
 import {
@@ -268,7 +269,7 @@ export class DevSession {
         environment,
         partitionsAheadDays: limits.partitionsAheadDays,
       })
-      if (applied.length > 0) this.#out.note(`database schema ${db.schemaName} is up to date`)
+      if (applied.length > 0) this.#out.note(`${describeSchema(db)} is up to date`)
       await loaded.setup?.({ query: (text) => db.query({ text }) })
     } finally {
       await close()

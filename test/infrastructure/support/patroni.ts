@@ -25,7 +25,9 @@ export async function startPatroni() {
   const [store, peer] = [await address(), await address()]
   const etcd = launch('etcd', [
     ...['--listen-client-urls', '--advertise-client-urls'].map((flag) => `${flag}=http://${store}`),
-    ...['--listen-peer-urls', '--initial-advertise-peer-urls'].map((flag) => `${flag}=http://${peer}`),
+    ...['--listen-peer-urls', '--initial-advertise-peer-urls'].map(
+      (flag) => `${flag}=http://${peer}`,
+    ),
     `--initial-cluster=default=http://${peer}`,
   ])
 
@@ -47,7 +49,10 @@ export async function startPatroni() {
         connect_address: `127.0.0.1:${port}`,
         data_dir: dataDir,
         bin_dir: postgresPrograms(),
-        authentication: { superuser: { username: 'postgres' }, replication: { username: 'replica' } },
+        authentication: {
+          superuser: { username: 'postgres' },
+          replication: { username: 'replica' },
+        },
         parameters: { unix_socket_directories: '', shared_buffers: '32MB' },
       },
     }
@@ -59,7 +64,10 @@ export async function startPatroni() {
       port,
       /** Patroni's health checks, which a load balancer would use. */
       is: (role: 'primary' | 'synchronous') =>
-        fetch(`http://${api}/${role}`).then(({ ok }) => ok, () => false),
+        fetch(`http://${api}/${role}`).then(
+          ({ ok }) => ok,
+          () => false,
+        ),
       async switchTo(candidate: string) {
         const body = JSON.stringify({ leader: name, candidate })
         const response = await fetch(`http://${api}/switchover`, { method: 'POST', body })
