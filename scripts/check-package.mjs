@@ -2,9 +2,9 @@
  * Packs the tarball, installs it into an empty project and runs a ten-line app from it, as a user would.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { tsImport } from 'tsx/esm/api'
 
 const root = join(import.meta.dirname, '..')
@@ -19,6 +19,17 @@ const run = (command, args, options = {}) =>
     ...options,
   })
 
+/** The links of the installed manual that lead to files which the package omits. */
+function brokenLinks(folder) {
+  return readdirSync(folder, { recursive: true })
+    .filter((file) => /\.md$|^llms\.txt$/.test(file) && !/^dist|node_modules/.test(file))
+    .flatMap((file) =>
+      [...readFileSync(join(folder, file), 'utf8').matchAll(/\]\((?![a-z]+:)([^)\s#]+)/g)]
+        .filter(([, link]) => !existsSync(join(folder, dirname(file), link)))
+        .map(([, link]) => `${file}: ${link}`),
+    )
+}
+
 try {
   run('npm', ['pack', '--silent', '--pack-destination', dir], { cwd: root })
   const [tarball] = readdirSync(dir)
@@ -31,6 +42,8 @@ try {
   if (status !== 0 || stderr.includes('hookledger')) throw new Error(`npm install said: ${stderr}`)
   const installed = run('npm', ['ls', '--all', '--parseable']).trim().split('\n').length - 1
   if (installed > mostPackages) throw new Error(`it installs ${installed} packages with pg`)
+  const broken = brokenLinks(join(dir, 'node_modules/hookledger'))
+  if (broken.length > 0) throw new Error(`the package has broken links:\n${broken.join('\n')}`)
   const notices = readFileSync(join(dir, 'node_modules/hookledger/dist/THIRD-PARTY-LICENSES.md'))
   for (const name of ['csv-parse', 'qs', 'side-channel', 'react'])
     if (!notices.includes(`## ${name} `)) throw new Error(`the license of ${name} is missing`)

@@ -70,7 +70,9 @@ describe('documents', () => {
         waiting.push(target)
       }
     }
-    const known = documents.map((each) => each.path).filter((path) => path !== 'CHANGELOG.md')
+    const known = documents
+      .map((each) => each.path)
+      .filter((path) => !['CHANGELOG.md', 'llms.txt'].includes(path))
     expect(known.filter((path) => !reached.has(path))).toEqual([])
   })
 })

@@ -36,7 +36,7 @@ export function page(path: string): Page {
 
 /** Every document: those in the root, and everything under docs/. */
 export function pages(): Page[] {
-  const top = readdirSync(root).filter((name) => name.endsWith('.md'))
+  const top = readdirSync(root).filter((name) => name.endsWith('.md') || name === 'llms.txt')
   const below = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => relative(root, join(root, 'docs', name)))
