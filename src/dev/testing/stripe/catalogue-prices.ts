@@ -7,8 +7,10 @@ import { stripeId } from './stripe-ids.ts'
 
 /** What a catalogue leaves to Stripe: the amount, and whether it recurs. */
 export interface SimulatedPrice {
-  /** In minor units. Default: 4900 once, or 2000 per interval. */
+  /** In minor units. Default: 4900 once, 2000 per interval, or 1 per unit of a meter, where it can be a fraction. */
   readonly amount?: number
+  /** For a product with a `meter`: the units of each period that are free. Default: 0. */
+  readonly included?: number
   /** Default: `usd`. */
   readonly currency?: string
   /** Default: inferred from the id, the product's name and its credit rules. */
@@ -38,7 +40,7 @@ export function stockCatalogue(
           ...prices[name],
           ...prices[id],
         }
-        const price = stock(double, name, id, { interval, ...rest })
+        const price = stock(double, name, id, { interval, ...rest }, product.meter)
         if (!stocked.has(name)) stocked.set(name, price)
       }
     }
@@ -52,7 +54,8 @@ function stock(
   double: StripeDouble,
   name: string,
   key: string,
-  { interval = 'once', amount, currency = 'usd' }: SimulatedPrice,
+  { interval = 'once', amount, currency = 'usd', included }: SimulatedPrice,
+  meter: string | undefined,
 ): Stripe.Price {
   const known = double.all('price').find((price) => price.lookup_key === key)
   const id = known?.id ?? (key.startsWith('price_') ? key : stripeId('price', key))
@@ -60,25 +63,37 @@ function stock(
   double.forget(id)
   double.forget(product)
   double.createProduct({ id: product, name, defaultPrice: id })
+  const unitAmount = amount ?? (meter !== undefined ? 1 : interval === 'once' ? 4900 : 2000)
   return double.createPrice({
     id,
     product,
     nickname: name,
     currency: currency.toLowerCase(),
-    unitAmount: amount ?? (interval === 'once' ? 4900 : 2000),
+    unitAmount,
+    ...(meter !== undefined && { meter: stockMeter(double, meter) }),
+    ...(included && { tiers: [{ upTo: included, unitAmount: 0 }, { unitAmount }] }),
     ...(interval !== 'once' && { interval }),
     ...(key !== id && key !== product && { lookupKey: key }),
   })
+}
+
+/** The id of the meter whose events have this name. */
+function stockMeter(double: StripeDouble, eventName: string): string {
+  const known = double
+    .all('billing.meter')
+    .find((each) => each.event_name === eventName && each.status === 'active')
+  return (known ?? double.createMeter({ eventName })).id
 }
 
 /** Guesses from the id, the product's name and its credit rules whether a price recurs. */
 export function inferInterval(
   id: string,
   name: string,
-  { credits = {}, entitlements }: Product,
+  product: Product,
 ): NonNullable<SimulatedPrice['interval']> {
+  const { credits = {}, entitlements } = product
   for (const text of [id, name]) {
-    if (/lifetime|once|one.?time|pack/i.test(text)) return 'once'
+    if (!product.meter && /lifetime|once|one.?time|pack/i.test(text)) return 'once'
     if (/year|annual/i.test(text)) return 'year'
     if (/month/i.test(text)) return 'month'
     if (/week/i.test(text)) return 'week'
@@ -86,6 +101,7 @@ export function inferInterval(
   const rules = Object.values(credits).filter((rule) => typeof rule === 'object')
   if (rules.some((rule) => rule.every)) return 'year'
   const recurs =
+    product.meter ||
     rules.some((rule) => typeof rule.expires === 'string' || rule.trial) ||
     (entitlements && /subscription|plan|team|seat/i.test(name))
   return recurs ? 'month' : 'once'
@@ -97,6 +113,13 @@ const fieldRules = new Map([
     {
       accepts: (value: unknown) => Number.isSafeInteger(value) && Number(value) >= 0,
       fix: 'use a whole number of minor units',
+    },
+  ],
+  [
+    'included',
+    {
+      accepts: (value: unknown) => Number.isSafeInteger(value) && Number(value) >= 0,
+      fix: 'use a whole number of units',
     },
   ],
   [
@@ -126,7 +149,13 @@ function checkPrices(prices: SimulatedPrices, products: Products): void {
     if (!known.includes(name)) throw invalid(name, `use one of ${known.join(', ')}`)
     if (typeof price !== 'object' || !price)
       throw invalid(name, 'use { amount, currency, interval }')
+    const owner =
+      products[name] ??
+      Object.values(products).find(({ ids }) => Object.values(ids).flat().includes(name))
+    if (!owner?.meter && 'included' in price)
+      throw invalid(`${name}.included`, 'give the product a meter')
     for (const [field, value] of Object.entries(price)) {
+      if (field === 'amount' && owner?.meter && Number.isFinite(value) && value >= 0) continue
       const rule = fieldRules.get(field)
       if (!rule?.accepts(value))
         throw invalid(`${name}.${field}`, rule?.fix ?? 'use amount, currency or interval')

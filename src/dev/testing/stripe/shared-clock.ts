@@ -15,6 +15,7 @@ export interface Simulation {
 
 const dayMs = 86_400_000
 const mostDays = 3660
+const lastBatchMs = 30_000
 
 /** Real time plus an offset that only grows. */
 export class SharedClock {
@@ -51,7 +52,10 @@ export class SharedClock {
     for (;;) {
       const dueMs = (timeline(stripe)[0]?.at ?? Infinity) * 1000 - this.now()
       const leftMs = Math.max(0, targetMs - this.#aheadMs)
-      const stepMs = Math.max(0, Math.min(dueMs, await untilAccessEnds(db)))
+      const stepMs = Math.max(
+        0,
+        Math.min(dueMs, untilLastBatch(stripe, this.now()), await untilAccessEnds(db)),
+      )
       await this.#moveBy(db, Math.min(stepMs, leftMs))
       for (const due of timeline(stripe)) if (due.at * 1000 <= this.now()) due.run()
       await settle()
@@ -68,6 +72,16 @@ export class SharedClock {
       })
     await this.read(db)
   }
+}
+
+/** Milliseconds until shortly before a metered period ends. Stopping there lets usage go out in time for its invoice. */
+function untilLastBatch(stripe: StripeVerbs, nowMs: number): number {
+  return stripe
+    .all('subscription')
+    .flatMap(({ items, ended_at }) => (ended_at === null ? items.data : []))
+    .filter(({ price }) => price.recurring?.meter)
+    .map((item) => item.current_period_end * 1000 - lastBatchMs - nowMs)
+    .reduce((least, ms) => (ms > 0 ? Math.min(least, ms) : least), Infinity)
 }
 
 /** Milliseconds until access next ends without an event, as after a grace period. Stopping there keeps notifications in order. */

@@ -7,6 +7,7 @@ import type { Database } from '../../../postgres/executor.ts'
 import type { StripeSource } from '../../../providers/stripe/stripe.ts'
 import { signStripe } from '../sign.ts'
 import { stockCatalogue, type SimulatedPrices } from './catalogue-prices.ts'
+import type { StripeBehavior } from './double/behavior.ts'
 import {
   actionLabels,
   runAction,
@@ -64,9 +65,9 @@ const settleMs = 60_000
  * simulated.connect(hookledger)
  * await simulated.pay((await hookledger.billing.checkout({ subject, product, successUrl })).id)
  */
-export async function simulateStripe(): Promise<SimulatedStripe> {
+export async function simulateStripe(behavior: StripeBehavior = {}): Promise<SimulatedStripe> {
   const clock = new SharedClock()
-  const double = createStripeDouble({ signingSecret, clock: clock.now })
+  const double = createStripeDouble({ ...behavior, signingSecret, clock: clock.now })
   const events: Stripe.Event[] = []
   double.onEvent((event) => events.push(event))
   let target: Target | undefined

@@ -65,7 +65,12 @@ serve('/v1/charges', byFields('charge', ['customer', 'payment_intent']))
 serve('/v1/refunds', byFields('refund', ['charge', 'payment_intent']))
 serve('/v1/disputes', byFields('dispute', ['charge', 'payment_intent']))
 serve('/v1/credit_notes', byFields('credit_note', ['customer', 'invoice']))
-serve('/v1/customers', byFields('customer', ['email']))
+serve('/v1/customers', byFields('customer', ['email', 'test_clock']))
+serve('/v1/coupons', byFields('coupon', []))
+serve('/v1/payment_methods', byFields('payment_method', ['customer', 'type']))
+serve('/v1/subscription_schedules', byFields('subscription_schedule', ['customer']))
+serve('/v1/billing/meters', byFields('billing.meter', ['status']))
+serve('/v1/test_helpers/test_clocks', byFields('test_helpers.test_clock', []))
 serve('/v1/products', byFields('product', ['active']))
 
 serve('/v1/checkout/sessions', {
@@ -117,9 +122,12 @@ serve('/v1/subscriptions', {
 
 serve('/v1/invoices', {
   kind: 'invoice',
-  filters: ['customer', 'status', 'subscription'],
+  filters: ['collection_method', 'customer', 'status', 'subscription'],
   filter: (parameters, view) => {
-    const matches = byFields('invoice', ['customer', 'status']).filter(parameters, view)
+    const matches = byFields('invoice', ['collection_method', 'customer', 'status']).filter(
+      parameters,
+      view,
+    )
     const subscription = text(parameters, 'subscription')
     return (invoice) =>
       matches(invoice) &&
@@ -182,13 +190,17 @@ export function listPage(
   const { kind, filters } = collection
   allowOnly(parameters, [...pageParameters, ...filters])
   const nowMs = view.state.clock()
+  // A list has a test clock's objects only if it names their owner.
+  const isNarrow = ['customer', 'subscription', 'test_clock'].some((name) => name in parameters)
+  const matches = collection.filter(parameters, view)
   const source: ListSource<StoredObject> = {
     url: path,
     kind,
     records: view.state.records(view.account, kind),
     positionOf: (id) => view.state.position(view.account, kind, id),
     shows: (record) => isListed(record, view.lag, nowMs) && !isForgotten(view, record),
-    matches: collection.filter(parameters, view),
+    matches: (object) =>
+      (isNarrow || !('test_clock' in object && object.test_clock)) && matches(object),
   }
   const found = page(source, parameters)
   return { ...found, data: found.data.map((object) => present(view, object)) }

@@ -8,6 +8,7 @@ export interface ApiErrorBody {
   type: 'api_error' | 'card_error' | 'idempotency_error' | 'invalid_request_error'
   message: string
   code?: string
+  decline_code?: string
   param?: string
 }
 

@@ -6,6 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Cut, errorAnswer, send, suffer, type Answer } from './api-answer.ts'
 import { listPage, oldestOf, retrieve, type ReadView } from './api-collections.ts'
+import { readComputed } from './api-computed.ts'
 import { StripeApiError } from './api-error.ts'
 import { checkPermission, selectedAccount, type KeyAccess } from './api-keys.ts'
 import { readLines } from './api-lines.ts'
@@ -24,6 +25,8 @@ import type { ObjectState } from './object-state.ts'
 import { text, textList } from './parameter-readers.ts'
 import { noPortalSettings } from './portal-sessions.ts'
 import type { ProviderLog } from './provider-log.ts'
+import { finishAdvance } from './timeline.ts'
+import { bindVerbs } from './verbs.ts'
 import type { Work } from './write-parameters.ts'
 
 /** What the API serves. */
@@ -184,12 +187,16 @@ export class ApiServer {
       list: (kind) => state.records(call.account, kind).map((record) => record.object),
     }
     const found =
+      readComputed({ ...context, livemode: this.#options.livemode }, call.path, parameters) ??
       this.#list(call, view, parameters) ??
       retrieve(view, call.path, parameters) ??
       readLines(context, call.path, parameters) ??
       this.#setup(call, parameters)
     if (!found) throw unknownUrl(call)
     const body = render(call, found, context)
+    // A test clock reports `advancing` once, so that a caller has to wait for it.
+    const clock = /^\/v1\/test_helpers\/test_clocks\/(\w+)$/.exec(call.path)?.[1]
+    if (clock) finishAdvance(bindVerbs(state, call.account), clock)
     const isGarbled = call.fault?.garble === 'amounts'
     return { status: 200, body: isGarbled ? withoutAmounts(body) : body, executed: true }
   }
@@ -228,7 +235,12 @@ export class ApiServer {
     try {
       return state.transact(call.account, cause, (tx) => {
         const object = during ? null : work(tx)
-        const answer = during ?? done ?? { status: 200, body: render(call, object!, tx) }
+        const answer =
+          during ??
+          done ??
+          (object instanceof StripeApiError
+            ? errorAnswer(object)
+            : { status: 200, body: render(call, object!, tx) })
         const stored = keep(answer)
         if (stored) tx.storeAnswer(stored)
         return { ...answer, executed: during === undefined }
@@ -259,7 +271,7 @@ export class ApiServer {
     const { apiKey, keys, livemode } = this.#options
     const access = keys.get(given)
     if (access) return access
-    const pattern = livemode ? /^[sr]k_(?:org_)?(?:test|live)_/ : /^[sr]k_(?:org_)?test_/
+    const pattern = livemode ? /^[sr]k_(?:org_)?(?:test|live)_/ : /^(?:[sr]k|rkcs)_(?:org_)?test_/
     const isKnown = apiKey === undefined ? pattern.test(given) : given === apiKey
     if (!isKnown) throw unauthorized(`Invalid API Key provided: ${given.slice(0, 8)}***`)
     return {}

@@ -2,12 +2,12 @@
  * The writing side of the API. Each endpoint first reads its parameters (a mistake is refused and not
  * remembered), then does its work in a transaction (whose answer is remembered under the key).
  */
-import { cancelSubscription } from './billing-verbs.ts'
+import { billingEndpoints } from './billing-endpoints.ts'
 import { createCustomer, createProduct, updateCustomer } from './catalog-verbs.ts'
 import { createSession, expireSession } from './checkout-verbs.ts'
 import { closeDispute } from './dispute-verbs.ts'
 import type { Parameters } from './form-parameters.ts'
-import { payInvoice, voidInvoice } from './invoice-verbs.ts'
+import { invoiceEndpoints } from './invoice-endpoints.ts'
 import {
   allowOnly,
   defined,
@@ -20,27 +20,16 @@ import { cancelPaymentIntent, updatePaymentIntent } from './payment-verbs.ts'
 import { preparePortalSession } from './portal-sessions.ts'
 import { cancelRefund, updateRefund } from './refund-verbs.ts'
 import { readSession, sessionParameters } from './session-parameters.ts'
-import { resumeSubscription } from './subscription-changes.ts'
-import {
-  preparePreview,
-  prepareSubscription,
-  prepareSubscriptionChange,
-} from './subscription-parameters.ts'
+import { subscriptionEndpoints } from './subscription-parameters.ts'
+import { requireRoom } from './test-clocks.ts'
 import {
   preparePaymentIntent,
   preparePrice,
   prepareRefund,
   readCustomer,
   type Work,
+  type WriteEndpoint,
 } from './write-parameters.ts'
-
-interface WriteEndpoint {
-  method: 'POST' | 'DELETE'
-  /** `:id` stands for an id. */
-  path: string
-  parameters: readonly string[]
-  prepare(parameters: Parameters, id: string): Work
-}
 
 /** Parameters that only older API versions accept. */
 export const removedIn: Readonly<Record<string, string>> = { payment_method_types: '2026-09-30' }
@@ -127,16 +116,20 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
   {
     method: 'POST',
     path: '/v1/customers',
-    parameters: ['description', 'email', 'metadata', 'name'],
+    parameters: ['description', 'email', 'metadata', 'name', 'test_clock'],
     prepare: (parameters) => {
       const input = { ...readCustomer(parameters), metadata: newMetadata(parameters) }
-      return (tx) => createCustomer(tx, input)
+      const testClock = text(parameters, 'test_clock')
+      return (tx) => {
+        if (testClock !== undefined) requireRoom(tx, testClock)
+        return createCustomer(tx, { ...input, ...defined({ testClock }) })
+      }
     },
   },
   {
     method: 'POST',
     path: '/v1/customers/:id',
-    parameters: ['description', 'email', 'metadata', 'name'],
+    parameters: ['description', 'email', 'invoice_settings', 'metadata', 'name'],
     prepare: (parameters, id) => {
       const update = metadata(parameters)
       const input = { ...readCustomer(parameters), ...defined({ metadata: update }) }
@@ -156,72 +149,24 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
     method: 'POST',
     path: '/v1/prices',
     parameters: [
+      'billing_scheme',
       'currency',
       'lookup_key',
       'metadata',
       'nickname',
       'product',
       'recurring',
+      'tiers',
+      'tiers_mode',
       'transfer_lookup_key',
       'unit_amount',
+      'unit_amount_decimal',
     ],
     prepare: preparePrice,
   },
-  {
-    method: 'POST',
-    path: '/v1/subscriptions',
-    parameters: [
-      'collection_method',
-      'customer',
-      'days_until_due',
-      'items',
-      'metadata',
-      'trial_period_days',
-    ],
-    prepare: prepareSubscription,
-  },
-  {
-    method: 'POST',
-    path: '/v1/subscriptions/:id',
-    parameters: [
-      'cancel_at_period_end',
-      'items',
-      'metadata',
-      'payment_behavior',
-      'proration_behavior',
-    ],
-    prepare: prepareSubscriptionChange,
-  },
-  {
-    method: 'POST',
-    path: '/v1/subscriptions/:id/resume',
-    parameters: ['billing_cycle_anchor'],
-    prepare: (_, id) => (tx) => resumeSubscription(tx, id),
-  },
-  {
-    method: 'DELETE',
-    path: '/v1/subscriptions/:id',
-    parameters: [],
-    prepare: (_, id) => (tx) => cancelSubscription(tx, id),
-  },
-  {
-    method: 'POST',
-    path: '/v1/invoices/create_preview',
-    parameters: ['subscription', 'subscription_details'],
-    prepare: preparePreview,
-  },
-  {
-    method: 'POST',
-    path: '/v1/invoices/:id/pay',
-    parameters: [],
-    prepare: (_, id) => (tx) => payInvoice(tx, id),
-  },
-  {
-    method: 'POST',
-    path: '/v1/invoices/:id/void',
-    parameters: [],
-    prepare: (_, id) => (tx) => voidInvoice(tx, id),
-  },
+  ...subscriptionEndpoints,
+  ...invoiceEndpoints,
+  ...billingEndpoints,
 ]
 
 /**

@@ -36,7 +36,10 @@ export function buildSubscription(
     ...defaults.subscription,
     id,
     billing_cycle_anchor: input.period.start,
-    created: tx.now,
+    ...(tx.behavior.billingMode === 'classic' && {
+      billing_mode: { flexible: null, type: 'classic' },
+    }),
+    created: tx.billingNow,
     currency: input.items[0]!.price.currency,
     customer: input.customer,
     items: list(
@@ -64,7 +67,7 @@ export function buildSubscriptionItem(
   return {
     ...item,
     id: tx.id('subscription_item'),
-    created: tx.now,
+    created: tx.billingNow,
     current_period_end: period.end,
     current_period_start: period.start,
     ...itemPrice(price),
@@ -91,8 +94,10 @@ function planOf(price: Stripe.Price): Stripe.Plan {
     interval: price.recurring?.interval ?? 'month',
     interval_count: price.recurring?.interval_count ?? 1,
     livemode: price.livemode,
+    meter: price.recurring?.meter ?? null,
     nickname: price.nickname,
     product: price.product as string,
+    usage_type: price.recurring?.usage_type ?? 'licensed',
   }
 }
 

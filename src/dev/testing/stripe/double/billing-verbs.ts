@@ -4,19 +4,17 @@
  */
 import type Stripe from 'stripe'
 import { invalidRequest, refused } from './api-error.ts'
-import { buildSubscription, type ItemInput } from './billing-objects.ts'
-import { after, inPeriod, periodOf } from './billing-period.ts'
+import { buildSubscription } from './billing-objects.ts'
+import { after, changesInterval, inPeriods, periodOf } from './billing-period.ts'
+import { redeem, type DiscountInput } from './discounts.ts'
 import { wholePeriod } from './invoice-objects.ts'
 import { bill, voidInvoice } from './invoice-verbs.ts'
-import type { Metadata } from './object-kinds.ts'
+import { usageLine } from './meters.ts'
+import type { LineInput, Metadata } from './object-kinds.ts'
+import { isMetered } from './price-amounts.ts'
+import { closeSchedule, enterPhase } from './schedule-phases.ts'
+import { addPending, newItem, unusedTime, type NewItem } from './subscription-items.ts'
 import type { Transaction } from './transaction.ts'
-
-/** One price of a subscription, and how many of it. */
-export interface NewItem {
-  price: string
-  /** 1 when absent. */
-  quantity?: number
-}
 
 /** What a subscription is about. */
 export interface CreateSubscriptionInput extends NewItem {
@@ -27,6 +25,10 @@ export interface CreateSubscriptionInput extends NewItem {
   oneTime?: readonly NewItem[]
   /** Minor units taken off the first invoice. */
   discount?: number
+  /** Coupons to redeem. */
+  discounts?: readonly DiscountInput[]
+  /** Further fields, such as `automatic_tax` or `default_payment_method`. */
+  settings?: Partial<Stripe.Subscription>
   /** Uses `send_invoice`: invoices stay open and are due this many days after their period starts. */
   daysUntilDue?: number
   /** Metadata of the subscription; invoices show it under `parent.subscription_details`. */
@@ -61,19 +63,24 @@ export function createSubscription(
   tx: Transaction,
   input: CreateSubscriptionInput,
 ): Stripe.Subscription {
-  tx.get('customer', input.customer, 'customer')
+  const customer = tx.get('customer', input.customer, 'customer')
   const items = [input, ...(input.more ?? [])].map((item, at) => newItem(tx, item, at))
-  const start = input.start ?? tx.now
+  const start = input.start ?? tx.billingNow
   const trialEnd =
     input.trialDays === undefined ? null : start + Math.round(input.trialDays * 86_400)
+  const built = buildSubscription(tx, {
+    customer: input.customer,
+    items,
+    metadata: input.metadata ?? {},
+    period: { start, end: trialEnd ?? start },
+    trialEnd,
+  })
   const subscription = tx.create<Stripe.Subscription>({
-    ...buildSubscription(tx, {
-      customer: input.customer,
-      items,
-      metadata: input.metadata ?? {},
-      period: { start, end: trialEnd ?? after(start, items[0]!.price) },
-      trialEnd,
-    }),
+    ...built,
+    ...inPeriods(built, ({ price }) => ({ start, end: trialEnd ?? after(start, price) })),
+    ...input.settings,
+    discounts: redeem(tx, built, input.discounts ?? []),
+    test_clock: customer.test_clock ?? null,
     ...(input.daysUntilDue !== undefined && {
       collection_method: 'send_invoice',
       days_until_due: input.daysUntilDue,
@@ -89,7 +96,7 @@ export function createSubscription(
     }),
   )
   tx.emit('customer.subscription.created', subscription)
-  return bill(tx, subscription, {
+  const billed = bill(tx, subscription, {
     reason: 'subscription_create',
     ...(input.outcome !== undefined && { outcome: input.outcome }),
     ...(input.invoiceMetadata && { invoiceMetadata: input.invoiceMetadata }),
@@ -99,14 +106,11 @@ export function createSubscription(
       ...(trialEnd === null ? subscription.items.data.map(wholePeriod) : trialLines(subscription)),
     ],
   })
-}
-
-/** What a price and a quantity make; prices must be recurring. */
-export function newItem(tx: Transaction, item: NewItem, at: number): ItemInput {
-  const param = `items[${at}][price]`
-  const price = tx.get('price', item.price, param)
-  if (!price.recurring) throw refused('The price is not recurring.', { param })
-  return { price, quantity: item.quantity ?? 1 }
+  if (tx.behavior.firstStatus === 'active' && billed.status !== 'incomplete') {
+    tx.retract((each) => each.object === 'event' && each.type.startsWith('customer.subscription.'))
+    tx.emit('customer.subscription.created', billed)
+  }
+  return billed
 }
 
 /**
@@ -123,12 +127,19 @@ export function renewSubscription(
   const { status } = subscription
   if (status !== 'active' && status !== 'trialing' && status !== 'past_due')
     throw refused(`A subscription that is ${status} is not renewed.`)
-  if (subscription.cancel_at_period_end) return end(tx, subscription, 'cancellation_requested')
-  const start = input.early ? tx.now : periodOf(subscription).end
-  const anchor = input.early || status === 'trialing' ? start : subscription.billing_cycle_anchor
-  const { price } = subscription.items.data[0]!
-  const moved = tx.change(subscription, {
-    ...inPeriod(subscription, { start, end: after(start, price, anchor) }),
+  const { end } = periodOf(subscription)
+  const start = input.early ? tx.billingNow : end
+  const endsAt = subscription.cancel_at ?? Infinity
+  if (subscription.cancel_at_period_end || endsAt <= end)
+    return endWithInvoice(tx, subscription, Math.min(start, endsAt))
+  const phased = enterPhase(tx, subscription, end)
+  const isRestarted = input.early || status === 'trialing' || changesInterval(subscription, phased)
+  const anchor = isRestarted ? start : subscription.billing_cycle_anchor
+  const isDue = (item: Stripe.SubscriptionItem): boolean =>
+    isRestarted || item.current_period_end <= end
+  const moved = tx.change(phased, {
+    ...inPeriods(phased, (item) => isDue(item) && { start, end: after(start, item.price, anchor) }),
+    ...(!input.early && { billing_cycle_anchor: anchor }),
     ...(status === 'trialing' && {
       status: 'active' as const,
       trial_end: start,
@@ -136,20 +147,58 @@ export function renewSubscription(
     }),
   })
   if (input.outcome === 'failed') tx.emit('customer.subscription.updated', moved)
-  // Usage is billed for the period that has ended.
-  const lines = moved.items.data.map((item) => ({
-    ...wholePeriod(item),
-    ...(item.quantity === undefined && { used: periodOf(subscription) }),
-  }))
-  return bill(tx, moved, { reason: 'subscription_cycle', lines, ...input })
+  const lines = [
+    ...moved.items.data
+      .filter((item) => item.current_period_start === start && !isMetered(item.price))
+      .map(wholePeriod),
+    ...usageLines(tx, subscription, start, isDue),
+  ]
+  return bill(tx, moved, { reason: 'subscription_cycle', lines, waits: !input.early, ...input })
 }
 
-/** Ends a subscription now: `customer.subscription.deleted`. */
-export function cancelSubscription(tx: Transaction, id: string): Stripe.Subscription {
+/** The usage of the metered items, from the start of their period until `end`. */
+export function usageLines(
+  tx: Transaction,
+  subscription: Stripe.Subscription,
+  end: number,
+  isDue: (item: Stripe.SubscriptionItem) => boolean = () => true,
+): LineInput[] {
+  return subscription.items.data
+    .filter((item) => isMetered(item.price) && isDue(item))
+    .map((item) => usageLine(tx, subscription, item, end))
+}
+
+/**
+ * Ends a subscription now: `customer.subscription.deleted`. Unbilled usage and pending prorations are lost,
+ * unless `invoiceNow` bills them. `prorate` adds a credit for the unused time.
+ */
+export function cancelSubscription(
+  tx: Transaction,
+  id: string,
+  input: { invoiceNow?: boolean; prorate?: boolean } = {},
+): Stripe.Subscription {
   const subscription = tx.get('subscription', id)
   if (hasEnded(subscription))
     throw invalidRequest(`No such subscription: '${id}'`, { code: 'resource_missing', param: 'id' })
+  if (input.prorate && subscription.status !== 'trialing')
+    addPending(tx, id, unusedTime(tx, subscription, tx.billingNow))
+  // The usage of this very second counts too.
+  if (input.invoiceNow) return endWithInvoice(tx, subscription, tx.billingNow + 1)
+  if (!input.prorate) tx.remove(`pending_${id}`)
   return end(tx, subscription, 'cancellation_requested')
+}
+
+/** Ends a subscription, and bills its usage and pending prorations if it has any. */
+function endWithInvoice(
+  tx: Transaction,
+  subscription: Stripe.Subscription,
+  until: number,
+): Stripe.Subscription {
+  const lines = usageLines(tx, subscription, until, ({ price }) => Boolean(price.recurring?.meter))
+  const pending = tx.find('pending_lines', `pending_${subscription.id}`)?.data ?? []
+  const canceled = end(tx, subscription, 'cancellation_requested')
+  if (lines.length + pending.length === 0) return canceled
+  return bill(tx, canceled, { reason: 'subscription_cycle', lines, waits: true })
 }
 
 /**
@@ -176,7 +225,7 @@ export function expireSubscription(tx: Transaction, id: string): Stripe.Subscrip
   if (subscription.status !== 'incomplete')
     throw refused(`A subscription that is ${subscription.status} does not expire.`)
   voidInvoice(tx, subscription.latest_invoice as string)
-  const expired = tx.change(subscription, { status: 'incomplete_expired', ended_at: tx.now })
+  const expired = tx.change(subscription, { status: 'incomplete_expired', ended_at: tx.billingNow })
   tx.emit('customer.subscription.updated', expired)
   return expired
 }
@@ -199,10 +248,24 @@ function end(
   subscription: Stripe.Subscription,
   reason: Stripe.Subscription.CancellationDetails.Reason,
 ): Stripe.Subscription {
+  closeSchedule(tx, subscription, 'canceled')
+  // Stripe stops collecting the invoices, and leaves them open.
+  for (const invoice of tx.list('invoice')) {
+    if (
+      invoice.auto_advance &&
+      invoice.parent?.subscription_details?.subscription === subscription.id
+    )
+      tx.change(invoice, {
+        auto_advance: false,
+        automatically_finalizes_at: null,
+        next_payment_attempt: null,
+      })
+  }
   const canceled = tx.change(subscription, {
     status: 'canceled',
-    canceled_at: subscription.canceled_at ?? tx.now,
-    ended_at: tx.now,
+    pending_update: null,
+    canceled_at: subscription.canceled_at ?? tx.billingNow,
+    ended_at: tx.billingNow,
     cancellation_details: { ...subscription.cancellation_details, ...noComment, reason },
   })
   tx.emit('customer.subscription.deleted', canceled)
@@ -211,6 +274,7 @@ function end(
 
 const noComment = { comment: null, feedback: null, feedback_option: null }
 
-function trialLines(subscription: Stripe.Subscription) {
+/** The free lines that start a trial. */
+export function trialLines(subscription: Stripe.Subscription): LineInput[] {
   return subscription.items.data.map((item) => ({ item, amount: 0, description: 'Trial period' }))
 }

@@ -1,13 +1,117 @@
-/** Whether a customer's saved card works. It decides every payment whose outcome the caller leaves open. */
+/** Saved payment methods, and whether they work. That decides every payment whose outcome the caller leaves open. */
+import type Stripe from 'stripe'
+import { stripeId } from '../stripe-ids.ts'
+import { refused } from './api-error.ts'
+import type { CardState } from './object-kinds.ts'
 import type { Transaction } from './transaction.ts'
 
-/** Sets what happens to the customer's next payments. Open invoices stay open. */
-export function setCard(tx: Transaction, customer: string, state: 'declines' | 'works'): void {
-  tx.get('customer', customer, 'customer')
-  tx.create({ id: `card_${customer}`, object: 'saved_card', declines: state === 'declines' })
+type Store = Pick<Transaction, 'find'>
+
+/** Stripe's test payment methods that can be attached. */
+const testMethods = new Map<string, CardState>([
+  ['pm_card_visa', 'works'],
+  ['pm_card_chargeCustomerFail', 'declines'],
+  ['pm_card_authenticationRequired', 'authenticates'],
+  ['pm_card_createDispute', 'disputes'],
+  ['pm_usBankAccount_success', 'debits'],
+])
+
+/**
+ * Sets what happens to the customer's next payments. Open invoices stay open. `authenticates` demands 3-D Secure.
+ * `debits` makes a bank account their default, whose payments stay under way until `settleDebit`.
+ */
+export function setCard(tx: Transaction, customer: string, state: CardState): void {
+  const owner = tx.get('customer', customer, 'customer')
+  remember(tx, customer, state)
+  if (state !== 'debits') return
+  const { id } = saveMethod(tx, customer, 'bank', true)
+  tx.change(owner, { invoice_settings: { ...owner.invoice_settings, default_payment_method: id } })
+  for (const subscription of tx.list('subscription'))
+    if (subscription.customer === customer) tx.change(subscription, { default_payment_method: id })
 }
 
-/** A card works until `setCard` changes it. */
-export function declines(store: Pick<Transaction, 'find'>, customer: string): boolean {
-  return store.find('saved_card', `card_${customer}`)?.declines === true
+/** A test payment method behaves as its name says. Any other works until `setCard` changes it. */
+export function cardState(store: Store, customer: string, method?: string | null): CardState {
+  const card =
+    store.find('saved_card', `card_${method}`) ?? store.find('saved_card', `card_${customer}`)
+  return card?.state ?? (card?.declines ? 'declines' : 'works')
+}
+
+/** Whether a payment without the buyer would fail. */
+export function declines(store: Store, customer: string): boolean {
+  return ['declines', 'authenticates'].includes(cardState(store, customer))
+}
+
+/** The default payment method of an invoice or subscription, or else that of its customer. */
+export function defaultMethod(
+  tx: Transaction,
+  { customer, default_payment_method: own }: Stripe.Invoice | Stripe.Subscription,
+): string | null {
+  const { invoice_settings: settings } = tx.get('customer', customer as string)
+  return (own ?? settings.default_payment_method) as string | null
+}
+
+/** @throws StripeApiError 400 unless the payment method is attached to this customer. */
+export function requireOwnMethod(tx: Transaction, customer: string, id: string): void {
+  if (tx.get('payment_method', id, 'payment_method').customer !== customer)
+    throw refused(`The customer does not have a payment method with the ID ${id}.`)
+}
+
+/** Stores a payment method for a customer, without an event. `origin` decides its id. */
+export function saveMethod(
+  tx: Transaction,
+  customer: string,
+  origin: string,
+  isBank: boolean,
+): Stripe.PaymentMethod {
+  return tx.create<Stripe.PaymentMethod>({
+    id: stripeId('pm', customer, origin),
+    object: 'payment_method',
+    billing_details: { address: null, email: null, name: null, phone: null, tax_id: null },
+    created: tx.now,
+    customer,
+    customer_account: null,
+    livemode: tx.livemode,
+    metadata: {},
+    type: isBank ? 'us_bank_account' : 'card',
+  })
+}
+
+/** Attaches a copy of a test payment method, such as `pm_card_visa`, under a new id: `payment_method.attached`. */
+export function attachMethod(
+  tx: Transaction,
+  name: string,
+  customer: string,
+): Stripe.PaymentMethod {
+  tx.get('customer', customer, 'customer')
+  const state = testMethods.get(name)
+  if (state === undefined) {
+    requireOwnMethod(tx, customer, name)
+    return tx.get('payment_method', name)
+  }
+  const method = saveMethod(tx, customer, tx.id('payment_method'), state === 'debits')
+  if (state !== 'works') remember(tx, method.id, state)
+  tx.emit('payment_method.attached', method)
+  return method
+}
+
+/** Removes a payment method from its customer, and wherever it is the default: `payment_method.detached`. */
+export function detachMethod(tx: Transaction, id: string): Stripe.PaymentMethod {
+  const method = tx.get('payment_method', id)
+  if (method.customer === null) throw refused('The payment method is not attached to a customer.')
+  const owner = tx.get('customer', method.customer as string)
+  if (owner.invoice_settings.default_payment_method === id)
+    tx.change(owner, {
+      invoice_settings: { ...owner.invoice_settings, default_payment_method: null },
+    })
+  for (const subscription of tx.list('subscription'))
+    if (subscription.default_payment_method === id)
+      tx.change(subscription, { default_payment_method: null })
+  const detached = tx.change(method, { customer: null })
+  tx.emit('payment_method.detached', detached)
+  return detached
+}
+
+function remember(tx: Transaction, owner: string, state: CardState): void {
+  tx.create({ id: `card_${owner}`, object: 'saved_card', state })
 }

@@ -61,6 +61,13 @@ export function buildProduct(
   }
 }
 
+/** One tier of a price, in minor units. */
+export interface TierInput {
+  upTo?: number
+  unitAmount: number
+  flatAmount?: number
+}
+
 /** What a price asks for. */
 export interface PriceInput {
   product: string
@@ -69,7 +76,11 @@ export interface PriceInput {
   unitAmount: number
   /** Absent: paid once. */
   interval?: 'day' | 'week' | 'month' | 'year'
+  intervalCount?: number
   isMetered?: boolean
+  meter?: string
+  tiers?: readonly TierInput[]
+  tiersMode?: 'graduated' | 'volume'
   lookupKey: string | null
   nickname: string | null
   metadata: Metadata
@@ -92,14 +103,36 @@ export function buildPrice(tx: Transaction, input: PriceInput): Stripe.Price {
         ? null
         : {
             interval: input.interval,
-            interval_count: 1,
-            meter: null,
+            interval_count: input.intervalCount ?? 1,
+            meter: input.meter ?? null,
             trial_period_days: null,
             usage_type: input.isMetered ? 'metered' : 'licensed',
           },
     type: input.interval === undefined ? 'one_time' : 'recurring',
-    unit_amount: input.unitAmount,
-    // On the wire it is a string; the SDK makes its decimal type of it.
-    unit_amount_decimal: String(input.unitAmount) as unknown as Stripe.Decimal,
+    ...unitAmount(input.unitAmount),
+    ...(input.tiers && {
+      billing_scheme: 'tiered',
+      tiers: input.tiers.map((tier) => ({
+        flat_amount: tier.flatAmount ?? null,
+        flat_amount_decimal: tier.flatAmount === undefined ? null : decimal(tier.flatAmount),
+        ...unitAmount(tier.unitAmount),
+        up_to: tier.upTo ?? null,
+      })),
+      tiers_mode: input.tiersMode ?? 'graduated',
+      unit_amount: null,
+      unit_amount_decimal: null,
+    }),
   }
+}
+
+function unitAmount(amount: number): Pick<Stripe.Price, 'unit_amount' | 'unit_amount_decimal'> {
+  return {
+    unit_amount: Number.isInteger(amount) ? amount : null,
+    unit_amount_decimal: decimal(amount),
+  }
+}
+
+/** On the wire it is a string; the SDK makes its decimal type of it. */
+function decimal(amount: number): Stripe.Decimal {
+  return String(amount) as unknown as Stripe.Decimal
 }

@@ -3,9 +3,10 @@
  */
 import type Stripe from 'stripe'
 import { invalidRequest } from './api-error.ts'
-import { buildCustomer, buildPrice, buildProduct } from './catalog-objects.ts'
+import { requireOwnMethod } from './cards.ts'
+import { buildCustomer, buildPrice, buildProduct, type TierInput } from './catalog-objects.ts'
 import { mergeMetadata } from './metadata.ts'
-import type { Metadata, ObjectKinds } from './object-kinds.ts'
+import type { Metadata } from './object-kinds.ts'
 import type { Transaction } from './transaction.ts'
 
 /** What is known of a customer. */
@@ -14,6 +15,8 @@ export interface CustomerInput {
   name?: string
   description?: string
   metadata?: Metadata
+  /** `invoice_settings.default_payment_method`, which must be attached. An empty string removes it. */
+  defaultMethod?: string
 }
 
 /** What a price asks for. */
@@ -24,12 +27,20 @@ export interface CreatePriceInput {
   product?: string
   /** Lower case; `usd` when absent. */
   currency?: string
-  /** Minor units. */
-  unitAmount: number
+  /** Minor units. A metered price can have a fraction. Unused with `tiers`. */
+  unitAmount?: number
+  /** In rising order. The last has no `upTo`. */
+  tiers?: readonly TierInput[]
+  /** Default: `graduated`. */
+  tiersMode?: 'graduated' | 'volume'
   /** Absent: paid once. */
   interval?: 'day' | 'week' | 'month' | 'year'
-  /** Bills usage after the period, which is always none here. Its item has no quantity. */
+  /** So many intervals make a period. Default: 1. */
+  intervalCount?: number
+  /** Bills usage after the period, which is none without a `meter`. Its item has no quantity. */
   metered?: boolean
+  /** The id of the meter whose usage it bills. */
+  meter?: string
   lookupKey?: string
   /** Takes the lookup key away from the price that has it. */
   transferLookupKey?: boolean
@@ -38,15 +49,19 @@ export interface CreatePriceInput {
 }
 
 /** Writes a customer down: `customer.created`. */
-export function createCustomer(tx: Transaction, input: CustomerInput = {}): Stripe.Customer {
-  const customer = tx.create(
-    buildCustomer(tx, {
+export function createCustomer(
+  tx: Transaction,
+  input: CustomerInput & { testClock?: string } = {},
+): Stripe.Customer {
+  const customer = tx.create({
+    ...buildCustomer(tx, {
       email: input.email ?? null,
       name: input.name ?? null,
       description: input.description ?? null,
       metadata: input.metadata ?? {},
     }),
-  )
+    test_clock: input.testClock ?? null,
+  })
   tx.emit('customer.created', customer)
   return customer
 }
@@ -58,9 +73,16 @@ export function updateCustomer(
   input: Omit<CustomerInput, 'metadata'> & { metadata?: Metadata | '' },
 ): Stripe.Customer {
   const before = tx.get('customer', id)
-  const { metadata, ...fields } = input
+  const { metadata, defaultMethod, ...fields } = input
+  if (defaultMethod) requireOwnMethod(tx, id, defaultMethod)
   const customer = tx.change(before, {
     ...fields,
+    ...(defaultMethod !== undefined && {
+      invoice_settings: {
+        ...before.invoice_settings,
+        default_payment_method: defaultMethod || null,
+      },
+    }),
     ...(metadata !== undefined && { metadata: mergeMetadata(before.metadata, metadata) }),
   })
   tx.emit('customer.updated', customer)
@@ -97,16 +119,19 @@ export function createPrice(tx: Transaction, input: CreatePriceInput): Stripe.Pr
       code: 'lookup_key_in_use',
     })
   }
+  if (input.meter !== undefined) tx.get('billing.meter', input.meter, 'recurring[meter]')
+  if (input.tiers?.at(-1)?.upTo !== undefined)
+    throw invalidRequest('The last tier must have no upper bound.', { param: 'tiers' })
   const price = tx.create({
     ...buildPrice(tx, {
+      ...input,
       product: product.id,
       currency: input.currency ?? 'usd',
-      unitAmount: input.unitAmount,
+      unitAmount: input.unitAmount ?? 0,
       lookupKey: input.lookupKey ?? null,
       nickname: input.nickname ?? null,
       metadata: input.metadata ?? {},
-      isMetered: input.metered === true,
-      ...(input.interval !== undefined && { interval: input.interval }),
+      isMetered: input.metered === true || input.meter !== undefined,
     }),
     ...givenId(tx, input.id),
   })
@@ -131,17 +156,8 @@ export function updatePrice(
   return price
 }
 
-/** Adds a coupon that a Checkout Session can name in `discounts`. It applies to one payment. */
-export function createCoupon(
-  tx: Transaction,
-  input: { id: string; percentOff?: number; amountOff?: number },
-): ObjectKinds['coupon'] {
-  const { id, amountOff = null, percentOff = null } = input
-  givenId(tx, id)
-  return tx.create({ id, object: 'coupon', amount_off: amountOff, percent_off: percentOff })
-}
-
-function givenId(tx: Transaction, id: string | undefined): { id?: string } {
+/** @throws StripeApiError 400 if the id is in use. */
+export function givenId(tx: Transaction, id: string | undefined): { id?: string } {
   if (id === undefined) return {}
   if (!tx.findAny(id)) return { id }
   throw invalidRequest(`The id ${id} is already in use.`, { code: 'resource_already_exists' })

@@ -4,7 +4,8 @@
  */
 import type Stripe from 'stripe'
 import { invalidRequest, refused } from './api-error.ts'
-import { createSubscription, type NewItem } from './billing-verbs.ts'
+import { createSubscription } from './billing-verbs.ts'
+import { saveMethod } from './cards.ts'
 import { createCustomer, updateCustomer } from './catalog-verbs.ts'
 import { buildSession, customerDetails } from './checkout-objects.ts'
 import { createPaidInvoice } from './invoice-verbs.ts'
@@ -17,7 +18,9 @@ import {
   payPaymentIntent,
   type PayInput,
 } from './payment-verbs.ts'
+import { amountFor } from './price-amounts.ts'
 import { planId } from './session-lines.ts'
+import type { NewItem } from './subscription-items.ts'
 import type { Transaction } from './transaction.ts'
 
 /** What a new session sells. */
@@ -57,6 +60,10 @@ export interface CreateSessionInput {
   invoiceCreation?: boolean
   /** `payment_intent_data.capture_method: 'manual'`. The session completes unpaid, until `captureSession`. */
   manualCapture?: boolean
+  /** `payment_intent_data.setup_future_usage`. The payment method is attached to the customer. */
+  savesCard?: boolean
+  /** `automatic_tax.enabled`, which a subscription inherits. No tax is added. */
+  automaticTax?: boolean
   /** An embedded session has no URL. */
   isEmbedded?: boolean
   /** The id of the Payment Link that opened the session. */
@@ -87,6 +94,9 @@ export function createSession(
       successUrl: input.successUrl ?? null,
     }),
     mode,
+    ...(input.automaticTax && {
+      automatic_tax: { enabled: true, liability: null, provider: null, status: null },
+    }),
     ...(input.isEmbedded && { ui_mode: 'embedded_page', url: null }),
     ...defined({
       cancel_url: input.cancelUrl,
@@ -94,6 +104,7 @@ export function createSession(
       payment_link: input.paymentLink,
     }),
   })
+  const coupon = tx.find('coupon', input.coupon ?? '')
   const plan: SessionPlan = {
     id: planId(session.id),
     object: 'session_plan',
@@ -102,7 +113,12 @@ export function createSession(
     price: input.price ?? null,
     quantity: input.quantity ?? 1,
     ...(lines.length > 0 && { lines }),
-    ...defined({ invoiceCreation: input.invoiceCreation, manualCapture: input.manualCapture }),
+    ...defined({
+      invoiceCreation: input.invoiceCreation,
+      manualCapture: input.manualCapture,
+      savesCard: input.savesCard,
+    }),
+    ...(coupon && (coupon.duration ?? 'once') !== 'once' && { coupon: coupon.id }),
     ...(mode === 'subscription' && {
       subscription: defined({ metadata: input.subscriptionMetadata, trialDays: input.trialDays }),
     }),
@@ -130,7 +146,7 @@ function priceSession(tx: Transaction, input: CreateSessionInput) {
   const lines = items.map(({ price, quantity }) => ({
     price: price.id,
     quantity,
-    amount: isFreeAtFirst(price) ? 0 : (price.unit_amount ?? 0) * quantity,
+    amount: isFreeAtFirst(price) ? 0 : amountFor(price, quantity),
   }))
   const amount =
     lines.length === 0 ? (input.amount ?? 4900) : lines.reduce((sum, line) => sum + line.amount, 0)
@@ -179,6 +195,8 @@ export function completeSession(
   const attempt = isAuthorized ? 'authorized' : outcome === 'unpaid' ? 'processing' : 'succeeded'
   const buying = withCustomer(tx, session, email)
   const intent = free || subscribes ? null : paySession(tx, buying, attempt, email, input.name)
+  if (intent && buying.customer && tx.get('session_plan', planId(id)).savesCard)
+    saveCard(tx, intent)
   const done = tx.change(session, {
     ...(subscribes && subscribe(tx, buying, attempt === 'processing')),
     ...(attempt === 'succeeded' && invoicePurchase(tx, buying, intent?.id ?? null)),
@@ -191,6 +209,18 @@ export function completeSession(
   tx.emit('checkout.session.completed', done)
   if (intent && attempt === 'succeeded') bookCharge(tx, latestCharge(intent))
   return done
+}
+
+/** Attaches a payment's method to its customer. It does not become their default. */
+function saveCard(tx: Transaction, intent: Stripe.PaymentIntent): void {
+  const method = saveMethod(
+    tx,
+    intent.customer as string,
+    intent.id,
+    intent.status === 'processing',
+  )
+  tx.change(intent, { payment_method: method.id, setup_future_usage: 'off_session' })
+  tx.emit('payment_method.attached', method)
 }
 
 /** The card is declined and the session stays open: `charge.failed`, `payment_intent.payment_failed`. */
@@ -237,7 +267,7 @@ export function invoicePurchase(
 }
 
 function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed: boolean) {
-  const { lines = [], subscription: settings } = tx.get('session_plan', planId(session.id))
+  const { lines = [], subscription: settings, coupon } = tx.get('session_plan', planId(session.id))
   const recurs = (line: NewItem): boolean => tx.get('price', line.price).recurring !== null
   const [first, ...more] = lines.filter(recurs)
   const subscription = createSubscription(tx, {
@@ -247,7 +277,17 @@ function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed:
     more,
     oneTime: lines.filter((line) => !recurs(line)),
     customer: session.customer as string,
-    discount: session.total_details?.amount_discount ?? 0,
+    ...(coupon
+      ? { discounts: [{ coupon }] }
+      : { discount: session.total_details?.amount_discount ?? 0 }),
+    settings: {
+      default_payment_method: saveMethod(tx, session.customer as string, session.id, isDelayed).id,
+      automatic_tax: {
+        disabled_reason: null,
+        enabled: session.automatic_tax.enabled,
+        liability: null,
+      },
+    },
   })
   return { subscription: subscription.id, invoice: subscription.latest_invoice }
 }

@@ -44,7 +44,7 @@ function expandStep(context: ExpandContext, target: Fields, steps: string[], pat
     throw invalidRequest(`This property cannot be expanded (${path}).`, { param: 'expand' })
   }
   const next = Array.isArray(value)
-    ? value.map((entry) => expandStep(context, entry as Fields, rest, path))
+    ? value.map((entry) => expandValue(context, entry, rest, path))
     : expandValue(context, value, rest, path)
   return { ...target, [step]: next }
 }
@@ -67,6 +67,7 @@ function expandValue(
 function includedList(context: ExpandContext, target: Fields, step: string): object | undefined {
   const id = String(target['id'])
   const wanted = `${String(target['object'])}.${step}`
+  if (wanted === 'price.tiers') return []
   if (wanted === 'charge.refunds') {
     return list(`/v1/charges/${id}/refunds`, belonging(context, 'refund', 'charge', id))
   }

@@ -7,6 +7,7 @@ import type Stripe from 'stripe'
 import { list, type Period } from './billing-objects.ts'
 import { defaults } from './object-defaults.ts'
 import type { LineInput, Metadata } from './object-kinds.ts'
+import { amountFor, isMetered } from './price-amounts.ts'
 import { spread } from './session-lines.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -17,40 +18,54 @@ export type BillingReason = 'subscription_create' | 'subscription_cycle' | 'subs
 export interface InvoiceInput {
   subscription: Stripe.Subscription | null
   customer: Stripe.Customer
-  reason: BillingReason | 'manual'
+  reason: Stripe.Invoice.BillingReason
   period: Period
   /** The invoice's own metadata; that of the subscription stands under `parent`. */
   metadata: Metadata
   lines: readonly LineInput[]
   /** Minor units taken off. */
   discount: number
+  /** The ids of the subscription's discounts. */
+  discounts?: readonly string[]
+  /** Fields that a request has set, or that a draft keeps. */
+  fields?: Partial<Stripe.Invoice>
+  /** The ids of a draft's lines. */
+  lineIds?: readonly string[]
 }
 
 /** A new invoice, finalized and open. */
 export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoice {
   const { subscription, customer } = input
-  const id = tx.id('invoice')
-  const discounts = spread(input.discount, input.lines)
-  const lines = input.lines.map((line, index) =>
-    buildInvoiceLine(tx, id, line, input.period, discounts[index]!),
+  const id = input.fields?.id ?? tx.id('invoice')
+  const discount = input.discounts?.[0]
+  // A proration already has a subscription's discounts inside its amount.
+  const shares = spread(
+    input.discount,
+    input.lines.map((line) => (discount && line.prorated ? { amount: 0 } : line)),
   )
+  const lines = input.lines.map((line, index) => ({
+    ...buildInvoiceLine(tx, id, line, input.period),
+    id: input.lineIds?.[index] ?? tx.id('invoice_line'),
+    discount_amounts: discountAmounts(shares[index]!, discount),
+  }))
   const subtotal = lines.reduce((sum, line) => sum + line.amount, 0)
   const days = subscription?.days_until_due ?? null
   return {
     ...defaults.invoice,
     id,
     account_name: 'Simulated shop',
-    ...amountsOf(subtotal, input.discount, customer.balance),
+    ...amountsOf(subtotal, input.discount, customer.balance, discount),
     attempt_count: 0,
     attempted: false,
     auto_advance: true,
     billing_reason: input.reason,
     collection_method: subscription?.collection_method ?? 'charge_automatically',
-    created: tx.now,
-    currency: subscription?.currency ?? lines[0]!.currency,
+    created: tx.billingNow,
+    currency: subscription?.currency ?? lines[0]?.currency ?? 'usd',
+    discounts: [...(input.discounts ?? [])],
     ...billedCustomer(customer),
     due_date: days === null ? null : input.period.start + days * 86_400,
-    effective_at: tx.now,
+    effective_at: tx.billingNow,
     hosted_invoice_url: tx.origin === undefined ? null : `${tx.origin}/i/${id}`,
     invoice_pdf: null,
     lines: list(`/v1/invoices/${id}/lines`, lines),
@@ -66,17 +81,82 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     period_start: input.period.start,
     status: 'open',
     status_transitions: {
-      finalized_at: tx.now,
+      finalized_at: tx.billingNow,
       marked_uncollectible_at: null,
       paid_at: null,
       voided_at: null,
     },
-    webhooks_delivered_at: tx.now,
+    test_clock: customer.test_clock ?? null,
+    webhooks_delivered_at: tx.billingNow,
+    ...input.fields,
+  }
+}
+
+/** The invoice before it is finalized. With `auto_advance`, that happens an hour after it was created. */
+export function asDraft(invoice: Stripe.Invoice): Stripe.Invoice {
+  const next = invoice.auto_advance ? invoice.created + 3600 : null
+  return {
+    ...invoice,
+    automatically_finalizes_at: next,
+    effective_at: null,
+    ending_balance: null,
+    hosted_invoice_url: null,
+    next_payment_attempt: invoice.collection_method === 'send_invoice' ? null : next,
+    number: null,
+    status: 'draft',
+    status_transitions: { ...invoice.status_transitions, finalized_at: null },
+  }
+}
+
+/** A line that no invoice has yet. */
+export function buildInvoiceItem(
+  { livemode, billingNow }: Pick<Transaction, 'livemode' | 'billingNow'>,
+  customer: string,
+  { item, amount, description, prorated }: LineInput,
+): Stripe.InvoiceItem {
+  const { id, price, quantity = 1, subscription } = item
+  const period = prorated ?? { start: billingNow, end: billingNow }
+  return {
+    id,
+    object: 'invoiceitem',
+    amount,
+    currency: price.currency,
+    customer,
+    customer_account: null,
+    date: period.start,
+    description,
+    discountable: !prorated,
+    discounts: [],
+    invoice: null,
+    livemode,
+    metadata: {},
+    parent:
+      subscription === null
+        ? null
+        : {
+            subscription_details: { subscription, subscription_item: id },
+            type: 'subscription_details',
+          },
+    period,
+    pricing: pricingOf(price),
+    proration: prorated !== undefined,
+    quantity,
+    quantity_decimal: String(quantity) as unknown as Stripe.Decimal,
+    tax_rates: [],
+    test_clock: null,
+  }
+}
+
+function pricingOf({ id, product, unit_amount_decimal }: Stripe.Price): Stripe.InvoiceItem.Pricing {
+  return {
+    price_details: { price: id, product: product as string },
+    type: 'price_details',
+    unit_amount_decimal,
   }
 }
 
 /** An invoice that nobody has paid anything of. What the customer has over (a balance below zero) is used first. */
-function amountsOf(subtotal: number, discount: number, balance: number) {
+function amountsOf(subtotal: number, discount: number, balance: number, discountId?: string) {
   const total = subtotal - Math.min(discount, Math.max(0, subtotal))
   const due = Math.max(0, total + balance)
   return {
@@ -88,7 +168,7 @@ function amountsOf(subtotal: number, discount: number, balance: number) {
     subtotal,
     subtotal_excluding_tax: subtotal,
     total,
-    total_discount_amounts: discountAmounts(subtotal - total),
+    total_discount_amounts: discountAmounts(subtotal - total, discountId),
     total_excluding_tax: total,
   }
 }
@@ -102,17 +182,17 @@ function billedCustomer(customer: Stripe.Customer) {
   }
 }
 
-function discountAmounts(amount: number) {
-  return amount === 0 ? [] : [{ amount, discount: 'di_simulated' }]
+function discountAmounts(amount: number, discount = 'di_simulated') {
+  return amount === 0 ? [] : [{ amount, discount }]
 }
 
 /** The line that bills an item at its full price. */
 export function wholePeriod(item: LineInput['item']): LineInput {
-  if (item.price.recurring?.usage_type === 'metered')
+  if (isMetered(item.price))
     return { item: { ...item, quantity: 0 }, amount: 0, description: 'Usage' }
   return {
     item,
-    amount: (item.price.unit_amount ?? 0) * (item.quantity ?? 1),
+    amount: amountFor(item.price, item.quantity ?? 1),
     description: `${item.quantity ?? 1} × ${item.price.nickname ?? 'plan'}`,
   }
 }
@@ -122,7 +202,6 @@ function buildInvoiceLine(
   invoice: string,
   { item, amount, description, prorated, used }: LineInput,
   period: Period,
-  discount: number,
 ): Stripe.InvoiceLineItem {
   const details = {
     proration: prorated !== undefined,
@@ -130,13 +209,13 @@ function buildInvoiceLine(
     subscription: item.subscription,
   }
   const recurs = item.price.recurring !== null
+  const { current_period_start: start = period.start, current_period_end: end = period.start } =
+    item
   return {
     ...defaults.invoice.lines.data[0]!,
-    id: tx.id('invoice_line'),
     amount,
     currency: item.price.currency,
     description,
-    discount_amounts: discountAmounts(discount),
     invoice,
     livemode: tx.livemode,
     parent: {
@@ -146,12 +225,8 @@ function buildInvoiceLine(
         : null,
       type: recurs ? 'subscription_item_details' : 'invoice_item_details',
     },
-    period: prorated ?? used ?? (recurs ? period : { start: period.start, end: period.start }),
-    pricing: {
-      price_details: { price: item.price.id, product: item.price.product as string },
-      type: 'price_details',
-      unit_amount_decimal: item.price.unit_amount_decimal,
-    },
+    period: prorated ?? used ?? { start, end },
+    pricing: pricingOf(item.price),
     quantity: item.quantity ?? 1,
     quantity_decimal: String(item.quantity ?? 1) as unknown as Stripe.Decimal,
     subscription: item.subscription,

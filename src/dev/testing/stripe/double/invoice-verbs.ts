@@ -1,25 +1,37 @@
 /**
  * Invoices: every period and every change that costs something is billed by one, which a payment intent
- * pays and an invoice payment connects with it. What an invoice comes to is what its subscription becomes.
+ * pays and an invoice payment connects with it.
  */
 import type Stripe from 'stripe'
 import { refused } from './api-error.ts'
 import { firstPage } from './billing-objects.ts'
 import { periodOf } from './billing-period.ts'
-import { declines } from './cards.ts'
+import { activeDiscounts, amountOff, couponOf } from './discounts.ts'
 import {
+  billedSubscription,
+  followInvoice,
+  intentOf,
+  markFailed,
+  markPaid,
+  markPaidBy,
+  outcomeByCard,
+  settleInvoice,
+  statusAfter,
+  type Outcome,
+} from './invoice-collection.ts'
+import {
+  asDraft,
   buildInvoice,
   buildInvoicePayment,
   type BillingReason,
   type InvoiceInput,
   wholePeriod,
 } from './invoice-objects.ts'
+import { withUsage } from './meters.ts'
 import type { LineInput, Metadata } from './object-kinds.ts'
-import { createPaymentIntent, payPaymentIntent, settlePaymentIntent } from './payment-verbs.ts'
+import { settlePaymentIntent } from './payment-verbs.ts'
 import { resolveUpdate } from './pending-updates.ts'
 import type { Transaction } from './transaction.ts'
-
-type Outcome = 'paid' | 'failed' | 'processing'
 
 /** What an invoice is made for, and how its first payment goes. */
 export interface BillInput {
@@ -31,6 +43,8 @@ export interface BillInput {
   lines?: readonly LineInput[]
   /** Minor units taken off. */
   discount?: number
+  /** Whether the invoice has a draft hour, if the simulation has those and no `outcome` is given. */
+  waits?: boolean
 }
 
 /** Pays an open invoice: the payment's events, `invoice_payment.paid`, `invoice.paid`, `invoice.payment_succeeded`. */
@@ -39,12 +53,12 @@ export function payInvoice(
   id: string,
   input: { outcome?: 'paid' | 'failed' } = {},
 ): Stripe.Invoice {
-  return settleInvoice(tx, openInvoice(tx, id, 'paid'), input.outcome ?? 'paid')
+  return settleInvoice(tx, unsettledInvoice(tx, id, 'paid'), input.outcome ?? 'paid')
 }
 
 /**
- * The bank debit of a subscription's first invoice ends. If it fails, Stripe voids the invoice and
- * leaves the subscription active: `invoice.payment_failed`, `invoice.voided`.
+ * The bank debit of an invoice ends. If that of a subscription's first invoice fails, Stripe voids the invoice and
+ * leaves the subscription active: `invoice.payment_failed`, `invoice.voided`. Any other stays open.
  */
 export function settleDebit(
   tx: Transaction,
@@ -56,20 +70,33 @@ export function settleDebit(
   if (payment === undefined) throw refused('This invoice has no payment under way.')
   settlePaymentIntent(tx, payment.payment.payment_intent as string, outcome)
   if (outcome === 'succeeded') return markPaidBy(tx, invoice, payment)
-  tx.emit('invoice.payment_failed', invoice)
-  return voidInvoice(tx, id)
+  const failed = markFailed(tx, invoice)
+  if (invoice.billing_reason === 'subscription_create') return voidInvoice(tx, id)
+  followInvoice(tx, failed)
+  return failed
 }
 
 /** Gives an open invoice up as a mistake: `invoice.voided`. */
 export function voidInvoice(tx: Transaction, id: string): Stripe.Invoice {
-  const invoice = openInvoice(tx, id, 'voided')
+  const invoice = unsettledInvoice(tx, id, 'voided')
+  if (
+    intentOf(tx, invoice)?.status === 'processing' &&
+    invoice.billing_reason !== 'subscription_create'
+  )
+    throw refused('Invoices with pending payments waiting to clear cannot be voided.')
+  // The part of the customer's balance that the invoice used comes back.
+  const customer = tx.get('customer', invoice.customer as string)
+  tx.change(customer, {
+    balance: customer.balance + invoice.starting_balance - (invoice.ending_balance ?? 0),
+  })
   const voided = tx.change(invoice, {
     status: 'void',
     auto_advance: false,
-    status_transitions: { ...invoice.status_transitions, voided_at: tx.now },
+    next_payment_attempt: null,
+    status_transitions: { ...invoice.status_transitions, voided_at: tx.billingNow },
   })
   tx.emit('invoice.voided', voided)
-  resolveUpdate(tx, voided)
+  if (!resolveUpdate(tx, voided)) stopDunning(tx, voided)
   return voided
 }
 
@@ -78,9 +105,12 @@ export function markUncollectible(tx: Transaction, id: string): Stripe.Invoice {
   const invoice = openInvoice(tx, id, 'marked uncollectible')
   const marked = tx.change(invoice, {
     status: 'uncollectible',
-    status_transitions: { ...invoice.status_transitions, marked_uncollectible_at: tx.now },
+    auto_advance: false,
+    next_payment_attempt: null,
+    status_transitions: { ...invoice.status_transitions, marked_uncollectible_at: tx.billingNow },
   })
   tx.emit('invoice.marked_uncollectible', marked)
+  stopDunning(tx, marked)
   return marked
 }
 
@@ -105,26 +135,51 @@ export function bill(
 ): Stripe.Subscription {
   const pending = tx.find('pending_lines', `pending_${subscription.id}`)
   if (pending) tx.change(pending, { data: [] })
-  const invoice = finalize(tx, {
-    subscription,
-    customer: tx.get('customer', subscription.customer as string),
-    reason: input.reason,
-    period: periodOf(subscription),
-    metadata: input.invoiceMetadata ?? {},
-    lines: [...(pending?.data ?? []), ...(input.lines ?? subscription.items.data.map(wholePeriod))],
-    discount: input.discount ?? 0,
+  const lines = [
+    ...(pending?.data ?? []),
+    ...(input.lines ?? subscription.items.data.map(wholePeriod)),
+  ]
+  const period = periodOf(subscription)
+  const discounts = activeDiscounts(tx, subscription, Math.max(period.start, tx.billingNow))
+  const isDraft = input.waits === true && tx.behavior.draftHour === true && !input.outcome
+  const invoice = storeInvoice(
+    tx,
+    {
+      subscription,
+      customer: tx.get('customer', subscription.customer as string),
+      reason: input.reason,
+      period,
+      metadata: input.invoiceMetadata ?? {},
+      lines,
+      discount: input.discount ?? 0,
+      discounts,
+    },
+    isDraft,
+  )
+  const isUsedUp = (id: string): boolean =>
+    couponOf(tx, id).duration === 'once' && invoice.subtotal !== 0
+  const billed = tx.change(subscription, {
+    latest_invoice: invoice.id,
+    discounts: discounts.filter((id) => !isUsedUp(id)),
   })
-  const billed = tx.change(subscription, { latest_invoice: invoice.id })
   tx.emit('invoice.created', invoice)
-  tx.emit('invoice.finalized', invoice)
-  const paused = subscription.pause_collection?.behavior
+  if (!isDraft) {
+    tx.emit('invoice.finalized', invoice)
+    collect(tx, invoice, input.outcome)
+  } else if (billed.status !== 'canceled') tx.emit('customer.subscription.updated', billed)
+  return tx.get('subscription', subscription.id)
+}
+
+/** Charges an invoice that was just finalized, unless it is sent to the customer or collection is paused. */
+export function collect(tx: Transaction, invoice: Stripe.Invoice, outcome?: Outcome): void {
+  const subscription = billedSubscription(tx, invoice)
+  const paused = subscription?.pause_collection?.behavior
   if (paused === 'void') voidInvoice(tx, invoice.id)
   if (paused === 'mark_uncollectible') markUncollectible(tx, invoice.id)
-  const byCard = declines(tx, subscription.customer as string) ? 'failed' : 'paid'
-  if (paused || (invoice.due_date !== null && invoice.amount_due > 0))
-    tx.emit('customer.subscription.updated', billed)
-  else settleInvoice(tx, invoice, input.outcome ?? byCard)
-  return tx.get('subscription', subscription.id)
+  if (!paused && (invoice.collection_method !== 'send_invoice' || invoice.amount_due === 0))
+    settleInvoice(tx, invoice, outcome ?? outcomeByCard(tx, invoice))
+  else if (subscription)
+    tx.emit('customer.subscription.updated', tx.get('subscription', subscription.id))
 }
 
 /** Invoices a subscription's pending prorations by hand, and pays them. Only the lines name the subscription. */
@@ -164,11 +219,11 @@ function createManualInvoice(
   input: Omit<CreateInvoiceInput, 'lines'>,
   lines: readonly LineInput[],
 ): Stripe.Invoice {
-  const invoice = finalize(tx, {
+  const invoice = storeInvoice(tx, {
     subscription: null,
     customer: tx.get('customer', input.customer, 'customer'),
     reason: 'manual',
-    period: { start: tx.now, end: tx.now },
+    period: { start: tx.billingNow, end: tx.billingNow },
     metadata: input.metadata ?? {},
     discount: input.discount ?? 0,
     lines,
@@ -189,110 +244,58 @@ export function createPaidInvoice(
   return markPaidBy(tx, invoice, tx.create(buildInvoicePayment(tx, invoice, intent)))
 }
 
-function finalize(tx: Transaction, input: InvoiceInput): Stripe.Invoice {
-  const { customer } = input
-  const whole = buildInvoice(tx, input)
+/** Stores an invoice. A draft keeps its input, because its amounts are computed again when it is finalized. */
+export function storeInvoice(
+  tx: Transaction,
+  input: InvoiceInput,
+  isDraft = false,
+): Stripe.Invoice {
+  const { customer, period, discount, discounts = [] } = input
+  const lines = withUsage(tx, customer.id, input.lines)
+  const discountable = lines.reduce((sum, line) => sum + (line.prorated ? 0 : line.amount), 0)
+  const whole = buildInvoice(tx, {
+    ...input,
+    lines,
+    discount: discount + amountOff(tx, discounts, discountable),
+  })
   const { url, data } = whole.lines
-  const invoice = tx.create({ ...whole, lines: firstPage(url, data) })
+  const invoice = tx.create({ ...(isDraft ? asDraft(whole) : whole), lines: firstPage(url, data) })
   if (invoice.lines.has_more)
     tx.create({ id: `lines_${invoice.id}`, object: 'invoice_lines', data })
-  tx.change(customer, {
-    next_invoice_sequence: (customer.next_invoice_sequence ?? 1) + 1,
-    balance: invoice.ending_balance ?? 0,
-  })
+  if (isDraft)
+    tx.create({
+      id: `plan_${invoice.id}`,
+      object: 'invoice_plan',
+      lines: input.lines,
+      period,
+      discount,
+      discounts,
+    })
+  else
+    tx.change(customer, {
+      next_invoice_sequence: (customer.next_invoice_sequence ?? 1) + 1,
+      balance: invoice.ending_balance ?? 0,
+    })
   return invoice
 }
 
-function openInvoice(tx: Transaction, id: string, done: string): Stripe.Invoice {
+/** @throws StripeApiError 400 unless the invoice is open. */
+export function openInvoice(tx: Transaction, id: string, done: string): Stripe.Invoice {
   const invoice = tx.get('invoice', id)
   if (invoice.status !== 'open')
     throw refused(`This invoice is ${invoice.status}: it cannot be ${done}.`)
   return invoice
 }
 
-function settleInvoice(tx: Transaction, invoice: Stripe.Invoice, outcome: Outcome): Stripe.Invoice {
-  const attempted = tx.change(invoice, {
-    attempted: true,
-    attempt_count: invoice.attempt_count + 1,
-  })
-  const settled =
-    invoice.amount_due === 0 ? markPaid(tx, attempted) : charge(tx, attempted, outcome)
-  const id = invoice.parent?.subscription_details?.subscription
-  if (typeof id !== 'string' || resolveUpdate(tx, settled)) return settled
-  const subscription = tx.get('subscription', id)
-  const status = statusAfter(subscription, settled, outcome === 'processing')
-  tx.emit('customer.subscription.updated', tx.change(subscription, { status }))
-  return settled
+/** An uncollectible invoice can still be paid or voided. */
+function unsettledInvoice(tx: Transaction, id: string, done: string): Stripe.Invoice {
+  const invoice = tx.get('invoice', id)
+  return invoice.status === 'uncollectible' ? invoice : openInvoice(tx, id, done)
 }
 
-/** What the newest invoice says of a subscription; older ones, and those of what has ended, say nothing. */
-function statusAfter(
-  { status, latest_invoice: latest }: Stripe.Subscription,
-  invoice: Stripe.Invoice,
-  isProcessing = false,
-): Stripe.Subscription.Status {
-  if (latest !== invoice.id) return status
-  if (invoice.status === 'paid' || isProcessing)
-    return status === 'incomplete' || status === 'past_due' || status === 'unpaid'
-      ? 'active'
-      : status
-  return status === 'active' || status === 'trialing' ? 'past_due' : status
-}
-
-/** An invoice over nothing is paid without any payment. */
-function markPaid(tx: Transaction, invoice: Stripe.Invoice): Stripe.Invoice {
-  const paid = tx.change(invoice, {
-    amount_paid: invoice.amount_due,
-    amount_remaining: 0,
-    status: 'paid',
-    status_transitions: { ...invoice.status_transitions, paid_at: tx.now },
-  })
-  tx.emit('invoice.paid', paid)
-  tx.emit('invoice.payment_succeeded', paid)
-  return paid
-}
-
-function charge(tx: Transaction, invoice: Stripe.Invoice, outcome: Outcome): Stripe.Invoice {
-  const known = tx.list('invoice_payment').find((payment) => payment.invoice === invoice.id)
-  const intent = (known?.payment.payment_intent as string | undefined) ?? intentFor(tx, invoice).id
-  const payment = known ?? tx.create(buildInvoicePayment(tx, invoice, intent))
-  payPaymentIntent(tx, intent, {
-    outcome: outcome === 'paid' ? 'succeeded' : outcome,
-    ...(invoice.customer_email !== null && { email: invoice.customer_email }),
-  })
-  if (outcome === 'processing') return invoice
-  if (outcome === 'failed') {
-    tx.emit('invoice.payment_failed', invoice)
-    return invoice
-  }
-  return markPaidBy(tx, invoice, payment)
-}
-
-function markPaidBy(
-  tx: Transaction,
-  invoice: Stripe.Invoice,
-  payment: Stripe.InvoicePayment,
-): Stripe.Invoice {
-  const done = tx.change(payment, {
-    status: 'paid',
-    amount_paid: invoice.amount_due,
-    status_transitions: { canceled_at: null, paid_at: tx.now },
-  })
-  tx.emit('invoice_payment.paid', done)
-  return markPaid(tx, invoice)
-}
-
-function intentFor(tx: Transaction, invoice: Stripe.Invoice): Stripe.PaymentIntent {
-  return createPaymentIntent(tx, {
-    amount: invoice.amount_due,
-    currency: invoice.currency,
-    customer: invoice.customer as string,
-    description:
-      invoice.billing_reason === 'subscription_create'
-        ? 'Subscription creation'
-        : invoice.parent === null
-          ? 'Payment for Invoice'
-          : 'Subscription update',
-    orderReference: invoice.id,
-  })
+/** A subscription is no longer past due once nothing is collected for its newest invoice. */
+function stopDunning(tx: Transaction, invoice: Stripe.Invoice): void {
+  const status = billedSubscription(tx, invoice)?.status
+  if (tx.behavior.retries && (status === 'past_due' || status === 'unpaid'))
+    followInvoice(tx, invoice)
 }

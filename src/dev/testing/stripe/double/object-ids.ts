@@ -10,11 +10,15 @@ export type IdKind =
   | 'checkout_session'
   | 'credit_note'
   | 'customer'
+  | 'discount'
   | 'dispute'
   | 'event'
   | 'invoice'
+  | 'invoice_item'
   | 'invoice_line'
   | 'invoice_payment'
+  | 'meter'
+  | 'meter_event'
   | 'payment_intent'
   | 'payment_method'
   | 'portal_session'
@@ -22,8 +26,10 @@ export type IdKind =
   | 'product'
   | 'refund'
   | 'request'
+  | 'schedule'
   | 'subscription'
   | 'subscription_item'
+  | 'test_clock'
   | 'transaction'
 
 const shapes: Readonly<Record<IdKind, readonly [prefix: string, length: number]>> = {
@@ -31,11 +37,15 @@ const shapes: Readonly<Record<IdKind, readonly [prefix: string, length: number]>
   checkout_session: ['cs_test_a1', 56],
   credit_note: ['cn_1', 23],
   customer: ['cus_', 14],
+  discount: ['di_1', 23],
   dispute: ['du_1', 23],
   event: ['evt_1', 23],
   invoice: ['in_1', 23],
+  invoice_item: ['ii_1', 23],
   invoice_line: ['il_1', 23],
   invoice_payment: ['inpay_1', 23],
+  meter: ['mtr_test_', 32],
+  meter_event: ['mev_', 24],
   payment_intent: ['pi_3', 23],
   payment_method: ['pm_1', 23],
   portal_session: ['bps_1', 23],
@@ -43,8 +53,10 @@ const shapes: Readonly<Record<IdKind, readonly [prefix: string, length: number]>
   product: ['prod_', 14],
   refund: ['re_3', 23],
   request: ['req_', 14],
+  schedule: ['sub_sched_1', 23],
   subscription: ['sub_1', 23],
   subscription_item: ['si_', 14],
+  test_clock: ['clock_1', 23],
   transaction: ['txn_3', 23],
 }
 

@@ -20,20 +20,47 @@ export interface ObjectKinds {
   credit_note: Stripe.CreditNote
   event: Stripe.Event
   'billing_portal.session': Stripe.BillingPortal.Session
-  coupon: { id: string; object: 'coupon'; amount_off: number | null; percent_off: number | null }
+  coupon: Stripe.Coupon
+  discount: Stripe.Discount
+  invoiceitem: Stripe.InvoiceItem
+  payment_method: Stripe.PaymentMethod
+  subscription_schedule: Stripe.SubscriptionSchedule
+  'billing.meter': Stripe.Billing.Meter
+  'billing.meter_event': Stripe.Billing.MeterEvent & { id: string }
+  'test_helpers.test_clock': Stripe.TestHelpers.TestClock
   session_plan: SessionPlan
-  /** The id is `card_<customer>`. */
-  saved_card: { id: string; object: 'saved_card'; declines: boolean }
+  invoice_plan: InvoicePlan
+  /** The id is `card_<customer or payment method>`. Older data directories have `declines` instead of `state`. */
+  saved_card: { id: string; object: 'saved_card'; state?: CardState; declines?: boolean }
+  /** When a metered item got its price. The id is `usage_<item>_<price>`. */
+  usage_start: { id: string; object: 'usage_start'; at: number }
   /** All lines of an invoice that has more than it embeds. The id is `lines_<invoice>`. */
   invoice_lines: { id: string; object: 'invoice_lines'; data: Stripe.InvoiceLineItem[] }
   /** Prorations that the next invoice will include. The id is `pending_<subscription>`. */
   pending_lines: { id: string; object: 'pending_lines'; data: LineInput[] }
 }
 
+/** What happens when a saved payment method is charged. */
+export type CardState = 'works' | 'declines' | 'authenticates' | 'debits' | 'disputes'
+
+/** What a draft bills. The id is `plan_<invoice>`. */
+interface InvoicePlan {
+  id: string
+  object: 'invoice_plan'
+  lines: readonly LineInput[]
+  period: { start: number; end: number }
+  discount: number
+  discounts: readonly string[]
+}
+
 /** One line of an invoice. */
 export interface LineInput {
   /** A subscription item, or a one-time price. */
-  item: Pick<Stripe.SubscriptionItem, 'id' | 'price' | 'quantity'> & { subscription: string | null }
+  item: Pick<Stripe.SubscriptionItem, 'id' | 'price' | 'quantity'> & {
+    subscription: string | null
+    current_period_start?: number
+    current_period_end?: number
+  }
   /** Minor units; below zero for what comes back. */
   amount: number
   description: string
@@ -41,6 +68,8 @@ export interface LineInput {
   prorated?: { start: number; end: number }
   /** The past period of metered usage. */
   used?: { start: number; end: number }
+  /** Usage in a trial. */
+  isFree?: boolean
 }
 
 /** What an open session will do when it completes; Stripe knows it too and shows it nowhere. */
@@ -58,6 +87,10 @@ export interface SessionPlan {
   /** Whether a paid session creates an invoice for its lines. */
   invoiceCreation?: boolean
   manualCapture?: boolean
+  /** Whether a purchase saves its payment method, as `setup_future_usage` asks. */
+  savesCard?: boolean
+  /** A coupon that outlasts a subscription's first invoice. */
+  coupon?: string
   /** The session's `subscription_data`. */
   subscription?: { metadata?: Metadata; trialDays?: number }
 }

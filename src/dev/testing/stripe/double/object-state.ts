@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path'
 import type Stripe from 'stripe'
+import type { StripeBehavior } from './behavior.ts'
 import { openJournal, type Journal } from './journal.ts'
 import type { ObjectKind, ObjectKinds, StoredObject } from './object-kinds.ts'
 import { deepFreeze, Transaction, type Cause, type StoredAnswer } from './transaction.ts'
@@ -27,6 +28,8 @@ interface JournalLine {
   answer?: StoredAnswer
   /** The id of an object that was taken out. */
   gone?: string
+  /** The ids of objects that the transaction deleted. */
+  removed?: string[]
   /** Set in a rewritten journal, where `put` holds a single object that was created at `at`. */
   sequence?: number
 }
@@ -61,6 +64,7 @@ export class ObjectState {
   readonly #options: StateOptions
   readonly #accounts = new Map<string, Account>()
   readonly #journal: Journal | undefined
+  behavior: StripeBehavior = {}
   #counter = 0
   #sequence = 0
   /** Called with the account and the new events of each transaction, after it is on disk. */
@@ -113,15 +117,23 @@ export class ObjectState {
       nowMs: now,
       isConnected: account !== this.#options.account,
       livemode: this.#options.livemode,
+      behavior: this.behavior,
       seed: this.#options.seed,
       counter: this.#counter,
       findAny: (id) => this.findAny(account, id),
       list: (kind) => this.records(account, kind).map((record) => record.object),
     })
     const result = work(tx)
-    const { put, answer, counter } = tx.outcome()
-    if (put.length === 0 && answer === undefined) return result
-    const line: JournalLine = { at: now, account, counter, put, ...(answer && { answer }) }
+    const { put, removed, answer, counter } = tx.outcome()
+    if (put.length + removed.length === 0 && answer === undefined) return result
+    const line: JournalLine = {
+      at: now,
+      account,
+      counter,
+      put,
+      ...(answer && { answer }),
+      ...(removed.length > 0 && { removed }),
+    }
     this.#journal?.append(line)
     this.#apply(line)
     const events = put.filter((object): object is Stripe.Event => object.object === 'event')
@@ -221,6 +233,7 @@ export class ObjectState {
       if (siblings) siblings.push(record)
       else account.byKind.set(object.object as ObjectKind, [record])
     }
+    for (const id of line.removed ?? []) remove(account, id)
   }
 
   /** Keeps each object once, and drops events and answers that the provider would have forgotten. */

@@ -69,7 +69,8 @@ export function payPaymentIntent(
   input: PayInput = {},
 ): Stripe.PaymentIntent {
   const intent = tx.get('payment_intent', id)
-  if (intent.status !== 'requires_payment_method') throw unexpectedState(intent)
+  if (intent.status !== 'requires_payment_method' && intent.status !== 'requires_action')
+    throw unexpectedState(intent)
   const payer: Payer = { email: input.email ?? null, name: input.name ?? null }
   const outcome = input.outcome ?? 'succeeded'
   const status = outcome === 'processing' ? 'pending' : outcome === 'failed' ? outcome : 'succeeded'

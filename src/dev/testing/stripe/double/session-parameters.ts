@@ -67,6 +67,8 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
       customerCreation: oneOf(parameters, 'customer_creation', ['always', 'if_required']),
       invoiceCreation: flag(nested(parameters, 'invoice_creation'), 'enabled'),
       manualCapture: text(intent, 'capture_method') === 'manual' || undefined,
+      savesCard: text(intent, 'setup_future_usage') !== undefined || undefined,
+      automaticTax: flag(nested(parameters, 'automatic_tax'), 'enabled'),
       isEmbedded: isEmbedded(parameters) || undefined,
       cancelUrl: text(parameters, 'cancel_url'),
       expiresInSeconds: expiresAt === undefined ? undefined : expiresAt - tx.now,
@@ -124,7 +126,12 @@ function readLine(
   const id = text(line, 'price')
   if (id !== undefined) {
     const param = 'line_items[0][price]'
-    if (!tx.get('price', id, param).active)
+    const price = tx.get('price', id, param)
+    if (price.recurring?.meter && 'quantity' in line)
+      throw invalidRequest('Quantity should not be specified where usage_type is `metered`.', {
+        param,
+      })
+    if (!price.active)
       throw invalidRequest(
         'The price specified is inactive. This field only accepts active prices.',
         { param },

@@ -11,6 +11,7 @@ import type Stripe from 'stripe'
 import type { KeyAccess } from './api-keys.ts'
 import { ApiServer } from './api-server.ts'
 import type { DoubleEndpoint } from './api-setup.ts'
+import type { StripeBehavior } from './behavior.ts'
 import { Faults, type Fault, type FaultRule } from './faults.ts'
 import { hostedPage, pagePath } from './hosted-pages.ts'
 import type { ListLag } from './list-pages.ts'
@@ -20,7 +21,7 @@ import { ProviderLog } from './provider-log.ts'
 import { bindVerbs, type StripeVerbs } from './verbs.ts'
 
 /** How the simulated provider is set up. */
-export interface StripeDoubleOptions {
+export interface StripeDoubleOptions extends StripeBehavior {
   /** The account that the API key belongs to; `acct_simulated` when absent. */
   account?: string
   /** Accounts that are connected to it from the start. */
@@ -57,6 +58,8 @@ export interface StripeDouble extends StripeVerbs {
   handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void>
   /** Plants a fault into the API. */
   fault(rule: FaultRule): Fault
+  /** Changes these options, and leaves the others as they are. */
+  configure(behavior: StripeBehavior): void
   /** Changes how late records show in lists, in milliseconds. */
   setListLag(lag: ListLag): void
   /** Changes which webhook endpoints Stripe knows. */
@@ -94,6 +97,7 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
     livemode: options.livemode ?? false,
     ...(options.dataDir !== undefined && { dataDir: options.dataDir }),
   })
+  state.behavior = options
   for (const connected of options.connectedAccounts ?? []) state.connect(connected)
   const log = new ProviderLog(options.dataDir)
   completeLog(state, log)
@@ -136,6 +140,7 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
     },
     handleRequest: withPages(api, bindVerbs(state, account)),
     fault: (rule) => faults.plant(rule),
+    configure: (next) => void (state.behavior = { ...state.behavior, ...next }),
     setListLag: (next) => {
       lag = next
     },

@@ -3,25 +3,33 @@
  * at the period's end and its withdrawal, a pause. The objects change at once; events say so one by one.
  */
 import type Stripe from 'stripe'
-import { invalidRequest, refused } from './api-error.ts'
-import { buildSubscriptionItem, itemPrice } from './billing-objects.ts'
-import { after, inPeriod, periodOf } from './billing-period.ts'
-import { hasEnded, newItem } from './billing-verbs.ts'
+import { refused } from './api-error.ts'
+import {
+  after,
+  changesInterval,
+  inPeriods,
+  intervalOf,
+  periodAround,
+  periodOf,
+} from './billing-period.ts'
+import { hasEnded, trialLines, usageLines } from './billing-verbs.ts'
+import { redeem, type DiscountInput } from './discounts.ts'
 import { wholePeriod } from './invoice-objects.ts'
 import { bill } from './invoice-verbs.ts'
 import { mergeMetadata } from './metadata.ts'
-import type { LineInput, Metadata } from './object-kinds.ts'
+import { startUsage } from './meters.ts'
+import type { Metadata } from './object-kinds.ts'
+import { isMetered } from './price-amounts.ts'
+import {
+  addPending,
+  changedItems,
+  isFlexible,
+  itemsOnlyIn,
+  prorationLines,
+  unusedTime,
+  type ItemChange,
+} from './subscription-items.ts'
 import type { Transaction } from './transaction.ts'
-
-/** One change to the items of a subscription. */
-export interface ItemChange {
-  /** Which item; a new one when absent. */
-  id?: string
-  price?: string
-  quantity?: number
-  /** Takes the item away. */
-  deleted?: boolean
-}
 
 /** A change to a subscription. */
 export interface ChangeInput {
@@ -38,6 +46,16 @@ export interface ChangeInput {
   proration?: 'invoice' | 'next' | 'none'
   /** The share of the period that has gone by, from 0 to 1; by the clock when absent. */
   elapsed?: number
+  /** The moment of the change in Unix seconds, instead of `elapsed`. */
+  at?: number
+  /** Starts a new period now, as `billing_cycle_anchor` does. */
+  resetsAnchor?: boolean
+  /** Ends the trial now, or starts one that ends at this moment. */
+  trialEnd?: 'now' | number
+  /** Replaces the subscription's discounts. */
+  discounts?: readonly DiscountInput[]
+  /** Further fields, such as `automatic_tax` or `default_payment_method`. */
+  settings?: Partial<Stripe.Subscription>
   /** How the invoice's payment goes. */
   outcome?: 'paid' | 'failed'
 }
@@ -45,7 +63,7 @@ export interface ChangeInput {
 /**
  * Changes price, seats or items: `customer.subscription.updated`, and where the difference is billed, the
  * invoice's and the payment's events and a second `customer.subscription.updated`. Outside a trial, another
- * interval starts a new period and bills it at once, whatever `proration` is.
+ * interval starts a new period and bills it at once, whatever `proration` is. Flexible billing mode prorates it instead.
  */
 export function changeSubscription(
   tx: Transaction,
@@ -62,22 +80,28 @@ export function changeSubscription(
       ...(price !== undefined && { price }),
       ...(quantity !== undefined && { quantity }),
     })
-  const data = changes.reduce(
-    (items, change) => changeItems(tx, before, items, change),
-    [...before.items.data],
-  )
-  if (data.length === 0) throw refused('A subscription must have at least one active item.')
+  const from = momentOf(tx, before, input)
   const changed = tx.change(before, {
-    items: { ...before.items, data },
+    ...input.settings,
+    ...withOwnPeriods(before, { ...before, items: changedItems(tx, before, changes) }, from),
+    ...(input.discounts && { discounts: redeem(tx, before, input.discounts) }),
     ...(input.metadata !== undefined && {
       metadata: mergeMetadata(before.metadata, input.metadata),
     }),
   })
-  if (before.status !== 'trialing' && intervalOf(before) !== intervalOf(changed))
-    return restart(tx, before, changed, input)
+  for (const item of itemsOnlyIn(changed, before))
+    if (isMetered(item.price)) startUsage(tx, item, from)
+  const isTrial = before.status === 'trialing'
+  const resets =
+    input.resetsAnchor || (!isTrial && !isFlexible(tx, before) && changesInterval(before, changed))
+  if (input.resetsAnchor && isTrial && input.trialEnd !== 'now')
+    throw refused(
+      'The trial cannot end after billing_cycle_anchor. Consider ending the trial (trial_end=now).',
+    )
+  if (resets || input.trialEnd !== undefined) return restart(tx, before, changed, input)
   tx.emit('customer.subscription.updated', changed)
-  if ((input.proration ?? 'none') === 'none' || before.status === 'trialing') return changed
-  const lines = prorationLines(before, changed, momentOf(tx, before, input.elapsed))
+  if ((input.proration ?? 'none') === 'none' || isTrial) return changed
+  const lines = prorationLines(tx, before, changed, from)
   if (lines.length === 0) return changed
   if (input.proration === 'next') {
     addPending(tx, id, lines)
@@ -87,36 +111,61 @@ export function changeSubscription(
   return bill(tx, changed, { reason: 'subscription_update', lines, ...(outcome && { outcome }) })
 }
 
-function intervalOf({ items }: Stripe.Subscription): string {
-  const { recurring } = items.data[0]!.price
-  return `${recurring?.interval_count} ${recurring?.interval}`
+/** An item with an interval that the subscription did not have gets the period that follows from the anchor. */
+function withOwnPeriods(
+  before: Stripe.Subscription,
+  changed: Stripe.Subscription,
+  at: number,
+): Partial<Stripe.Subscription> {
+  if (before.status === 'trialing') return { items: changed.items }
+  const { items } = inPeriods(changed, ({ price }) => {
+    const same = before.items.data.find((item) => intervalOf(item.price) === intervalOf(price))
+    if (!same) return periodAround(at, price, before.billing_cycle_anchor)
+    return { start: same.current_period_start, end: same.current_period_end }
+  })
+  return {
+    items,
+    ...(before.cancel_at_period_end && { cancel_at: periodOf({ ...changed, items }).end }),
+  }
 }
 
-/** Starts a new period. The unused time of the old one is credited unless `proration` is `none`. */
+/** Starts a new period or a trial. The unused time of the old period is credited unless `proration` is `none`. */
 function restart(
   tx: Transaction,
   before: Stripe.Subscription,
   changed: Stripe.Subscription,
-  { proration = 'none', elapsed, outcome }: ChangeInput,
+  input: ChangeInput,
 ): Stripe.Subscription {
-  const start = momentOf(tx, before, elapsed)
-  const end = after(start, changed.items.data[0]!.price)
+  const { proration = 'none', trialEnd, outcome } = input
+  const start = momentOf(tx, before, input)
+  const wasTrial = before.status === 'trialing'
+  const until = trialEnd === 'now' ? undefined : trialEnd
+  if (until !== undefined && until <= start)
+    throw refused('trial_end must be in the future.', { param: 'trial_end' })
+  const { items } = inPeriods(changed, ({ price }) => ({
+    start,
+    end: until ?? after(start, price),
+  }))
   const moved = tx.change(changed, {
-    ...inPeriod(changed, { start, end }),
-    billing_cycle_anchor: start,
-    ...(changed.cancel_at_period_end && { cancel_at: end }),
+    items,
+    billing_cycle_anchor: until ?? start,
+    ...(changed.cancel_at_period_end && { cancel_at: periodOf({ ...changed, items }).end }),
+    ...(wasTrial && { status: 'active', trial_end: start }),
+    ...(until !== undefined && {
+      status: 'trialing',
+      trial_start: wasTrial ? before.trial_start : start,
+      trial_end: until,
+    }),
   })
   tx.emit('customer.subscription.updated', moved)
   const lines = [
-    ...(proration === 'none' ? [] : unusedTime(before, start)),
-    ...moved.items.data.map(wholePeriod),
+    ...(proration === 'none' || wasTrial ? [] : unusedTime(tx, before, start)),
+    ...(until === undefined
+      ? moved.items.data.filter(({ price }) => !isMetered(price)).map(wholePeriod)
+      : trialLines(moved)),
+    ...usageLines(tx, before, start),
   ]
   return bill(tx, moved, { reason: 'subscription_update', lines, ...(outcome && { outcome }) })
-}
-
-function unusedTime(subscription: Stripe.Subscription, from: number): LineInput[] {
-  const emptied = { ...subscription, items: { ...subscription.items, data: [] } }
-  return prorationLines(subscription, emptied, from)
 }
 
 /** It will end with its period, or (`false`) go on after all: `customer.subscription.updated`. */
@@ -125,7 +174,7 @@ export function cancelAtPeriodEnd(tx: Transaction, id: string, wanted = true): S
   const changed = tx.change(subscription, {
     cancel_at_period_end: wanted,
     cancel_at: wanted ? periodOf(subscription).end : null,
-    canceled_at: wanted ? tx.now : null,
+    canceled_at: wanted ? tx.billingNow : null,
     cancellation_details: {
       comment: null,
       feedback: null,
@@ -157,7 +206,7 @@ export function pauseSubscription(tx: Transaction, id: string): Stripe.Subscript
     throw refused(`A subscription that is ${subscription.status} is not paused.`)
   const paused = tx.change(subscription, { status: 'paused' })
   if (subscription.status === 'active')
-    addPending(tx, id, unusedTime(subscription, momentOf(tx, subscription)))
+    addPending(tx, id, unusedTime(tx, subscription, momentOf(tx, subscription)))
   tx.emit('customer.subscription.updated', paused)
   tx.emit('customer.subscription.paused', paused)
   return paused
@@ -176,8 +225,10 @@ export function resumeSubscription(
   if (subscription.status !== 'paused')
     throw refused(`A subscription that is ${subscription.status} is not resumed.`)
   const start = periodOf(subscription).end
-  const end = after(start, subscription.items.data[0]!.price)
-  const moved = tx.change(subscription, inPeriod(subscription, { start, end }))
+  const moved = tx.change(
+    subscription,
+    inPeriods(subscription, ({ price }) => ({ start, end: after(start, price) })),
+  )
   const billed = bill(tx, moved, { reason: 'subscription_update', ...input })
   if (tx.get('invoice', billed.latest_invoice as string).status !== 'paid') return billed
   const active = tx.change(billed, { status: 'active' })
@@ -186,77 +237,22 @@ export function resumeSubscription(
   return active
 }
 
-function addPending(tx: Transaction, subscription: string, lines: readonly LineInput[]): void {
-  const id = `pending_${subscription}`
-  const earlier = tx.find('pending_lines', id)?.data ?? []
-  tx.create({ id, object: 'pending_lines', data: [...earlier, ...lines] })
-}
-
-function running(tx: Transaction, id: string): Stripe.Subscription {
+/** @throws StripeApiError 400 if the subscription has ended. */
+export function running(tx: Transaction, id: string): Stripe.Subscription {
   const subscription = tx.get('subscription', id)
   if (hasEnded(subscription))
     throw refused(`A subscription that is ${subscription.status} can only change its metadata.`)
   return subscription
 }
 
-function changeItems(
+/** The moment of a change, in Unix seconds: within the period. */
+function momentOf(
   tx: Transaction,
   subscription: Stripe.Subscription,
-  items: Stripe.SubscriptionItem[],
-  change: ItemChange,
-): Stripe.SubscriptionItem[] {
-  if (change.id === undefined) {
-    const { price } = change
-    if (price === undefined) throw invalidRequest('Missing required param: items[0][price].')
-    const { quantity } = change
-    const input = newItem(tx, { price, ...(quantity !== undefined && { quantity }) }, 0)
-    return [...items, buildSubscriptionItem(tx, subscription.id, input, periodOf(subscription))]
-  }
-  const item = items.find((each) => each.id === change.id)
-  if (!item)
-    throw invalidRequest(`No such subscription item: '${change.id}'`, {
-      code: 'resource_missing',
-      param: 'items[0][id]',
-    })
-  if (change.deleted) return items.filter((each) => each !== item)
-  const priced =
-    change.price === undefined
-      ? item
-      : { ...item, ...itemPrice(newItem(tx, { price: change.price }, 0).price) }
-  const changed = { ...priced, quantity: change.quantity ?? item.quantity ?? 1 }
-  return items.map((each) => (each === item ? changed : each))
-}
-
-/** The moment of a change, in Unix seconds: within the period. */
-function momentOf(tx: Transaction, subscription: Stripe.Subscription, elapsed?: number): number {
+  { elapsed, at }: ChangeInput = {},
+): number {
   const { start, end } = periodOf(subscription)
-  const moment = elapsed === undefined ? tx.now : Math.round(start + (end - start) * elapsed)
+  const moment =
+    elapsed === undefined ? (at ?? tx.billingNow) : Math.round(start + (end - start) * elapsed)
   return Math.min(end, Math.max(start, moment))
-}
-
-/** What was paid for and is no longer used comes back; what is used from now on is billed. */
-function prorationLines(
-  before: Stripe.Subscription,
-  after: Stripe.Subscription,
-  from: number,
-): LineInput[] {
-  const { start, end } = periodOf(before)
-  const rest = (end - from) / (end - start)
-  const isIn = (list: readonly Stripe.SubscriptionItem[], item: Stripe.SubscriptionItem): boolean =>
-    list.some(
-      (each) =>
-        each.id === item.id && each.price.id === item.price.id && each.quantity === item.quantity,
-    )
-  const line = (item: Stripe.SubscriptionItem, sign: 1 | -1, text: string): LineInput => ({
-    item,
-    amount: sign * Math.round((item.price.unit_amount ?? 0) * (item.quantity ?? 1) * rest),
-    description: `${text} on ${item.quantity ?? 1} × ${item.price.nickname ?? 'plan'}`,
-    prorated: { start: from, end },
-  })
-  const old = before.items.data
-  const now = after.items.data
-  return [
-    ...old.filter((item) => !isIn(now, item)).map((item) => line(item, -1, 'Unused time')),
-    ...now.filter((item) => !isIn(old, item)).map((item) => line(item, 1, 'Remaining time')),
-  ].filter((each) => each.amount !== 0)
 }

@@ -1,9 +1,12 @@
-/**
- * What the endpoints of subscriptions read from their parameters before any work begins.
- */
-import { invalidRequest } from './api-error.ts'
-import { createSubscription } from './billing-verbs.ts'
+/** The writing endpoints of subscriptions and their schedules. */
+import type Stripe from 'stripe'
+import { invalidRequest, refused } from './api-error.ts'
+import { periodOf } from './billing-period.ts'
+import { cancelSubscription, createSubscription } from './billing-verbs.ts'
+import { cardState, defaultMethod, requireOwnMethod } from './cards.ts'
 import type { Parameters } from './form-parameters.ts'
+import { outcomeByCard } from './invoice-collection.ts'
+import { cardError } from './invoice-drafts.ts'
 import { voidInvoice } from './invoice-verbs.ts'
 import {
   allowOnly,
@@ -20,89 +23,290 @@ import {
   text,
 } from './parameter-readers.ts'
 import { holdUpdate } from './pending-updates.ts'
-import { cancelAtPeriodEnd, changeSubscription, type ChangeInput } from './subscription-changes.ts'
-import type { Work } from './write-parameters.ts'
+import {
+  createSchedule,
+  prorations,
+  releaseSchedule,
+  updateSchedule,
+  type PhaseInput,
+} from './schedule-verbs.ts'
+import { readDiscounts, readSettings, settingNames } from './settings-parameters.ts'
+import {
+  cancelAtPeriodEnd,
+  changeSubscription,
+  resumeSubscription,
+  running,
+  type ChangeInput,
+} from './subscription-changes.ts'
+import type { ItemChange, NewItem } from './subscription-items.ts'
+import type { Transaction } from './transaction.ts'
+import { endpoint, type Work, type WriteEndpoint } from './write-parameters.ts'
 
-/** `POST /v1/subscriptions`. */
-export function prepareSubscription(parameters: Parameters): Work {
-  const [first, ...more] = nestedList(parameters, 'items').map((item) => {
-    allowOnly(item, ['price', 'quantity'])
-    return {
-      price: requiredText(item, 'price'),
-      ...defined({ quantity: integer(item, 'quantity') }),
-    }
-  })
+/** The parameters that a pending update can have. */
+const pendingNames =
+  'billing_cycle_anchor discounts items metadata payment_behavior proration_behavior proration_date trial_end'
+const phaseNames =
+  `${settingNames} billing_cycle_anchor currency discounts duration end_date invoice_settings items
+  metadata proration_behavior start_date trial trial_end`.split(/\s+/)
+
+/** All of them. */
+export const subscriptionEndpoints: readonly WriteEndpoint[] = [
+  endpoint(
+    'POST /v1/subscriptions',
+    `${settingNames} billing_mode customer days_until_due discounts items metadata off_session payment_behavior trial_period_days`,
+    prepareSubscription,
+  ),
+  endpoint(
+    'POST /v1/subscriptions/:id',
+    `${settingNames} ${pendingNames} cancel_at cancel_at_period_end days_until_due off_session`,
+    prepareSubscriptionChange,
+  ),
+  endpoint(
+    'POST /v1/subscriptions/:id/resume',
+    'billing_cycle_anchor',
+    (_, id) => (tx) => resumeSubscription(tx, id),
+  ),
+  endpoint('DELETE /v1/subscriptions/:id', 'invoice_now prorate', (given, id) => {
+    const input = defined({
+      invoiceNow: flag(given, 'invoice_now'),
+      prorate: flag(given, 'prorate'),
+    })
+    return (tx) => cancelSubscription(tx, id, input)
+  }),
+  endpoint('POST /v1/subscription_schedules', 'from_subscription', (given) => {
+    const id = requiredText(given, 'from_subscription')
+    return (tx) => createSchedule(tx, id)
+  }),
+  endpoint(
+    'POST /v1/subscription_schedules/:id',
+    'end_behavior metadata phases proration_behavior',
+    prepareScheduleUpdate,
+  ),
+  endpoint('POST /v1/subscription_schedules/:id/release', 'preserve_cancel_date', (given, id) => {
+    const keepsEnd = flag(given, 'preserve_cancel_date')
+    return (tx) => releaseSchedule(tx, id, keepsEnd)
+  }),
+]
+
+function prepareSubscription(given: Parameters): Work {
+  const [first, ...more] = readItems(given)
   if (!first)
     throw invalidRequest('Missing required param: items.', {
       code: 'parameter_missing',
       param: 'items',
     })
+  const settings = readSettings(given)
+  const type = oneOf(nested(given, 'billing_mode'), 'type', ['classic', 'flexible'])
   const input = {
-    customer: requiredText(parameters, 'customer'),
+    customer: requiredText(given, 'customer'),
     ...first,
     more,
-    metadata: newMetadata(parameters),
-    ...defined({ trialDays: integer(parameters, 'trial_period_days') }),
-    ...(oneOf(parameters, 'collection_method', ['charge_automatically', 'send_invoice']) ===
-      'send_invoice' && { daysUntilDue: requiredAmount(parameters, 'days_until_due') }),
+    metadata: newMetadata(given),
+    settings: {
+      ...settings,
+      ...(type && { billing_mode: { flexible: type === 'classic' ? null : {}, type } }),
+    },
+    ...defined({ trialDays: integer(given, 'trial_period_days'), discounts: readDiscounts(given) }),
+    ...(settings.collection_method === 'send_invoice' && {
+      daysUntilDue: requiredAmount(given, 'days_until_due'),
+    }),
   }
-  return (tx) => createSubscription(tx, input)
+  const payment = oneOf(given, 'payment_behavior', ['allow_incomplete', 'error_if_incomplete'])
+  return (tx) => {
+    checkItems(tx, [], [first, ...more])
+    if (settings.default_payment_method)
+      requireOwnMethod(tx, input.customer, settings.default_payment_method as string)
+    const subscription = createSubscription(tx, input)
+    if (payment === 'error_if_incomplete' && subscription.status === 'incomplete')
+      throw cardError(
+        outcomeByCard(tx, tx.get('invoice', subscription.latest_invoice as string)),
+        'subscription',
+      )
+    return subscription
+  }
 }
 
-/** `POST /v1/subscriptions/:id`: items with their proration, metadata, and how it will end. */
-export function prepareSubscriptionChange(parameters: Parameters, id: string): Work {
-  const ends = flag(parameters, 'cancel_at_period_end')
-  const items = nestedList(parameters, 'items').map((item) => {
-    allowOnly(item, ['deleted', 'id', 'price', 'quantity'])
-    return defined({
-      id: text(item, 'id'),
-      price: text(item, 'price'),
-      quantity: integer(item, 'quantity'),
-      deleted: flag(item, 'deleted'),
-    })
-  })
-  const behavior = oneOf(parameters, 'proration_behavior', [
-    'always_invoice',
-    'create_prorations',
-    'none',
-  ])
-  const update = metadata(parameters)
-  const payment = oneOf(parameters, 'payment_behavior', [
+/** `POST /v1/subscriptions/:id`: items with their proration, the trial, discounts, settings, and how it will end. */
+export function prepareSubscriptionChange(given: Parameters, id: string): Work {
+  const payment = oneOf(given, 'payment_behavior', [
     'allow_incomplete',
+    'error_if_incomplete',
     'pending_if_incomplete',
   ])
-  const isChanged = items.length > 0 || update !== undefined
-  const input: ChangeInput = {
-    items,
-    proration: behavior === 'always_invoice' ? 'invoice' : behavior === 'none' ? 'none' : 'next',
-    ...defined({ metadata: update }),
-  }
+  const unsupported = Object.keys(given).find(
+    (name) => !`${pendingNames} expand`.split(' ').includes(name),
+  )
+  if (payment === 'pending_if_incomplete' && unsupported)
+    throw invalidRequest(
+      `When payment_behavior is pending_if_incomplete, you can only pass supported params. ${unsupported} is not supported.`,
+      { param: unsupported },
+    )
+  const input = readChange(given)
+  const isBilled = input.items.length > 0 || input.trialEnd !== undefined || input.resetsAnchor
+  const isChanged = Object.keys(given).some(
+    (name) => !/^(?:cancel_at|expand|payment_behavior|proration_)/.test(name),
+  )
   return (tx) => {
-    const { pending_update: replaced, latest_invoice: earlier } = tx.get('subscription', id)
-    if (replaced && items.length > 0) voidInvoice(tx, earlier as string)
+    const found = tx.get('subscription', id)
+    if (found.pending_update && isBilled) voidInvoice(tx, found.latest_invoice as string)
+    if (payment === 'pending_if_incomplete') requirePendingUpdates(tx, found)
+    const method = input.settings?.default_payment_method
+    if (method) requireOwnMethod(tx, found.customer as string, method as string)
     const before = tx.get('subscription', id)
-    const billed = isChanged ? changeSubscription(tx, id, input).latest_invoice : earlier
-    const isUnpaid = billed !== earlier && tx.get('invoice', billed as string).status !== 'paid'
-    if (isUnpaid && payment === 'pending_if_incomplete') holdUpdate(tx, before)
-    if (ends !== undefined) cancelAtPeriodEnd(tx, id, ends)
+    const items = checkItems(tx, before.items.data, input.items)
+    const { latest_invoice: latest } = isChanged
+      ? changeSubscription(tx, id, { ...input, items })
+      : before
+    const invoice =
+      latest === before.latest_invoice ? undefined : tx.get('invoice', latest as string)
+    if (invoice?.status === 'open' && invoice.collection_method === 'charge_automatically') {
+      const outcome = outcomeByCard(tx, invoice)
+      if (payment === 'error_if_incomplete' && outcome !== 'processing')
+        throw cardError(outcome, 'subscription')
+      if (payment === 'pending_if_incomplete') holdUpdate(tx, before)
+    }
+    setEnd(tx, id, given)
     return tx.get('subscription', id)
   }
 }
 
-/** `POST /v1/invoices/create_preview`, for a change that is invoiced at once. Nothing is stored. */
-export function preparePreview(parameters: Parameters): Work {
-  const id = requiredText(parameters, 'subscription')
-  const details = nested(parameters, 'subscription_details')
-  allowOnly(details, ['items', 'proration_behavior'])
-  const change = prepareSubscriptionChange(details, id)
-  return (tx) => {
-    const earlier = tx.get('subscription', id, 'subscription').latest_invoice
-    change(tx)
-    const invoice = tx.get('invoice', tx.get('subscription', id).latest_invoice as string)
-    if (invoice.id === earlier)
-      throw invalidRequest('The simulator previews only a change that is invoiced at once.')
-    tx.retract(() => true)
-    const unpaid = { status: 'draft', amount_paid: 0, amount_remaining: invoice.amount_due }
-    return { ...invoice, ...unpaid, id: `upcoming_${invoice.id}`, hosted_invoice_url: null }
+/** `POST /v1/subscription_schedules/:id`. */
+export function prepareScheduleUpdate(given: Parameters, id: string): Work {
+  const phases = nestedList(given, 'phases').map(readPhase)
+  const input = {
+    metadata: newMetadata(given),
+    proration: prorations[readProration(given)]!,
+    ...(phases.length > 0 && { phases }),
+    ...defined({ endBehavior: oneOf(given, 'end_behavior', ['release', 'cancel']) }),
   }
+  return (tx) => {
+    for (const { items } of phases) checkItems(tx, [], items, true)
+    return updateSchedule(tx, id, input)
+  }
+}
+
+function readChange(given: Parameters): ChangeInput & { items: ItemChange[] } {
+  // Older API versions take the word itself.
+  const anchor = given['billing_cycle_anchor']
+  const type = typeof anchor === 'string' ? { type: anchor } : nested(given, 'billing_cycle_anchor')
+  return {
+    items: nestedList(given, 'items').map((item) => {
+      allowOnly(item, ['deleted', 'id', 'price', 'quantity'])
+      return defined({
+        id: text(item, 'id'),
+        price: text(item, 'price'),
+        quantity: integer(item, 'quantity'),
+        deleted: flag(item, 'deleted'),
+      })
+    }),
+    proration: prorations[readProration(given)]!,
+    resetsAnchor: oneOf(type, 'type', ['now', 'unchanged']) === 'now',
+    settings: readSettings(given),
+    ...defined({
+      at: integer(given, 'proration_date'),
+      discounts: readDiscounts(given),
+      metadata: metadata(given),
+      trialEnd: given['trial_end'] === 'now' ? ('now' as const) : integer(given, 'trial_end'),
+    }),
+  }
+}
+
+function readPhase(given: Parameters): PhaseInput {
+  allowOnly(given, phaseNames)
+  const duration = nested(given, 'duration')
+  const interval = oneOf(duration, 'interval', ['day', 'week', 'month', 'year'])
+  const end = integer(given, 'end_date')
+  if (interval && end !== undefined)
+    throw invalidRequest('You may only specify one of these parameters: duration, end_date.')
+  return {
+    items: readItems(given, ['discounts', 'metadata', 'tax_rates']),
+    metadata: newMetadata(given),
+    settings: readSettings(given),
+    proration: readProration(given),
+    ...defined({
+      start: integer(given, 'start_date'),
+      end,
+      duration: interval && { interval, count: integer(duration, 'interval_count') ?? 1 },
+      trialEnd: flag(given, 'trial') ? end : integer(given, 'trial_end'),
+      discounts: readDiscounts(given),
+      anchor: oneOf(given, 'billing_cycle_anchor', ['automatic', 'phase_start']),
+    }),
+  }
+}
+
+function readItems(given: Parameters, ignored: readonly string[] = []): NewItem[] {
+  return nestedList(given, 'items').map((item) => {
+    allowOnly(item, ['price', 'quantity', ...ignored])
+    return {
+      price: requiredText(item, 'price'),
+      ...defined({ quantity: integer(item, 'quantity') }),
+    }
+  })
+}
+
+function readProration(given: Parameters): 'always_invoice' | 'create_prorations' | 'none' {
+  return (
+    oneOf(given, 'proration_behavior', ['always_invoice', 'create_prorations', 'none']) ??
+    'create_prorations'
+  )
+}
+
+/** Stripe's rules for the items of a request. Returns them with the quantity of 1 that a new price gets by default. */
+function checkItems(
+  tx: Transaction,
+  present: readonly Stripe.SubscriptionItem[],
+  changes: readonly ItemChange[],
+  allowsArchived = false,
+): ItemChange[] {
+  const prices = new Map(present.map(({ id, price }) => [id, price.id]))
+  const checked = changes.map((change, at) => {
+    const { id = String(at), deleted, quantity } = change
+    const old = prices.get(id)
+    if (deleted) prices.delete(id)
+    if (deleted || (change.price ?? old) === undefined) return change
+    const param = `items[${at}][price]`
+    const price = tx.get('price', change.price ?? old!, param)
+    prices.set(id, price.id)
+    if (price.recurring?.meter && quantity !== undefined)
+      throw invalidRequest('You cannot set the quantity for metered plans.', { param })
+    if (price.id === old) return change
+    if (!price.active && !allowsArchived)
+      throw invalidRequest(
+        'The price specified is inactive. This field only accepts active prices.',
+        { param },
+      )
+    return { quantity: 1, ...change }
+  })
+  if (changes.length > 0 && new Set(prices.values()).size < prices.size)
+    throw invalidRequest('Cannot add multiple subscription items with the same plan.', {
+      param: 'items',
+    })
+  return checked
+}
+
+function requirePendingUpdates(tx: Transaction, subscription: Stripe.Subscription): void {
+  const card = cardState(tx, subscription.customer as string, defaultMethod(tx, subscription))
+  if (card === 'debits' || subscription.collection_method === 'send_invoice')
+    throw invalidRequest('Pending updates are not supported for bank debits or sent invoices.', {
+      param: 'payment_behavior',
+    })
+}
+
+function setEnd(tx: Transaction, id: string, given: Parameters): void {
+  const ends = flag(given, 'cancel_at_period_end')
+  const at = text(given, 'cancel_at')
+  if (ends === undefined && at === undefined) return
+  const subscription = running(tx, id)
+  if (subscription.schedule)
+    throw refused(
+      `The subscription is managed by the subscription schedule \`${subscription.schedule as string}\`, and updating any cancelation behavior directly is not allowed. Please update the schedule instead.`,
+    )
+  if (!at) return void cancelAtPeriodEnd(tx, id, ends ?? false)
+  const named = new Map([
+    ['min_period_end', periodOf(subscription).end],
+    ['max_period_end', Math.max(...subscription.items.data.map((item) => item.current_period_end))],
+  ])
+  const cancel_at = named.get(at) ?? requiredAmount(given, 'cancel_at')
+  const fields = { cancel_at, cancel_at_period_end: false, canceled_at: tx.billingNow }
+  tx.emit('customer.subscription.updated', tx.change(subscription, fields))
 }

@@ -15,8 +15,8 @@ const firstPaymentWindow = 23 * 3600
 /** An account chooses this period and what follows it. Here the subscription is canceled. */
 const pastDueWindow = 14 * day
 
-/** The earliest step of each subscription and open checkout, in time order. */
-export function timeline(stripe: StripeVerbs): Due[] {
+/** The earliest step of each subscription, one-off invoice and open checkout, in time order. A test clock has its own. */
+export function timeline(stripe: StripeVerbs, clock: string | null = null): Due[] {
   const announced = new Set(
     stripe
       .all('event')
@@ -24,17 +24,39 @@ export function timeline(stripe: StripeVerbs): Due[] {
         type === 'customer.subscription.trial_will_end' ? [data.object.id] : [],
       ),
   )
-  const subscriptions = stripe.all('subscription').flatMap((subscription) =>
-    stepsOf(stripe, subscription, announced.has(subscription.id))
-      .filter((step) => step !== false)
-      .sort(byTime)
-      .slice(0, 1),
-  )
-  const checkouts = stripe
-    .all('checkout.session')
-    .filter(({ status }) => status === 'open')
-    .map(({ id, expires_at }) => ({ at: expires_at, run: () => stripe.expireSession(id) }))
-  return [...subscriptions, ...checkouts].sort(byTime)
+  const steps = new Map<string, Due>()
+  const offer = (owner: string, step: Due | false): void => {
+    if (step && step.at < (steps.get(owner)?.at ?? Infinity)) steps.set(owner, step)
+  }
+  for (const invoice of stripe.all('invoice')) {
+    const { id, parent } = invoice
+    const at = invoice.automatically_finalizes_at ?? invoice.next_payment_attempt
+    if (at !== null && invoice.test_clock === clock)
+      offer((parent?.subscription_details?.subscription as string) ?? id, {
+        at,
+        run: () => stripe.advanceInvoice(id),
+      })
+  }
+  for (const subscription of stripe.all('subscription')) {
+    if (subscription.test_clock !== clock) continue
+    for (const step of stepsOf(stripe, subscription, announced.has(subscription.id)))
+      offer(subscription.id, step)
+  }
+  for (const { id, status, expires_at: at } of stripe.all('checkout.session'))
+    offer(id, status === 'open' && clock === null && { at, run: () => stripe.expireSession(id) })
+  return [...steps.values()].sort((one, other) => one.at - other.at)
+}
+
+/** Does all that is due on a test clock that is advancing, each step at its own time. */
+export function finishAdvance(stripe: StripeVerbs, id: string): void {
+  const clock = stripe.find('test_helpers.test_clock', id)
+  const target = clock?.status_details.advancing?.target_frozen_time
+  if (!clock || target === undefined) return
+  for (let [due] = timeline(stripe, id); due && due.at <= target; [due] = timeline(stripe, id)) {
+    stripe.setTestClock(id, { frozen_time: Math.max(due.at, clock.frozen_time) })
+    due.run()
+  }
+  stripe.setTestClock(id, { frozen_time: target, status: 'ready', status_details: {} })
 }
 
 /** The open invoices of a subscription, oldest first. */
@@ -58,7 +80,9 @@ function stepsOf(
   if (status !== 'active' && status !== 'trialing' && status !== 'past_due') return []
   const { end } = periodOf(subscription)
   const open = openInvoices(stripe, id)
-  const [oldest] = open
+  const oldest = open.find((invoice) => invoice.auto_advance)
+  const schedule = stripe.find('subscription_schedule', subscription.schedule as string)
+  const phaseEnd = schedule?.current_phase?.end_date ?? end
   const latest = open.find((invoice) => invoice.id === subscription.latest_invoice)
   return [
     status === 'trialing' &&
@@ -78,10 +102,7 @@ function stepsOf(
         at: Math.min(update.expires_at, end),
         run: () => stripe.voidInvoice(latest.id),
       },
-    { at: end, run: () => stripe.renewSubscription(id) },
+    { at: Math.min(end, subscription.cancel_at ?? end), run: () => stripe.renewSubscription(id) },
+    phaseEnd < end && { at: phaseEnd, run: () => stripe.endPhase(schedule!.id) },
   ]
-}
-
-function byTime(one: Due, other: Due): number {
-  return one.at - other.at
 }

@@ -3,7 +3,8 @@
  * end, and an event is the snapshot of an object at the moment it was made.
  */
 import type Stripe from 'stripe'
-import { missing } from './api-error.ts'
+import { missing, refused } from './api-error.ts'
+import { onTestClock, type StripeBehavior } from './behavior.ts'
 import { objectId, type IdKind } from './object-ids.ts'
 import { apiVersion, type ObjectKind, type ObjectKinds, type StoredObject } from './object-kinds.ts'
 
@@ -34,6 +35,7 @@ export interface TransactionBase {
   cause: Cause
   nowMs: number
   livemode: boolean
+  behavior: StripeBehavior
   seed: string
   counter: number
   findAny(id: string): StoredObject | undefined
@@ -52,6 +54,9 @@ export class Transaction {
   readonly #base: TransactionBase
   /** Objects in the order of their first write, then events as they were made. */
   readonly #puts = new Map<string, StoredObject>()
+  readonly #removed: string[] = []
+  /** The test clock of the customer, subscription or invoice that this transaction works on. */
+  #clock: Stripe.TestHelpers.TestClock | undefined
   #counter: number
   #answer: StoredAnswer | undefined
 
@@ -63,6 +68,16 @@ export class Transaction {
     this.livemode = base.livemode
     this.origin = base.cause.origin
     this.#counter = base.counter
+  }
+
+  /** Now for subscriptions and invoices, which follow their test clock. Payments and events do not. */
+  get billingNow(): number {
+    return this.#clock?.frozen_time ?? this.now
+  }
+
+  /** The options in force. */
+  get behavior(): StripeBehavior {
+    return this.#clock ? { ...onTestClock, ...this.#base.behavior } : this.#base.behavior
   }
 
   /** A new id of the kind. */
@@ -89,6 +104,10 @@ export class Transaction {
   get<K extends ObjectKind>(kind: K, id: string, param = 'id'): ObjectKinds[K] {
     const object = this.find(kind, id)
     if (!object) throw missing(kind, id, param)
+    const { test_clock: clock } = object as { test_clock?: string | null }
+    if (clock) this.#clock = this.find('test_helpers.test_clock', clock)
+    if (this.#clock?.status === 'advancing' && this.#base.cause.requestId !== null)
+      throw refused(`Test clock advancement underway - cannot perform modifications: ${clock}`)
     return object
   }
 
@@ -140,6 +159,11 @@ export class Transaction {
     return this.create(event)
   }
 
+  /** Deletes an object when the transaction ends. */
+  remove(id: string): void {
+    if (this.findAny(id)) this.#removed.push(id)
+  }
+
   /** Undoes this transaction's writes of the matching objects. */
   retract(matches: (object: StoredObject) => boolean): void {
     for (const [id, object] of this.#puts) if (matches(object)) this.#puts.delete(id)
@@ -151,8 +175,18 @@ export class Transaction {
   }
 
   /** What has to be written. */
-  outcome(): { put: StoredObject[]; answer: StoredAnswer | undefined; counter: number } {
-    return { put: [...this.#puts.values()], answer: this.#answer, counter: this.#counter }
+  outcome(): {
+    put: StoredObject[]
+    removed: string[]
+    answer: StoredAnswer | undefined
+    counter: number
+  } {
+    return {
+      put: [...this.#puts.values()],
+      removed: this.#removed,
+      answer: this.#answer,
+      counter: this.#counter,
+    }
   }
 }
 

@@ -4,18 +4,23 @@
  */
 import type Stripe from 'stripe'
 import * as billing from './billing-verbs.ts'
-import { setCard } from './cards.ts'
+import { attachMethod, detachMethod, setCard } from './cards.ts'
 import * as catalog from './catalog-verbs.ts'
 import * as checkout from './checkout-verbs.ts'
 import * as creditNotes from './credit-note-verbs.ts'
 import * as delayed from './delayed-payments.ts'
+import { createCoupon } from './discounts.ts'
 import * as disputes from './dispute-verbs.ts'
+import * as drafts from './invoice-drafts.ts'
 import * as invoices from './invoice-verbs.ts'
+import * as meters from './meters.ts'
 import type { ObjectKind, ObjectKinds } from './object-kinds.ts'
 import type { ObjectState } from './object-state.ts'
 import * as payments from './payment-verbs.ts'
 import * as refunds from './refund-verbs.ts'
+import * as schedules from './schedule-verbs.ts'
 import * as changes from './subscription-changes.ts'
+import { setTestClock } from './test-clocks.ts'
 import type { Transaction } from './transaction.ts'
 
 type Bound<Verb> = Verb extends (tx: Transaction, ...rest: infer Rest) => infer Result
@@ -36,7 +41,7 @@ export interface StripeVerbs {
   createProduct: Bound<typeof catalog.createProduct>
   createPrice: Bound<typeof catalog.createPrice>
   updatePrice: Bound<typeof catalog.updatePrice>
-  createCoupon: Bound<typeof catalog.createCoupon>
+  createCoupon: Bound<typeof createCoupon>
   createSession: Bound<typeof checkout.createSession>
   completeSession: Bound<typeof checkout.completeSession>
   declineSession: Bound<typeof checkout.declineSession>
@@ -79,6 +84,18 @@ export interface StripeVerbs {
   settleDebit: Bound<typeof invoices.settleDebit>
   createCreditNote: Bound<typeof creditNotes.createCreditNote>
   voidCreditNote: Bound<typeof creditNotes.voidCreditNote>
+  attachMethod: Bound<typeof attachMethod>
+  detachMethod: Bound<typeof detachMethod>
+  updateInvoice: Bound<typeof drafts.updateInvoice>
+  advanceInvoice: Bound<typeof drafts.advanceInvoice>
+  createSchedule: Bound<typeof schedules.createSchedule>
+  updateSchedule: Bound<typeof schedules.updateSchedule>
+  releaseSchedule: Bound<typeof schedules.releaseSchedule>
+  endPhase: Bound<typeof schedules.endPhase>
+  createMeter: Bound<typeof meters.createMeter>
+  deactivateMeter: Bound<typeof meters.deactivateMeter>
+  createMeterEvent: Bound<typeof meters.createMeterEvent>
+  setTestClock: Bound<typeof setTestClock>
   /** Makes an event of any type about any object: what the provider invents, or what nobody handles. */
   emit: Bound<typeof emit>
 }
@@ -92,7 +109,7 @@ const verbs: { [Name in Exclude<keyof StripeVerbs, 'account' | 'find' | 'all'>]:
   createProduct: catalog.createProduct,
   createPrice: catalog.createPrice,
   updatePrice: catalog.updatePrice,
-  createCoupon: catalog.createCoupon,
+  createCoupon,
   createSession: checkout.createSession,
   completeSession: checkout.completeSession,
   declineSession: checkout.declineSession,
@@ -135,6 +152,18 @@ const verbs: { [Name in Exclude<keyof StripeVerbs, 'account' | 'find' | 'all'>]:
   settleDebit: invoices.settleDebit,
   createCreditNote: creditNotes.createCreditNote,
   voidCreditNote: creditNotes.voidCreditNote,
+  attachMethod,
+  detachMethod,
+  updateInvoice: drafts.updateInvoice,
+  advanceInvoice: drafts.advanceInvoice,
+  createSchedule: schedules.createSchedule,
+  updateSchedule: schedules.updateSchedule,
+  releaseSchedule: schedules.releaseSchedule,
+  endPhase: schedules.endPhase,
+  createMeter: meters.createMeter,
+  deactivateMeter: meters.deactivateMeter,
+  createMeterEvent: meters.createMeterEvent,
+  setTestClock,
   emit,
 }
 

@@ -4,12 +4,12 @@
 import { invalidRequest } from './api-error.ts'
 import { createPrice, type CustomerInput } from './catalog-verbs.ts'
 import type { Parameters } from './form-parameters.ts'
-import type { StoredObject } from './object-kinds.ts'
 import {
   defined,
   flag,
   integer,
   nested,
+  nestedList,
   newMetadata,
   oneOf,
   requiredAmount,
@@ -21,8 +21,27 @@ import { createPaymentIntent, type CreatePaymentIntentInput } from './payment-ve
 import { refund } from './refund-verbs.ts'
 import type { Transaction } from './transaction.ts'
 
-/** The work of a request whose parameters have been accepted. */
-export type Work = (tx: Transaction) => StoredObject
+/** The work of a request whose parameters have been accepted. An error that it returns keeps its changes. */
+export type Work = (tx: Transaction) => object
+
+/** A request that changes something. */
+export interface WriteEndpoint {
+  method: 'POST' | 'DELETE'
+  /** `:id` stands for an id. */
+  path: string
+  parameters: readonly string[]
+  prepare(parameters: Parameters, id: string): Work
+}
+
+/** An endpoint from its method and path, such as `POST /v1/invoices`, and its parameters separated by spaces. */
+export function endpoint(
+  route: string,
+  names: string,
+  prepare: WriteEndpoint['prepare'],
+): WriteEndpoint {
+  const [method, path] = route.split(' ') as [WriteEndpoint['method'], string]
+  return { method, path, parameters: names.match(/\S+/g) ?? [], prepare }
+}
 
 /** `POST /v1/refunds`. */
 export function prepareRefund(parameters: Parameters): Work {
@@ -68,24 +87,35 @@ export function readCustomer(parameters: Parameters): Omit<CustomerInput, 'metad
     email: text(parameters, 'email'),
     name: text(parameters, 'name'),
     description: text(parameters, 'description'),
+    defaultMethod: text(nested(parameters, 'invoice_settings'), 'default_payment_method'),
   })
 }
 
 /** `POST /v1/prices`. */
 export function preparePrice(parameters: Parameters): Work {
-  requiredText(parameters, 'unit_amount')
+  const amountIn = (fields: Parameters): number =>
+    integer(fields, 'unit_amount') ?? Number(text(fields, 'unit_amount_decimal') ?? 0)
+  const tiers = nestedList(parameters, 'tiers').map((tier) => ({
+    unitAmount: amountIn(tier),
+    ...defined({
+      upTo: tier['up_to'] === 'inf' ? undefined : integer(tier, 'up_to'),
+      flatAmount: integer(tier, 'flat_amount'),
+    }),
+  }))
+  if (tiers.length === 0 && !('unit_amount_decimal' in parameters))
+    requiredText(parameters, 'unit_amount')
+  const recurring = nested(parameters, 'recurring')
   const input = {
     product: requiredText(parameters, 'product'),
     currency: requiredText(parameters, 'currency').toLowerCase(),
-    unitAmount: integer(parameters, 'unit_amount')!,
+    unitAmount: amountIn(parameters),
     metadata: newMetadata(parameters),
+    ...(tiers.length > 0 && { tiers }),
+    ...(text(recurring, 'usage_type') === 'metered' && { meter: requiredText(recurring, 'meter') }),
     ...defined({
-      interval: oneOf(nested(parameters, 'recurring'), 'interval', [
-        'day',
-        'week',
-        'month',
-        'year',
-      ]),
+      interval: oneOf(recurring, 'interval', ['day', 'week', 'month', 'year']),
+      intervalCount: integer(recurring, 'interval_count'),
+      tiersMode: oneOf(parameters, 'tiers_mode', ['graduated', 'volume']),
       lookupKey: text(parameters, 'lookup_key'),
       transferLookupKey: flag(parameters, 'transfer_lookup_key'),
       nickname: text(parameters, 'nickname'),

@@ -1,0 +1,27 @@
+/** What Stripe does that makes a test longer or harder, and that the simulation therefore does only on request. */
+
+/** Options that bring the simulation closer to Stripe. */
+export interface StripeBehavior {
+  /**
+   * Retries a failed invoice 3, 5 and 7 days later while it has `auto_advance`. Voiding it or marking it
+   * uncollectible makes its subscription active again. Default: false.
+   */
+  readonly retries?: boolean
+  /** Leaves a renewal's invoice a draft for an hour before it is finalized and charged. Default: false. */
+  readonly draftHour?: boolean
+  /**
+   * The billing mode of new subscriptions. `flexible` keeps the anchor when the interval changes, and credits only
+   * what was billed. Default: subscriptions report `flexible`, and prorate like `classic`.
+   */
+  readonly billingMode?: 'classic' | 'flexible'
+  /** The status in `customer.subscription.created` if the first payment succeeds. Default: `incomplete`. */
+  readonly firstStatus?: 'incomplete' | 'active'
+}
+
+/** The customers of a test clock always get all of it. */
+export const onTestClock: StripeBehavior = {
+  retries: true,
+  draftHour: true,
+  billingMode: 'flexible',
+  firstStatus: 'active',
+}

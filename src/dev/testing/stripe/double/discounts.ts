@@ -1,0 +1,102 @@
+/** Coupons, and the discounts that they become on a subscription. */
+import type Stripe from 'stripe'
+import { refused } from './api-error.ts'
+import { later } from './billing-period.ts'
+import { givenId } from './catalog-verbs.ts'
+import type { Transaction } from './transaction.ts'
+
+/** What a coupon takes off, and for how long. */
+export interface CouponInput {
+  id: string
+  percentOff?: number
+  /** Minor units. */
+  amountOff?: number
+  /** Default: `once`, or `repeating` with `months`. */
+  duration?: 'once' | 'repeating' | 'forever'
+  months?: number
+}
+
+/** A discount that a subscription already has, or a coupon to redeem. */
+export interface DiscountInput {
+  coupon?: string | null
+  discount?: string | null
+}
+
+/** Adds a coupon that a Checkout Session or a subscription can name in `discounts`. */
+export function createCoupon(tx: Transaction, input: CouponInput): Stripe.Coupon {
+  const { id, amountOff = null, percentOff = null, months = null } = input
+  givenId(tx, id)
+  return tx.create<Stripe.Coupon>({
+    id,
+    object: 'coupon',
+    amount_off: amountOff,
+    created: tx.now,
+    currency: amountOff === null ? null : 'usd',
+    duration: input.duration ?? (months === null ? 'once' : 'repeating'),
+    duration_in_months: months,
+    livemode: tx.livemode,
+    max_redemptions: null,
+    metadata: {},
+    name: null,
+    percent_off: percentOff,
+    redeem_by: null,
+    times_redeemed: 0,
+    valid: true,
+  })
+}
+
+/** The ids of these discounts. A coupon becomes a new discount, whose duration starts again. */
+export function redeem(
+  tx: Transaction,
+  { id: subscription, customer }: Stripe.Subscription,
+  inputs: readonly DiscountInput[],
+): string[] {
+  const ids = inputs.map((input, at) => {
+    if (input.discount) return tx.get('discount', input.discount, `discounts[${at}][discount]`).id
+    const coupon = tx.get('coupon', input.coupon ?? '', `discounts[${at}][coupon]`)
+    const months = coupon.duration_in_months
+    return tx.create<Stripe.Discount>({
+      id: tx.id('discount'),
+      object: 'discount',
+      checkout_session: null,
+      customer,
+      customer_account: null,
+      end: months ? later(tx.billingNow, 'month', months) : null,
+      invoice: null,
+      invoice_item: null,
+      promotion_code: null,
+      source: { coupon: coupon.id, type: 'coupon' },
+      start: tx.billingNow,
+      subscription,
+      subscription_item: null,
+    }).id
+  })
+  if (new Set(ids.map((id) => couponOf(tx, id).id)).size < ids.length)
+    throw refused('A coupon can be applied only once.', { param: 'discounts' })
+  return ids
+}
+
+/** The subscription's discounts that have not ended at this moment. */
+export function activeDiscounts(
+  tx: Transaction,
+  subscription: Stripe.Subscription,
+  at: number,
+): string[] {
+  return (subscription.discounts as string[]).filter(
+    (id) => (tx.get('discount', id).end ?? Infinity) > at,
+  )
+}
+
+/** The minor units that these discounts take off an amount, one after the other. */
+export function amountOff(tx: Transaction, discounts: readonly string[], amount: number): number {
+  const left = discounts.reduce((rest, id) => {
+    const { amount_off: fixed, percent_off: percent } = couponOf(tx, id)
+    return Math.max(0, rest - (fixed ?? Math.round((rest * (percent ?? 0)) / 100)))
+  }, amount)
+  return amount - left
+}
+
+/** The coupon that a discount came from. */
+export function couponOf(tx: Transaction, discount: string): Stripe.Coupon {
+  return tx.get('coupon', tx.get('discount', discount).source.coupon as string)
+}

@@ -1,0 +1,34 @@
+/** What a quantity of a price costs. */
+import type Stripe from 'stripe'
+
+/** Whether a price bills usage after the period. */
+export function isMetered(price: Stripe.Price): boolean {
+  return price.recurring?.usage_type === 'metered'
+}
+
+/** The quantity and its amount in minor units: one part for each graduated tier that it reaches, else one in all. */
+export function priceParts(
+  price: Stripe.Price,
+  quantity: number,
+): { quantity: number; amount: number }[] {
+  const part = (units: number, rate: Stripe.Price | Stripe.Price.Tier) => ({
+    quantity: units,
+    amount:
+      Math.round(units * Number(rate.unit_amount ?? rate.unit_amount_decimal)) +
+      ('flat_amount' in rate ? (rate.flat_amount ?? 0) : 0),
+  })
+  const { tiers } = price
+  if (!tiers) return [part(quantity, price)]
+  const last = tiers.findIndex((tier) => quantity <= (tier.up_to ?? Infinity))
+  if (price.tiers_mode === 'volume') return [part(quantity, tiers[last]!)]
+  return tiers
+    .slice(0, last + 1)
+    .map((tier, at) =>
+      part(Math.min(quantity, tier.up_to ?? Infinity) - (tiers[at - 1]?.up_to ?? 0), tier),
+    )
+}
+
+/** The whole amount, in minor units. */
+export function amountFor(price: Stripe.Price, quantity: number): number {
+  return priceParts(price, quantity).reduce((sum, { amount }) => sum + amount, 0)
+}

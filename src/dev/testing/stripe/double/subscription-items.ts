@@ -1,0 +1,188 @@
+/** The items of a subscription: adding, changing and removing them, and the prorations that follow. */
+import type Stripe from 'stripe'
+import { invalidRequest, refused } from './api-error.ts'
+import { buildSubscriptionItem, itemPrice, type ItemInput } from './billing-objects.ts'
+import { intervalOf, periodOf } from './billing-period.ts'
+import { activeDiscounts, amountOff } from './discounts.ts'
+import { usageLine } from './meters.ts'
+import type { LineInput } from './object-kinds.ts'
+import { amountFor, isMetered } from './price-amounts.ts'
+import type { Transaction } from './transaction.ts'
+
+type Item = Stripe.SubscriptionItem
+
+/** One price of a subscription, and how many of it. */
+export interface NewItem {
+  price: string
+  /** 1 when absent. */
+  quantity?: number
+}
+
+/** One change to the items of a subscription. */
+export interface ItemChange {
+  /** Which item; a new one when absent. */
+  id?: string
+  price?: string
+  quantity?: number
+  /** Takes the item away. */
+  deleted?: boolean
+}
+
+/** What a price and a quantity make; prices must be recurring. */
+export function newItem(tx: Transaction, item: NewItem, at: number): ItemInput {
+  const param = `items[${at}][price]`
+  const price = tx.get('price', item.price, param)
+  if (!price.recurring) throw refused('The price is not recurring.', { param })
+  return { price, quantity: item.quantity ?? 1 }
+}
+
+/** The items after these changes. Nothing is stored. */
+export function changedItems(
+  tx: Transaction,
+  subscription: Stripe.Subscription,
+  changes: readonly ItemChange[],
+): Stripe.Subscription['items'] {
+  const data = changes.reduce(
+    (items, change) => changeItem(tx, subscription, items, change),
+    [...subscription.items.data],
+  )
+  if (data.length === 0) throw refused('A subscription must have at least one active item.')
+  const intervals = new Set(data.map(({ price }) => intervalOf(price)))
+  if (intervals.size > 1 && subscription.billing_mode.type === 'classic')
+    throw refused(
+      'All prices on a subscription must have the same interval in classic billing mode.',
+    )
+  return { ...subscription.items, data }
+}
+
+function changeItem(
+  tx: Transaction,
+  subscription: Stripe.Subscription,
+  items: Item[],
+  change: ItemChange,
+): Item[] {
+  if (change.id === undefined) {
+    const { price, quantity = 1 } = change
+    if (price === undefined) throw invalidRequest('Missing required param: items[0][price].')
+    const input = newItem(tx, { price, quantity }, 0)
+    return [...items, buildSubscriptionItem(tx, subscription.id, input, periodOf(subscription))]
+  }
+  const item = items.find((each) => each.id === change.id)
+  if (!item)
+    throw invalidRequest(`No such subscription item: '${change.id}'`, {
+      code: 'resource_missing',
+      param: 'items[0][id]',
+    })
+  if (change.deleted) return items.filter((each) => each !== item)
+  const { quantity = 1, ...rest } = item
+  const price =
+    change.price === undefined ? item.price : newItem(tx, { price: change.price }, 0).price
+  const changed = {
+    ...rest,
+    ...itemPrice(price),
+    ...(!isMetered(price) && { quantity: change.quantity ?? quantity }),
+  }
+  return items.map((each) => (each === item ? changed : each))
+}
+
+/** Whether a subscription follows the rules of flexible billing mode. */
+export function isFlexible(tx: Transaction, subscription: Stripe.Subscription): boolean {
+  return tx.behavior.billingMode !== undefined && subscription.billing_mode.type === 'flexible'
+}
+
+/** The items of one subscription that the other does not have at the same price and quantity. */
+export function itemsOnlyIn(one: Stripe.Subscription, other: Stripe.Subscription): Item[] {
+  return one.items.data.filter(
+    ({ id, price, quantity }) =>
+      !other.items.data.some(
+        (each) => each.id === id && each.price.id === price.id && each.quantity === quantity,
+      ),
+  )
+}
+
+/** Credits the rest of the period for these items. Flexible mode credits what was billed, classic the present price. */
+export function unusedTime(
+  tx: Transaction,
+  subscription: Stripe.Subscription,
+  from: number,
+  items: readonly Item[] = subscription.items.data,
+): LineInput[] {
+  return items
+    .map((item) => {
+      const line = prorate(tx, subscription, item, from, 'Unused time')
+      const amount = isFlexible(tx, subscription) ? billedRest(tx, item, from) : line.amount
+      return { ...line, amount: -amount }
+    })
+    .filter(({ amount }) => amount !== 0)
+}
+
+/** Credits what a change removes, and bills what it adds. Classic mode loses the usage of a removed item. */
+export function prorationLines(
+  tx: Transaction,
+  before: Stripe.Subscription,
+  after: Stripe.Subscription,
+  from: number,
+): LineInput[] {
+  const removed = itemsOnlyIn(before, after)
+  return [
+    ...unusedTime(tx, before, from, removed),
+    ...itemsOnlyIn(after, before)
+      .map((item) => prorate(tx, after, item, from, 'Remaining time'))
+      .filter(({ amount }) => amount !== 0),
+    ...removed
+      .filter(({ price }) => price.recurring?.meter && before.billing_mode.type === 'flexible')
+      .map((item) => usageLine(tx, before, item, from)),
+  ]
+}
+
+/** Keeps lines for the subscription's next invoice. */
+export function addPending(
+  tx: Transaction,
+  subscription: string,
+  lines: readonly LineInput[],
+): void {
+  const id = `pending_${subscription}`
+  const earlier = tx.find('pending_lines', id)?.data ?? []
+  tx.create({ id, object: 'pending_lines', data: [...earlier, ...lines] })
+}
+
+/** A proration has its discounts inside its amount. */
+function prorate(
+  tx: Transaction,
+  subscription: Stripe.Subscription,
+  item: Item,
+  from: number,
+  text: string,
+): LineInput {
+  const listed = ({ price, quantity = 1 }: Item): number =>
+    isMetered(price) ? 0 : amountFor(price, quantity)
+  const total = subscription.items.data.reduce((sum, each) => sum + listed(each), 0)
+  const off = total && amountOff(tx, activeDiscounts(tx, subscription, from), total) / total
+  const { current_period_start: start, current_period_end: end } = item
+  const note = off ? ` (with ${(off * 100).toFixed(1)}% off)` : ''
+  return {
+    item,
+    amount: Math.round(listed(item) * (1 - off) * ((end - from) / (end - start))),
+    description: `${text} on ${item.quantity ?? 1} × ${item.price.nickname ?? 'plan'}${note}`,
+    prorated: { start: from, end },
+  }
+}
+
+/** The unused part of the last line that billed this item in its period. */
+function billedRest(tx: Transaction, item: Item, from: number): number {
+  const end = item.current_period_end
+  const invoiced = tx
+    .list('invoice')
+    .filter(({ status }) => status !== 'void')
+    .flatMap(({ id, lines }) => (tx.find('invoice_lines', `lines_${id}`) ?? lines).data)
+    .filter(({ parent }) => parent?.subscription_item_details?.subscription_item === item.id)
+    .map((line) => ({
+      ...line.period,
+      amount: line.amount - (line.discount_amounts?.[0]?.amount ?? 0),
+    }))
+  const pending = (tx.find('pending_lines', `pending_${item.subscription}`)?.data ?? [])
+    .filter((line) => line.item.id === item.id)
+    .flatMap(({ prorated, amount }) => (prorated ? [{ ...prorated, amount }] : []))
+  const last = [...invoiced, ...pending].findLast((line) => line.end === end)
+  return last && last.amount > 0 ? Math.round((last.amount * (end - from)) / (end - last.start)) : 0
+}
