@@ -172,7 +172,7 @@ create or replace function /* schema */drop_erased_top_ups() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   perform /* schema */remove_top_up(a.subject, null, 'an erasure was requested', new.actor) from /* schema */credit_accounts a
-  where a.subject = any (/* schema */erasure_subjects(new.subject, '{}')) and a.has_top_ups;
+  where a.subject = any (/* schema */erasure_subjects(new.subject collate "default", '{}')) and a.has_top_ups;
   return null;
 end $$;
 

@@ -107,6 +107,11 @@ language sql stable security definer set search_path = pg_catalog, pg_temp as $$
   select 'operation', o.operation_id::text, o.state, false from /* schema */outbox_operations o
   where o.operation_id = any (operation_ids) and o.state in ('pending', 'sending', 'uncertain', 'dead')
   union all
+  -- A charge that completes after the erasure would bring the subject back with its invoice.
+  select 'operation', o.operation_id::text, o.state, false from /* schema */credit_accounts a
+  join /* schema */card_purchases c on c.account_id = a.account_id join /* schema */outbox_operations o on o.operation_id = c.operation_id
+  where a.subject = any (subjects) and c.order_id is not null and o.finished_at is null
+  union all
   select 'change', 'change:' || c.change_id, 'untold', false from /* schema */entitlement_changes c
   where c.subject = any (subjects)
 $$;
