@@ -6,7 +6,7 @@ declare
   o jsonb := event #> '{data,object}';
   sale jsonb;
 begin
-  if event is null or event_type = 'customer.subscription.updated' then
+  if event is null or event_type in ('customer.subscription.created', 'customer.subscription.updated') then
     o := coalesce(o, fetched);
     return (select jsonb_build_object('subscription', jsonb_build_object('status', o ->> 'status',
         'pause', o #>> '{pause_collection,behavior}',

@@ -56,6 +56,8 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   quantity_differs: { class: 'contradiction', severity: 'medium' },
   credits_differ: { class: 'contradiction', severity: 'medium' },
   record_differs: { class: 'contradiction', severity: 'medium' },
+  balance_unbacked: { class: 'contradiction', severity: 'high' },
+  cancellation_failed: { class: 'contradiction', severity: 'high' },
   order_unreadable: { class: 'contradiction', severity: 'high' },
   deleted_there: { class: 'contradiction', severity: 'high' },
   database_went_back: { class: 'lag', severity: 'high' },
@@ -113,6 +115,8 @@ export type FindingKind =
   | 'quantity_differs'
   | 'credits_differ'
   | 'record_differs'
+  | 'balance_unbacked'
+  | 'cancellation_failed'
   | 'order_unreadable'
   | 'deleted_there'
   | 'database_went_back'

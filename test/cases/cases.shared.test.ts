@@ -1,4 +1,4 @@
-/** Every case in ../shared/cases and cases-credits, over HTTP, on each target that it names, with variations. */
+/** Every case in ../shared/cases, cases-credits and cases-4/stripe, over HTTP, on each target that it names, with variations. */
 import {
   defineWorkflow,
   handle,
@@ -59,7 +59,7 @@ const targets: Record<string, (settings: NonNullable<Case['settings']>) => objec
   sender: () => ({ handlers: [handle('sender', 'order.paid', async () => {})] }),
 }
 
-const cases = [...readCases(), ...readCases('cases-credits')]
+const cases = [...readCases(), ...readCases('cases-credits'), ...readCases('cases-4/stripe')]
 const runs = cases.flatMap((each) => {
   const { name, on } = each
   return [...on, ...(on.includes('subscription') ? ['billing'] : [])].flatMap((target) =>
@@ -70,7 +70,7 @@ const runs = cases.flatMap((each) => {
   )
 })
 
-test('finds the cases', () => expect(cases.length).toBeGreaterThanOrEqual(37))
+test('finds the cases', () => expect(cases.length).toBeGreaterThanOrEqual(39))
 
 test.each(runs)('%s on %s, %s', async (_, target, variation, each) => {
   const { settings = {} } = each

@@ -1,4 +1,4 @@
-/** The packed package, installed into an empty project, on the Stripe cases over HTTP. */
+/** The packed package, installed into an empty project, on the Stripe cases and the recorded lives over HTTP. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
@@ -7,6 +7,7 @@ import { installPacked, pinned, userEnvironment, type Project } from '../support
 import { createTestDatabase } from '../support/test-database.ts'
 import { listen, startCaseStripe } from './case-stripe.ts'
 import { playCase, readCases, signingSecret } from './play-case.ts'
+import { backdateSql, deliveries, livesBilling, livesLinks, playLives } from './play-lives.ts'
 
 const cli = 'node_modules/.bin/hookledger'
 let project: Project
@@ -18,7 +19,7 @@ beforeAll(async () => {
 afterAll(() => project.remove())
 
 /** Runs `hookledger start` with the project's configuration, on a new database. */
-async function start() {
+async function start({ reconciles = false } = {}) {
   const database = await createTestDatabase()
   const stripe = await startCaseStripe()
   const free = await listen(() => {})
@@ -52,8 +53,9 @@ async function start() {
     pool,
     stripe,
     settle: () => vi.waitUntil(() => isQuiet(pool, 'hookledger'), 60_000),
-    // A case allows a reconciliation run, but the result must not depend on one.
-    reconcile: async () => {},
+    // Most cases allow a reconciliation run, but their result must not depend on one.
+    reconcile: async () => reconciles && project.run([cli, 'reconcile', '--deep'], env),
+    run: (script, input) => project.run([process.execPath, script, JSON.stringify(input)], env),
     link: ({ customer, subject }) =>
       project.run([cli, 'subject', 'link', customer, subject, '--reason', 'test'], env),
     spend: async (request) =>
@@ -79,8 +81,7 @@ describe('the catalogue example', () => {
   )
 })
 
-test.each(readCases('cases-credits'))('its own catalogue passes $name', async (each) => {
-  const { billing, source } = each.settings!
+function configure({ billing, source = {} }) {
   project.write(
     'hookledger.config.ts',
     `import { createHookledger, stripe } from 'hookledger'
@@ -88,8 +89,10 @@ test.each(readCases('cases-credits'))('its own catalogue passes $name', async (e
     const source = { signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }
     export const hookledger = createHookledger({
       environment: 'test',
-      sources: { stripe: stripe({ ...source, ...${JSON.stringify(source ?? {})} }) },
+      sources: { stripe: stripe({ ...source, ...${JSON.stringify(source)} }) },
       billing: ${JSON.stringify(billing)},
+      reconcile: { callsPerSecond: 500 },
+      gather: { callsPerSecond: 500, callsPerSecondPerAccount: 500 },
     })`,
   )
   project.write('app.js', project.read('hookledger.config.ts'))
@@ -99,6 +102,30 @@ test.each(readCases('cases-credits'))('its own catalogue passes $name', async (e
     console.log(JSON.stringify(await hookledger.billing.spend(JSON.parse(process.argv[2]))))
     await hookledger.stop()`,
   )
-  await using target = await start()
-  await playCase(each, target)
+  project.write(
+    'link.js',
+    `import pg from 'pg'
+    import { hookledger } from './app.js'
+    const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
+    for (const link of JSON.parse(process.argv[2]))
+      await hookledger.linkCustomer(pool, { ...link, source: 'stripe', reason: 'test', actor: 'test' })
+    await Promise.all([hookledger.stop(), pool.end()])`,
+  )
+}
+
+test.each([...readCases('cases-credits'), ...readCases('cases-4/stripe')])(
+  'its own catalogue passes $name',
+  async (each) => {
+    configure(each.settings!)
+    await using target = await start({ reconciles: each.folder !== 'cases-credits' })
+    await playCase(each, target)
+  },
+)
+
+test.each(deliveries)('every recorded life ends right, with its webhooks %s', async (delivery) => {
+  configure({ billing: livesBilling })
+  await using target = await start({ reconciles: true })
+  await target.run('link.js', livesLinks)
+  await target.pool.query(backdateSql)
+  await playLives(target, delivery)
 })

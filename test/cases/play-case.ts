@@ -59,7 +59,7 @@ export interface Case {
   }
 }
 
-interface Target {
+export interface Target {
   webhookUrl: string
   pool: pg.Pool
   stripe: Awaited<ReturnType<typeof startCaseStripe>>
@@ -75,7 +75,7 @@ export const signingSecret = 'whsec_cases_0123456789abcdef'
 const seconds: Record<string, number> = { s: 1, h: 3600, d: 86_400 }
 
 /** A moment such as `now-15d+1m`. The unit `m` is a calendar month, and in `cases` a minute. */
-function momentOf(text: string, now: number, folder: string): number {
+export function momentOf(text: string, now: number, folder = ''): number {
   let time = now
   for (const [, count, unit] of text.matchAll(/([+-]\d+)([smhd])/g)) {
     if (unit !== 'm' || folder === 'cases') {
@@ -164,7 +164,7 @@ export async function playCase(
     story,
   ).toEqual([])
   // The facts of the credit cases allow the right result, so a finding will not do for them.
-  if (expected.orFinding && findings.length > 0 && folder === 'cases') return
+  if (expected.orFinding && findings.length > 0 && folder !== 'cases-credits') return
   if (handled !== undefined) expect(count('processed'), story).toBe(handled)
   for (const [subject, access] of Object.entries(expected.access ?? {})) {
     const held = await rows(
@@ -195,7 +195,7 @@ export async function playCase(
       }
 }
 
-async function post({ webhookUrl }: Target, body: string, headers: object) {
+export async function post({ webhookUrl }: Target, body: string, headers: object) {
   const response = await fetch(webhookUrl, {
     method: 'POST',
     body,

@@ -1,4 +1,4 @@
-/** Every case in ../shared/cases-sellers over HTTP: in this process, and from the packed package. */
+/** Every case in ../shared/cases-sellers and cases-4/sellers over HTTP: in this process, and from the packed package. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -8,12 +8,14 @@ import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, pinned, userEnvironment } from '../support/packed.ts'
 import { playSellerCase } from './play-seller-case.ts'
 
-const folder = new URL('../../../shared/cases-sellers/', import.meta.url)
-const cases = readdirSync(folder)
-  .filter((file) => file.endsWith('.json'))
-  .map((file) => [file.slice(0, -5), JSON.parse(readFileSync(new URL(file, folder), 'utf8'))])
+const cases = ['cases-sellers', 'cases-4/sellers'].flatMap((name) => {
+  const folder = new URL(`../../../shared/${name}/`, import.meta.url)
+  return readdirSync(folder)
+    .filter((file) => file.endsWith('.json'))
+    .map((file) => [file.slice(0, -5), JSON.parse(readFileSync(new URL(file, folder), 'utf8'))])
+})
 
-test('finds the cases', () => expect(cases.length).toBeGreaterThanOrEqual(17))
+test('finds the cases', () => expect(cases.length).toBeGreaterThanOrEqual(20))
 
 test.each(cases)('%s in process', async (_, each) => void (await playSellerCase(each)))
 

@@ -52,6 +52,18 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   access_missing: { cause: 'The customer paid for {paid_for}, but has {has}.', fix: 'grant' },
   quantity_differs: { cause: 'The subscription has {has}, but billed {paid_for}.', fix: null },
   credits_differ: { cause: 'The customer got {has}, but paid for {paid_for}.', fix: null },
+  balance_unbacked: {
+    cause: 'The customer got {has}, but paid for {paid_for}. Clear it at the provider.',
+    fix: null,
+  },
+  cancellation_failed: {
+    cause: 'The customer canceled, but was charged afterwards or is still subscribed.',
+    fix: null,
+  },
+  order_unreadable: {
+    cause: 'The order’s stored data is damaged, so it is not checked.',
+    fix: null,
+  },
   record_differs: {
     cause: 'The ledger has {recorded}, but the provider sent {stated}.',
     fix: null,
@@ -95,6 +107,8 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
 }
 
 function diagnosisOf(kind: string, evidence: object): Diagnosis | undefined {
+  if (kind === 'access_missing' && 'fix' in evidence && String(evidence.fix).startsWith('finalize'))
+    return { cause: 'The customer paid {paid_for}, but still has no access: {fix}.', fix: null }
   if (kind !== 'paid_twice' || !('earlier_order' in evidence))
     return Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
   const cause = String(evidence.earlier_order).includes(':subscription:')

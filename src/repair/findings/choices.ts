@@ -73,11 +73,15 @@ const elsewhere: Readonly<Record<string, string>> = {
   database_went_back:
     'a promoted synchronous standby loses nothing; otherwise repeat the lost spends, grants, erasures, merges and links as docs/runbooks/database-went-back.md describes, then: hookledger findings dismiss',
   access_unpaid: 'collect the payment or cancel at the provider, or: hookledger findings dismiss',
-  access_missing: 'refund the payment, or run hookledger grant, then: hookledger findings dismiss',
+  access_missing: 'apply the fix in its evidence, or: hookledger findings dismiss',
   quantity_differs: 'correct the subscription at the provider, or: hookledger findings dismiss',
   credits_differ: 'call billing.grantCredits if credits are due, then: hookledger findings dismiss',
   record_differs:
     "correct the customer's access or credits if they are wrong, then: hookledger findings dismiss",
+  balance_unbacked:
+    "clear the customer's balance at the provider, then: hookledger findings dismiss",
+  cancellation_failed:
+    'use hookledger billing refund and hookledger billing cancel, or: hookledger findings dismiss',
   order_unreadable:
     'find who changed its rows with hookledger explain; it closes when the order can be read',
   beyond_reach: "compare manually with the provider's reports, then: hookledger findings dismiss",

@@ -1,7 +1,7 @@
 /** The checks of billing within whole runs, against the simulated Stripe. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { defineWorkflow, stripe, stripeSubscription } from 'hookledger'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { day, products, useStore, type Store } from '../../billing/store.ts'
 
 const open = useStore()
@@ -138,6 +138,75 @@ describe('the money checks', () => {
     await store.deliver()
     await store.reconcile()
     expect([await store.findings(), await suspects(store)]).toEqual([[], []])
+  })
+
+  it('report a balance for time that was refunded, but not for time that was paid', async () => {
+    const store = await open()
+    const [kept, refunded] = ['ada', 'bob'].map((subject) =>
+      store.subscribe('team', { metadata: { hookledger: `app:${subject}` } }),
+    )
+    for (const { id } of [kept, refunded])
+      store.stripe.changeSubscription(id, { price: 'price_solo', proration: 'invoice' })
+    store.stripe.refund(store.paymentOf(refunded))
+    await store.deliver()
+    await store.reconcile()
+    expect(await evidence(store, 'balance_unbacked')).toMatchObject([
+      {
+        subject: 'bob',
+        has: expect.stringContaining('60.00 USD'),
+        fix: expect.stringContaining('clear'),
+      },
+    ])
+  })
+
+  it('report a failed bill that is collected after a cancellation, until it is refunded', async () => {
+    const store = await open()
+    const { id } = store.subscribe('team')
+    store.stripe.renewSubscription(id, { early: true, outcome: 'failed' })
+    await store.deliver()
+    expect(await store.billing.cancel({ subject: 'ada', key: 'k' })).toMatchObject({
+      status: 'done',
+    })
+    await store.deliver()
+    await store.reconcile()
+    expect(await store.findings()).toEqual([])
+    store.clockMs = Date.now()
+    const owing = store.stripe.find('subscription', id)
+    store.stripe.payInvoice(owing.latest_invoice)
+    await store.deliver()
+    await store.reconcile()
+    expect(await evidence(store, 'cancellation_failed')).toMatchObject([
+      { paid_for: expect.stringContaining(owing.latest_invoice) },
+    ])
+    store.stripe.refund(store.paymentOf(owing))
+    await store.deliver()
+    await store.reconcile()
+    expect(await evidence(store, 'cancellation_failed')).toEqual([])
+  })
+
+  it('report a subscription that outlives its cancellation, unless the app resumed it', async () => {
+    const store = await open()
+    const [outlives, resumed, ends] = ['ada', 'bob', 'eve'].map((subject) =>
+      store.subscribe('team', { metadata: { hookledger: `app:${subject}` } }),
+    )
+    await store.deliver()
+    for (const subject of ['ada', 'bob', 'eve'])
+      await store.billing.cancel({ subject, key: subject })
+    await store.link(resumed.customer, 'bob')
+    await store.billing.resume({ subject: 'bob', key: 'stay' })
+    store.stripe.cancelAtPeriodEnd(outlives.id, false)
+    await store.deliver()
+    await store.reconcile()
+    expect(await store.findings()).toEqual([])
+    store.clockMs += 33 * day * 1000
+    const [clock] = await store.column(`select pg_get_functiondef('billing_time'::regproc)`)
+    onTestFinished(() => store.bench.rows(clock))
+    await store.bench.rows(`select advance_billing_clock(${33 * day * 1000})`)
+    for (const { id } of [outlives, resumed]) store.stripe.renewSubscription(id)
+    store.stripe.cancelSubscription(ends.id)
+    await store.deliver()
+    await store.reconcile()
+    expect(await evidence(store, 'cancellation_failed')).toMatchObject([{ subject: 'ada' }])
   })
 
   it('report a pause that ended paid access', async () => {

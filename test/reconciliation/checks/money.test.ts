@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { accessMismatches, lacksBill } from '../../../src/reconciliation/checks/money/access.ts'
+import { balanceMismatches } from '../../../src/reconciliation/checks/money/balance.ts'
 import { creditMismatches } from '../../../src/reconciliation/checks/money/credits.ts'
 import { quantityMismatch } from '../../../src/reconciliation/checks/money/quantity.ts'
 
@@ -77,6 +78,60 @@ const subscription = (state, held, memo = {}, sales = []) => ({
     items: [{ product: 'team', quantity: 4 }],
     ...memo,
   },
+})
+
+describe('balance_unbacked', () => {
+  const rest = { period: { start: at(0), end: at(20) } }
+  const downgrade = sale(
+    [seats(4, { ...rest, amount: -8000 }), seats(1, { ...rest, amount: 2000 })],
+    {
+      id: 'change',
+      reason: 'change',
+      paidAt: at(0),
+      total: 0,
+      currency: 'USD',
+      balance: 6000,
+    },
+  )
+  const paid = (more) => sale([seats(4)], more)
+  const earlier = sale([seats(4, { period: { start: at(-40), end: at(-10) } })], {
+    paidAt: at(-40),
+  })
+  const yearly = {
+    ...downgrade,
+    lines: [downgrade.lines[0], seats(1, { period: { start: at(0), end: at(365) }, amount: 2000 })],
+  }
+  const unbacked = (sales, bills, days = 1) =>
+    balanceMismatches(subscription('active', [], { bills }, sales), ms(days)).map(
+      ({ has }) => /[\d.]+/.exec(has)[0],
+    )
+
+  it.each([
+    ['paid', [paid(), downgrade], [], []],
+    ['paid, and half refunded', [paid({ returns: [{ amount: 6000 }] }), downgrade], [], []],
+    ['mostly refunded', [paid({ returns: [{ amount: 10_000 }] }), downgrade], [], ['40.00']],
+    ['charged back', [paid({ returns: [{ amount: 12_000 }] }), downgrade], [], ['60.00']],
+    [
+      'free through a coupon',
+      [sale([seats(4, { total: 0 })], { total: 0 }), downgrade],
+      [],
+      ['60.00'],
+    ],
+    ['paid for fewer seats', [sale([seats(1)]), downgrade], [], ['30.00']],
+    ['imported', [paid({ imported: true, returns: [{ amount: 12_000 }] }), downgrade], [], []],
+    ['paid before the installation', [downgrade], [], []],
+    ['paid, but not recorded yet', [earlier, downgrade], [bill('paid', [seats(4)])], []],
+    ['pending', [downgrade], [bill('pending', [seats(4)])], []],
+    ['failed', [downgrade], [bill('failed', [seats(4)])], ['60.00']],
+    ['waived', [downgrade], [bill('waived', [seats(4)])], ['60.00']],
+    ['never paid', [earlier, downgrade], [], ['60.00']],
+    ['never paid, and left for another interval', [earlier, yearly], [], ['60.00']],
+  ])('a downgrade in a period that is %s', (_, sales, bills, expected) =>
+    expect(unbacked(sales, bills)).toEqual(expected),
+  )
+
+  it('stops waiting for a pending bill after 60 days', () =>
+    expect(unbacked([downgrade], [bill('pending', [seats(4)])], 51)).toEqual(['60.00']))
 })
 
 describe('credits_differ', () => {

@@ -22,7 +22,7 @@ import {
 /** The entitlements that are paid until each time, latest first. */
 type PaidTime = { readonly untilMs: number; readonly entitlements: Map<string, number> }[]
 
-type Figures = Pick<Mismatch, 'has' | 'paidFor'>
+type Figures = Pick<Mismatch, 'has' | 'paidFor' | 'fix'>
 
 export function accessMismatches(terms: Terms, of: Subscription, nowMs: number): Mismatch[] {
   const key = of.memo.periodEnd ?? ''
@@ -36,7 +36,7 @@ export function accessMismatches(terms: Terms, of: Subscription, nowMs: number):
     missing = paidAfterEnd(terms, of, nowMs) ?? endedEarly(terms, of, nowMs)
   } else if (isStopped(terms, of, bills, nowMs)) {
     unpaid = beyondPaidTime(terms, of, bills, held, nowMs)
-    missing = belowPaidTime(terms, of, bills, held, nowMs)
+    missing = belowPaidTime(terms, of, bills, held, nowMs) ?? lockedOut(of, bills, held, nowMs)
   } else if (of.state === 'past_due') {
     // The provider's clock can be ahead of ours, and the grace period then starts by that one.
     unpaid = beyondPaidTime(terms, of, bills, held, nowMs, overdueMs(of, bills) + dayMs)
@@ -211,6 +211,29 @@ function belowPaidTime(
     },
   )
   return owed.length === 0 ? undefined : { has: describe(held), paidFor: describe(owed) }
+}
+
+/** An unpaid subscription's new invoices stay drafts, so paying an older one leaves nothing that the buyer could pay. */
+function lockedOut(
+  { state, sales }: Subscription,
+  bills: Bill[],
+  held: Held[],
+  nowMs: number,
+): Figures | undefined {
+  const statuses = statusesToday(bills, nowMs)
+  if (state !== 'unpaid' || held.length > 0 || statuses.length === 0) return undefined
+  const pending = bills.find(({ status }) => status === 'pending')
+  if (pending === undefined || statuses.some((status) => status !== 'pending')) return undefined
+  const late = sales.findLast(
+    ({ state, total, paidAt }) => state === 'paid' && total > 0 && paidAt > pending.createdAt,
+  )
+  return (
+    late && {
+      has: 'nothing: the bill for the current period is not being collected',
+      paidFor: `the overdue bill ${late.id}`,
+      fix: "finalize and collect the subscription's latest invoice at the provider, which makes it active again",
+    }
+  )
 }
 
 /** A final invoice is paid moments after the end, but only credits unused time or bills the past. */

@@ -5,6 +5,8 @@ export const moneyFindingKinds = [
   'quantity_differs',
   'credits_differ',
   'record_differs',
+  'balance_unbacked',
+  'cancellation_failed',
   'paid_twice',
   'unknown_status',
 ] as const

@@ -13,11 +13,14 @@ import type { CheckDeps, CheckResult, CheckWindow } from '../check.ts'
 import { batchSize, visitDecided, visitInRotation, type Visit } from '../select-orders.ts'
 import { UnreadableOrders } from '../unreadable.ts'
 import { accessMismatches, lacksBill } from './access.ts'
+import { balanceMismatches } from './balance.ts'
+import { cancellationMismatch, readCancellations, type Cancellation } from './cancellations.ts'
 import { creditMismatches } from './credits.ts'
 import { ignoredPayments } from './ignored.ts'
+import { isExplained } from './item-changes.ts'
 import { quantityMismatch } from './quantity.ts'
-import { accountIds, groupBy, hasSteadyItems, readAccounts, readClock } from './read.ts'
-import type { Account, Mismatch, Terms } from './records.ts'
+import { accountIds, groupBy, readAccounts, readClock } from './read.ts'
+import type { Account, Mismatch, Subscription, Terms } from './records.ts'
 import { returnDifferences } from './stated-returns.ts'
 import { saleDifferences } from './stated-sale.ts'
 import { subscriptionDifferences } from './stated-subscription.ts'
@@ -32,6 +35,10 @@ const fixes: Readonly<Record<Mismatch['kind'], string>> = {
     "correct the subscription's items or bill the difference at the provider, or dismiss this finding if it is intended",
   credits_differ:
     "compare the provider's invoices, call billing.grantCredits if credits are due, and dismiss this finding",
+  balance_unbacked:
+    "clear that amount from the customer's balance at the provider, or it pays their next invoices, and dismiss this finding",
+  cancellation_failed:
+    'refund what was charged with "hookledger billing refund", and end the subscription with "hookledger billing cancel"; if the customer chose to stay or to pay, dismiss this finding',
   record_differs:
     'check the customer\'s access and credits against the provider\'s record, correct them with "hookledger grant" or billing.grantCredits, report the difference as a bug in the adapter, and dismiss this finding',
 }
@@ -108,35 +115,30 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
 async function checkAccounts(
   s: string,
   tx: Executor,
-  { terms, results, reported }: Run,
+  run: Run,
   ids: readonly string[],
 ): Promise<void> {
+  const { results, reported } = run
   const nowMs = await readClock(s, tx)
   for (const id of ids) results.delete(id)
-  for (const account of await readAccounts(s, tx, ids)) {
+  const accounts = await readAccounts(s, tx, ids)
+  const subscriptions = accounts.flatMap((each) => ('memo' in each ? each.orderId : []))
+  const cancellations = await readCancellations(s, tx, subscriptions)
+  for (const account of accounts) {
     const certain = creditMismatches(account).map((each) => discrepancyOf(account, each))
     for (const sale of account.sales) {
       const differences = [...saleDifferences(account, sale), ...returnDifferences(sale)]
       certain.push(...recordDiffers(account, differences, sale.id))
     }
-    const access: Discrepancy[] = []
-    let needsFetch = false
     const isUnsettled = 'memo' in account && account.isUnsettled
-    if ('memo' in account) {
-      const mismatches = accessMismatches(terms, account, nowMs)
-      const quantity = quantityMismatch(terms, account, nowMs)
-      if (quantity !== undefined && (await hasSteadyItems(s, tx, account)))
-        mismatches.push(quantity)
-      access.push(
-        ...mismatches.map((each) => discrepancyOf(account, each)),
-        ...recordDiffers(account, subscriptionDifferences(terms, account)),
-      )
-      // An ended subscription does not change any more.
-      needsFetch =
-        !isUnsettled &&
-        !['ended', 'expired'].includes(account.state) &&
-        (access.length > 0 || lacksBill(account, nowMs))
-    }
+    const { access, needsFetch } =
+      'memo' in account
+        ? await checkSubscription(s, tx, run, {
+            of: account,
+            nowMs,
+            cancellation: cancellations.get(account.orderId),
+          })
+        : { access: [], needsFetch: false }
     const unproven = (reported.get(account.orderId) ?? []).flatMap(({ id, evidence }) => {
       const sale = account.sales.find((each) => each.id === evidence['sale'])
       const isJudged = sale?.imported === true || (sale?.stated && sale.statedReturns)
@@ -144,6 +146,36 @@ async function checkAccounts(
     })
     if (needsFetch || certain.length + access.length + unproven.length > 0)
       results.set(account.orderId, { certain, access, needsFetch, isUnsettled, unproven })
+  }
+}
+
+async function checkSubscription(
+  s: string,
+  tx: Executor,
+  { terms, reported }: Run,
+  {
+    of,
+    nowMs,
+    cancellation,
+  }: { of: Subscription; nowMs: number; cancellation: Cancellation | undefined },
+): Promise<Pick<Result, 'access' | 'needsFetch'>> {
+  const mismatches = accessMismatches(terms, of, nowMs)
+  const quantity = quantityMismatch(terms, of, nowMs)
+  const isReported =
+    reported.get(of.orderId)?.some(({ kind }) => kind === 'quantity_differs') === true
+  if (quantity && !(await isExplained(s, tx, { ...quantity, terms, of, nowMs, isReported })))
+    mismatches.push(quantity)
+  const differing = recordDiffers(of, subscriptionDifferences(terms, of))
+  // An ended subscription does not change any more.
+  const needsFetch =
+    !of.isUnsettled &&
+    !['ended', 'expired'].includes(of.state) &&
+    (mismatches.length + differing.length > 0 || lacksBill(of, nowMs))
+  const failed = cancellation && cancellationMismatch(of, cancellation, nowMs)
+  mismatches.push(...balanceMismatches(of, nowMs), ...(failed ? [failed] : []))
+  return {
+    access: [...mismatches.map((each) => discrepancyOf(of, each)), ...differing],
+    needsFetch,
   }
 }
 
@@ -168,8 +200,8 @@ function recordDiffers(
 
 function discrepancyOf(
   { orderId, subject }: Account,
-  { kind, key, has, paidFor }: Mismatch,
+  { kind, key, has, paidFor, fix = fixes[kind] }: Mismatch,
 ): Discrepancy {
-  const figures = { subject, order: orderId, has, paid_for: paidFor, fix: fixes[kind] }
+  const figures = { subject, order: orderId, has, paid_for: paidFor, fix }
   return discrepancy(finding(kind, `order:${orderId}:${key}`, figures), { orderId })
 }

@@ -1,13 +1,21 @@
 /** Compares an active subscription's items with what its current period's invoice billed. Pure. */
-import { addUnits, buysTime, covers, productOf, signOf, type Units } from './lines.ts'
+import {
+  addUnits,
+  buysTime,
+  covers,
+  entitlementsOf,
+  productOf,
+  signOf,
+  type Units,
+} from './lines.ts'
 import { dayMs, type Mismatch, type Subscription, type Terms } from './records.ts'
 
-/** The caller exempts a period in which the items changed, because the next invoice may bill that. */
+/** The caller exempts a mismatch that a change of items explains. */
 export function quantityMismatch(
   terms: Terms,
   of: Subscription,
   nowMs: number,
-): Mismatch | undefined {
+): (Mismatch & { readonly hasAllBilled: boolean }) | undefined {
   const { items = [], periodEnd = '' } = of.memo
   const endMs = Date.parse(periodEnd)
   if (of.state !== 'active' || !(endMs > nowMs)) return undefined
@@ -39,7 +47,11 @@ export function quantityMismatch(
   if (billed.size === 0 || differing.length === 0) return undefined
   const describe = (units: Units): string =>
     differing.map((name) => `${name} × ${units.get(name) ?? 0}`).join(', ')
+  const given = entitlementsOf(terms, held)
   return {
+    hasAllBilled: [...entitlementsOf(terms, billed)].every(
+      ([name, quantity]) => (given.get(name) ?? 0) >= quantity,
+    ),
     kind: 'quantity_differs',
     key: periodEnd,
     has: describe(held),

@@ -8,13 +8,14 @@ type Query = Pick<Executor, 'query'>
 
 const iso = (time: string): string =>
   `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
-const ms = (time: string): string => `extract(epoch from ${time})::float8 * 1000`
+/** SQL for a time in milliseconds. */
+export const ms = (time: string): string => `extract(epoch from ${time})::float8 * 1000`
 
 /** Release 0.3 and earlier let a repair add effects that are not the provider's facts. */
 const isFact = `effect_reference not like 'finding:%'`
 
 /** The order in which billing stores memos: by fetch, and then by the renewals that needed none. */
-const newestMemoFirst = `coalesce(d.evidence #>> '{fetch,number}', d.evidence #>> '{memo,afterFetch}')::bigint desc nulls last,
+export const newestMemoFirst: string = `coalesce(d.evidence #>> '{fetch,number}', d.evidence #>> '{memo,afterFetch}')::bigint desc nulls last,
   d.evidence #>> '{memo,periodEnd}' desc nulls last, d.decision_id desc`
 
 /** Billing's clock, which tests can move. */
@@ -193,39 +194,6 @@ function readLots(s: string, tx: Query, orderIds: readonly string[]): Promise<Lo
         select * from ${s}credit_lots where order_id = k.id collate "C" and not trial offset 0) l`,
     values: [orderIds],
   })
-}
-
-/**
- * Whether the items are known to have stayed the same since the period was billed: the subscription was
- * seen by then, and every fetch of the period, and the last one before it, shows the same items.
- */
-export async function hasSteadyItems(
-  s: string,
-  tx: Query,
-  { orderId, memo, sales }: Subscription,
-): Promise<boolean> {
-  const rows = await tx.query<{ items: string; end: string | null; ms: number }>({
-    text: `select (select jsonb_agg(jsonb_build_array(i -> 'product', i -> 'quantity') order by i ->> 'product', i -> 'quantity')
-          from jsonb_array_elements(d.evidence #> '{memo,items}') i)::text as items,
-        d.evidence #>> '{memo,periodEnd}' as "end", ${ms('d.decided_at')} as ms
-      from ${s}ledger_decisions d where d.order_id = $1 and d.evidence ? 'memo' order by ${newestMemoFirst}`,
-    values: [orderId],
-  })
-  const earlier = rows.findIndex(({ end }) => end !== memo.periodEnd)
-  const seen = earlier === -1 ? rows : rows.slice(0, earlier + 1)
-  const billedMs = Date.parse(sales.at(-1)?.paidAt ?? '')
-  const wasSeen = rows.some((row) => row.ms < billedMs + 15 * 60_000)
-  if (!wasSeen || new Set(seen.map(({ items }) => items)).size !== 1) return false
-  if (earlier !== -1) return true
-  // A fetch shows only the present, so in the first period an update may have come before all of them.
-  const updates = await tx.query<{ ms: number }>({
-    text: `select ${ms('coalesce(e.occurred_at, e.received_at)')} as ms from ${s}ledger_decisions d
-      cross join lateral (select * from ${s}inbox_events where event_key = d.event_key offset 0) e
-      where d.order_id = $1 and d.final and e.event_type ~ 'updated|changed' and e.event_id not like 'object:%' limit 2`,
-    values: [orderId],
-  })
-  // One update at the moment of the payment only activates the subscription.
-  return updates.length < 2 && updates.every((update) => update.ms < billedMs + 5000)
 }
 
 export function groupBy<T>(list: readonly T[], keyOf: (each: T) => string): Map<string, T[]> {

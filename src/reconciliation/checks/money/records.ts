@@ -135,6 +135,8 @@ export interface Mismatch {
   readonly key: string
   readonly has: string
   readonly paidFor: string
+  /** Replaces the kind's usual next step. */
+  readonly fix?: string
 }
 
 export const dayMs: number = 86_400_000

@@ -55,13 +55,22 @@ export function subscriptionDifferences(terms: Terms, of: Subscription): Differe
 
 function itemDifferences(
   terms: Terms,
-  { memo }: Subscription,
+  of: Subscription,
   items: readonly StatedLine[],
 ): Difference[] {
-  const { items: known = [], keys = {} } = memo
   const recorded: Units = new Map()
-  for (const { product, quantity, isUsage } of known)
+  for (const { product, quantity, isUsage } of of.memo.items ?? [])
     addUnits(recorded, product, isUsage === true ? 0 : quantity)
+  return unequal('items', describe(recorded), statedItems(terms, of, items) || undefined)
+}
+
+/** The listed products among these items, in words that are equal if the units are. */
+export function statedItems(
+  terms: Terms,
+  { memo }: Subscription,
+  items: readonly StatedLine[],
+): string {
+  const { items: known = [], keys = {} } = memo
   const stated: Units = new Map()
   for (const { ids: given = [], quantity, isUsage } of items) {
     const ids = given.flatMap((id) => (id === null ? [] : [id, keys[id] ?? id]))
@@ -71,10 +80,12 @@ function itemDifferences(
       productOf(terms, { ids })?.name
     if (product !== undefined) addUnits(stated, product, isUsage === true ? 0 : Number(quantity))
   }
-  const describe = (units: Units): string =>
-    [...units]
-      .map(([name, quantity]) => `${name} × ${quantity}`)
-      .sort()
-      .join(' and ')
-  return unequal('items', describe(recorded), describe(stated) || undefined)
+  return describe(stated)
+}
+
+function describe(units: Units): string {
+  return [...units]
+    .map(([name, quantity]) => `${name} × ${quantity}`)
+    .sort()
+    .join(' and ')
 }

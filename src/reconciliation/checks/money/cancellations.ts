@@ -1,0 +1,69 @@
+/** Checks that a cancellation which `billing.cancel` reported as done has stopped the billing. */
+import { formatMoney } from '../../../core/money.ts'
+import type { Executor } from '../../../postgres/executor.ts'
+import { ms, newestMemoFirst } from './read.ts'
+import { dayMs, type Mismatch, type Subscription } from './records.ts'
+
+/** A subscription's last command, if that is a cancellation that is done. */
+export interface Cancellation {
+  readonly orderId: string
+  readonly operation: string
+  readonly requestedMs: number
+  /** When the subscription was to end. Null if no fetch shows it. */
+  readonly endsAt: string | null
+  /** The bills that had failed by then, and whose sale was recorded afterwards. */
+  readonly collected: readonly string[]
+}
+
+/** By order. A subscription without commands costs one probe of an index. */
+export async function readCancellations(
+  s: string,
+  tx: Pick<Executor, 'query'>,
+  orderIds: readonly string[],
+): Promise<Map<string, Cancellation>> {
+  if (orderIds.length === 0) return new Map()
+  const memos = `from ${s}ledger_decisions d where d.order_id = c.order_id and d.evidence ? 'memo'`
+  const rows = await tx.query<Cancellation>({
+    text: `select c.order_id as "orderId", c.operation_id::text as operation, ${ms('c.created_at')} as "requestedMs",
+        coalesce((select min(d.evidence #>> '{memo,endsAt}') ${memos} and d.decided_at >= c.created_at),
+          (select d.evidence #>> '{memo,periodEnd}' ${memos} and d.decided_at < c.finished_at order by ${newestMemoFirst} limit 1)) as "endsAt",
+        array(select distinct id from (select jsonb_path_query(d.evidence, '$.memo.bills[*] ? (@.status == "failed").id') #>> '{}' as id
+            ${memos} and d.decided_at < c.finished_at offset 0) failed
+          where exists (select from ${s}fulfillment_effects f where f.effect_type = 'sale' and f.recorded_at > c.finished_at
+            and f.order_id = (split_part(c.order_id, ':', 1) || ':sale:' || id) collate "C" offset 0)) as collected
+      from unnest($1::text[]) k(id) cross join lateral (
+        select * from (select * from ${s}outbox_operations where order_id = k.id collate "C" offset 0) o
+        where destination like 'billing:%:subscriptions' order by sequence desc limit 1) c
+      where c.name = 'cancel' and c.receipt ->> 'status' = 'done'`,
+    values: [orderIds],
+  })
+  return new Map(rows.map((row) => [row.orderId, row]))
+}
+
+/** Pure. */
+export function cancellationMismatch(
+  { state, sales, memo }: Subscription,
+  { operation, requestedMs, endsAt, collected }: Cancellation,
+  nowMs: number,
+): Mismatch | undefined {
+  const about = { kind: 'cancellation_failed', key: operation } as const
+  // A payment from before the cancellation can be recorded after it, and a refund settles the matter.
+  const charged = sales.find(
+    (sale) =>
+      collected.includes(sale.id) &&
+      sale.state === 'paid' &&
+      Date.parse(sale.paidAt) > requestedMs - 1000,
+  )
+  if (charged !== undefined) {
+    const money = formatMoney({ amount: BigInt(charged.total), currency: charged.currency })
+    const paidFor = `bill ${charged.id} (${money}), which had failed before the cancellation`
+    return { ...about, has: 'canceled', paidFor }
+  }
+  const dueMs = Math.max(Date.parse(memo.endsAt ?? endsAt ?? ''), requestedMs) + dayMs
+  if (state === 'ended' || state === 'expired' || !(dueMs < nowMs)) return undefined
+  return {
+    ...about,
+    has: 'a running subscription',
+    paidFor: `a subscription that ends on ${endsAt}`,
+  }
+}
