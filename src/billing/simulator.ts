@@ -27,7 +27,11 @@ export interface SellerActions {
   changeQuantity?(subscription: string, quantity: number, paid: boolean): void
   /** Stops billing now, without returning the unused time. */
   pause?(subscription: string): void
-  /** Makes the payment of every later change through the API fail. */
+  /** Schedules a pause for the end of the period, with a resumption 30 days later. */
+  schedulePause?(subscription: string): void
+  /** Moves the account's time, with the renewals, retries, scheduled changes and ends that fall due. */
+  advance?(days: number): void
+  /** Makes every later payment fail that a change through the API or `advance` causes. */
   declineCards?(): void
   /** Deletes or archives a customer. */
   removeCustomer?(customer: string): void

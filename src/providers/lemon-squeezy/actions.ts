@@ -1,10 +1,14 @@
 /** Changes, cancellations and refunds on Lemon Squeezy. A plan's price is a variant. */
 import * as z from 'zod'
-import type { BillingActions, CurrentSubscription, RecordName } from '../../billing/actions.ts'
+import type { BillingActions, Change, CurrentBill } from '../../billing/actions.ts'
+import type { CurrentSubscription, RecordName } from '../../billing/actions.ts'
 import { actionFailure } from '../seller/action-failure.ts'
+import { presentBills } from '../seller/bills.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
 import { id, optional, read, time } from '../seller/translate.ts'
+import { Vocabulary } from '../vocabulary.ts'
+import { statuses } from './events.ts'
 import { get, pages, paymentStatuses } from './lists.ts'
 import { cents, planOf, resource } from './plans.ts'
 
@@ -12,25 +16,32 @@ const subscription = resource(
   z.object({
     status: z.string(),
     customer_id: id,
+    order_id: id,
     product_id: id,
     variant_id: id,
     payment_processor: optional(z.string()),
     renews_at: optional(time),
+    ends_at: optional(time),
     first_subscription_item: optional(
       z.object({ id, price_id: id, quantity: z.int(), is_usage_based: optional(z.boolean()) }),
     ),
   }),
 )
-const invoice = resource(
-  z.object({ status: z.string(), billing_reason: z.string(), subscription_id: id }),
-)
-const payment = resource(
-  z.object({ status: z.string(), total: cents, refunded_amount: optional(cents) }),
-)
+const paid = z.object({ status: z.string(), total: cents, refunded_amount: optional(cents) })
+const payment = resource(paid)
+const invoice = resource(paid.extend({ billing_reason: z.string(), subscription_id: id }))
 const portal = resource(z.object({ urls: z.object({ update_payment_method: z.string() }) }))
 
-/** A subscription has no item during a trial. */
-type Current = CurrentSubscription<{ readonly item?: string; readonly isPayPal: boolean }>
+type Invoice = z.infer<typeof invoice>
+type Current = CurrentSubscription<{
+  /** A subscription has no item during a trial. */
+  readonly item: string | undefined
+  readonly isPayPal: boolean
+  readonly order: string
+  /** Newest first. */
+  readonly invoices: readonly Invoice[]
+}>
+type Sold = RecordName & { readonly total: number }
 
 const body = (type: string, id: string, attributes: Json): Json => ({
   data: { type, id, attributes },
@@ -44,25 +55,71 @@ async function fetchSubscription(api: RestApi, id: string): Promise<Current> {
   const { status, variant_id: price, first_subscription_item: bought } = current
   const priced = bought && (await api.getOnce<Json>(path`/v1/prices/${bought.price_id}`))['data']
   const { ids, quantity, interval } = planOf(current, bought, priced).item
-  const [newest] = (await pages('subscription-invoice', 'subscription_id', id)(api, undefined))
-    .items
-  const latest = read(optional(invoice), newest)
+  const listed = await pages('subscription-invoice', 'subscription_id', id)(api, undefined)
+  const invoices = read(z.array(invoice), listed.items)
+  const [latest] = invoices
+  // Canceling replaces the status `past_due`, but pays nothing.
+  const given = status === 'cancelled' && latest?.status === 'pending' ? 'past_due' : status
   const isChange = latest?.billing_reason === 'updated'
   const plan = { price, quantity }
   return {
     ...{ id, plan, ids, interval },
     customer: current.customer_id,
     itemCount: 1,
+    status: new Vocabulary().meaning('status', given, statuses) ?? { unknown: status },
     // While a payment is retried, `renews_at` is the next attempt.
     periodEnd: status === 'past_due' ? undefined : current.renews_at,
+    endsAt: current.ends_at,
     ends: status === 'expired' ? 'ended' : status === 'cancelled' ? 'period_end' : 'never',
     unpaid: isChange && latest.status === 'pending' ? { plan, invoice: latest.id } : undefined,
-    raw: { ...(bought && { item: bought.id }), isPayPal: current.payment_processor === 'paypal' },
+    raw: {
+      item: bought?.id,
+      isPayPal: current.payment_processor === 'paypal',
+      order: current.order_id,
+      invoices,
+    },
   }
 }
 
+function returnedOf({ status, total, refunded_amount = 0 }: z.infer<typeof paid>): number {
+  return status === 'refunded' || status === 'fraudulent' ? total : refunded_amount
+}
+
+function billOf(each: Invoice, { status, ends }: Current): CurrentBill {
+  const isPaid = Object.hasOwn(paymentStatuses, each.status)
+  const open = status === 'past_due' || status === 'unpaid' ? 'failed' : 'processing'
+  return {
+    id: each.id,
+    reason: each.billing_reason === 'updated' ? 'change' : 'period',
+    status: isPaid ? 'paid' : each.status === 'void' ? 'waived' : open,
+    total: each.total,
+    returned: returnedOf(each),
+    willRetry: each.status === 'pending' && status === 'past_due' && ends === 'never',
+  }
+}
+
+function cannotChange(
+  { plan, raw }: Current,
+  change: Change,
+  hasCredits: boolean,
+): string | undefined {
+  const { when, to, prorate } = change
+  if (when === 'period_end')
+    return "Lemon Squeezy cannot change a plan at the period's end: change it now"
+  if (raw.isPayPal) return 'the buyer must confirm a change at PayPal: use billing.portal'
+  if (hasCredits && prorate !== 'none')
+    return "Lemon Squeezy does not say what share of the period it prorates, so the credits would be unknown: pass prorate: 'none', or use billing.portal"
+  if (to.quantity === plan.quantity) return undefined
+  if (to.price !== plan.price)
+    return 'Lemon Squeezy cannot change the product and the quantity at once: make two changes'
+  return raw.item
+    ? undefined
+    : 'Lemon Squeezy cannot change the quantity during a trial: wait for its end'
+}
+
 /** The actions of every Lemon Squeezy source. */
-export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], RecordName> = {
+export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Sold> = {
+  supports: ['next_invoice', 'noCredit', 'none'],
   async price(api, id) {
     const variant = id.startsWith('product:') ? null : await orMissing(get(api, 'variant', id))
     if (variant === null) return null
@@ -76,24 +133,30 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Record
     return { id, amount, currency, interval: item.interval, isUsage: item.isUsage }
   },
   subscription: fetchSubscription,
-  cannotUpdate({ plan, ends, raw }, command, hasCredits) {
+  async bills(api, current, needsReturns) {
+    const { invoices, order } = current.raw
+    const present = presentBills(invoices.map((each) => billOf(each, current)))
+    const initial = invoices.find((each) => each.billing_reason === 'initial')?.id
+    if (!needsReturns || !present.some(({ id }) => id === initial)) return present
+    // A refund of the first payment may show only on its order.
+    const first = read(optional(payment), await orMissing(get(api, 'order', order)))
+    return present.map(({ returned = 0, ...bill }) => ({
+      ...bill,
+      returned: Math.max(returned, first && bill.id === initial ? returnedOf(first) : 0),
+    }))
+  },
+  cannotUpdate(current, command, hasCredits) {
+    const { ends, raw } = current
     if (command.kind === 'cancel' && command.when === 'now')
       return "Lemon Squeezy cancels only at the period's end: omit when"
     if (command.kind === 'resume' && raw.isPayPal && ends !== 'never')
       return "Lemon Squeezy's API cannot resume a subscription that is paid with PayPal: use billing.portal"
-    if (command.kind !== 'change') return undefined
-    if (command.when === 'period_end')
-      return "Lemon Squeezy cannot change a plan at the period's end: change it now"
-    if (raw.isPayPal) return 'the buyer must confirm a change at PayPal: use billing.portal'
-    if (hasCredits)
-      return 'Lemon Squeezy does not say what share of the period it prorates, so the credits would be unknown: use billing.portal'
-    if (command.to.quantity === plan.quantity) return undefined
-    if (command.to.price !== plan.price)
-      return 'Lemon Squeezy cannot change the product and the quantity at once: make two changes'
-    return raw.item
-      ? undefined
-      : 'Lemon Squeezy cannot change the quantity during a trial: wait for its end'
+    return command.kind === 'change' ? cannotChange(current, command, hasCredits) : undefined
   },
+  refuses: ({ plan }, { to }) =>
+    to.price !== plan.price && to.quantity > 1
+      ? 'Lemon Squeezy would drop all seats but one: change the quantity to 1, then the product, then the quantity again'
+      : undefined,
   update(api, { id, plan, raw }, command) {
     const patch = (type: string, of: string, attributes: Json): Promise<unknown> =>
       api.patch(path`/v1/${type}/${of}`, body(type, of, attributes))
@@ -102,10 +165,14 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Record
     if (command.kind !== 'change')
       return patch('subscriptions', id, { cancelled: command.kind === 'cancel' })
     const { price, quantity } = command.to
-    const now = { invoice_immediately: true, disable_prorations: false }
+    const disable_prorations = command.step === 'noCredit' || command.prorate === 'none'
+    const proration = {
+      invoice_immediately: !disable_prorations && command.prorate === undefined,
+      disable_prorations,
+    }
     return price === plan.price
-      ? patch('subscription-items', raw.item ?? '', { quantity, ...now })
-      : patch('subscriptions', id, { variant_id: Number(price), ...now })
+      ? patch('subscription-items', raw.item ?? '', { quantity, ...proration })
+      : patch('subscriptions', id, { variant_id: Number(price), ...proration })
   },
   async payment(api, id) {
     const { status, subscription_id } = read(invoice, await get(api, 'subscription-invoice', id))
@@ -114,15 +181,17 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Record
     return { url: urls.update_payment_method }
   },
   async sale(api, raw) {
-    const paid = read(payment, await get(api, raw.record, numberOf(raw)))
-    const { status, total, refunded_amount = 0 } = paid
+    const found = read(payment, await get(api, raw.record, numberOf(raw)))
+    const { status, total, refunded_amount = 0 } = found
     const rest = status === 'refunded' ? 0 : total - refunded_amount
-    return { raw, rest, isDisputed: status === 'fraudulent' }
+    return { raw: { ...raw, total }, rest, isDisputed: status === 'fraudulent' }
   },
   async refund(api, { raw }, { amount }) {
     const [type, id] = [`${raw.record}s`, numberOf(raw)]
-    await api.post(path`/v1/${type}/${id}/refund`, body(type, id, { amount }))
-    return raw
+    // An amount must be below the total. Without one, the total is refunded.
+    const attributes = amount < raw.total ? { amount } : {}
+    await api.post(path`/v1/${type}/${id}/refund`, body(type, id, attributes))
+    return { id: raw.id, record: raw.record }
   },
   failureOf: actionFailure,
 }

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod'
 import type { Route, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
-import type { Bill, Buyer, Sale, SaleFacts } from '../../billing/facts.ts'
+import type { Bill, Buyer, Sale, SaleFacts, SubscriptionStatus } from '../../billing/facts.ts'
 import { money } from '../../core/money.ts'
 import { name } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
@@ -211,7 +211,8 @@ const refunds: SaleEvents<RestApi> = {
 /** The events about orders, invoices and their refunds. */
 export const sales: readonly SaleEvents<RestApi>[] = [orders, invoices, refunds]
 
-const statuses = {
+/** What a subscription's status means. */
+export const statuses: Readonly<Record<string, SubscriptionStatus>> = {
   on_trial: 'trialing',
   active: 'active',
   past_due: 'past_due',
@@ -220,7 +221,7 @@ const statuses = {
   // It runs until `ends_at`.
   cancelled: 'active',
   expired: 'ended',
-} as const
+}
 
 /** The oldest invoice that is unpaid since the last payment. Without one, the renewal that is due. */
 function unpaidSince(bills: readonly Bill[], updatedAt: string): string | undefined {

@@ -1,13 +1,8 @@
 /** Lemon Squeezy in memory, with the fields that the adapter reads. */
 import type { SellerSimulator, SimulatedRequest, SimulatedSale } from '../../billing/simulator.ts'
 import type { Json } from '../seller/newest-first.ts'
-import {
-  now,
-  partsOfRequest,
-  shareLeft,
-  SimulatedAccount,
-  type Row,
-} from '../seller/simulated-account.ts'
+import { partsOfRequest, Rejection, SimulatedAccount } from '../seller/simulated-account.ts'
+import type { Row, ScheduledWork } from '../seller/simulated-account.ts'
 
 interface Checkout {
   variant_id: string
@@ -15,6 +10,9 @@ interface Checkout {
 }
 type Sold = { price_id: unknown; quantity: number }
 type Created = { data: { attributes: Json; relationships: { variant?: { data: { id: string } } } } }
+
+/** A failed payment is retried this often, three days apart. The last failure ends the subscription. */
+const mostRetries = 4
 
 /** The API never returns a checkout's custom data with its order or subscription. */
 function resource(type: string, { id, custom: _, ...attributes }: Row): Json {
@@ -62,17 +60,42 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
   }
 
   /** A subscription's item has the id of the subscription here. */
-  #act(list: string, id: string, { amount, quantity, variant_id, cancelled }: Json): object {
-    if (amount) this.refund(id, Number(amount), list)
-    else if (quantity) this.changeQuantity(id, Number(quantity), this.cardsWork)
-    else if (variant_id) {
-      const plan = { variant_id, product_id: variant_id }
-      const first_subscription_item = { ...this.#item(id), ...plan, price_id: variant_id }
-      this.#update(id, true, { ...plan, first_subscription_item })
-    } else if (cancelled) this.cancel(id)
-    else
-      this.#emit('subscription_resumed', 'subscriptions', id, { status: 'active', ends_at: null })
-    return { data: resource(list, this.get(amount ? list : 'subscriptions', id)) }
+  #act(list: string, id: string, attributes: Json): object {
+    const { amount, quantity, variant_id, cancelled } = attributes
+    const isRefund = !['subscriptions', 'subscription-items'].includes(list)
+    const object = this.get(isRefund ? list : 'subscriptions', id)
+    if (isRefund) {
+      if (Number(amount) >= Number(object['total']))
+        throw new Rejection(422, { errors: [{ source: { pointer: '/data/attributes/amount' } }] })
+      this.refund(id, Number(amount ?? object['total']), list)
+    } else if (quantity || variant_id) this.#changeAsAsked(object, attributes)
+    else if (cancelled) this.cancel(id)
+    else {
+      const isTrial = this.now() < String(object['trial_ends_at'] ?? '')
+      const status = this.#owed(id) ? 'past_due' : isTrial ? 'on_trial' : 'active'
+      this.#emit('subscription_resumed', 'subscriptions', id, { status, ends_at: null })
+    }
+    return { data: resource(list, object) }
+  }
+
+  /** Another variant starts with one seat. A change of seats sends no webhook of the subscription. */
+  #changeAsAsked(subscription: Row, attributes: Json): void {
+    const { quantity = 1, variant_id, invoice_immediately, disable_prorations } = attributes
+    const { id, first_subscription_item: item } = subscription
+    const to = variant_id === undefined ? undefined : String(variant_id)
+    const isFree = disable_prorations === true || !item
+    const paid = isFree || !invoice_immediately || this.cardsWork
+    const changes: Record<string, unknown> = {}
+    this.billing(!invoice_immediately, () =>
+      Object.assign(
+        changes,
+        this.#replaceItem(id, Number(quantity), to, isFree ? undefined : paid),
+      ),
+    )
+    if (!item) changes['first_subscription_item'] = null
+    if (!paid && subscription['status'] === 'active') this.#update(id, false, changes)
+    else if (to) this.#emit('subscription_updated', 'subscriptions', id, changes)
+    else Object.assign(subscription, changes)
   }
 
   pay(id: string, free: boolean, trial_ends_at: string | null = null): SimulatedSale {
@@ -102,16 +125,16 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       status: trial_ends_at ? 'on_trial' : 'active',
       urls: { update_payment_method: 'https://store.example/card' },
       trial_ends_at,
-      renews_at: now(30),
+      renews_at: this.now(30),
       first_subscription_item: trial_ends_at ? null : item,
     })
-    this.#periodEnds.set(subscription, now(30))
+    this.#periodEnds.set(subscription, this.now(30))
     this.#bill(subscription, { billing_reason: 'initial', status: 'paid', ...amounts })
     return { sale, subscription }
   }
 
   startTrial(checkout: string): SimulatedSale {
-    return this.pay(checkout, true, now(30))
+    return this.pay(checkout, true, this.now(30))
   }
 
   refund(id: string, amount: number, list = 'orders'): string {
@@ -124,7 +147,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   /** It sends no webhook. */
   markFraudulent(id: string): void {
-    Object.assign(this.get('orders', id), { status: 'fraudulent', updated_at: now() })
+    Object.assign(this.get('orders', id), { status: 'fraudulent', updated_at: this.now() })
   }
 
   removeCustomer(id: string): void {
@@ -133,16 +156,16 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   renew(id: string, paid: boolean): void {
     const item = this.#item(id)
-    this.#periodEnds.set(id, now(30))
+    this.#periodEnds.set(id, this.now(30))
     this.#bill(id, { billing_reason: 'renewal', status: paid ? 'paid' : 'pending' })
     this.#update(id, paid, { first_subscription_item: item, trial_ends_at: null })
   }
 
   /** A paused subscription's periods go on, and their invoices are void. */
   skipRenewal(id: string): void {
-    this.#periodEnds.set(id, now(30))
+    this.#periodEnds.set(id, this.now(30))
     this.#bill(id, { billing_reason: 'renewal', status: 'void' })
-    this.#emit('subscription_updated', 'subscriptions', id, { renews_at: now(30) })
+    this.#emit('subscription_updated', 'subscriptions', id, { renews_at: this.now(30) })
   }
 
   /** Pays what is overdue. */
@@ -155,15 +178,22 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   /** The change applies even if its payment fails. */
   changeQuantity(id: string, quantity: number, paid: boolean, to?: string): void {
+    this.#update(id, paid, this.#replaceItem(id, quantity, to, paid))
+  }
+
+  /** Returns the subscription's new attributes. Without `paid`, nothing is prorated. */
+  #replaceItem(id: string, quantity: number, to?: string, paid?: boolean): Json {
     const before = this.#item(id)
     const plan = to === undefined ? {} : { variant_id: to, product_id: to }
     const item = { ...before, ...plan, price_id: to ?? before.price_id, quantity }
-    const end = this.#periodEnds.get(id) ?? now(30)
-    const left = shareLeft(new Date(Date.parse(end) - 30 * 86_400_000).toISOString(), end)
+    const changes = { ...plan, first_subscription_item: item }
+    if (paid === undefined) return changes
+    const end = this.#periodEnds.get(id) ?? this.now(30)
+    const left = this.shareLeft(new Date(Date.parse(end) - 30 * 86_400_000).toISOString(), end)
     this.addUnbilled(id, [Math.round((this.#cost(item) - this.#cost(before)) * left)])
     if (!this.proratesLater)
       this.#bill(id, { billing_reason: 'updated', status: paid ? 'paid' : 'pending' })
-    this.#update(id, paid, { ...plan, first_subscription_item: item })
+    return changes
   }
 
   pause(id: string): void {
@@ -180,7 +210,32 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
   }
 
   end(id: string): void {
-    this.#emit('subscription_expired', 'subscriptions', id, { status: 'expired', ends_at: now() })
+    this.#emit('subscription_expired', 'subscriptions', id, {
+      status: 'expired',
+      ends_at: this.now(),
+    })
+  }
+
+  protected nextWork(subscription: Row): ScheduledWork | undefined {
+    const { id, status } = subscription
+    const at = this.#periodEnds.get(id)
+    const owed = this.#owed(id)
+    if (status === 'expired') return undefined
+    if (status === 'cancelled') return { at, run: () => this.end(id) }
+    if (status === 'paused') return { at, run: () => this.skipRenewal(id) }
+    if (owed === undefined) return { at, run: () => this.renew(id, this.cardsWork) }
+    const retries = Number(owed['retries'] ?? 0) + 1
+    const retry = (): void => {
+      owed['retries'] = retries
+      if (this.cardsWork) this.recover(id)
+      else if (retries === mostRetries) this.end(id)
+    }
+    const atMs = Date.parse(owed.created_at) + retries * 3 * 86_400_000
+    return { at: new Date(atMs).toISOString(), run: retry }
+  }
+
+  #owed(subscription_id: string): Row | undefined {
+    return this.filter('subscription-invoices', { subscription_id, status: 'pending' })[0]
   }
 
   #update(id: string, paid: boolean, changes: Json): void {
@@ -188,13 +243,16 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       ...changes,
       status: paid ? 'active' : 'past_due',
       pause: null,
-      renews_at: paid ? this.#periodEnds.get(id) : now(3),
+      renews_at: paid ? this.#periodEnds.get(id) : this.now(3),
     })
   }
 
   #item(id: string): Sold {
-    const { first_subscription_item: item, order_id } = this.get('subscriptions', id)
-    return (item ?? this.get('orders', String(order_id))['first_order_item']) as Sold
+    const { first_subscription_item: item, order_id, variant_id } = this.get('subscriptions', id)
+    if (item) return item as Sold
+    const bought = this.get('orders', String(order_id))['first_order_item'] as Sold
+    const plan = { variant_id, product_id: variant_id, price_id: variant_id }
+    return { ...bought, ...plan }
   }
 
   #cost({ price_id, quantity }: Sold): number {
@@ -219,7 +277,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   #emit(event_name: string, list: string, id: string | null, changes: Json): string {
     const object = id === null ? this.add(list, {}) : this.get(list, id)
-    Object.assign(object, changes, { updated_at: now() })
+    Object.assign(object, changes, { updated_at: this.now() })
     const meta = { event_name, test_mode: true, custom_data: object['custom'] }
     this.send({ meta, data: resource(list, object) })
     return object.id

@@ -1,14 +1,22 @@
 /** Changes, cancellations and refunds on Paddle. */
 import * as z from 'zod'
-import type { BillingActions, CurrentSubscription, Plan } from '../../billing/actions.ts'
+import type {
+  BillingActions,
+  Change,
+  CurrentSubscription,
+  Plan,
+  When,
+} from '../../billing/actions.ts'
 import { actionFailure } from '../seller/action-failure.ts'
+import { presentBills, withReturns } from '../seller/bills.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
-import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
+import { orMissing, path, RestError, type RestApi } from '../seller/rest-api.ts'
 import { id, optional, read } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { returnsOf } from './adjustments.ts'
+import { recentTransactions, statuses } from './events.ts'
 import { pages } from './lists.ts'
-import { amount, cycle, period } from './transactions.ts'
+import { amount, currentBillsOf, cycle, period } from './transactions.ts'
 
 const price = z.object({
   id,
@@ -30,13 +38,14 @@ const totals = z.object({ grand_total: amount })
 const preview = z.object({
   currency_code: z.string(),
   immediate_transaction: optional(z.object({ details: z.object({ totals }) })),
+  update_summary: optional(z.object({ result: z.object({ action: z.string(), amount }) })),
 })
 const transaction = z.object({
   id,
   details: z.object({ totals, line_items: z.array(z.object({ id })) }),
 })
 
-type Current = CurrentSubscription<{ readonly isTrial: boolean }>
+type Current = CurrentSubscription<undefined>
 type Sold = { readonly id: string; readonly total: number; readonly lines: readonly string[] }
 
 /** An adjustment has no metadata, so its reason carries the operation. */
@@ -45,18 +54,52 @@ const reasonPrefix = 'Hookledger operation '
 const dataOf = async (request: Promise<unknown>): Promise<unknown> =>
   ((await request) as Json | null)?.['data']
 
-/** Paddle refuses to prorate during a trial. */
-function changeTo({ raw }: Current, { price, quantity }: Plan): Json {
+/** Items as a request lists them. Paddle removes those that an update omits. */
+export function itemsOf(plans: readonly Plan[]): Json[] {
+  return plans.map(({ price, quantity }) => ({ price_id: price, quantity }))
+}
+
+function billingMode(
+  { status }: Current,
+  { step, prorate, isNewInterval }: Partial<Change>,
+): string {
+  // Paddle accepts no other mode during a trial or a pause.
+  if (status === 'trialing' || status === 'paused') return 'do_not_bill'
+  // A new interval starts a new period, which must not be free.
+  if (step === 'noCredit' && isNewInterval) return 'full_immediately'
+  if (step !== undefined || prorate === 'none') return 'do_not_bill'
+  return prorate === 'next_invoice' ? 'prorated_next_billing_period' : 'prorated_immediately'
+}
+
+function changeTo(current: Current, to: Plan, change: Partial<Change> = {}): Json {
   return {
-    items: [{ price_id: price, quantity }],
-    proration_billing_mode: raw.isTrial ? 'do_not_bill' : 'prorated_immediately',
+    items: itemsOf(change.items ?? [to]),
+    proration_billing_mode: billingMode(current, change),
     on_payment_failure: 'prevent_change',
   }
+}
+
+const unschedule = (api: RestApi, { id }: Current): Promise<unknown> =>
+  api.patch(path`/subscriptions/${id}`, { scheduled_change: null })
+
+/** A scheduled change can block a cancellation now. It is withdrawn only then, because it may itself end the billing. */
+async function cancel(api: RestApi, current: Current, when: When): Promise<unknown> {
+  const effective_from = when === 'now' ? 'immediately' : 'next_billing_period'
+  const send = (): Promise<unknown> =>
+    api.post(path`/subscriptions/${current.id}/cancel`, { effective_from })
+  return send().catch(async (error: unknown) => {
+    const isBlocked =
+      error instanceof RestError && error.reason === 'subscription_locked_pending_changes'
+    if (!isBlocked || when !== 'now') throw error
+    await unschedule(api, current)
+    return send()
+  })
 }
 
 /** The actions of every Paddle source. */
 export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
   permissions: ['adjustment.write', 'subscription.write'],
+  supports: ['dropPause', 'endNow', 'items', 'next_invoice', 'noCharge', 'noCredit', 'none'],
   async price(api, id) {
     const found = read(optional(price), await dataOf(orMissing(api.get(path`/prices/${id}`))))
     if (found === undefined) return null
@@ -73,27 +116,54 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
       plan: { price: price.id, quantity },
       ids: [price.id, price.product_id],
       itemCount: items.length,
+      items: items.map(({ price, quantity }) => ({
+        price: price.id,
+        quantity,
+        ids: [price.id, price.product_id],
+        interval: price.billing_cycle,
+      })),
       interval: price.billing_cycle,
+      status: new Vocabulary().meaning('status', status, statuses) ?? { unknown: status },
+      periodStart: current.current_billing_period?.start,
       periodEnd: current.current_billing_period?.end,
       ends: status === 'canceled' ? 'ended' : change?.action === 'cancel' ? 'period_end' : 'never',
-      raw: { isTrial: status === 'trialing' },
+      hasScheduledPause: change?.action === 'pause',
+      raw: undefined,
     }
   },
-  cannotUpdate: (_, command) =>
-    command.kind === 'change' && command.when === 'period_end'
-      ? "Paddle cannot change a plan at the period's end: change it now"
-      : undefined,
-  update(api, current, command) {
-    const to = path`/subscriptions/${current.id}`
-    if (command.kind === 'change') return api.patch(to, changeTo(current, command.to))
-    if (command.kind === 'resume') return api.patch(to, { scheduled_change: null })
-    const effective_from = command.when === 'now' ? 'immediately' : 'next_billing_period'
-    return api.post(`${to}/cancel`, { effective_from })
+  async bills(api, { id }, needsReturns) {
+    const present = presentBills((await recentTransactions(api, id)).flatMap(currentBillsOf))
+    if (!needsReturns) return present
+    const listed = pages('adjustments', { subscription_id: id })
+    const adjustments = await allPages(api, listed, ['subscription_id', id])
+    const returned = returnsOf({ adjustments }, new Vocabulary())
+    return present.map((bill) => withReturns(bill, returned))
   },
-  async preview(api, current, to) {
-    const request = api.patch(path`/subscriptions/${current.id}/preview`, changeTo(current, to))
-    const { currency_code, immediate_transaction: due } = read(preview, await dataOf(request))
-    return { amount: due?.details.totals.grand_total ?? 0, currency: currency_code }
+  prepare: unschedule,
+  cannotUpdate({ ends, hasScheduledPause, status }, command) {
+    if (command.kind !== 'change') return undefined
+    if (command.when === 'period_end')
+      return "Paddle cannot change a plan at the period's end: change it now"
+    const isStopping = status === 'active' && (ends === 'period_end' || hasScheduledPause)
+    return isStopping && command.prorate === 'next_invoice'
+      ? 'Paddle has no next invoice for a subscription that is set to cancel or pause: omit prorate, or resume it first'
+      : undefined
+  },
+  update(api, current, command) {
+    if (command.kind === 'resume') return unschedule(api, current)
+    if (command.kind === 'cancel') return cancel(api, current, command.when)
+    return api.patch(path`/subscriptions/${current.id}`, changeTo(current, command.to, command))
+  },
+  async preview(api, current, to, change) {
+    const body = changeTo(current, to, change)
+    const request = api.patch(path`/subscriptions/${current.id}/preview`, body)
+    const { currency_code: currency, ...found } = read(preview, await dataOf(request))
+    const { action, amount = 0 } = found.update_summary?.result ?? {}
+    return {
+      amount: found.immediate_transaction?.details.totals.grand_total ?? 0,
+      currency,
+      credit: action === 'credit' ? Math.abs(amount) : 0,
+    }
   },
   async sale(api, { id }) {
     const { details } = read(transaction, await dataOf(api.get(path`/transactions/${id}`)))

@@ -7,7 +7,7 @@ import { paddleEventKind } from '../seller/event-kinds.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
-import { paddleActions } from './actions.ts'
+import { itemsOf, paddleActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
 
 const started = z.object({
@@ -31,7 +31,7 @@ async function checkout(api: RestApi, input: CheckoutInput): Promise<{ id: strin
     open: (customer_id) =>
       api.post<{ data: { id: string; checkout?: { url?: string } } }>('/transactions', {
         ...params,
-        items: [{ price_id: input.id, quantity: input.quantity }],
+        items: itemsOf([{ price: input.id, quantity: input.quantity }, ...(input.addOns ?? [])]),
         custom_data: { ...(params['custom_data'] as Json), ...input.tag },
         customer_id,
       }),

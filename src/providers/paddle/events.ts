@@ -1,7 +1,7 @@
 /** Paddle's events about sales and subscriptions, and what is fetched for them. */
 import * as z from 'zod'
 import type { BuyerSearch, Route, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
-import type { Buyer } from '../../billing/facts.ts'
+import type { Buyer, SubscriptionStatus } from '../../billing/facts.ts'
 import { money } from '../../core/money.ts'
 import { name } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
@@ -132,16 +132,17 @@ const adjusted: SaleEvents<RestApi> = {
 /** The events about transactions and their adjustments. */
 export const sales: readonly SaleEvents<RestApi>[] = [completed, adjusted]
 
-const statuses = {
+/** What a subscription's status means. */
+export const statuses: Readonly<Record<string, SubscriptionStatus>> = {
   trialing: 'trialing',
   active: 'active',
   past_due: 'past_due',
   paused: 'paused',
   canceled: 'ended',
-} as const
+}
 
 /** Back to the last paid renewal. Earlier transactions bill time that is over. */
-const recentTransactions = (api: RestApi, subscription_id: string): Promise<Json[]> =>
+export const recentTransactions = (api: RestApi, subscription_id: string): Promise<Json[]> =>
   allPages(
     api,
     pages('transactions', { subscription_id }),

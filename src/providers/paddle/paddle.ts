@@ -5,6 +5,18 @@ import { sellerApi, type SellerOptions } from '../seller/seller.ts'
 import { paddleBilling } from './billing.ts'
 import { listings } from './lists.ts'
 
+const fixes = {
+  adjustment_pending_refund_request: 'wait until Paddle has decided the earlier refund',
+  subscription_outstanding_pending_refund: 'wait until Paddle has decided the refund',
+  subscription_outstanding_transaction:
+    "have the buyer pay the open transaction, or cancel it in Paddle's dashboard",
+  subscription_payment_declined: 'have the buyer add a working card in billing.portal',
+  subscription_update_transaction_balance_less_than_charge_limit:
+    "the charge is below Paddle's minimum, so pass prorate: 'next_invoice'",
+  subscription_update_when_past_due:
+    "have the buyer pay in billing.portal, or cancel with when: 'now'",
+}
+
 /** Paddle Billing. It calls the sandbox unless the environment or the API key is live. */
 export function paddle(options: SellerOptions): Source<'paddle'> {
   return defineSource(
@@ -24,6 +36,7 @@ export function paddle(options: SellerOptions): Source<'paddle'> {
       ...sellerApi('paddle', settings, listings, (isLive) => ({
         base: `https://${isLive || settings.apiKey?.startsWith('pdl_live_') ? '' : 'sandbox-'}api.paddle.com`,
         headers: { 'paddle-version': '1' },
+        fixes,
         callsPerMinute: 240,
       })),
     }),

@@ -1,5 +1,6 @@
 /** Paddle's transactions, which are both the sales and a subscription's bills. */
 import * as z from 'zod'
+import type { CurrentBill } from '../../billing/actions.ts'
 import type { Bill, Interval, Line, Sale } from '../../billing/facts.ts'
 import {
   id,
@@ -11,7 +12,7 @@ import {
   time,
   type Period,
 } from '../seller/translate.ts'
-import type { Vocabulary } from '../vocabulary.ts'
+import { Vocabulary } from '../vocabulary.ts'
 
 /** Minor units, which Paddle sends as text. */
 export const amount: z.ZodType<number> = z
@@ -204,6 +205,36 @@ export function billsOf(
       ...(transaction.status === 'past_due' && {
         overdueSince: periodFrom(billed_at ?? created_at, terms).end,
       }),
+    },
+  ]
+}
+
+/** The transaction as actions need it. An unknown status counts as owed. */
+export function currentBillsOf(object: unknown): CurrentBill[] {
+  const { id, status: given, origin, collection_mode, details } = read(shape, object)
+  const words = new Vocabulary()
+  const status = words.meaning<CurrentBill['status'] | null>('status', given, {
+    draft: null,
+    ready: null,
+    billed: 'pending',
+    paid: 'paid',
+    completed: 'paid',
+    past_due: 'failed',
+    canceled: 'waived',
+  })
+  const reason = words.meaning('origin', origin, origins)
+  // A one-time charge pays for no time, so it matters only while it is owed.
+  if (status === null || reason === 'method' || (reason === 'charge' && status !== 'failed'))
+    return []
+  const isSent = collection_mode === 'manual'
+  return [
+    {
+      id,
+      reason: reason === 'start' || reason === 'period' ? 'period' : 'change',
+      status: status ?? 'failed',
+      total: details.totals.total ?? details.totals.grand_total,
+      isSent,
+      willRetry: status === 'failed' && !isSent,
     },
   ]
 }

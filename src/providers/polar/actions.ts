@@ -1,23 +1,34 @@
-/** Changes, cancellations and refunds on Polar. Its catalogue ids are products, so a plan's price is one too. */
+/** Changes and cancellations on Polar. Its catalogue ids are products, so a plan's price is one too. */
 import * as z from 'zod'
-import type { BillingActions, Command, CurrentSubscription } from '../../billing/actions.ts'
+import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
+import type { CurrentPrice, CurrentSubscription } from '../../billing/actions.ts'
 import { actionFailure } from '../seller/action-failure.ts'
+import { presentBills, withReturns } from '../seller/bills.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
-import { id, intervalUnit, metadata, optional, read, time } from '../seller/translate.ts'
+import { id, intervalUnit, optional, periodFrom, read, time } from '../seller/translate.ts'
+import { Vocabulary } from '../vocabulary.ts'
+import { returnsOf, statuses } from './events.ts'
 import { pages } from './lists.ts'
+import { polarRefunds, type Sold } from './refunds.ts'
 
 const recurrence = z.object({
   recurring_interval: optional(intervalUnit),
   recurring_interval_count: optional(z.int()),
 })
+const tier = z.object({ price_per_seat: z.int(), min_seats: optional(z.int()) })
 const price = z.object({
   amount_type: z.string(),
   price_currency: optional(z.string()),
   price_amount: optional(z.int()),
-  seat_tiers: optional(z.object({ tiers: z.array(z.object({ price_per_seat: z.int() })) })),
+  minimum_units: optional(z.int()),
+  seat_tiers: optional(z.object({ tiers: z.array(tier) })),
 })
-const product = recurrence.extend({ prices: z.array(price) })
+const product = recurrence.extend({
+  prices: z.array(price),
+  trial_interval: optional(intervalUnit),
+  trial_interval_count: optional(z.int()),
+})
 const counted = z.object({
   product_id: optional(id),
   seats: optional(z.int()),
@@ -28,55 +39,148 @@ const subscription = recurrence.extend({
   product_id: id,
   status: z.string(),
   customer_id: id,
+  current_period_start: optional(time),
   current_period_end: optional(time),
+  trial_start: optional(time),
   cancel_at_period_end: optional(z.boolean()),
+  pause_at_period_end: optional(z.boolean()),
   pending_update: optional(counted),
 })
-const order = z.object({ refundable_amount: z.int(), refundable_tax_amount: z.int() })
-const refunds = z.array(
-  z.object({ id, status: z.string(), amount: z.int(), tax_amount: z.int(), metadata }),
+const orders = z.array(
+  z.object({
+    id,
+    status: z.string(),
+    billing_reason: z.string(),
+    total_amount: z.int(),
+    next_payment_attempt_at: optional(time),
+  }),
 )
 
-/** The field that holds the quantity, if the product has one. */
-type Current = CurrentSubscription<'seats' | 'units' | undefined>
-type Sold = { readonly id: string; readonly net: number }
+type Current = CurrentSubscription<{
+  /** The field that holds the quantity, if the product has one. */
+  readonly field: 'seats' | 'units' | undefined
+  readonly trialStart: string | undefined
+}>
+
+/** A change may wait this long before it is sent. */
+const longestWaitMs = 3_600_000
 
 function intervalOf(of: z.infer<typeof recurrence>): Current['interval'] {
   const { recurring_interval: unit, recurring_interval_count: count = 1 } = of
   return unit && { unit, count }
 }
 
-function bodyOf({ plan, raw: field = 'seats' }: Current, command: Command): Json {
+function bodyOf({ plan, status, raw }: Current, command: Command): Json {
   if (command.kind === 'resume') return { cancel_at_period_end: false }
   if (command.kind === 'cancel')
     return command.when === 'now' ? { revoke: true } : { cancel_at_period_end: true }
-  const { to, when } = command
-  const proration_behavior = when === 'now' ? 'invoice' : 'next_period'
-  if (to.price !== plan.price) return { product_id: to.price, proration_behavior }
-  if (to.quantity !== plan.quantity) return { [field]: to.quantity, proration_behavior }
-  return { pending_update: null }
+  const { to, when, prorate } = command
+  const proration_behavior = when !== 'now' ? 'next_period' : prorate ? 'prorate' : 'invoice'
+  const trial = command.endTrial && status === 'trialing' ? { trial_end: 'now' } : undefined
+  if (to.price !== plan.price) return { product_id: to.price, proration_behavior, ...trial }
+  if (to.quantity !== plan.quantity)
+    return { [raw.field ?? 'seats']: to.quantity, proration_behavior }
+  return trial ?? { pending_update: null }
 }
 
-/** The actions of every Polar source. */
+/** Polar replaces a trial with the new product's own, counted from the same start. Without one, it charges at once. */
+function endsTrial(
+  { status, plan, raw }: Current,
+  { when, to }: Change,
+  price?: CurrentPrice,
+): boolean {
+  if (status !== 'trialing' || when !== 'now' || to.price === plan.price) return false
+  const trial = price?.raw as Current['interval']
+  if (trial === undefined || raw.trialStart === undefined) return true
+  return Date.parse(periodFrom(raw.trialStart, trial).end) < Date.now() + longestWaitMs
+}
+
+function cannotChange(current: Current, change: Change, price?: CurrentPrice): string | undefined {
+  const { plan, ends, status, raw } = current
+  const { to, endTrial } = change
+  if (ends !== 'never') return 'Polar cannot change a canceled subscription: pass resume: true'
+  if (to.price === plan.price) {
+    if (to.quantity === plan.quantity) return undefined
+    if (!raw.field) return 'the Polar product has no seat-based or unit-based price: add one'
+    return endTrial && status === 'trialing'
+      ? 'Polar cannot change the quantity and end the trial at once: make two changes'
+      : undefined
+  }
+  // A subscription without seats or units gets the new product's minimum.
+  const quantity = raw.field ? plan.quantity : (price?.minQuantity ?? 1)
+  return to.quantity === quantity
+    ? undefined
+    : `Polar cannot change the product and the quantity at once, and would set the quantity ${quantity}: make two changes`
+}
+
+function billOf(order: z.infer<typeof orders>[number], isOverdue: boolean): CurrentBill[] {
+  const willRetry = order.status === 'pending' && order.next_payment_attempt_at !== undefined
+  const status = new Vocabulary().meaning<CurrentBill['status'] | null>('status', order.status, {
+    draft: null,
+    pending: isOverdue || willRetry ? 'failed' : 'processing',
+    paid: 'paid',
+    partially_refunded: 'paid',
+    refunded: 'paid',
+    void: 'waived',
+  })
+  if (status === null) return []
+  const reason = /^subscription_(create|cycle)$/.test(order.billing_reason) ? 'period' : 'change'
+  return [
+    { id: order.id, reason, status: status ?? 'failed', total: order.total_amount, willRetry },
+  ]
+}
+
+async function bills(
+  api: RestApi,
+  { id, status }: Current,
+  needsReturns: boolean,
+): Promise<CurrentBill[]> {
+  const all = await allPages(
+    api,
+    pages('order', { subscription_id: id, sorting: '-created_at' }),
+    ['subscription_id', id],
+    (each) => each['paid'] === true && each['billing_reason'] === 'subscription_cycle',
+  )
+  const present = presentBills(read(orders, all).flatMap((o) => billOf(o, status === 'past_due')))
+  const order_id = present.flatMap((bill) => (bill.total > 0 ? bill.id : []))
+  if (!needsReturns || order_id.length === 0) return present
+  const list = (kind: string): Promise<Json[]> => allPages(api, pages(kind, { order_id }))
+  const returned = returnsOf({ refunds: await list('refund'), disputes: await list('dispute') })
+  return present.map((bill) => withReturns(bill, returned))
+}
+
+/** The actions of every Polar source. A cancellation withdraws a scheduled pause by itself. */
 export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
   permissions: ['refunds:write', 'subscriptions:write'],
+  supports: ['dropChange', 'endNow', 'endTrial', 'next_invoice'],
+  resumes: 'before',
   async price(api, id) {
     const found = read(optional(product), await orMissing(api.get(path`/v1/products/${id}`)))
     const currency = found?.prices[0]?.price_currency
     if (found === undefined || currency === undefined) return null
-    const [base, another] = found.prices.filter(
+    const fixed = found.prices.filter(
       (each) => each.price_currency === currency && !each.amount_type.startsWith('metered_'),
     )
+    const [base, another] = fixed
     const [tier, nextTier] = base?.seat_tiers?.tiers ?? []
     const flat = base?.amount_type === 'free' ? 0 : (base?.price_amount ?? tier?.price_per_seat)
-    const amount = another === undefined && nextTier === undefined ? (flat ?? null) : null
-    return { id, amount, currency, interval: intervalOf(found) }
+    const least = fixed.map((each) => each.seat_tiers?.tiers[0]?.min_seats ?? each.minimum_units)
+    const { trial_interval: unit, trial_interval_count: count } = found
+    return {
+      id,
+      amount: another === undefined && nextTier === undefined ? (flat ?? null) : null,
+      currency,
+      interval: intervalOf(found),
+      minQuantity: Math.max(1, ...least.map((each) => each ?? 1)),
+      raw: unit && count ? { unit, count } : undefined,
+    }
   },
   async subscription(api, id) {
     const current = read(subscription, await api.get(path`/v1/subscriptions/${id}`))
     const { product_id: price, seats, units, status, pending_update: next } = current
     const quantity = seats ?? units ?? 1
-    const isOver = status === 'canceled' || status === 'incomplete_expired'
+    // Polar counts an unpaid subscription as revoked, and refuses every update of it.
+    const isOver = ['canceled', 'incomplete_expired', 'unpaid'].includes(status)
     return {
       id,
       customer: current.customer_id,
@@ -84,59 +188,39 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
       ids: [price],
       itemCount: 1,
       interval: intervalOf(current),
+      status: new Vocabulary().meaning('status', status, statuses) ?? { unknown: status },
+      periodStart: current.current_period_start,
       periodEnd: current.current_period_end,
       ends: isOver ? 'ended' : current.cancel_at_period_end ? 'period_end' : 'never',
+      hasScheduledPause: current.pause_at_period_end,
       scheduled: next && {
         price: next.product_id ?? price,
         quantity: next.seats ?? next.units ?? quantity,
       },
-      raw: seats !== undefined ? 'seats' : units !== undefined ? 'units' : undefined,
+      raw: {
+        field: seats !== undefined ? 'seats' : units !== undefined ? 'units' : undefined,
+        trialStart: current.trial_start,
+      },
     }
   },
-  cannotUpdate({ plan, ends, scheduled, raw: field }, command) {
-    if (command.kind !== 'change') return undefined
-    if (ends !== 'never') return 'Polar cannot change a canceled subscription: resume it first'
-    const kept = command.to.price === plan.price ? 'price' : 'quantity'
-    if (command.when === 'period_end' && scheduled && scheduled[kept] !== plan[kept])
-      return 'another change is scheduled: withdraw it first, with a change to the present product'
-    if (command.to.quantity === plan.quantity) return undefined
-    if (command.to.price !== plan.price)
-      return 'Polar cannot change the product and the quantity at once: make two changes'
-    return field ? undefined : 'the Polar product has no seat-based or unit-based price: add one'
+  bills,
+  prepare: (api, { id }) => api.patch(path`/v1/subscriptions/${id}`, { pending_update: null }),
+  cannotUpdate: (current, command, _, price) =>
+    command.kind === 'change' ? cannotChange(current, command, price) : undefined,
+  refuses: (current, change, price) =>
+    !change.endTrial && endsTrial(current, change, price)
+      ? "Polar would end the trial and charge at once, because the new product's own trial does not last: pass when: 'period_end', or endTrial: true"
+      : undefined,
+  async update(api, current, command) {
+    const { id, plan, scheduled } = current
+    const patch = (body: Json): Promise<unknown> => api.patch(path`/v1/subscriptions/${id}`, body)
+    const body = bodyOf(current, command)
+    // Polar would merge a scheduled product with a scheduled quantity, and the later change must replace it.
+    const kept = 'product_id' in body ? 'quantity' : 'price'
+    if (body['proration_behavior'] === 'next_period' && scheduled && scheduled[kept] !== plan[kept])
+      await patch({ pending_update: null })
+    return patch(body)
   },
-  update: (api, current, command) =>
-    api.patch(path`/v1/subscriptions/${current.id}`, bodyOf(current, command)),
-  async sale(api, { id }) {
-    const list = (kind: string): Promise<Json[]> =>
-      allPages(api, pages(kind, { order_id: id }), ['order_id', id])
-    // In this order, a refund that succeeds in between counts twice and never not at all.
-    const made = read(refunds, await list('refund'))
-    const left = read(order, await api.get(path`/v1/orders/${id}`))
-    const pending = made.filter(({ status }) => status === 'pending')
-    const net = pending.reduce((rest, each) => rest - each.amount, left.refundable_amount)
-    const tax = pending.reduce((rest, each) => rest - each.tax_amount, left.refundable_tax_amount)
-    return {
-      raw: { id, net },
-      rest: net + tax,
-      isDisputed: (await list('dispute')).some(({ status }) =>
-        ['needs_response', 'under_review', 'lost'].includes(String(status)),
-      ),
-      refunds: made.map((each) => ({
-        id: each.id,
-        record: 'refund',
-        operation: each.metadata['hookledger_operation'],
-      })),
-    }
-  },
-  async refund(api, { raw, rest }, { amount, operation }) {
-    const made = await api.post('/v1/refunds/', {
-      order_id: raw.id,
-      reason: 'other',
-      // Polar takes the amount without tax, and adds the tax's share.
-      amount: Math.max(1, Math.round((amount / rest) * raw.net)),
-      metadata: { hookledger_operation: operation },
-    })
-    return { ...read(z.object({ id }), made), record: 'refund' }
-  },
+  ...polarRefunds,
   failureOf: actionFailure,
 }

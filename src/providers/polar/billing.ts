@@ -10,6 +10,7 @@ import { id, metadata, optional, read, time } from '../seller/translate.ts'
 import { polarActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
 import { pages } from './lists.ts'
+import { polarUsage } from './usage.ts'
 
 const order = z.object({ id, subscription: optional(z.object({ id })) })
 
@@ -96,7 +97,9 @@ export const polarBilling: BillingAdapter<RestApi> = {
   },
   simulate: async () => new (await import('./simulator.ts')).PolarSimulator(),
   actions: polarActions,
+  usage: polarUsage,
   checkout,
+  upgradedBy: ({ subscription_id: id }) => (typeof id === 'string' ? id : undefined),
   async findCheckout(api, id) {
     const found = await orMissing(api.get(path`/v1/checkouts/${id}`))
     if (found === null) return null

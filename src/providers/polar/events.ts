@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import type { Route, SaleEvents, SubscriptionEvents } from '../../billing/adapter.ts'
 import type { Buyer, Dispute, Interval, Line, Refund, SaleFacts } from '../../billing/facts.ts'
+import type { Subscription, SubscriptionStatus } from '../../billing/facts.ts'
 import { money } from '../../core/money.ts'
 import { name } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
@@ -51,6 +52,14 @@ const subscription = bought.extend({
   ends_at: optional(time),
   ended_at: optional(time),
   past_due_at: optional(time),
+  pending_update: optional(
+    z.object({
+      applies_at: optional(time),
+      product_id: optional(id),
+      seats: optional(z.int()),
+      units: optional(z.int()),
+    }),
+  ),
 })
 const returned = z.object({
   id,
@@ -78,7 +87,8 @@ const disputeStatuses = {
   prevented: 'won',
 } as const
 
-function returnsOf(fetched: unknown, words = new Vocabulary()): SaleFacts {
+/** Translates fetched `refunds` and `disputes`. */
+export function returnsOf(fetched: unknown, words: Vocabulary = new Vocabulary()): SaleFacts {
   const { refunds, disputes } = read(returns, fetched)
   // The amount excludes tax, and the order's total includes it.
   const common = (each: z.infer<typeof returned>): Omit<Refund, 'status'> => ({
@@ -214,7 +224,8 @@ export const sales: readonly SaleEvents<RestApi>[] = [
   },
 ]
 
-const statuses = {
+/** What a subscription's status means. */
+export const statuses: Readonly<Record<string, SubscriptionStatus>> = {
   incomplete: 'pending',
   incomplete_expired: 'expired',
   trialing: 'trialing',
@@ -223,7 +234,7 @@ const statuses = {
   paused: 'paused',
   unpaid: 'unpaid',
   canceled: 'ended',
-} as const
+}
 const isStopped = (status: unknown): boolean =>
   status === 'past_due' || status === 'paused' || status === 'unpaid'
 
@@ -239,6 +250,16 @@ function unbilledPeriod(current: z.infer<typeof subscription>, interval: Interva
   // A subscription that was moved to Polar started long before it was created there.
   const isOwn = Math.abs(Date.parse(start) - Date.parse(current.created_at)) < 60_000
   return isOwn ? periodFrom(start, interval) : undefined
+}
+
+function scheduledChange(
+  { pending_update: next, product_id, current_period_end }: z.infer<typeof subscription>,
+  quantity: number,
+): Subscription['scheduled'] {
+  const at = next?.applies_at ?? current_period_end
+  if (next === undefined || at === undefined) return undefined
+  const ids = [next.product_id ?? product_id]
+  return { at, items: [{ ids, quantity: next.seats ?? next.units ?? quantity }] }
 }
 
 /** The events about subscriptions. */
@@ -297,6 +318,7 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       endsAt: current.ends_at,
       endedAt: current.ended_at,
       unpaidSince: current.past_due_at,
+      scheduled: scheduledChange(current, item.quantity),
       bills,
       unbilled: period && [
         { ...item, id: product, recurring: true, trial: false, share: 1, period },

@@ -1,9 +1,9 @@
 /** Polar's lists. Disputes have no webhook, so every run rescans them. */
 import type { Json, Listing } from '../seller/newest-first.ts'
-import { path } from '../seller/rest-api.ts'
+import { path, type Query } from '../seller/rest-api.ts'
 
 /** Pages through a list, newest first. */
-export function pages(kind: string, filter: Readonly<Record<string, string>>): Listing['page'] {
+export function pages(kind: string, filter: Query): Listing['page'] {
   return async (api, page = '1') => {
     const { items, pagination } = await api.get<{
       items: Json[]

@@ -12,6 +12,21 @@ export interface PolarOptions extends SellerOptions {
   readonly apiVersion?: string | undefined
 }
 
+const fixes = {
+  AlreadyCanceledSubscription: 'the subscription is canceled or paused, so resume it first',
+  SeatsAlreadyAssigned: 'revoke assigned seats in billing.portal first',
+  BelowMinimumSeats: "pass at least the price's minimum as quantity",
+  BelowMinimumUnits: "pass at least the price's minimum as quantity",
+  AboveMaximumSeats: "pass at most the price's maximum as quantity",
+  AboveMaximumUnits: "pass at most the price's maximum as quantity",
+  PaymentFailed: 'have the buyer add a working card in billing.portal',
+  'body.product_id':
+    "choose an active product in the subscription's currency, and one with seats or units if the present one has them",
+  'body.proration_behavior': "a change to a product with seats or units needs when: 'now'",
+  'body.subscription_id':
+    'only a free subscription is upgraded by a checkout, so use billing.change',
+}
+
 function versionOf({ apiVersion = '2026-10' }: PolarOptions): string {
   if (typeof apiVersion === 'string' && /^\d{4}-\d{2}$/.test(apiVersion)) return apiVersion
   throw invalid('polar', 'apiVersion', "must be a year and a month, such as '2027-01'")
@@ -27,6 +42,7 @@ export function polar(options: PolarOptions): Source<'polar'> {
       ...sellerApi('polar', settings, listings, (isLive) => ({
         base: `https://${isLive ? '' : 'sandbox-'}api.polar.sh`,
         versionHeader: { header: 'polar-version', requested: versionOf(options) },
+        fixes,
         callsPerMinute: isLive ? 500 : 100,
       })),
     }),

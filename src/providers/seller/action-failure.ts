@@ -2,11 +2,22 @@
 import type { BillingActions } from '../../billing/actions.ts'
 import { RestError } from './rest-api.ts'
 
-/** 409 is a lock that passes, and a key that is being replaced must not end the operations that wait. */
+/** The conflicts that pass by themselves. Others, such as an unpaid invoice, last until someone acts. */
+const passingConflicts = [
+  '',
+  'conflict',
+  'concurrent_modification',
+  'subscription_locked_processing',
+  'subscription_locked_renewal',
+  'SubscriptionLocked',
+]
+
+/** A 401 is retried, because a key that is being replaced must not end the operations that wait. */
 export function actionFailure(error: unknown): ReturnType<BillingActions['failureOf']> {
   if (!(error instanceof RestError)) return 'uncertain'
   const { status, reason } = error
-  if ([401, 409, 429].includes(status)) return 'retry'
+  if (status === 401 || status === 429) return 'retry'
+  if (status === 409 && passingConflicts.includes(reason)) return 'retry'
   if (status === 402 || reason === 'subscription_payment_declined') return 'declined'
   return status >= 400 && status < 500 && status !== 408 ? 'refused' : 'uncertain'
 }

@@ -98,13 +98,13 @@ async function listWindow(
 export async function allPages(
   api: RestApi,
   page: Listing['page'],
-  [field, id]: readonly [field: string, id: string],
+  [field, id]: readonly [field: string, id: string] | readonly [] = [],
   isLast: (item: Json) => boolean = () => false,
 ): Promise<Json[]> {
   const all: Json[] = []
   for (let cursor: string | null | undefined; cursor !== null;) {
     const { items, next } = await page(api, cursor)
-    if (items.some((item) => String(fieldOf(item, field) ?? id) !== id))
+    if (field !== undefined && items.some((item) => String(fieldOf(item, field) ?? id) !== id))
       throw new Error(`the provider listed an object with another ${field}`)
     all.push(...items)
     cursor = items.some(isLast) ? null : next

@@ -5,9 +5,12 @@ import type { ProviderApi, VersionInUse } from '../../workflow/provider-api.ts'
 import { fieldOf, parseJson } from '../define-source.ts'
 import { ApiVersion, type VersionHeader } from './api-version.ts'
 
+/** A list of values repeats its parameter. */
+export type Query = Readonly<Record<string, string | readonly string[] | undefined>>
+
 /** The client that adapters get. Responses are not validated here. */
 export interface RestApi {
-  get<T = unknown>(path: string, query?: Readonly<Record<string, string | undefined>>): Promise<T>
+  get<T = unknown>(path: string, query?: Query): Promise<T>
   /** For an object that never changes. The process remembers the response. */
   getOnce<T = unknown>(path: string): Promise<T>
   post<T = unknown>(path: string, body: object): Promise<T>
@@ -24,6 +27,8 @@ export interface RestSettings {
   readonly callsPerMinute: number
   /** For a provider that removes old API versions. Requests then continue in its current one. */
   readonly versionHeader?: VersionHeader
+  /** What to do about an error, by the provider's code or the rejected field. */
+  readonly fixes?: Readonly<Record<string, string>>
 }
 
 /** A failed request. Status 0 means no response. */
@@ -33,12 +38,13 @@ export class RestError extends Error {
   /** The provider's error code or the rejected field, or empty. */
   readonly reason: string
 
-  constructor(request: string, response?: Response, text = '') {
+  constructor(request: string, response?: Response, text = '', fixes: RestSettings['fixes'] = {}) {
     const status = response?.status ?? 0
-    const fix = [401, 403, 404].includes(status)
+    const reason = reasonOf(text)
+    const usual = [401, 403, 404].includes(status)
       ? ": check the API key's account, environment and permissions"
       : ''
-    const reason = reasonOf(text)
+    const fix = Object.hasOwn(fixes, reason) ? `: ${fixes[reason]}` : usual
     super(
       `${request} ${response ? `returned ${status}${reason && ` (${reason})`}` : 'got no response'}${fix}`,
     )
@@ -91,7 +97,7 @@ function pacer(callsPerMinute: number): (rank: Priority, signal: AbortSignal) =>
 /** Fetches, reconciliation and checkouts of one source share one budget in each process. */
 export function restCalls(
   apiKey: string,
-  { base, headers, callsPerMinute, versionHeader }: RestSettings,
+  { base, headers, callsPerMinute, versionHeader, fixes }: RestSettings,
 ): ProviderApi {
   const takeTurn = pacer(callsPerMinute)
   const remembered = new Map<string, unknown>()
@@ -121,7 +127,7 @@ export function restCalls(
       }
     }
     const [response, text] = await (version?.send(once) ?? once())
-    if (!response.ok) throw new RestError(request, response, text)
+    if (!response.ok) throw new RestError(request, response, text, fixes)
     return JSON.parse(text) as T
   }
   return {
@@ -129,7 +135,7 @@ export function restCalls(
       get(to, query = {}) {
         const url = urlOf(to)
         for (const [name, value] of Object.entries(query))
-          if (value !== undefined) url.searchParams.set(name, value)
+          for (const each of [value ?? []].flat()) url.searchParams.append(name, each)
         return send(url, { method: 'GET', signal }, rank)
       },
       async getOnce<T>(to: string) {

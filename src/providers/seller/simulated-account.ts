@@ -8,15 +8,16 @@ export type Row<T = unknown> = T & { id: string; created_at: string; [field: str
 /** Small, so that a few objects need several pages. */
 export const pageSize: number = 3
 
-/** A few seconds back, because reconciliation windows end on a whole second. */
-export const now = (days = 0): string =>
-  new Date(Date.now() - 5000 + days * 86_400_000).toISOString()
-
-/** The share of a period that is left. */
-export function shareLeft(start: unknown, end: unknown): number {
-  const endMs = Date.parse(String(end))
-  return (endMs - Date.parse(now())) / (endMs - Date.parse(String(start)))
+/** Something that happens when the account's time reaches `at`. */
+export interface ScheduledWork {
+  readonly at: unknown
+  run(): void
 }
+
+const dayMs = 86_400_000
+
+/** A few seconds back, because reconciliation windows end on a whole second. */
+export const now = (days = 0): string => new Date(Date.now() - 5000 + days * dayMs).toISOString()
 
 /** A request that the provider rejects, with its response. */
 export class Rejection extends Error {
@@ -31,11 +32,14 @@ export class Rejection extends Error {
 }
 
 /** The objects of one account, newest first. */
-export class SimulatedAccount {
+export abstract class SimulatedAccount {
   readonly #lists = new Map<string, Row[]>()
   readonly #events: object[] = []
   #count = 0
-  /** Whether the payment of a change through the API succeeds. */
+  #aheadMs = 0
+  /** The time of the scheduled work that is running. */
+  #dueMs: number | undefined
+  /** Whether the payments succeed that a change through the API or `advance` causes. */
   cardsWork = true
   /** Whether a change is billed with the subscription's next bill instead of at once. */
   proratesLater = false
@@ -43,6 +47,46 @@ export class SimulatedAccount {
 
   declineCards(): void {
     this.cardsWork = false
+  }
+
+  /** The account's time, which `advance` moves. */
+  now(days: number = 0): string {
+    const ms = this.#dueMs ?? Date.parse(now()) + this.#aheadMs
+    return new Date(ms + days * dayMs).toISOString()
+  }
+
+  advance(days: number): void {
+    const untilMs = Date.parse(this.now(days))
+    for (const subscription of this.all('subscriptions')) {
+      for (let due = this.nextWork(subscription); due; due = this.nextWork(subscription)) {
+        const atMs = Date.parse(String(due.at))
+        if (!(atMs <= untilMs)) break
+        this.#dueMs = atMs
+        due.run()
+        this.#dueMs = undefined
+      }
+    }
+    this.#aheadMs += days * dayMs
+  }
+
+  /** What the provider will do next with a subscription by itself, such as a renewal or a retry. */
+  protected abstract nextWork(subscription: Row): ScheduledWork | undefined
+
+  /** The share of a period that is left. */
+  protected shareLeft(start: unknown, end: unknown): number {
+    const endMs = Date.parse(String(end))
+    return (endMs - Date.parse(this.now())) / (endMs - Date.parse(String(start)))
+  }
+
+  /** Makes a change that is billed with the next bill if `isLater`, and otherwise as `proratesLater` says. */
+  protected billing(isLater: boolean, change: () => void): void {
+    const { proratesLater } = this
+    this.proratesLater ||= isLater
+    try {
+      change()
+    } finally {
+      this.proratesLater = proratesLater
+    }
   }
 
   /** Keeps a change's items for the subscription's next bill. */
@@ -72,7 +116,7 @@ export class SimulatedAccount {
   }
 
   add<T extends object>(list: string, fields: T): Row<T> {
-    const row = { id: String(++this.#count), created_at: now(), ...fields }
+    const row = { id: String(++this.#count), created_at: this.now(), ...fields }
     this.all(list).unshift(row)
     return row as Row<T>
   }
@@ -114,5 +158,9 @@ export function partsOfRequest({ url }: SimulatedRequest): {
   query: Record<string, string>
 } {
   const [list = '', id = '', verb = ''] = url.pathname.replace(/^(?:\/v1)?\//, '').split('/')
-  return { list, id: decodeURIComponent(id), verb, query: Object.fromEntries(url.searchParams) }
+  const { searchParams: params } = url
+  const query = Object.fromEntries(
+    [...params.keys()].map((key) => [key, params.getAll(key).join()]),
+  )
+  return { list, id: decodeURIComponent(id), verb, query }
 }

@@ -1,0 +1,172 @@
+/** Usage on Polar. A metered price belongs to its plan's product, so that product's id stands for it. */
+import * as z from 'zod'
+import type { BillingUsage, InvoicedUsage, ProviderMeter } from '../../billing/usage/adapter.ts'
+import { fieldOf } from '../define-source.ts'
+import { actionFailure } from '../seller/action-failure.ts'
+import { allPages, type Json } from '../seller/newest-first.ts'
+import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
+import { id, intervalUnit, optional, read, time } from '../seller/translate.ts'
+import { pages } from './lists.ts'
+
+const prices = z.array(z.object({ id: optional(id), meter_id: optional(id) }))
+const product = z.object({ id, prices })
+const subscription = z.object({
+  customer_id: id,
+  product_id: id,
+  prices: optional(prices),
+  recurring_interval: intervalUnit,
+  recurring_interval_count: optional(z.int()),
+  current_period_start: time,
+  current_period_end: optional(time),
+  current_meter_period_start: optional(time),
+  current_meter_period_end: optional(time),
+})
+const meter = z.object({
+  id,
+  name: z.string(),
+  filter: z.unknown(),
+  aggregation: z.object({ func: z.string(), property: optional(z.string()) }),
+})
+const events = z.array(z.object({ timestamp: time, metadata: z.unknown() }))
+const item = z.object({
+  label: optional(z.string()),
+  product_price_id: optional(id),
+  start_timestamp: optional(time),
+  end_timestamp: optional(time),
+})
+const orders = z.array(
+  z.object({
+    id,
+    status: z.string(),
+    created_at: time,
+    customer_id: id,
+    product_id: optional(id),
+    items: z.array(item),
+  }),
+)
+
+/** The event that a meter counts, and the key in its metadata that the meter adds up. */
+type Counted = { readonly event: string; readonly property: string }
+
+/** Hourly batches fill 8 pages a month. Far more events are another sender's, which a part of them already shows. */
+const mostEvents = 5000
+
+/** The event name of a filter that tests nothing else. Polar's dashboard nests its clauses. */
+function eventOf(filter: unknown): string | undefined {
+  const { clauses, property, operator, value } = (filter ?? {}) as Json
+  if (Array.isArray(clauses)) return clauses.length === 1 ? eventOf(clauses[0]) : undefined
+  return property === 'name' && operator === 'eq' && typeof value === 'string' ? value : undefined
+}
+
+function meterOf(found: z.infer<typeof meter>): ProviderMeter<Counted> {
+  const { func, property = '' } = found.aggregation
+  const event = eventOf(found.filter)
+  const named = `Polar's meter "${found.name}"`
+  // Polar reads `name` and `timestamp` from the event itself, and takes no nested metadata.
+  const problem =
+    func !== 'sum' || /^(name|timestamp)$|\./.test(property)
+      ? `${named} does not add up a metadata property, so it would miscount a batch of units: use a meter with the aggregation sum`
+      : event === undefined
+        ? `${named} filters by more than an event's name, so it may not count what is sent: use a meter whose only filter is "name equals"`
+        : undefined
+  return { id: found.id, problem, raw: { event: event ?? '', property } }
+}
+
+/** Only an item's label has its units, as in `Events — (1,200 consumed units) × $0.01`. */
+function unitsOf(label = ''): number | undefined {
+  const [, units] = /— \(([\d,.]+) consumed units\)/.exec(label) ?? []
+  return units === undefined ? undefined : Number(units.replaceAll(',', ''))
+}
+
+/** A line's period runs from the first to the last event that it bills, and includes both. */
+async function invoiced(
+  api: RestApi,
+  { subscription: subscription_id, since }: { subscription: string; since: string },
+): Promise<InvoicedUsage[]> {
+  const listed = await allPages(
+    api,
+    pages('order', { subscription_id, sorting: '-created_at' }),
+    ['subscription_id', subscription_id],
+    (each) => Date.parse(String(each['created_at'])) < Date.parse(since),
+  )
+  const recent = read(orders, listed).filter((o) => o.created_at >= since && o.status !== 'draft')
+  const customer_id = recent[0]?.customer_id
+  if (customer_id === undefined) return []
+  // After a change, an order also bills the prices of the earlier product.
+  const products = read(z.array(product), (await pages('product', {})(api, undefined)).items)
+  // A label shows the units less those that Polar has credited to the customer.
+  const credited = { customer_id, source: 'system', name: 'meter.credited' }
+  const hasCredits = (await pages('event', credited)(api, undefined)).items.length > 0
+  return recent.flatMap((order) =>
+    order.items.flatMap((each) => {
+      const { product_price_id: sold, start_timestamp: start, end_timestamp: end } = each
+      const owner = products.find(({ prices }) => prices.some(({ id }) => id === sold))
+      const isMetered = owner?.prices.some(({ id, meter_id }) => id === sold && meter_id)
+      const units = unitsOf(each.label)
+      const price = owner?.id ?? order.product_id
+      if (!(isMetered ?? units !== undefined) || !price || !start || !end) return []
+      const quantity = hasCredits ? null : (units ?? null)
+      return { invoice: order.id, price, period: { start, end }, quantity }
+    }),
+  )
+}
+
+/** Usage on every Polar source. */
+export const polarUsage: BillingUsage<RestApi, Counted> = {
+  permissions: ['events:read', 'events:write', 'meters:read'],
+  // `external_id` stays unique in the organization.
+  keyRetentionMs: 3650 * 86_400_000,
+  // Half of the 500 requests a minute are left to everything else.
+  ratePerSecond: 4,
+  billsOnArrival: true,
+  items(object) {
+    const current = read(subscription, object)
+    const { product_id: price, customer_id: customer } = current
+    const periodStart = current.current_meter_period_start ?? current.current_period_start
+    const periodEnd = current.current_meter_period_end ?? current.current_period_end
+    if (!periodEnd || !current.prices?.some((each) => each.meter_id)) return { customer, items: [] }
+    // A product's meters can have a shorter cycle of their own, whose length the subscription does not state.
+    const interval = current.current_meter_period_end
+      ? undefined
+      : { unit: current.recurring_interval, count: current.recurring_interval_count ?? 1 }
+    return { customer, items: [{ ids: [price], price, interval, periodStart, periodEnd }] }
+  },
+  async meter(api, id, name) {
+    const sold = read(optional(product), await orMissing(api.get(path`/v1/products/${id}`)))
+    const meters = []
+    for (const each of new Set(sold?.prices.flatMap(({ meter_id }) => meter_id ?? [])))
+      meters.push(meterOf(read(meter, await api.get(path`/v1/meters/${each}`))))
+    const [first, another] = meters
+    if (first === undefined || another === undefined) return first ?? null
+    const problem = `the Polar product has several meters, and none counts only events named "${name}": name the product's meter after one of their events`
+    const own = meters.find(({ raw }) => raw.event === name) ?? { ...first, problem }
+    // The lines of its other meters would be taken for this one's.
+    return { ...own, transformsQuantity: true }
+  },
+  async send(api, { raw }, { id, customer, amount, at }) {
+    const metadata = { [raw.property]: amount }
+    const event = { name: raw.event, customer_id: customer, external_id: id, timestamp: at }
+    await api.post('/v1/events/ingest', { events: [{ ...event, metadata }] })
+  },
+  failureOf(error) {
+    // Polar rejects a timestamp that is ahead of its own clock.
+    const isEarly = String(fieldOf(error, 'reason')).endsWith('.timestamp')
+    return isEarly ? 'retry' : actionFailure(error)
+  },
+  // A meter's quantities are rounded to hours or days, so its events are added up instead.
+  async summary(api, { id: meter_id, raw }, { customer: customer_id, start, end }) {
+    const start_timestamp = new Date(Date.parse(start) - 1000).toISOString()
+    const filter = { customer_id, meter_id, source: 'user', start_timestamp, end_timestamp: end }
+    let count = 0
+    const listed = await allPages(
+      api,
+      pages('event', filter),
+      undefined,
+      () => ++count > mostEvents,
+    )
+    return read(events, listed)
+      .filter(({ timestamp }) => timestamp >= start && timestamp < end)
+      .reduce((sum, each) => sum + (Number(fieldOf(each.metadata, raw.property)) || 0), 0)
+  },
+  invoiced,
+}
