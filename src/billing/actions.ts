@@ -1,4 +1,4 @@
-/** What an adapter implements to change, cancel and refund, and when a subscription needs no call. */
+/** What an adapter implements to change, cancel and refund. */
 import type { Interval, Sale, Subscription } from './facts.ts'
 
 /** Now, or at the end of the billing period. */
@@ -91,7 +91,7 @@ export type RecordName = Pick<Sale, 'id' | 'record'>
 export interface CurrentSubscription<Raw = unknown> {
   readonly id: string
   readonly customer: string | undefined
-  /** Of its first item. */
+  /** Of its first item. Billing passes the subscription back with its plan's item here. */
   readonly plan: Plan
   /** The ids under which the catalogue may list that item, most specific first. */
   readonly ids: readonly string[]
@@ -255,33 +255,21 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
 }
 
 /** Why an action was not carried out. */
-export type RefusalCode = 'declined' | 'superseded' | 'expired' | 'provider'
+export type RefusalCode =
+  'declined' | 'superseded' | 'expired' | 'provider' | 'unpaid' | 'ending' | 'paused'
+
+/** A refusal. Its `detail` names the next step. */
+export type Refusal = { readonly code: RefusalCode; readonly detail?: string }
 
 /** How an action ended. It is the operation's receipt. */
 export type Ending =
-  | { readonly status: 'done'; readonly id?: string; readonly record?: string }
-  | { readonly status: 'needs_payment'; readonly invoice: string }
-  | { readonly status: 'refused'; readonly code: RefusalCode; readonly detail?: string }
-
-/** Whether both are the same quantity of the same price. */
-export function isSamePlan(a: Plan | undefined, b: Plan): boolean {
-  return a?.price === b.price && a.quantity === b.quantity
-}
-
-/** The ending, if the subscription already is what the command asks for. `from` is the plan when it was given. */
-export function reachedBy(
-  command: Command,
-  from: Plan,
-  { ends, plan, scheduled, unpaid }: CurrentSubscription,
-): Ending | undefined {
-  const done = { status: 'done' } as const
-  if (command.kind === 'resume') return ends === 'never' ? done : undefined
-  if (command.kind === 'cancel') return ends === 'ended' || ends === command.when ? done : undefined
-  const { to, when } = command
-  if (unpaid !== undefined && isSamePlan(unpaid.plan, to))
-    return { status: 'needs_payment', invoice: unpaid.invoice }
-  if (when === 'period_end' && isSamePlan(scheduled, to)) return done
-  // Asking for the present plan withdraws a scheduled change.
-  if (!isSamePlan(plan, to) || (scheduled !== undefined && isSamePlan(from, to))) return undefined
-  return ends === 'ended' ? undefined : done
-}
+  | {
+      readonly status: 'done'
+      readonly id?: string
+      readonly record?: string
+      readonly endsAt?: string
+      readonly appliedPrice?: string
+      readonly appliedQuantity?: number
+    }
+  | { readonly status: 'needs_payment'; readonly invoice: string; readonly endsAt?: string }
+  | ({ readonly status: 'refused' } & Refusal)

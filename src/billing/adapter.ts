@@ -117,6 +117,8 @@ export interface CheckoutInput {
   readonly trialDays?: number | undefined
   /** The same for products that exclude each other. An adapter may keep one open checkout per customer and plan. */
   readonly plan?: string | undefined
+  /** Whether billing knows this subscription of the subject, and has allowed the checkout beside it. */
+  readonly isRecorded?: ((subscription: string) => boolean) | undefined
   /** Whether the catalogue lists an id. */
   readonly isListed?: ((id: string) => boolean) | undefined
   readonly quantity: number

@@ -188,6 +188,8 @@ export interface Subscription extends SubscriptionTerms {
   /** When it actually ended. */
   readonly endedAt?: string | undefined
   readonly trialEnd?: string | undefined
+  /** The id of an object of the provider that holds scheduled changes. A new one causes a fetch. */
+  readonly schedule?: string | undefined
   /** A change that applies later, with all items that the subscription will then have. */
   readonly scheduled?: { readonly at: string; readonly items: readonly Item[] } | undefined
   /** True if the event is the provider's notice that the trial ends soon. */

@@ -23,7 +23,7 @@ export interface BillingOverview<
     readonly id: string
     readonly state: SubscriptionStatus
     readonly items: HookEvent<Product>['items']
-    /** Of the first item, as the catalogue lists it. */
+    /** Of the item that has a group, or else the first, as the catalogue lists it. */
     readonly price: string | null
     readonly interval: Interval['unit'] | null
     /** The number of intervals in a period. */
@@ -32,6 +32,8 @@ export interface BillingOverview<
     readonly periodEnd: string | null
     /** Set if a cancellation is scheduled. */
     readonly endsAt: string | null
+    /** Set if a change is scheduled. `items` are all that the subscription will then have. */
+    readonly scheduled: { readonly at: string; readonly items: HookEvent<Product>['items'] } | null
   }[]
   /** Sales with a one-time line. */
   readonly purchases: readonly {
@@ -74,21 +76,29 @@ export async function subscriptionsOf(
   const rows = await q.query<Subscribed & { readonly held: readonly MemoItem[] }>({
     text: `select o.order_id as "order", regexp_replace(o.order_id, '^[^:]+:subscription:', '') as id, o.state,
         coalesce(l.memo -> 'items', '[]') as held, l.memo ->> 'trialEnd' as "trialEnd",
-        l.memo ->> 'periodEnd' as "periodEnd", l.memo ->> 'endsAt' as "endsAt"
+        l.memo ->> 'periodEnd' as "periodEnd", l.memo ->> 'endsAt' as "endsAt",
+        case when l.memo #>> '{scheduled,at}' > coalesce(l.memo ->> 'periodStart', '') and o.state <> 'ended'
+          then l.memo -> 'scheduled' end as scheduled
       from ${s}orders o cross join lateral (select ${memoSql(s, 'o.order_id')} as memo offset 0) l
       where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-subscription'
       order by o.opened_at desc, o.order_id`,
     values: [subject],
   })
-  return rows.map(({ held, ...row }) => {
-    const { price = null, interval } = held.find(({ isUsage }) => isUsage !== true) ?? held[0] ?? {}
-    const items = held.map(({ product, quantity, price: id = '' }) => ({
+  const named = (some: readonly MemoItem[]): Subscribed['items'] =>
+    some.map(({ product, quantity, price: id = '' }) => ({
       product: catalogue === undefined ? product : presentName(catalogue, product, [id]),
       quantity,
     }))
+  return rows.map(({ held, scheduled, ...row }) => {
+    const licensed = held.filter(({ isUsage }) => isUsage !== true)
+    const plan = licensed.find(
+      ({ product }) => catalogue?.products.get(product)?.group !== undefined,
+    )
+    const { price = null, interval } = plan ?? licensed[0] ?? held[0] ?? {}
     return {
       ...row,
-      items,
+      items: named(held),
+      scheduled: scheduled && { at: scheduled.at, items: named(scheduled.items) },
       price,
       interval: interval?.unit ?? null,
       intervalCount: interval?.count ?? null,

@@ -50,6 +50,7 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   unknown_proration: { class: 'contradiction', severity: 'medium' },
   refunded_but_running: { class: 'contradiction', severity: 'medium' },
   late_cancellation: { class: 'contradiction', severity: 'medium' },
+  action_differs: { class: 'contradiction', severity: 'medium' },
   unknown_price: { class: 'contradiction', severity: 'medium' },
   access_unpaid: { class: 'contradiction', severity: 'high' },
   access_missing: { class: 'contradiction', severity: 'high' },
@@ -110,6 +111,7 @@ export type FindingKind =
   | 'unknown_proration'
   | 'refunded_but_running'
   | 'late_cancellation'
+  | 'action_differs'
   | 'access_unpaid'
   | 'access_missing'
   | 'quantity_differs'

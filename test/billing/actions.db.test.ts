@@ -132,7 +132,6 @@ describe('a subscription', () => {
     await store.deliver()
     const ours = { subject, subscription: id }
     for (const [call, request, code] of [
-      ['change', { ...ours, quantity: 3, when: 'period_end' }, 'BILLING_UNSUPPORTED'],
       ['change', { subject: 'eve', quantity: 3 }, 'BILLING_UNSUPPORTED'],
       ['change', { subject: 'bob', product: 'team' }, 'BILLING_NO_CUSTOMER'],
       ['resume', { subject: 'bob' }, 'BILLING_NO_CUSTOMER'],
@@ -202,13 +201,14 @@ describe('a subscription', () => {
       once: true,
     })
     expect(await billing.cancel({ subject, key: 'a' })).toMatchObject({ status: 'pending' })
-    expect(await billing.resume({ subject, key: 'b' })).toMatchObject({ status: 'pending' })
+    const change = () => billing.change({ subject, key: 'b', quantity: 3, prorate: 'none' })
+    expect(await change()).toMatchObject({ status: 'pending' })
     await later(store, 9)
     expect([lost.hits, store.queued]).toEqual([1, []])
     await later(store, 2)
-    expect(store.take().map(({ data }) => data.object.cancel_at_period_end)).toEqual([true, false])
-    expect(current().cancel_at).toBeNull()
-    expect(await billing.resume({ subject, key: 'b' })).toMatchObject({ status: 'done' })
+    expect(store.take().map(({ data }) => data.object.items.data[0].quantity)).toEqual([2, 3])
+    expect(await change()).toMatchObject({ status: 'done', endsAt: expect.any(String) })
+    expect(current().cancel_at_period_end).toBe(true)
   })
 
   it.each([

@@ -1,6 +1,12 @@
 /** The steps that all actions share: look up the key, record an operation, dispatch it and report. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { BillingActions, Ending, RecordName, RefusalCode } from '../../billing/actions.ts'
+import type {
+  BillingActions,
+  Ending,
+  Plan,
+  RecordName,
+  RefusalCode,
+} from '../../billing/actions.ts'
 import { checkedName } from '../../billing/credits/input.ts'
 import { joinedTransaction } from '../../billing/joined-transaction.ts'
 import { mergedSubjectsSql } from '../../billing/overview.ts'
@@ -20,12 +26,19 @@ import { within } from '../../runtime/timeout.ts'
 import { printable } from '../../workflow/checked-text.ts'
 import { createConfirm } from '../confirm/create-confirm.ts'
 import { actionDestination, allDestinations } from './action-destinations.ts'
+import { finishRefetch } from './refetch.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from './sellers.ts'
 
 /** The status of an action. Repeat the call with the same key to get the present one. */
 export type Action = { readonly operation: string } & (
-  | { readonly status: 'done' | 'pending' }
-  | { readonly status: 'needs_payment'; readonly url: string }
+  | {
+      readonly status: 'done' | 'pending'
+      /** Set if a changed subscription is still set to cancel. */
+      readonly endsAt?: string
+      /** Set if the provider accepted the call and made something else of it. `price` is its own id. */
+      readonly applied?: Plan
+    }
+  | { readonly status: 'needs_payment'; readonly url: string; readonly endsAt?: string }
   | { readonly status: 'refused'; readonly code: RefusalCode; readonly detail?: string }
 )
 
@@ -166,7 +179,11 @@ async function findRecorded(
     values: [operation, digest, subject ?? null],
   })
   if (row === undefined || row.isSame) return row
-  throw new HookledgerError(
+  throw keyIsUsed(operation)
+}
+
+function keyIsUsed(operation: string): HookledgerError {
+  return new HookledgerError(
     'HKL_OUTBOX_CHANGED',
     `the key was used for another action (operation ${operation}): use a new key for each request`,
   )
@@ -196,6 +213,7 @@ async function record(parts: BillingParts, action: Identified): Promise<void> {
       windowMs: windowMsOf(destination.contract),
       trace: parts.tracing?.active() ?? null,
     })
+    if (outcome === 'changed') throw keyIsUsed(operation)
     if (outcome !== 'added') return
     await recordAction(db.schema, tx, {
       action: `billing ${name}`,
@@ -245,6 +263,7 @@ async function statusOf(
   if (state !== 'sent') return { operation, status: 'pending' }
   if (receipt?.status === 'refused') return { operation, ...receipt }
   const seller = await sellerOfOrder(parts, order)
+  const ends = receipt?.endsAt === undefined ? {} : { endsAt: receipt.endsAt }
   // The webhooks bring the same facts, so a failure here only delays them.
   const fetch = async ({ record: kind, id }: RecordName, of = order): Promise<unknown> =>
     subject !== null &&
@@ -254,6 +273,8 @@ async function statusOf(
       order: of,
       subject,
     }).catch((error: unknown) => report(parts, error))
+  if (name === 'change')
+    await finishRefetch(parts, order, operation).catch((error: unknown) => report(parts, error))
   if (name !== 'refund')
     await fetch({ record: seller.adapter.records.subscription, id: objectId(order) })
   if (receipt?.status === 'needs_payment') {
@@ -262,13 +283,21 @@ async function statusOf(
       async (api) => actionsOf(seller).payment?.(api, receipt.invoice),
       dispatchMs,
     )
-    if (typeof payment === 'object') return { operation, status: 'needs_payment', url: payment.url }
+    if (typeof payment === 'object')
+      return { operation, status: 'needs_payment', url: payment.url, ...ends }
     if (payment !== 'paid') return { operation, status: 'refused', code: 'expired' }
   } else if (receipt?.record !== undefined && receipt.id !== undefined) {
     const sale = name === 'refund' ? order : billingOrderId(seller.provider, 'sale', receipt.id)
     await fetch({ record: receipt.record, id: receipt.id }, sale)
   }
-  return { operation, status: 'done' }
+  const { appliedPrice: price, appliedQuantity: quantity = 0 } =
+    receipt?.status === 'done' ? receipt : {}
+  return {
+    operation,
+    status: 'done',
+    ...ends,
+    ...(price !== undefined && { applied: { price, quantity } }),
+  }
 }
 
 /** The provider's id within an order's id. */

@@ -1,21 +1,19 @@
 /** Actions ask the provider for a change. Access and credits still follow only the provider's facts. */
-import { isSamePlan, type Command, type Plan, type When } from '../../billing/actions.ts'
+import type { Command, Refusal, When } from '../../billing/actions.ts'
+import { asPlan, isSameItems, itemsOf, targetOf } from '../../billing/commands/items.ts'
 import type { Executor } from '../../postgres/executor.ts'
+import { actionsOf, perform, refuseUnsupported, unsupported } from './action-operations.ts'
+import type { Action, Prepared } from './action-operations.ts'
+import { changeFields, checkedChange, checkedWhen, type PlanChange } from './change-request.ts'
+import { resolveChange, type Resolved } from './change-target.ts'
+import { detailsOf, openCommands, queuedBehind } from './command-queue.ts'
+import { readCommand, type Reading, type SubscriptionRequest } from './command-reading.ts'
 import { currencyOf } from './prices.ts'
-import type { SubscriptionRequest } from './action-destinations.ts'
-import {
-  actionsOf,
-  invalid,
-  perform,
-  refuseUnsupported,
-  unsupported,
-  type Action,
-  type Prepared,
-} from './action-operations.ts'
 import { refund, type RefundRequest } from './refunds.ts'
+import { checkFields } from './request-fields.ts'
 import { checkedSubject, type BillingParts } from './sellers.ts'
-import { findSubscription, requireChargeable, resolveChange } from './subscription-commands.ts'
-import type { Found, PlanChange, SubscriptionChoice } from './subscription-commands.ts'
+import { findSubscription, requireChargeable } from './subscription-commands.ts'
+import type { Found, SubscriptionChoice } from './subscription-commands.ts'
 
 /** The argument of `billing.resume`. */
 export interface ResumeRequest extends SubscriptionChoice {
@@ -35,19 +33,23 @@ export interface CancelRequest extends ResumeRequest {
 
 /** The argument of `billing.change`. */
 export interface ChangeRequest<Product extends string = string>
-  extends ResumeRequest, PlanChange<Product> {
-  /** Default: `now`. */
-  readonly when?: When | undefined
+  extends ResumeRequest, PlanChange<Product> {}
+
+/** The result of `billing.previewChange`. */
+export interface ChangePreview {
+  /** In minor units. */
+  readonly amount: number
+  readonly currency: string
+  /** Set if `change` would be refused. `amount` is then 0. */
+  readonly refusal?: Refusal
 }
 
 /** Each action happens once per key. One that the provider cannot do throws `HKL_BILLING_UNSUPPORTED`. */
 export interface Actions<Product extends string = string> {
-  /** Changes a subscription's product, price or quantity. A change now is prorated and invoiced at once. */
+  /** Changes a subscription's plan, quantity or add-ons. By default that is prorated and invoiced at once. */
   change(request: ChangeRequest<Product>): Promise<Action>
   /** What `change` would charge now, in minor units. It writes nothing. */
-  previewChange(
-    request: PlanChange<Product>,
-  ): Promise<{ readonly amount: number; readonly currency: string }>
+  previewChange(request: PlanChange<Product>): Promise<ChangePreview>
   /** Cancels a subscription. It refunds nothing. */
   cancel(request: CancelRequest): Promise<Action>
   /** Undoes a scheduled cancellation. */
@@ -56,61 +58,114 @@ export interface Actions<Product extends string = string> {
   refund(request: RefundRequest): Promise<Action>
 }
 
+/** A command that is ready to be recorded, with the table's answer if that can be a refusal. */
+interface Planned extends Found {
+  readonly request: SubscriptionRequest
+  readonly reading?: Reading
+}
+
+const commandFields = ['subject', 'subscription', 'key', 'reason', 'actor']
+
 /** Creates them. */
 export function createActions(parts: BillingParts): Actions {
   return {
     async change(request) {
-      const when = checkedWhen(request?.when ?? 'now')
-      const { product, price, quantity } = request ?? {}
-      return command(parts, 'change', request, [product, price, quantity, when], () =>
-        resolveChange(parts, request, when),
+      checkFields(parts, 'change', request, [...commandFields, ...changeFields])
+      const options = checkedChange(request)
+      const { product, price, quantity } = request
+      const { when, ...more } = options
+      // A key of an earlier release keeps its digest.
+      const values = [
+        product,
+        price,
+        quantity,
+        when,
+        ...(Object.keys(more).length > 0 ? [more] : []),
+      ]
+      return command(parts, 'change', request, values, async () =>
+        planChange(parts, await resolveChange(parts, request, options)),
       )
     },
     async previewChange(request) {
-      checkedSubject(request?.subject)
-      const { seller, current, command, price } = await resolveChange(parts, request, 'now')
-      const { preview } = actionsOf(seller)
-      if (preview === undefined)
-        throw unsupported(seller, 'the provider has no preview: show billing.prices instead')
-      const due = isSamePlan(current.plan, command.to)
-        ? { ...price, amount: 0 }
-        : await seller.call((api) => preview(api, current, command.to))
-      return { amount: due.amount, currency: currencyOf(due) }
+      checkFields(parts, 'previewChange', request, [...commandFields, ...changeFields])
+      return previewChange(parts, await resolveChange(parts, request, checkedChange(request)))
     },
     async cancel(request) {
+      checkFields(parts, 'cancel', request, [...commandFields, 'when'])
       const when = checkedWhen(request?.when ?? 'period_end')
       return command(parts, 'cancel', request, [when], async () =>
         supported(await findSubscription(parts, request), { kind: 'cancel', when }),
       )
     },
-    resume: async (request) =>
-      command(parts, 'resume', request, [], async () => {
+    async resume(request) {
+      checkFields(parts, 'resume', request, commandFields)
+      return command(parts, 'resume', request, [], async () => {
         const found = await findSubscription(parts, request)
         await requireChargeable(parts, request.subject, found)
-        return supported(found, { kind: 'resume' })
-      }),
+        return withReading(parts, supported(found, { kind: 'resume' }))
+      })
+    },
     refund: (request) => refund(parts, request),
   }
 }
 
-function checkedWhen(when: unknown): When {
-  if (when === 'now' || when === 'period_end') return when
-  throw invalid("when must be 'now' or 'period_end'")
+function requestOf({ current }: Found, command: Command): SubscriptionRequest {
+  const { id: subscription, plan: from, periodEnd, latestSale, itemCount } = current
+  const fromItems = itemCount > 1 ? current.items?.map(asPlan) : undefined
+  return { subscription, command, from, fromItems, periodEnd, latestSale: latestSale?.id }
 }
 
-function supported(found: Found, command: Command): Found & { readonly command: Command } {
+function supported(found: Found, command: Command): Planned {
   const { seller, current } = found
   refuseUnsupported(seller, actionsOf(seller).cannotUpdate(current, command, false))
-  return { ...found, command }
+  return { ...found, request: requestOf(found, command) }
+}
+
+async function withReading(parts: BillingParts, planned: Planned): Promise<Required<Planned>> {
+  const { seller, current, request } = planned
+  const actions = actionsOf(seller)
+  const reading = await seller.call((api) => readCommand({ parts, actions, api }, request, current))
+  const bills = reading.bills?.map(({ id }) => id)
+  return { ...planned, request: { ...request, bills }, reading }
+}
+
+async function planChange(parts: BillingParts, resolved: Resolved): Promise<Required<Planned>> {
+  const { seller, current, change, named, price, hasCredits } = resolved
+  const actions = actionsOf(seller)
+  const request = { ...requestOf(resolved, change), named }
+  const planned = await withReading(parts, { ...resolved, request })
+  const { command, held, preparations, resumes } = planned.reading
+  if (resumes !== undefined)
+    refuseUnsupported(seller, actions.cannotUpdate(current, { kind: 'resume' }, false))
+  // The table has the answer for a later change of a subscription that is set to cancel.
+  const isResumed = resumes === 'before' || change.when === 'period_end'
+  const shown = isResumed ? { ...current, ends: 'never' as const } : current
+  if (held === undefined || preparations.includes('dropChange'))
+    refuseUnsupported(seller, actions.cannotUpdate(shown, command, hasCredits, price))
+  return planned
+}
+
+async function previewChange(parts: BillingParts, resolved: Resolved): Promise<ChangePreview> {
+  const { seller, current, change, price } = resolved
+  const { command, held, refusal } = (await planChange(parts, resolved)).reading
+  const { preview } = actionsOf(seller)
+  if (preview === undefined)
+    throw unsupported(seller, 'the provider has no preview: show billing.prices instead')
+  const free = { amount: 0, currency: currencyOf(price) }
+  if (refusal !== undefined && held === undefined) return { ...free, refusal }
+  if (command.kind !== 'change' || command.when === 'period_end') return free
+  if (isSameItems(itemsOf(current), targetOf(change)) && command.endTrial !== true) return free
+  const due = await seller.call((api) => preview(api, current, command.to, command))
+  return { amount: due.amount, currency: currencyOf(due) }
 }
 
 /** A command is recorded even if its target holds now, because an earlier one may still be under way. */
 function command(
   parts: BillingParts,
   name: Command['kind'],
-  given: ResumeRequest & PlanChange,
+  given: ResumeRequest,
   values: readonly unknown[],
-  resolve: () => Promise<Found & { readonly command: Command }>,
+  plan: () => Promise<Planned>,
 ): Promise<Action> {
   const subject = checkedSubject(given?.subject)
   const { key, subscription, reason = 'requested in the app', actor = 'app' } = given
@@ -121,44 +176,15 @@ function command(
     arguments: [subscription, ...values],
     by: { reason, actor },
     async prepare() {
-      const { seller, order, current, command } = await resolve()
-      const { id, plan: from, periodEnd } = current
-      const latestSale = current.latestSale?.id
-      const request: SubscriptionRequest = {
-        subscription: id,
-        command,
-        from,
-        periodEnd,
-        latestSale,
-      }
-      const details = {
-        ...('when' in command && { when: command.when }),
-        ...('to' in command && command.to),
-      }
+      const { seller, order, request, reading } = await plan()
       const decide = async (tx: Executor): ReturnType<Prepared['decide']> => {
-        const open = await openChanges(parts.database().schema, tx, order)
-        const follows = open.filter((earlier) => mayFollow(command, given, earlier))
-        return { request: { ...request, follows }, details }
+        const open = await openCommands(parts.database().schema, tx, order)
+        return {
+          request: queuedBehind(open, request, reading),
+          details: detailsOf(request.command),
+        }
       }
       return { seller, order, decide }
     },
   })
-}
-
-function openChanges(s: string, tx: Executor, order: string): Promise<Plan[]> {
-  return tx.query<Plan>({
-    text: `select a.details ->> 'price' as price, (a.details ->> 'quantity')::float8 as quantity
-      from ${s}operator_acts a join ${s}outbox_operations p on p.operation_id = (a.details ->> 'operation')::uuid
-      where a.target = 'order:' || $1::text and a.act = 'billing change' and p.finished_at is null`,
-    values: [order],
-  })
-}
-
-/** A change must not undo a part of an earlier one that its request did not name. Some providers change one part at a time. */
-function mayFollow(command: Command, asked: PlanChange, earlier: Plan): boolean {
-  if (command.kind !== 'change') return true
-  if (command.when !== 'now') return false
-  if (earlier.price !== command.to.price)
-    return earlier.quantity === command.to.quantity && (asked.product ?? asked.price) !== undefined
-  return earlier.quantity === command.to.quantity || asked.quantity !== undefined
 }

@@ -15,7 +15,9 @@ import { readOrderFor } from '../confirm/confirm-reads.ts'
 import type { Confirmation } from '../confirm/confirm.ts'
 import type { Confirm } from '../confirm/create-confirm.ts'
 import { linkCustomer } from '../subjects/subjects.ts'
+import { checkedAddOns, checkoutAddOns, type AddOns } from './add-ons.ts'
 import { checkEligibility, planOf } from './eligibility.ts'
+import { checkFields } from './request-fields.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts, type Seller } from './sellers.ts'
 
 /** The argument of `billing.checkout`. */
@@ -28,6 +30,8 @@ export interface CheckoutRequest<Product extends string = string> {
   readonly cancelUrl?: string | undefined
   /** Default: 1. */
   readonly quantity?: number | undefined
+  /** Further products with their quantities. Each takes its price with the plan's interval. */
+  readonly addOns?: AddOns<Product> | undefined
   /** Default: the product's first source that has the price. */
   readonly source?: string | undefined
   /** Passed to the provider. They cannot replace the tag, the item or the customer. */
@@ -53,6 +57,17 @@ export interface PortalRequest {
 }
 
 const confirmMs = 5000
+const checkoutFields = [
+  'subject',
+  'product',
+  'price',
+  'successUrl',
+  'cancelUrl',
+  'quantity',
+  'addOns',
+  'source',
+  'params',
+]
 
 /** The metadata entry that names the app and the subject. */
 export function tagOf({ config }: BillingParts, subject: string): { hookledger: string } {
@@ -76,6 +91,7 @@ export async function checkout(
   request: CheckoutRequest,
 ): Promise<{ readonly url: string; readonly id: string }> {
   const { config } = parts
+  checkFields(parts, 'checkout', request, checkoutFields)
   const tag = tagOf(parts, request?.subject)
   const { subject, successUrl, cancelUrl, quantity = 1, params = {} } = request
   const { catalogue } = billingOf(config)
@@ -85,11 +101,26 @@ export async function checkout(
   if (typeof params !== 'object' || params === null) throw invalid('params must be an object')
   requireUrl('successUrl', successUrl)
   if (cancelUrl !== undefined) requireUrl('cancelUrl', cancelUrl)
+  const addOns = await checkoutAddOns(
+    catalogue,
+    seller,
+    { sold, id },
+    checkedAddOns(request.addOns),
+  )
 
   // The cutover must precede the first sale, also on a host that has not run a worker yet.
   await parts.registration.ensure()
   const db = parts.database()
-  const { trialDays, erasures } = await checkEligibility(db, catalogue, subject, sold)
+  const replaced = seller.adapter.upgradedBy?.(params)
+  const orderOf = (of: string): string => billingOrderId(seller.provider, 'subscription', of)
+  const { trialDays, erasures, orders } = await checkEligibility(
+    db,
+    catalogue,
+    subject,
+    sold,
+    replaced && orderOf(replaced),
+  )
+  const isRecorded = (subscription: string): boolean => orders.includes(orderOf(subscription))
   const customer = await linkedCustomer(db, seller, subject)
   const customerKey = permanentId((await parts.installation()).id, [
     'customer',
@@ -106,7 +137,14 @@ export async function checkout(
   const input = { id, quantity, tag, successUrl, cancelUrl, params, customer, customerKey, link }
   const isListed = (each: string): boolean => catalogue.byId.get(seller.name)?.has(each) === true
   return seller.call((api) =>
-    seller.adapter.checkout(api, { ...input, trialDays, plan: planOf(sold), isListed }),
+    seller.adapter.checkout(api, {
+      ...input,
+      addOns,
+      trialDays,
+      plan: planOf(sold),
+      isListed,
+      isRecorded,
+    }),
   )
 }
 

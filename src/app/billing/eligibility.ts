@@ -12,12 +12,15 @@ export interface Eligibility {
   readonly trialDays: number | undefined
   /** Changes with every erasure. The provider must not return an erased customer for a repeated key. */
   readonly erasures: string
+  /** The orders of the subject's subscriptions that have started. */
+  readonly orders: readonly string[]
 }
 
 interface History {
   readonly isBeingErased: boolean
   readonly erasures: string
   readonly subscriptions: readonly {
+    readonly order: string
     readonly state: string
     readonly memo: Memo | null
     readonly hadTrial: boolean
@@ -29,12 +32,17 @@ export function planOf({ name, group }: CatalogueProduct): string {
   return group === undefined ? `product:${name}` : `group:${group}`
 }
 
-/** @throws HookledgerError HKL_BILLING_SUBSCRIBED or HKL_ERASE_UNFINISHED */
+/**
+ * `upgrades` is the order of a free subscription that the checkout turns into a paid one.
+ *
+ * @throws HookledgerError HKL_BILLING_SUBSCRIBED, HKL_BILLING_INVALID or HKL_ERASE_UNFINISHED
+ */
 export async function checkEligibility(
   db: Database,
   catalogue: Catalogue,
   subject: string,
   product: CatalogueProduct,
+  upgrades?: string,
 ): Promise<Eligibility> {
   const [row] = await db.query<History>({ text: historySql(db.schema), values: [subject] })
   const { isBeingErased, erasures, subscriptions } = row as History
@@ -43,8 +51,13 @@ export async function checkEligibility(
       'HKL_ERASE_UNFINISHED',
       "the subject's erasure is pending, and would include this purchase: try again once it is done",
     )
+  if (upgrades && !subscriptions.some(({ order }) => order === upgrades))
+    throw new HookledgerError(
+      'HKL_BILLING_INVALID',
+      "params names a subscription that is not the subject's: pass the id of one from overview",
+    )
   let { trialDays } = product
-  for (const { state, memo, hadTrial } of subscriptions) {
+  for (const { order, state, memo, hadTrial } of subscriptions) {
     const held = (memo?.items ?? [])
       .flatMap(
         (item) =>
@@ -57,20 +70,21 @@ export async function checkEligibility(
     if (trialDays !== undefined && (hadTrial || memo?.trialEnd !== undefined)) trialDays = 0
     // Its first payment failed, and the portal cannot collect a voided invoice.
     const isNeverPaid = state === 'unpaid' && memo?.needsBills === true
-    if (standings[state] === undefined || isNeverPaid) continue
+    if (standings[state] === undefined || isNeverPaid || order === upgrades) continue
     const group = held === product ? '' : ` of the group "${held.group}"`
     throw new HookledgerError(
       'HKL_BILLING_SUBSCRIBED',
       `the subject already subscribes to "${held.name}"${group} (${state}): use billing.change, or send them to billing.portal instead`,
     )
   }
-  return { trialDays, erasures }
+  const orders = subscriptions.flatMap(({ order, state }) => (state === 'pending' ? [] : order))
+  return { trialDays, erasures, orders }
 }
 
 function historySql(s: string): string {
   return `select exists (select from ${s}erasure_requests where subject = $1) as "isBeingErased",
     (select coalesce(extract(epoch from max(erased_at))::text, '') from ${s}erasures) as erasures,
-    (select coalesce(jsonb_agg(jsonb_build_object('state', o.state, 'memo', ${memoSql(s, 'o.order_id')}, 'hadTrial',
+    (select coalesce(jsonb_agg(jsonb_build_object('order', o.order_id, 'state', o.state, 'memo', ${memoSql(s, 'o.order_id')}, 'hadTrial',
         exists (select from ${s}ledger_decisions d where d.order_id = o.order_id and d.to_state = 'trialing'))), '[]')
       from ${s}orders o where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-subscription') as subscriptions`
 }

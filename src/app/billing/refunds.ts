@@ -5,7 +5,6 @@ import { readRecord, standingOfSale, type SaleRecord } from '../../billing/sale/
 import { readOrders } from '../../ledger/read-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { viewEffects } from '../../workflow/fold-context.ts'
-import type { RefundOperation } from './action-destinations.ts'
 import {
   actionsOf,
   invalid,
@@ -14,6 +13,8 @@ import {
   sellerOfOrder,
 } from './action-operations.ts'
 import type { Action, Prepared } from './action-operations.ts'
+import type { RefundOperation } from './refund-attempt.ts'
+import { checkFields } from './request-fields.ts'
 import { billingOf, type BillingParts } from './sellers.ts'
 
 /** The argument of `billing.refund`. */
@@ -40,6 +41,7 @@ interface Earlier {
 
 /** `billing.refund`. */
 export async function refund(parts: BillingParts, request: RefundRequest): Promise<Action> {
+  checkFields(parts, 'refund', request, ['order', 'key', 'reason', 'actor', 'amount'])
   const order = checkedName(request?.order, 'order', 'HKL_BILLING_INVALID')
   const { key, reason, actor, amount } = request
   if (amount !== undefined && !(Number.isSafeInteger(amount) && amount >= 1))

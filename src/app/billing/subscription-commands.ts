@@ -1,13 +1,11 @@
-/** Finds the subscription that an action means, and turns the request into a command for it. */
-import { isSamePlan } from '../../billing/actions.ts'
-import type { Command, CurrentPrice, CurrentSubscription, When } from '../../billing/actions.ts'
-import { productOf, type Catalogue, type CatalogueProduct } from '../../billing/catalogue.ts'
+/** Finds the subscription that an action means. */
+import type { CurrentSubscription } from '../../billing/actions.ts'
+import type { CatalogueProduct } from '../../billing/catalogue.ts'
+import { isOver } from '../../billing/commands/conditions.ts'
 import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
 import { standings } from '../../billing/subscription/decide.ts'
-import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { actionsOf, invalid, objectId } from './action-operations.ts'
-import { refuseUnsupported, sellerOfOrder } from './action-operations.ts'
+import { actionsOf, invalid, objectId, sellerOfOrder } from './action-operations.ts'
 import { planOf } from './eligibility.ts'
 import { billingOf, checkedSubject, type BillingParts, type Seller } from './sellers.ts'
 
@@ -16,14 +14,6 @@ export interface SubscriptionChoice {
   readonly subject: string
   /** Its `id` or `order` in `overview`. Default: the only running one, in the product's group if it has one. */
   readonly subscription?: string | undefined
-}
-
-/** The argument of `billing.previewChange`. What is omitted stays as it is. */
-export interface PlanChange<Product extends string = string> extends SubscriptionChoice {
-  readonly product?: Product | undefined
-  /** One of the product's ids. Default: the first with the present interval, or else the first. */
-  readonly price?: string | undefined
-  readonly quantity?: number | undefined
 }
 
 /** A subscription of the subject, as the provider has it now. */
@@ -102,80 +92,8 @@ export async function requireChargeable(
       'HKL_BILLING_NO_CUSTOMER',
       "the subscription's customer is not linked with the subject: if the subject is who pays, call linkCustomer",
     )
-  if (current.ends === 'ended')
-    throw invalid('the subscription has ended: start a new one with billing.checkout')
-}
-
-/** Validates a change and resolves its absolute target. */
-export async function resolveChange(
-  parts: BillingParts,
-  request: PlanChange,
-  when: When,
-): Promise<Found & { command: Command & { kind: 'change' }; price: CurrentPrice }> {
-  const { catalogue } = billingOf(parts.config)
-  const { quantity } = request
-  if (quantity !== undefined && !(Number.isSafeInteger(quantity) && quantity >= 1))
-    throw invalid('quantity must be a positive integer')
-  const wanted = wantedProduct(catalogue, request)
-  const found = await findSubscription(parts, request, wanted)
-  const { seller, current } = found
-  await requireChargeable(parts, request.subject, found)
-  if (current.itemCount !== 1)
-    refuseUnsupported(seller, 'the subscription has several items: change it in billing.portal')
-  const held = productOf(catalogue, seller.name, { ids: current.ids, quantity: 1 })
-  const isKept = wanted === undefined || (wanted === held && request.price === undefined)
-  const ids = isKept ? [current.plan.price] : idsOf(wanted, seller, request.price)
-  const price = await priceAmong(found, ids)
-  if (price.isUsage === true && quantity !== undefined)
-    throw invalid('the price is metered: omit quantity')
-  const units = price.isUsage === true ? 0 : (quantity ?? (current.plan.quantity || 1))
-  const command = { kind: 'change', when, to: { price: price.id, quantity: units } } as const
-  const hasCredits = [held, wanted].some((each) => Object.keys(each?.credits ?? {}).length > 0)
-  if (!isSamePlan(current.plan, command.to))
-    refuseUnsupported(seller, actionsOf(seller).cannotUpdate(current, command, hasCredits))
-  return { ...found, command, price }
-}
-
-function wantedProduct(
-  { products, byId }: Catalogue,
-  { product, price, quantity }: PlanChange,
-): CatalogueProduct | undefined {
-  if (product !== undefined) {
-    requireKnown('product', String(product), products.keys())
-    return products.get(product)
-  }
-  if (price === undefined && quantity === undefined)
-    throw invalid('there is nothing to change: pass a product, a price or a quantity')
-  if (price === undefined) return undefined
-  const listed = new Map([...byId.values()].flatMap((each) => [...each]))
-  requireKnown('price', String(price), listed.keys())
-  return listed.get(price)
-}
-
-function idsOf(product: CatalogueProduct, { name }: Seller, price?: string): readonly string[] {
-  const ids = product.ids.get(name)
-  if (ids === undefined)
-    throw invalid(`product "${product.name}" has no id for source "${name}": add one to its ids`)
-  if (price === undefined) return ids
-  requireKnown(`price of product "${product.name}"`, String(price), ids)
-  return [price]
-}
-
-/** Keeps the interval where it can, so that an upgrade does not turn a yearly plan into a monthly one. */
-async function priceAmong(
-  { seller, current }: Found,
-  ids: readonly string[],
-): Promise<CurrentPrice> {
-  const { unit, count } = current.interval ?? {}
-  let first: CurrentPrice | undefined
-  for (const id of ids) {
-    const price = await seller.call((api) => actionsOf(seller).price(api, id))
-    if (price?.interval === undefined) continue
-    if (price.interval.unit === unit && price.interval.count === count) return price
-    first ??= price
-  }
-  if (first !== undefined) return first
-  throw invalid(
-    `"${ids[0]}" is no recurring price of source "${seller.name}": check the id, or sell it with billing.checkout`,
-  )
+  if (isOver(current))
+    throw invalid(
+      'the subscription has ended or never started: start a new one with billing.checkout',
+    )
 }

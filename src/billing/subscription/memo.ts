@@ -17,6 +17,8 @@ export interface Memo {
   readonly periodStart?: string | undefined
   readonly endedAt?: string | undefined
   readonly trialEnd?: string | undefined
+  /** A change that applies later, with all listed items that the subscription will then have. */
+  readonly scheduled?: { readonly at: string; readonly items: readonly MemoItem[] } | undefined
   /** The provider's mode of paused collection. */
   readonly pause?: string | undefined
   readonly returnsUnusedTime?: boolean | undefined

@@ -24,25 +24,28 @@ export function nextMemo(
     subscription
   const isListed = (id: string): boolean => catalogue.byId.get(source)?.has(id) === true
   const items = recalled(subscription.items, before)
-  const known = countedItems(items, productKey(catalogue, source)).flatMap((item): MemoItem[] => {
-    const { ids, quantity, interval, isUsage } = item
-    const product = productOf(catalogue, source, item)?.name
-    if (product === undefined) return []
-    return [{ product, quantity, price: ids.find(isListed), interval, isUsage }]
-  })
+  const listed = (some: readonly Item[]): MemoItem[] =>
+    countedItems(some, productKey(catalogue, source)).flatMap((item): MemoItem[] => {
+      const { ids, quantity, interval, isUsage } = item
+      const product = productOf(catalogue, source, item)?.name
+      if (product === undefined) return []
+      return [{ product, quantity, price: ids.find(isListed), interval, isUsage }]
+    })
+  const known = listed(items)
   const bills = rememberedBills(catalogue, followed, before)
   const isPlain =
     adapter.subscriptions.snapshot !== undefined &&
     followed.to === subscription.status &&
     followed.subject !== undefined &&
     bills.needsBills !== true
-  const { createdAt, prices } = subscription
+  const { createdAt, prices, scheduled } = subscription
   return {
     keys: rememberedKeys(items, before, isListed),
     hasPaidTime,
     items: known.length > 0 ? known : (before?.items ?? []),
     givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
     ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },
+    scheduled: scheduled && { at: scheduled.at, items: listed(recalled(scheduled.items, before)) },
     ...bills,
     // A dry run reads past renewals again, which may bill earlier prices.
     prices: prices && { ...before?.prices, ...prices },

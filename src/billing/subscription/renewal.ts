@@ -11,13 +11,14 @@ export type KnownState = Pick<Memo, 'terms' | 'periodStart' | 'periodEnd'>
 /** All that decides access, except the period. Undefined if that also depends on the bills. */
 export function termsOf(subscription: Subscription): string | undefined {
   const { status, items, endsAt, trialEnd, pause, hasMoreItems, unknown = [] } = subscription
-  const { pricing } = subscription
+  const { pricing, schedule, scheduled } = subscription
   if (status !== 'active' && status !== 'trialing') return undefined
   if (pause !== undefined || hasMoreItems === true || unknown.length > 0) return undefined
   const sold = items.map(({ ids, quantity, interval }) =>
     [...ids, quantity, ...(pricing ? [pricing] : [interval?.count, interval?.unit])].join(' '),
   )
-  return JSON.stringify([status, endsAt, trialEnd, ...sold.sort()])
+  const next = schedule ?? scheduled?.items.map(({ ids, quantity }) => [...ids, quantity])
+  return JSON.stringify([status, endsAt, trialEnd, ...sold.sort(), ...(next ? [next] : [])])
 }
 
 /** Whether an unfetched view of a subscription shows exactly the stored state. */

@@ -84,6 +84,10 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
     cause: 'The subscription renewed before its cancellation reached the provider.',
     fix: null,
   },
+  action_differs: {
+    cause: 'The provider accepted an action, but the subscription is not what was asked for.',
+    fix: null,
+  },
   unknown_price: {
     cause: 'The price is missing from the configuration, so it grants nothing.',
     fix: 'grant',

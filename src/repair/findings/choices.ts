@@ -70,6 +70,8 @@ const elsewhere: Readonly<Record<string, string>> = {
     'call billing.grantCredits if credits are due, then: hookledger findings dismiss',
   refunded_but_running: 'cancel the subscription at the provider, or: hookledger findings dismiss',
   late_cancellation: 'refund the renewal with billing.refund, then: hookledger findings dismiss',
+  action_differs:
+    'check the subscription and its invoices at the provider, correct it with a new action, then: hookledger findings dismiss',
   database_went_back:
     'a promoted synchronous standby loses nothing; otherwise repeat the lost spends, grants, erasures, merges and links as docs/runbooks/database-went-back.md describes, then: hookledger findings dismiss',
   access_unpaid: 'collect the payment or cancel at the provider, or: hookledger findings dismiss',

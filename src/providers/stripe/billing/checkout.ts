@@ -8,7 +8,7 @@ import { idOf } from '../../../workflow/resolution.ts'
 import { stripeFailure } from '../stripe-calls.ts'
 import { unlessMissing } from '../subscription/pages.ts'
 import { priceIds } from '../subscription/prices.ts'
-import { timeIn } from './fields.ts'
+import { itemParams, timeIn } from './fields.ts'
 import { oneSession } from './one-session.ts'
 
 type Params = Stripe.Checkout.SessionCreateParams
@@ -29,7 +29,7 @@ export async function createCheckout(
   await refuseOtherPrice(api, input, price)
   const open = (all: Params & { customer: string }): Promise<Stripe.Checkout.Session> =>
     price.recurring && plan !== undefined
-      ? oneSession(api, all, plan)
+      ? oneSession(api, all, plan, (id) => input.isRecorded?.(id) !== true)
       : api.checkout.sessions.create(all)
   const create = (customer: string): Promise<Stripe.Checkout.Session> =>
     open({
@@ -39,6 +39,7 @@ export async function createCheckout(
       mode: price.recurring ? 'subscription' : 'payment',
       line_items: [
         { price: price.id, ...(price.recurring?.usage_type !== 'metered' && { quantity }) },
+        ...(input.addOns ?? []).map(itemParams),
       ],
       success_url: input.successUrl,
       ...(cancelUrl !== undefined && { cancel_url: cancelUrl }),
@@ -66,23 +67,26 @@ export async function createCheckout(
   return { url: session.url, id: session.id }
 }
 
-/** `line_items` is ignored. A caller who names another price of the catalogue there would sell the wrong one. */
+/** `line_items` is ignored, so a caller who names another price there would not sell it. */
 async function refuseOtherPrice(
   api: Stripe,
-  { params, isListed }: CheckoutInput,
+  { params, isListed = () => false, addOns = [] }: CheckoutInput,
   sold: Stripe.Price,
 ): Promise<void> {
-  for (const line of [params['line_items']].flat()) {
-    const id = (line as { price?: unknown } | undefined)?.price
-    if (typeof id !== 'string' || [sold.id, sold.lookup_key].includes(id) || isListed === undefined)
-      continue
-    const listed = isListed(id)
-      ? id
-      : priceIds({ ...(await unlessMissing(api.prices.retrieve(id))) }).ids.find(isListed)
-    if (listed !== undefined)
-      throw invalid(
-        `params.line_items cannot choose the price: remove it, and pass price: "${listed}" with its product`,
-      )
+  const own = [sold.id, sold.lookup_key, ...addOns.map(({ price }) => price)]
+  for (const line of [params['line_items'] ?? []].flat()) {
+    const { price: id, price_data: inline } = (line ?? {}) as Readonly<Record<string, unknown>>
+    if (typeof id === 'string' ? own.includes(id) : inline === undefined) continue
+    const listed =
+      typeof id === 'string' &&
+      (isListed(id)
+        ? id
+        : priceIds({ ...(await unlessMissing(api.prices.retrieve(id))) }).ids.find(isListed))
+    throw invalid(
+      listed
+        ? `params.line_items cannot choose the price: remove it, and pass price: "${listed}" with its product, or that product in addOns`
+        : "params.line_items cannot add a price: list it in the catalogue, and name its product in addOns or in the plan's with",
+    )
   }
 }
 

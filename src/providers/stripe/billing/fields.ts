@@ -1,4 +1,5 @@
 /** Strict readers for the fields that billing depends on. A bad field fails only its own event. */
+import type { Plan } from '../../../billing/actions.ts'
 import type { Buyer } from '../../../billing/facts.ts'
 import { PermanentError } from '../../../core/errors.ts'
 import { money, type Money } from '../../../core/money.ts'
@@ -53,4 +54,9 @@ export function metadataIn(object: Json): Buyer['metadata'] {
   return Object.fromEntries(
     entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
   )
+}
+
+/** An item as a request has it. Stripe refuses a quantity for a metered price. */
+export function itemParams({ price, quantity }: Plan): { price: string; quantity?: number } {
+  return { price, ...(quantity > 0 && { quantity }) }
 }

@@ -2,6 +2,7 @@
 import type Stripe from 'stripe'
 import { HookledgerError } from '../../../core/errors.ts'
 import { fingerprint } from '../../../core/fingerprint.ts'
+import { idOf } from '../../../workflow/resolution.ts'
 
 type Params = Stripe.Checkout.SessionCreateParams & { readonly customer: string }
 
@@ -15,6 +16,7 @@ export async function oneSession(
   api: Stripe,
   params: Params,
   plan: string,
+  isNew: (subscription: string) => boolean,
 ): Promise<Stripe.Checkout.Session> {
   const { customer } = params
   const prefix = `${fingerprint([plan])}:`
@@ -23,6 +25,12 @@ export async function oneSession(
   const earlier = data.filter(
     (each) => each.customer === customer && each.metadata?.[markKey]?.startsWith(prefix),
   )
+  // Its webhook may not have been processed yet.
+  const paid = idOf(earlier.find(({ status }) => status === 'complete')?.subscription)
+  if (paid !== null && isNew(paid)) {
+    const { status } = await api.subscriptions.retrieve(paid)
+    if (status === 'active' || status === 'trialing') throw justSubscribed()
+  }
   const open = earlier.filter(({ status }) => status === 'open')
   const same = open.find(
     (each) =>
@@ -48,9 +56,13 @@ async function expire(api: Stripe, id: string): Promise<void> {
     const { status } = await api.checkout.sessions.retrieve(id)
     if (status === 'expired') return
     if (status !== 'complete') throw error
-    throw new HookledgerError(
-      'HKL_BILLING_SUBSCRIBED',
-      'the subject has just subscribed in another checkout: send them to billing.portal instead',
-    )
+    throw justSubscribed()
   }
+}
+
+function justSubscribed(): HookledgerError {
+  return new HookledgerError(
+    'HKL_BILLING_SUBSCRIBED',
+    'the subject has just subscribed in another checkout: send them to billing.portal instead',
+  )
 }

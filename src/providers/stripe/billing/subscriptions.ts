@@ -1,7 +1,7 @@
 /** Stripe's subscriptions for `billing`. */
 import type Stripe from 'stripe'
 import type { SubscriptionEvents } from '../../../billing/adapter.ts'
-import type { SubscriptionStatus } from '../../../billing/facts.ts'
+import type { Subscription, SubscriptionStatus } from '../../../billing/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, recordsIn, timeOf, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
@@ -15,6 +15,7 @@ import {
 import { fetchSubscriber } from './buyer.ts'
 import { metadataIn, objectOf, unexpected, wholeNumber } from './fields.ts'
 import { pricesOf } from './renewals.ts'
+import { fetchScheduled } from './schedules.ts'
 
 const updated = 'customer.subscription.updated'
 
@@ -77,6 +78,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       ...(await withDetails(api, found, withBills === true || isStopped || isInDoubt)),
       buyer: await fetchSubscriber(api, found, search),
       is_paid_up: isPaidUp,
+      scheduled_change: await fetchScheduled(api, found),
     }
   },
   read(current, event) {
@@ -101,10 +103,17 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       endedAt: timeOf(found.ended_at),
       trialEnd: timeOf(found.trial_end),
       isTrialEnding: event['type'] === 'customer.subscription.trial_will_end',
-      status: statuses.get(found.status) ?? { unknown: String(found.status) },
+      status: statusOf(found.status),
+      schedule: idIn(found, 'schedule') ?? undefined,
+      scheduled: found['scheduled_change'] as Subscription['scheduled'],
       pause: pausedCollection(found) ?? undefined,
     }
   },
+}
+
+/** Translates a subscription's status. */
+export function statusOf(status: string): Subscription['status'] {
+  return statuses.get(status) ?? { unknown: String(status) }
 }
 
 function hasItems(subscription: Json): boolean {

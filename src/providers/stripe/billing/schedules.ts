@@ -1,0 +1,195 @@
+/** A change at the period's end, which Stripe keeps as the second phase of a subscription schedule. */
+import type Stripe from 'stripe'
+import type { Change, Plan } from '../../../billing/actions.ts'
+import { targetOf } from '../../../billing/commands/items.ts'
+import type { Subscription } from '../../../billing/facts.ts'
+import { HookledgerError } from '../../../core/errors.ts'
+import { idOf } from '../../../workflow/resolution.ts'
+import { timeOf, type Json } from '../records/json-fields.ts'
+import { termsOf } from '../subscription/period.ts'
+import { priceIds } from '../subscription/prices.ts'
+import { itemParams, required } from './fields.ts'
+import { isMetered } from './line-amounts.ts'
+
+type Phase = Stripe.SubscriptionSchedule.Phase
+type PhaseParams = Stripe.SubscriptionScheduleUpdateParams.Phase
+
+/** A subscription's schedule. */
+export interface Scheduling {
+  readonly schedule?: Stripe.SubscriptionSchedule | undefined
+  /** The phase after the present one. */
+  readonly next?: Phase | undefined
+  /** True if it holds more than a change at the period's end, or cannot be read. */
+  readonly isForeign: boolean
+}
+
+/** Stripe unsets whatever an update of a phase omits. */
+const copied = [
+  'application_fee_percent',
+  'automatic_tax',
+  'billing_thresholds',
+  'collection_method',
+  'currency',
+  'default_payment_method',
+  'default_tax_rates',
+  'description',
+  'invoice_settings',
+  'metadata',
+  'on_behalf_of',
+  'transfer_data',
+]
+const copiedOfItem = ['billing_thresholds', 'metadata', 'tax_rates']
+/** `coupon` is the former name of the first discount, and `plan` that of the price. */
+const written = [
+  'billing_cycle_anchor',
+  'coupon',
+  'discounts',
+  'end_date',
+  'items',
+  'proration_behavior',
+  'start_date',
+  'trial',
+  'trial_end',
+]
+const writtenOfItem = ['discounts', 'plan', 'price', 'quantity']
+
+/** Undefined if Stripe rejects the request for good, as for a permission that the key lacks. */
+export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error: { readonly statusCode?: number }) => {
+    if ([400, 403, 404].includes(error.statusCode ?? 0)) return undefined
+    throw error
+  })
+}
+
+/** Makes no request for a subscription without a schedule. */
+export async function readSchedule(
+  api: Stripe,
+  subscription: Stripe.Subscription,
+): Promise<Scheduling> {
+  const id = idOf(subscription.schedule)
+  const schedule =
+    id === null ? undefined : await unlessRefused(api.subscriptionSchedules.retrieve(id))
+  if (schedule === undefined) return { isForeign: id !== null }
+  const { current_phase: present, phases, end_behavior: end, pause_schedules: pauses } = schedule
+  const [next, another] = phases.filter(
+    ({ start_date }) => start_date > (present?.start_date ?? Infinity),
+  )
+  const isElsewhere =
+    next !== undefined && timeOf(next.start_date) !== termsOf(subscription).periodEnd
+  const isForeign = another !== undefined || isElsewhere || end === 'cancel' || pauses?.length > 0
+  return { schedule, next, isForeign }
+}
+
+/** The next phase's items, for `overview`. */
+export async function fetchScheduled(
+  api: Stripe,
+  subscription: Stripe.Subscription,
+): Promise<Subscription['scheduled']> {
+  const { next } = await readSchedule(api, subscription)
+  const at = timeOf(next?.start_date)
+  if (next === undefined || at === undefined) return undefined
+  const items = next.items.map(async ({ price, quantity = 0 }) => {
+    const id = idOf(price) ?? ''
+    const known = subscription.items.data.find((item) => item.price.id === id)?.price
+    const whole = { id, ...(known ?? (await unlessRefused(api.prices.retrieve(id)))) }
+    return { ...priceIds(whole), quantity, isUsage: isMetered(whole) }
+  })
+  return { at, items: await Promise.all(items) }
+}
+
+/** Creates the schedule unless an earlier call has, and writes both phases. */
+export async function scheduleChange(
+  api: Stripe,
+  { subscription, schedule: existing }: Scheduling & { readonly subscription: Stripe.Subscription },
+  { plan, change }: { readonly plan: Plan; readonly change: Change },
+  idempotencyKey: string,
+): Promise<unknown> {
+  const schedule =
+    existing ?? (await api.subscriptionSchedules.create({ from_subscription: subscription.id }))
+  const write = async (): Promise<unknown> => {
+    const start = schedule.current_phase?.start_date
+    const present = required(
+      schedule.phases.find(({ start_date }) => start_date === start),
+      'phases',
+    )
+    const phases = phasesOf(present, subscription, plan, change)
+    const params = { phases, end_behavior: 'release', proration_behavior: 'none' } as const
+    return api.subscriptionSchedules.update(schedule.id, params, { idempotencyKey })
+  }
+  return write().catch(async (error: { readonly statusCode?: number }) => {
+    // An empty schedule would keep the buyer from canceling in the portal.
+    if (existing === undefined && (error instanceof HookledgerError || error.statusCode === 400))
+      await unlessRefused(api.subscriptionSchedules.release(schedule.id))
+    throw error
+  })
+}
+
+function phasesOf(
+  present: Phase,
+  subscription: Stripe.Subscription,
+  plan: Plan,
+  change: Change,
+): PhaseParams[] {
+  // By its id a discount continues, whereas its coupon would start the duration again.
+  const discounts = (list: readonly (string | { id: string })[] | undefined): Json =>
+    list?.length ? { discounts: list.map((each) => ({ discount: idOf(each) })) } : {}
+  const itemOf = (item: Plan, like: string): Json => ({
+    ...copyOf(
+      present.items.find(({ price }) => idOf(price) === like),
+      copiedOfItem,
+      writtenOfItem,
+    ),
+    ...discounts(subscription.items.data.find(({ price }) => price.id === like)?.discounts),
+    ...itemParams(item),
+  })
+  const { items, periodEnd = '' } = termsOf(subscription)
+  const settings = { ...copyOf(present, copied, written), ...discounts(subscription.discounts) }
+  const trialEnd = subscription.status === 'trialing' ? subscription.trial_end : present.trial_end
+  return [
+    {
+      ...settings,
+      items: items.map(({ price = '', quantity }) => itemOf({ price, quantity }, price)),
+      start_date: present.start_date,
+      end_date: Date.parse(periodEnd) / 1000,
+      ...(trialEnd !== null && { trial_end: trialEnd }),
+    },
+    {
+      ...settings,
+      items: targetOf(change).map((item) =>
+        itemOf(item, item.price === change.to.price ? plan.price : item.price),
+      ),
+      proration_behavior: 'none',
+      ...(change.isNewInterval === true && { billing_cycle_anchor: 'phase_start' }),
+    },
+  ]
+}
+
+/** @throws HookledgerError HKL_BILLING_UNSUPPORTED for a set field that would be lost */
+function copyOf(
+  object: object | undefined,
+  fields: readonly string[],
+  others: readonly string[],
+): Json {
+  const set = Object.entries(object ?? {}).filter(([name]) => !others.includes(name))
+  const copy = (asParameter(Object.fromEntries(set)) ?? {}) as Json
+  const lost = Object.keys(copy).find((name) => !fields.includes(name))
+  if (lost === undefined) return copy
+  throw new HookledgerError(
+    'HKL_BILLING_UNSUPPORTED',
+    `a scheduled change would lose the schedule's ${lost}: change it now, or schedule it in the Dashboard`,
+  )
+}
+
+/** A value of a response as a request takes it: ids for objects, and nothing for what is empty or read-only. */
+function asParameter(value: unknown, name?: string): unknown {
+  if (value === null || name === 'disabled_reason') return undefined
+  if (typeof value !== 'object') return value
+  if (Array.isArray(value))
+    return value.length > 0 ? value.map((each) => asParameter(each)) : undefined
+  const isText = name === 'metadata'
+  if (!isText && 'object' in value && 'id' in value) return value.id
+  const entries = Object.entries(value)
+    .map(([key, each]) => [key, isText ? each : asParameter(each, key)])
+    .filter(([, each]) => each !== undefined)
+  return entries.length > 0 ? Object.fromEntries(entries) : undefined
+}
