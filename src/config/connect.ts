@@ -6,6 +6,7 @@ import { environmentVariable, isInNextJs } from './environment.ts'
 import type { ResolvedConfig } from './options.ts'
 import { watchSharedPool } from '../postgres/shared-pool-warning.ts'
 import { processWide } from '../runtime/process-wide.ts'
+import { isWorkerd } from '../runtime/workerd.ts'
 
 /** A database, and how it is let go. */
 export interface Connected {
@@ -41,7 +42,7 @@ export function connect(
     )
   }
   const settings = { connectionString: url, statementTimeoutMs: limits.statementTimeoutMs }
-  if (isInNextJs()) {
+  if (isInNextJs() && !isWorkerd()) {
     // Next.js evaluates the configuration once per bundle and again at each hot reload.
     const pools = processWide('pools', () => new Map<string, PoolLike>())
     const key = JSON.stringify(settings)

@@ -82,6 +82,15 @@ export function withHookledger<T>(hookledger: Hookledger, env: unknown, work: ()
       'requests cannot share an instance on Cloudflare Workers: create it with perRequest() from hookledger/cloudflare',
     )
   }
+  // Older compatibility dates return a number, which lacks the unref() that pg and Hookledger call.
+  const timer: unknown = setTimeout(() => {})
+  clearTimeout(timer as number)
+  if (isWorkerd() && typeof timer === 'number') {
+    throw new HookledgerError(
+      'HKL_CONFIG_INVALID',
+      "this Worker lacks Node's timers: set compatibility_date to 2026-03-01 or later, with the flag nodejs_compat",
+    )
+  }
   return scope(env, work)
 }
 
