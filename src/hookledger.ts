@@ -75,37 +75,43 @@ export interface Outbox {
   add(tx: AppTransaction, operation: AppOperation): Promise<'added' | 'existed'>
 }
 
-/** What users hold. Creating it connects to nothing. */
+/** The object that `createHookledger` returns. Creating it opens no connection. */
 export interface Hookledger<B = Billing> {
   /** Checkout, access and credits. Needs the `billing` option. */
   readonly billing: B
-  /** The limits that hold: what the mounts of a framework take beside `ingest`. */
+  /** The limits in effect. The framework mounts read them. */
   readonly limits: Limits
-  /** Receives a Fetch-style request: answers 200 only for what is durably stored. Rejects only for a bad configuration. */
+  /**
+   * Receives a webhook as a Fetch `Request`, and responds with 200 only once it is stored. Rejects
+   * only for a bad configuration.
+   */
   receive(request: Request, options: ReceiveOptions): Promise<Response>
-  /** Receives what a route has read already. Rejects only for a bad configuration. */
+  /**
+   * Receives a webhook whose body your route has already read. Rejects only for a bad
+   * configuration.
+   */
   ingest(request: IngestRequest): Promise<IngestOutcome>
   /** Opens an order in the app's own transaction. Never throws on an order that exists. */
   openOrder(tx: AppTransaction, order: OpenOrderRequest): Promise<OpenOrderResult>
   /** Operations of the app's own: recorded in its transaction, sent after the commit. */
   readonly outbox: Outbox
   /**
-   * Gives something away in the app's own transaction: an order of the built-in workflow `grant`, whose id it
-   * answers. Who and why are recorded with it.
+   * Grants entitlements without a sale, in the app's transaction, with an actor and a reason.
+   * Returns the id of the grant's order.
    *
    * @throws HookledgerError HKL_GRANT_INVALID saying what is wrong; nothing is written then
    * @example await hookledger.grant(client, { subject: 'user:42', entitlements: ['pro'], reason: 'outage of May 3', actor: 'ada' })
    */
   grant(tx: AppTransaction, grant: GrantRequest): Promise<string>
   /**
-   * Ends a grant in the app's own transaction: it entitles to nothing any more.
+   * Ends a grant and its entitlements, in the app's transaction.
    *
    * @throws HookledgerError HKL_GRANT_INVALID where no grant has this id
    */
   endGrant(tx: AppTransaction, end: GrantEnd): Promise<GrantEnding>
   /**
-   * Says which subject a provider's customer is, in the app's own transaction; events that wait for it are
-   * decided once that commits. `existed`: it was linked with this subject before.
+   * Links a provider's customer with a subject, in the app's transaction. Events that wait for the
+   * link are processed after the commit. Returns `existed` if it was linked already.
    *
    * @throws HookledgerError HKL_SUBJECT_LINKED where another subject is linked and `replace` is not true,
    * HKL_SUBJECT_INVALID saying what is wrong
@@ -113,8 +119,8 @@ export interface Hookledger<B = Billing> {
    */
   linkCustomer(tx: AppTransaction, link: CustomerLink): Promise<LinkAnswer>
   /**
-   * Makes two subjects one, in the app's own transaction: what `from` has and will be granted is `into`'s
-   * from now on. It cannot be taken back.
+   * Merges the subject `from` into `into`, in the app's transaction, including its future grants.
+   * It cannot be undone.
    *
    * @throws HookledgerError HKL_SUBJECT_INVALID saying what is wrong
    */
@@ -127,19 +133,19 @@ export interface Hookledger<B = Billing> {
    */
   erase(request: EraseRequest): Promise<{ readonly status: 'done' | 'pending' }>
   /**
-   * For a success page that is faster than the webhook: asks the provider about one record, decides what it
-   * says where that can be done at once, and answers only for the order and the subject that are named.
+   * Fetches one record from the provider and processes it, for a success page that is faster than
+   * the webhook. It reports only on the order and the subject that you name.
    *
    * @throws HookledgerError HKL_CONFIRM_INVALID, or HKL_RECONCILE_NO_RECORDS where the source cannot be asked
    * @example await hookledger.confirm({ source: 'stripe', reference: { kind: 'checkout.session', id }, order, subject: `user:${user.id}` })
    */
   confirm(request: ConfirmRequest): Promise<Confirmation>
-  /** What a subject may use now; of one that was merged, what the subject that it became may use. */
+  /** The subject's active entitlements. For a merged subject, those of the subject that remains. */
   entitlements(subject: string): Promise<CurrentEntitlement[]>
   /**
-   * Calls a function after the commit of every change of what a subject may use that this process makes or tells
-   * of; answers what stops it. It is called once, with nothing repeated: what must reach another system goes
-   * through `entitlementChanges: { to }`.
+   * Calls a function after each change of entitlements that this process commits, and returns a
+   * function that unsubscribes. A call is never retried, so use `entitlementChanges: { to }` for
+   * what must reach another system.
    */
   onEntitlementsChanged(listener: EntitlementListener): () => void
   /** Processes, sends and reconciles what is due within a budget, for hosts with no long-lived worker. */
@@ -150,9 +156,12 @@ export interface Hookledger<B = Billing> {
    * @throws HookledgerError HKL_RECONCILE_NO_RECORDS if no source has an API key or `records`
    */
   reconcile(options?: ReconcileRequest): Promise<ReconcileReport>
-  /** Checks, registers and starts a worker, a dispatcher, a gatherer and a reconciler in this process. */
+  /** Runs the startup checks, and starts all background work in this process. */
   start(options?: { readonly loops?: number }): Promise<void>
-  /** Stops them, finishing what is in hand within `timeoutMs` (default 10 s), and closes what was opened. */
+  /**
+   * Stops the background work, waits up to `timeoutMs` (default: 10 s) for work in progress, and
+   * closes Hookledger's own pool.
+   */
   stop(options?: { readonly timeoutMs?: number }): Promise<void>
 }
 

@@ -2,7 +2,7 @@
 import type { TransactionClient } from '../workflow/transaction-client.ts'
 import type { CreditRule } from './credits/line-lots.ts'
 
-/** What a hook reports. */
+/** The name of a billing hook. */
 export type Hook =
   | 'paid'
   | 'refunded'

@@ -10,7 +10,7 @@ import type { HookEvent } from './options.ts'
 import { presentItems, type ItemData, type SaleStanding } from './sale/record.ts'
 import { memoSql, type MemoItem } from './subscription/memo.ts'
 
-/** Times are ISO 8601 strings, and lists are newest first. */
+/** The result of `billing.overview`. Times are ISO 8601 strings, and lists are newest first. */
 export interface BillingOverview<
   Product extends string = string,
   Entitlement extends string = string,

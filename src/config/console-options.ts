@@ -2,17 +2,17 @@
 import { HookledgerError } from '../core/errors.ts'
 import { nearest } from '../core/nearest.ts'
 
-/** What a person is to the console. */
+/** A role of a console user. */
 export type Role = 'viewer' | 'operator' | 'approver' | 'privacy' | 'admin'
 
-/** Whoever asks. */
+/** A user of the console, with their roles. */
 export interface Identity {
   /** Recorded as the actor of every act; never empty. */
   readonly actor: string
   readonly roles: readonly Role[]
 }
 
-/** Says who asks; null: nobody whom it knows. Called for every request of the console. */
+/** Identifies the user of each console request. Null denies access. */
 export type Authorize = (
   request: Request,
 ) => Identity | null | undefined | Promise<Identity | null | undefined>

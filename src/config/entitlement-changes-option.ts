@@ -2,15 +2,15 @@
 import type { EntitlementsChanged } from '../core/signals.ts'
 import { invalid, requireKnown } from './config-problem.ts'
 
-/** A subject that may use something else than before. */
+/** A notice that a subject's entitlements have changed. */
 export type EntitlementChange = EntitlementsChanged
 
 /** Called after the commit of each change that this process makes or tells of, once and without being awaited. */
 export type EntitlementListener = (change: EntitlementChange) => unknown
 
 /**
- * Who is told of changes: a destination, which gets an operation a change from whichever process, or a function of
- * this process.
+ * Where changes of entitlements go: a destination, which gets one operation per change, or a
+ * function in this process.
  */
 export type EntitlementChangesOption = { readonly to: string } | EntitlementListener
 

@@ -46,7 +46,7 @@ import {
   type ResolvedNotifications,
 } from './notification-options.ts'
 
-/** What a user hands to `createHookledger`. */
+/** The options of `createHookledger`. */
 export interface HookledgerOptions<
   P extends Products = Products,
   F extends FreePlan = DefaultFreePlan<P>,
@@ -128,7 +128,7 @@ export type AppEntitlements = (input: {
   readonly subjects: readonly string[]
 }) => Promise<readonly AppEntitlement[]>
 
-/** Who answers for findings and by when. */
+/** The owners and due dates of findings. */
 export interface FindingOptions {
   /** Default `operations`. */
   readonly owner?: string | undefined

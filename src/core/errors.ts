@@ -88,7 +88,7 @@ export const errorCodes: Readonly<Record<ErrorCode, boolean>> = {
   HKL_CONSOLE_OPEN: false,
 }
 
-/** One of the codes of the catalogue. */
+/** The `code` of a `HookledgerError`. */
 export type ErrorCode =
   | 'HKL_CONFIG_INVALID'
   | 'HKL_CONFIG_NOT_FOUND'

@@ -20,7 +20,11 @@ export interface ExpressHandlerOptions extends MountOptions {
 /** A handler for `app.post()`. */
 export type ExpressHandler = (request: ExpressRequestLike, response: ServerResponse) => void
 
-/** @example app.post('/webhooks/:source', createExpressHandler({ ingest, limits })) */
+/**
+ * Receives webhooks in Express. Mount it before any body parser.
+ *
+ * @example app.post('/webhooks/:source', createExpressHandler({ ingest, limits }))
+ */
 export function createExpressHandler(options: ExpressHandlerOptions): ExpressHandler {
   const handle = createNodeHandler({
     ...options,

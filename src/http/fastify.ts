@@ -46,7 +46,11 @@ export interface FastifyPluginOptions extends MountOptions {
 /** A plugin for `fastify.register()`. */
 export type FastifyPlugin = (instance: FastifyLike) => Promise<void>
 
-/** @example await fastify.register(createFastifyPlugin({ ingest, limits })) */
+/**
+ * Adds the webhook route to Fastify, with a parser that keeps the raw body.
+ *
+ * @example await fastify.register(createFastifyPlugin({ ingest, limits }))
+ */
 export function createFastifyPlugin(options: FastifyPluginOptions): FastifyPlugin {
   return (instance) => {
     instance.removeAllContentTypeParsers()

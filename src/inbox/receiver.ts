@@ -37,7 +37,7 @@ export interface IngestRefusal {
   readonly retryAfterSeconds?: number
 }
 
-/** What became of a request. */
+/** The result of `hookledger.ingest`, with the HTTP status to respond with. */
 export type IngestOutcome =
   | { readonly status: 200; readonly events: readonly StoredEvent[]; readonly reply?: string }
   | IngestRefusal

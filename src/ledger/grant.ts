@@ -13,7 +13,7 @@ import { orderKind } from './names.ts'
 import { insertActions } from './operator-actions.ts'
 import { registerStates } from './register.ts'
 
-/** `already_ended`: somebody did it before, and nothing changed. */
+/** The result of `hookledger.endGrant`. With `already_ended`, nothing changed. */
 export type GrantEnding = 'ended' | 'already_ended'
 
 /**

@@ -48,7 +48,7 @@ export interface OutgoingRequest {
 /** What a destination said of an operation, small enough to be kept in the ledger: ids and figures. */
 export type Receipt = Readonly<Record<string, string | number | boolean | null>>
 
-/** What a call came to. */
+/** The outcome of a call to a destination. */
 export type CallOutcome =
   /** Done: the destination said so. */
   | {
@@ -85,7 +85,7 @@ export type CallOutcome =
       readonly answer?: Uint8Array
     }
 
-/** What a lookup came to. */
+/** The outcome of checking whether an operation was done. */
 export type LookupOutcome =
   /** It was done. */
   | { readonly kind: 'present'; readonly receipt: Receipt }
@@ -133,7 +133,7 @@ export interface EncodedSend<Body = unknown> {
   readonly orderId: string | null
 }
 
-/** The defaults of design.md, section 7; a destination changes what it declares. */
+/** The contract of a destination that declares nothing. */
 export const defaultContract: DestinationContract = Object.freeze({
   idempotency: 'key',
   retentionMs: 24 * 3_600_000,

@@ -63,8 +63,8 @@ const ed25519KeyBytes = 32
 const usualTypeFields = ['type', 'event_type', 'eventType', 'event', 'event_name', 'eventName']
 
 /**
- * A source of Standard Webhooks; `Events` maps event types to bodies. A bad option becomes its
- * `problem` (HKL_CONFIG_SECRET or HKL_CONFIG_INVALID, naming the option), at which the start stops.
+ * Receives Standard Webhooks. `Events` maps event types to bodies. An invalid option is reported at
+ * startup.
  * @example
  * standardWebhooks<{ 'invoice.paid': { type: 'invoice.paid'; data: { id: string } } }>({
  *   secrets: [process.env.BILLING_WEBHOOK_SECRET],

@@ -15,7 +15,7 @@ export interface GrantReason {
   readonly actor: string
 }
 
-/** What is given away. */
+/** The argument of `hookledger.grant`. */
 export interface GrantRequest extends GrantReason {
   /** Who gets it: `user:42`. */
   readonly subject: string

@@ -19,7 +19,10 @@ export interface Opening {
   readonly expected?: Money | undefined
 }
 
-/** `mismatch`: the order exists with another workflow, subject or amount, which stay as they are. */
+/**
+ * The result of `hookledger.openOrder`. With `mismatch`, the order exists with another workflow,
+ * subject or amount, and is unchanged.
+ */
 export type OpeningAnswer = 'created' | 'existed' | 'mismatch'
 
 const maxAmount = 2n ** 63n - 1n

@@ -45,13 +45,13 @@ export function idOf(value: Expandable): string | null {
   return keyText(id, 'id')
 }
 
-/** The order has this id; a missing one says that the event is not ours. */
+/** Routes an event to the order with this id. Without an id, the event is ignored. */
 export function orderId(id: string | null | undefined): Resolution {
   if (id === null || id === undefined || id === '') return notOurs('it carries no order id')
   return { kind: 'order', id: keyText(id, 'order id') }
 }
 
-/** The order is the one that any of these names leads to; until one does, the event waits. */
+/** Routes an event to the order that has any of these names. The event waits until one does. */
 export function waitFor(waited: readonly (Name | null)[]): Resolution {
   const found = present(waited)
   return found.length === 0
@@ -59,7 +59,7 @@ export function waitFor(waited: readonly (Name | null)[]): Resolution {
     : { kind: 'wait', names: found }
 }
 
-/** The order is the one that this name leads to; a missing value is not ours. */
+/** Routes an event to the order that has this name. Without a value, the event is ignored. */
 export function byName(kind: string, value: Expandable): Resolution {
   return waitFor(names({ [kind]: value }))
 }

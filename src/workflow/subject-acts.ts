@@ -12,7 +12,7 @@ export interface SubjectActor {
   readonly actor: string
 }
 
-/** A provider's customer, and the subject that it is from now on. */
+/** The argument of `hookledger.linkCustomer`. */
 export interface CustomerLink extends SubjectActor {
   /** The source's name in the configuration. */
   readonly source: string
@@ -29,7 +29,7 @@ export interface CustomerLink extends SubjectActor {
 /** `existed`: it was linked with this subject before, and nothing changed. */
 export type LinkAnswer = 'linked' | 'existed'
 
-/** A subject that is another one from now on. */
+/** The argument of `hookledger.mergeSubjects`. */
 export interface SubjectMerge extends SubjectActor {
   readonly from: string
   readonly into: string

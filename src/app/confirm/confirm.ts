@@ -43,7 +43,7 @@ export interface ConfirmQuestion {
   readonly timeoutMs: number
 }
 
-/** The answer. */
+/** The result of `confirm`. */
 export type Confirmation =
   /** What the provider knows is decided: the order's state, and what the subject may use because of it. */
   | {

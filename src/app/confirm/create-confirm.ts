@@ -11,7 +11,7 @@ import { keyText } from '../../workflow/checked-text.ts'
 import type { RecordReference, Records } from '../../workflow/records.ts'
 import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
 
-/** What a success page asks. */
+/** The argument of `hookledger.confirm`. */
 export interface ConfirmRequest {
   /** The source's name in the configuration. */
   readonly source: string

@@ -49,7 +49,7 @@ const maker = 'custom()'
 const nothing = createRedactor([])
 
 /**
- * A destination that is a function. A bad option becomes its `problem`, at which the start stops.
+ * A destination that calls your function. An invalid option is reported at startup.
  * @example
  * custom({ contract: { idempotency: 'none' }, call: async ({ body, signal }) => print(body, signal) })
  */

@@ -41,7 +41,7 @@ const json = 'application/json'
 const readAnswerBytes = 64 * 1024
 
 /**
- * A destination that takes HTTP requests. A bad option becomes its `problem`, at which the start stops.
+ * A destination that sends HTTP requests. An invalid option is reported at startup.
  * @example
  * http({ url: process.env.EMAIL_URL, secretHeaders: { authorization: `Bearer ${token}` } })
  */

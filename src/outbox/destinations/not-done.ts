@@ -1,9 +1,9 @@
 /** How a function says that its call did nothing: whatever else it throws means that nobody knows. */
 
 /**
- * Thrown by a destination's function when the call was certainly not done. It is tried again, after
- * `retryAfterMs` where given; with `forGood` it is refused for good, and no earlier call of the same
- * operation was done either.
+ * Throw it from a destination's function if the call certainly had no effect. The call is retried,
+ * after `retryAfterMs` if that is set. `forGood` rejects it permanently, and asserts that no
+ * earlier attempt had an effect either.
  * @example throw new NotDone('the mailbox is full', { retryAfterMs: 60_000 })
  */
 export class NotDone extends Error {

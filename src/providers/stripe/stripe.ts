@@ -88,8 +88,7 @@ const scheme = 'v1'
 const shortestSecret = 16
 
 /**
- * A Stripe source. A bad option becomes its `problem` (HKL_CONFIG_SECRET or HKL_CONFIG_INVALID, naming
- * the option), at which the start stops.
+ * Receives Stripe's webhooks. An invalid option is reported at startup.
  * @example stripe({ account: 'acct_1', signingSecrets: [process.env.STRIPE_WEBHOOK_SECRET] })
  */
 export function stripe(options: StripeOptions): StripeSource {

@@ -28,7 +28,7 @@ export interface OidcOptions {
 }
 
 /**
- * Signing in by a provider of identities.
+ * Signs console users in with OpenID Connect.
  *
  * @throws HookledgerError HKL_CONFIG_INVALID naming the option that cannot be
  * @example

@@ -62,7 +62,7 @@ interface Resolved extends ClientOptions {
 }
 
 /**
- * A destination that calls Stripe. A bad option becomes its `problem`, at which the start stops.
+ * A destination that calls Stripe's API. An invalid option is reported at startup.
  * @example stripeCalls({ apiKey: process.env.STRIPE_API_KEY })
  */
 export function stripeCalls(options: StripeCallsOptions): Destination<StripeCall> {

@@ -15,7 +15,10 @@ export type SubscriptionStatus =
   | 'canceled'
   | 'incomplete_expired'
 
-/** `unseen`: not looked at yet. `gone`: Stripe knows no such subscription (any more). */
+/**
+ * The state of a subscription's order. It is `unseen` before the first fetch, and `gone` if Stripe
+ * does not know it.
+ */
 export type SubscriptionState = SubscriptionStatus | 'unseen' | 'gone'
 
 /** What is spread into `defineWorkflow`. */
