@@ -52,6 +52,8 @@ export interface CheckoutConfirmation {
 export interface PortalRequest {
   readonly subject: string
   readonly returnUrl: string
+  /** The id of a Stripe portal configuration, `bpc_…`. Default: the account's default. */
+  readonly configuration?: string | undefined
   /** Default: the first source with a linked customer. */
   readonly source?: string | undefined
 }
@@ -173,12 +175,17 @@ export async function portal(
   request: PortalRequest,
 ): Promise<{ readonly url: string }> {
   const subject = checkedSubject(request?.subject)
-  const { returnUrl } = request
+  const { returnUrl, configuration } = request
   requireUrl('returnUrl', returnUrl)
   for (const seller of sellersOf(parts.config, request.source)) {
     const customer = await linkedCustomer(parts.database(), seller, subject)
-    if (customer !== undefined)
-      return seller.call((api) => seller.adapter.portal(api, { customer, returnUrl }))
+    if (customer === undefined) continue
+    if (configuration !== undefined && seller.provider !== 'stripe')
+      throw new HookledgerError(
+        'HKL_BILLING_UNSUPPORTED',
+        `source "${seller.name}": only Stripe has portal configurations`,
+      )
+    return seller.call((api) => seller.adapter.portal(api, { customer, returnUrl, configuration }))
   }
   throw new HookledgerError(
     'HKL_BILLING_NO_CUSTOMER',

@@ -26,6 +26,10 @@ it('sells to one subject through three providers, with confirmation and portal',
     expect(
       await shop.billing.portal({ source, subject: 'user:42', returnUrl: 'https://app.example' }),
     ).toEqual({ url: `https://portal.example/${seller.all('customers')[0].id}` })
+    const request = { source, subject: 'user:42', returnUrl: 'https://app.example' }
+    await expect(shop.billing.portal({ ...request, configuration: 'bpc_1' })).rejects.toThrow(
+      'only Stripe has portal configurations',
+    )
   }
   expect(await shop.settle()).toEqual({ access: ['monthly', 'once'], tokens: 300 })
 })

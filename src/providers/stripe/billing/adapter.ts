@@ -32,9 +32,9 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   },
   checkout: (api, input) => createCheckout(api, input).catch(explainRefusal),
   findCheckout,
-  async portal(api, { customer, returnUrl }) {
+  async portal(api, { customer, returnUrl, configuration }) {
     const { url } = await api.billingPortal.sessions
-      .create({ customer, return_url: returnUrl })
+      .create({ customer, return_url: returnUrl, ...(configuration !== undefined && { configuration }) })
       .catch(explainRefusal)
     return { url }
   },

@@ -20,6 +20,13 @@ test('checkout lets Stripe save what tax needs, unless the app decides otherwise
   })
 })
 
+test('the portal opens with the configuration that the app names', async () => {
+  const { billing, stripe } = await open()
+  await billing.checkout(request)
+  await billing.portal({ subject: 'ada', returnUrl: request.successUrl, configuration: 'bpc_1' })
+  expect(stripe.all('billing_portal.session')).toMatchObject([{ configuration: 'bpc_1' }])
+})
+
 test.each([1, 2])('%i stored errors for a customer do not block the buyer', async (times) => {
   const { billing, stripe } = await open()
   // The SDK's two retries of the first key also use up a rule each.
