@@ -180,7 +180,11 @@ export interface BillingAdapter<Api = unknown> {
   findCheckout(api: Api, id: string): Promise<CheckoutResult | null>
   portal(
     api: Api,
-    input: { readonly customer: string; readonly returnUrl: string; readonly configuration?: string | undefined },
+    input: {
+      readonly customer: string
+      readonly returnUrl: string
+      readonly configuration?: string | undefined
+    },
   ): Promise<{ readonly url: string }>
   /** Whether the provider knows a catalogue id. */
   knows(api: Api, id: string): Promise<boolean>

@@ -45,7 +45,11 @@ it('notices a promotion in the middle of a check, and does not report lost commi
     signals: parts.signals,
     installationId: async () => id,
   })
+  const advance = () => fence.advance({ text: 'nothing as (select)' })
+  // The first check records the server, and the second allows the short form.
   await fence.look()
+  await fence.look()
+  expect(await advance()).toBe(true)
 
   await primary.stop('fast')
   address.leadTo(standby.port)
@@ -58,7 +62,7 @@ it('notices a promotion in the middle of a check, and does not report lost commi
     )
   expect(await fence.look()).toBeNull()
   spy.mockRestore()
-  expect(await fence.advance({ text: 'nothing as (select)' })).toBe(false)
+  expect(await advance()).toBe(false)
   expect(await fence.look()).toMatchObject({ lost: false })
 
   const config = join(import.meta.dirname, '../../examples/shop/hookledger.config.ts')

@@ -34,7 +34,11 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   findCheckout,
   async portal(api, { customer, returnUrl, configuration }) {
     const { url } = await api.billingPortal.sessions
-      .create({ customer, return_url: returnUrl, ...(configuration !== undefined && { configuration }) })
+      .create({
+        customer,
+        return_url: returnUrl,
+        ...(configuration !== undefined && { configuration }),
+      })
       .catch(explainRefusal)
     return { url }
   },
