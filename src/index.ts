@@ -82,6 +82,8 @@ export type {
   Hooks,
   Product,
 } from './billing/options.ts'
+export type { BuyRequest, RemoveTopUpRequest, SetTopUpRequest } from './app/billing/purchases.ts'
+export type { TopUp, TopUpStopped } from './billing/top-ups.ts'
 export type { BillingOverview } from './billing/overview.ts'
 export type { BillingAdapter } from './billing/adapter.ts'
 export type { CreditRule } from './billing/credits/line-lots.ts'

@@ -264,6 +264,15 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /export/purchases.csv': {
+    params: Record<string, never>
+    query: {
+      from?: string
+      to?: string
+      customer?: string
+    }
+    body: undefined
+  }
   'GET /export/refunds.csv': {
     params: Record<string, never>
     query: {
@@ -944,6 +953,16 @@ interface Requests {
       confirm: string
     }
   }
+  'POST /subjects/{subject}/top-up/remove': {
+    params: {
+      subject: string
+    }
+    query: Record<string, never>
+    body: {
+      credit: string
+      reason: string
+    }
+  }
 }
 
 interface Responses {
@@ -1455,6 +1474,9 @@ interface Responses {
     answer: string
   }
   'GET /export/payments.csv': {
+    answer: string
+  }
+  'GET /export/purchases.csv': {
     answer: string
   }
   'GET /export/refunds.csv': {
@@ -2702,6 +2724,27 @@ interface Responses {
           period_end: string | null
           ends_at: string | null
         }[]
+        top_ups: {
+          subject: string
+          credit: string
+          below: string
+          product: string
+          quantity: number
+          max_per_month: number
+          bought_this_month: number
+          state: string
+          stop_reason: string | null
+          set_at: string
+          set_by: string | null
+        }[]
+        card_purchases: {
+          operation_id: string
+          credit: string | null
+          product: string
+          quantity: number
+          outcome: string
+          started_at: string
+        }[]
         balances: {
           credit: string
           balance: string
@@ -3421,6 +3464,11 @@ interface Responses {
   'POST /subjects/{subject}/merge': {
     answer: {
       outcome: 'merged' | 'existed'
+    }
+  }
+  'POST /subjects/{subject}/top-up/remove': {
+    answer: {
+      removed: boolean
     }
   }
 }

@@ -256,7 +256,14 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
 
 /** Why an action was not carried out. */
 export type RefusalCode =
-  'declined' | 'superseded' | 'expired' | 'provider' | 'unpaid' | 'ending' | 'paused'
+  | 'declined'
+  | 'superseded'
+  | 'expired'
+  | 'provider'
+  | 'unpaid'
+  | 'ending'
+  | 'paused'
+  | 'no_payment_method'
 
 /** A refusal. Its `detail` names the next step. */
 export type Refusal = { readonly code: RefusalCode; readonly detail?: string }

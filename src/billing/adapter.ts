@@ -11,6 +11,7 @@ import type { MadeEvent, ProviderRecord } from '../workflow/records.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
 import type { BillingActions, Plan } from './actions.ts'
 import type { Buyer, Sale, SaleFacts, Subscription } from './facts.ts'
+import type { PurchaseAdapter } from './purchases.ts'
 import type { SellerSimulator } from './simulator.ts'
 import type { BillingUsage } from './usage/adapter.ts'
 
@@ -124,6 +125,8 @@ export interface CheckoutInput {
   readonly quantity: number
   /** Further prices by the provider's own id, if its actions support `items`. Metered ones have the quantity 0. */
   readonly addOns?: readonly Plan[] | undefined
+  /** Only for an adapter with `purchases`: save the card of a one-time purchase. */
+  readonly saveCard?: boolean | undefined
   readonly tag: { readonly hookledger: string }
   readonly successUrl: string
   readonly cancelUrl: string | undefined
@@ -196,6 +199,8 @@ export interface BillingAdapter<Api = unknown> {
   readonly actions?: BillingActions<Api> | undefined
   /** For products with a `meter`. */
   readonly usage?: BillingUsage<Api> | undefined
+  /** For `buy`, `saveCard` and top-up. It needs `actions`. */
+  readonly purchases?: PurchaseAdapter<Api> | undefined
   /** A new, empty account of the provider in memory, for `drill` and `simulateSeller`. */
   readonly simulate?: (() => Promise<SellerSimulator>) | undefined
 }

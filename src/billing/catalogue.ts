@@ -33,6 +33,7 @@ export interface FreeRules {
 /** The `billing` option with every default filled in. */
 export interface Catalogue extends Hooks {
   readonly app: string
+  readonly afterCommit?: BillingOptions['afterCommit']
   readonly products: ReadonlyMap<string, CatalogueProduct>
   /** By source name, then by id. */
   readonly byId: ReadonlyMap<string, ReadonlyMap<string, CatalogueProduct>>

@@ -6,10 +6,11 @@ import type { AnyEffectClaim } from '../workflow/decision.ts'
 import type { BuiltInApplyInput, EffectOptions } from '../workflow/workflow.ts'
 import { NotDone } from '../outbox/destinations/not-done.ts'
 import type { Catalogue } from './catalogue.ts'
-import type { HookEvent, Hooks } from './options.ts'
+import type { Hook, HookEvent, Hooks } from './options.ts'
+import type { TopUpStopped } from './top-ups.ts'
 
 /** The destination that calls `afterCommit` functions. */
-const hookDestinationName = 'billing-hooks'
+export const hookDestinationName = 'billing-hooks'
 
 /** What a hook's effect stores. `product` is set for a product's own hook. */
 type StoredHook = Omit<HookEvent, 'state' | 'subject'> & { readonly product?: string | undefined }
@@ -69,16 +70,17 @@ export function hookDestinations(
   database: () => Database,
 ): Record<string, Destination> {
   if (!listeners(catalogue, 'afterCommit').some((each) => typeof each === 'function')) return {}
-  const destination = custom<StoredHook & Pick<HookEvent, 'subject'>>({
+  type Stopped = TopUpStopped & { readonly hook: 'topUpStopped'; readonly product?: undefined }
+  const destination = custom<(StoredHook & Pick<HookEvent, 'subject'>) | Stopped>({
     contract: { idempotency: 'none', sequence: 'order' },
     async call({ body: { product, ...event } }) {
-      const run = hooksOf(catalogue, product).afterCommit?.[event.hook]
+      const run = hooksOf(catalogue, product).afterCommit?.[event.hook as Hook]
       if (typeof run !== 'function')
         throw new NotDone(
           `afterCommit.${event.hook} is not a function in this process: deploy it, or discard the operation`,
         )
-      const db = database()
-      await run({ ...event, state: await stateOf(db, event.order) })
+      const state = 'order' in event && { state: await stateOf(database(), event.order) }
+      await run({ ...event, ...state } as HookEvent)
     },
   })
   return { [hookDestinationName]: destination }

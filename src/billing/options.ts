@@ -1,6 +1,7 @@
 /** The `billing` option, and the names that TypeScript infers from it. */
 import type { TransactionClient } from '../workflow/transaction-client.ts'
 import type { CreditRule } from './credits/line-lots.ts'
+import type { TopUpStopped } from './top-ups.ts'
 
 /** The name of a billing hook. */
 export type Hook =
@@ -114,6 +115,13 @@ export interface BillingOptions<
   F extends FreePlan = DefaultFreePlan<P>,
 > extends Hooks<NoInfer<keyof P & string>> {
   readonly products: P
+  /** Functions or names of destinations. They run after the commit, at least once. */
+  readonly afterCommit?:
+    | (NonNullable<Hooks<NoInfer<keyof P & string>>['afterCommit']> & {
+        /** A top-up rule has stopped, or has reached its monthly limit. */
+        readonly topUpStopped?: string | ((event: TopUpStopped) => unknown)
+      })
+    | undefined
   readonly free?: (F & Pick<FreePlan<NoInfer<UnlessNames<P>>>, 'unless'>) | undefined
   /** Distinguishes apps that share a provider account. No colon. Default: `app`. */
   readonly app?: string | undefined

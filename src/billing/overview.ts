@@ -9,6 +9,7 @@ import type { Interval, Line, SubscriptionStatus } from './facts.ts'
 import type { HookEvent } from './options.ts'
 import { presentItems, type ItemData, type SaleStanding } from './sale/record.ts'
 import { memoSql, type MemoItem } from './subscription/memo.ts'
+import { topUpsOf, type TopUp } from './top-ups.ts'
 
 /** The result of `billing.overview`. Times are ISO 8601 strings, and lists are newest first. */
 export interface BillingOverview<
@@ -55,6 +56,7 @@ export interface BillingOverview<
     readonly validUntil: string | null
   }[]
   readonly balances: { readonly [Name in Credit]: number }
+  readonly topUps: readonly TopUp<Product, Credit>[]
 }
 
 /** SQL for an array of the subject and every subject merged with it. */
@@ -156,5 +158,6 @@ export async function overviewOf(
           null,
       })),
     balances: Object.fromEntries([...spent, ...held.balances]),
+    topUps: await topUpsOf(s, q, subject),
   }
 }

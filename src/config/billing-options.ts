@@ -227,7 +227,9 @@ function checkCreditRule(at: string, rule: unknown): void {
 
 function resolveHooks(at: string, hooks: Hooks, { destinations }: Surroundings): Hooks {
   for (const kind of hookKinds) {
-    for (const [hook, value] of fields(`${at}.${kind}`, hooks[kind] ?? {}, hookNames)) {
+    const names =
+      `${at}.${kind}` === 'billing.afterCommit' ? [...hookNames, 'topUpStopped'] : hookNames
+    for (const [hook, value] of fields(`${at}.${kind}`, hooks[kind] ?? {}, names)) {
       if (kind === 'afterCommit' && typeof value === 'string')
         requireKnown(`destination in ${at}.${kind}.${hook}`, value, destinations)
       else

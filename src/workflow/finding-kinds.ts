@@ -51,6 +51,7 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   refunded_but_running: { class: 'contradiction', severity: 'medium' },
   late_cancellation: { class: 'contradiction', severity: 'medium' },
   action_differs: { class: 'contradiction', severity: 'medium' },
+  top_up_failed: { class: 'contradiction', severity: 'medium' },
   unknown_price: { class: 'contradiction', severity: 'medium' },
   access_unpaid: { class: 'contradiction', severity: 'high' },
   access_missing: { class: 'contradiction', severity: 'high' },
@@ -112,6 +113,7 @@ export type FindingKind =
   | 'refunded_but_running'
   | 'late_cancellation'
   | 'action_differs'
+  | 'top_up_failed'
   | 'access_unpaid'
   | 'access_missing'
   | 'quantity_differs'

@@ -48,6 +48,7 @@ const permissions: Readonly<Record<string, Permission>> = {
   'POST /destinations/{destination}/resume': 'operate',
   'POST /operations/{operation_id}/resend': 'operate',
   'POST /credits/grant': 'operate',
+  'POST /subjects/{subject}/top-up/remove': 'operate',
   'POST /orders/{order_id}/refund/preview': 'operate',
   'POST /orders/{order_id}/refund': 'operate',
   'POST /subjects/{subject}/cancel': 'operate',

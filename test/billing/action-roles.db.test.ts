@@ -13,7 +13,12 @@ test("actions need only a worker's rights", async () => {
       database,
       schema: bench.schemaName,
       sources: { stripe: stripe(simulated.options) },
-      billing: { products: { team: { ids: { stripe: 'monthly' }, entitlements: { seats: 1 } } } },
+      billing: {
+        products: {
+          team: { ids: { stripe: 'monthly' }, entitlements: { seats: 1 } },
+          pack: { ids: { stripe: 'pack' }, credits: { tokens: 500 } },
+        },
+      },
     })
   simulated.connect(app(bench.admin))
   const { billing } = app(bench.as.worker)
@@ -27,4 +32,12 @@ test("actions need only a worker's rights", async () => {
   ]
   expect(actions.map(({ status }) => status)).toEqual(['done', 'done'])
   expect(await billing.limit(subject, 'seats')).toBe(2)
+
+  const rule = { subject, credit: 'tokens', actor: 'buyer' }
+  await billing.setTopUp({ ...rule, product: 'pack', below: 10, maxPerMonth: 2 })
+  expect(await billing.buy({ subject, product: 'pack', key: 'c' })).toMatchObject({
+    status: 'done',
+  })
+  expect((await billing.overview(subject)).topUps).toMatchObject([{ boughtThisMonth: 1 }])
+  expect(await billing.removeTopUp(rule)).toEqual({ removed: true })
 })

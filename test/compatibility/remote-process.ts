@@ -1,5 +1,6 @@
 /** Runs the calls that `remote-app.ts` sends. */
 import { stripeDelivery } from 'hookledger/testing'
+import { partsOf } from '../../src/hookledger.ts'
 import { hookledger, pool } from './remote.config.ts'
 
 const [secret] = JSON.parse(process.env['APP_OPTIONS']).source.signingSecrets
@@ -7,6 +8,7 @@ const methods = {
   ...hookledger.billing,
   start: async () => void (await hookledger.start()),
   runOnce: () => hookledger.runOnce({ budgetMs: 60_000, checks: false }),
+  dispatch: async () => (await partsOf(hookledger).dispatcher()).drain(performance.now() + 60_000),
   linkCustomer: (link) => hookledger.linkCustomer(pool, link),
   async receive(events) {
     for (const event of events) {

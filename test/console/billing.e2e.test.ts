@@ -1,6 +1,7 @@
 import { parse } from 'csv-parse/sync'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { products, useStore } from '../billing/store.ts'
+import { withCard } from '../billing/top-up/shop.ts'
 import { barriersOf, overhangOf } from '../support/barriers.ts'
 import { openBrowser, type Look } from '../support/browser.ts'
 import { startApi } from '../support/console-api.ts'
@@ -343,4 +344,26 @@ it('fits a plan, a balance and the payments on the first screen', async () => {
   expect(faults).toEqual([])
   const folder = process.env['HOOKLEDGER_SCREENSHOTS']
   if (folder) await page.screenshot({ path: `${folder}/customer.png` })
+})
+
+it('shows why a top-up stopped, and removes it', async () => {
+  const { store, look } = await openShop()
+  const buyer = await withCard(store, 'cy')
+  store.stripe.setCard(buyer.customer, 'declines')
+  await buyer.set()
+  await buyer.spend(400)
+  await store.deliver()
+  const { page, text, rows, dialog } = await look('/subjects/cy')
+  expect(await text('Automatic top-up')).toMatch(
+    /pack below 200 tokens stopped The card was declined.*0 of at most 5 .* by buyer/,
+  )
+  expect(await rows('Purchases with the saved card')).toEqual([
+    ['pack', 'Top-up', 'declined', expect.any(String)],
+  ])
+  await picture(page, 'customer-top-up')
+  await page.getByRole('button', { name: 'Remove top-up' }).click()
+  await dialog.getByLabel('Reason').fill('asked by email')
+  await dialog.getByRole('button', { name: 'Remove top-up' }).click()
+  await expect.poll(() => text('Automatic top-up')).toContain('Off.')
+  expect(await buyer.shown()).toBeUndefined()
 })

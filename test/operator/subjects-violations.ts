@@ -32,6 +32,20 @@ export const subjectsViolations: Readonly<
     fixture.sql(
       `insert into hookledger.credit_holds values (1, 'tokens', 'job', 5, now(), now(), 5)`,
     ),
+  top_up_twice: ({ unguarded }) =>
+    unguarded(
+      `select hookledger.set_top_up('user:1', 'tokens', '{"source": "stripe", "customer": "cus_1", "product": "pack", "quantity": 1, "below": 5, "maxPerMonth": 5}', null, 'asked', 'app')`,
+      `update hookledger.card_purchases set is_open = false`,
+      `select hookledger.start_top_up(a, 'tokens', 0) from hookledger.credit_accounts a`,
+    ),
+  purchase_unrecorded: ({ fixture }) =>
+    fixture.sql(
+      `insert into hookledger.card_purchases values (gen_random_uuid(), 1, null, 'stripe', 'cus_1', 'pack', 1, null, null, false)`,
+    ),
+  top_up_unwatched: ({ fixture }) =>
+    fixture.sql(
+      `insert into hookledger.top_up_rules values (1, 'tokens', 'stripe', 'cus_1', 'pack', 1, 5, 5)`,
+    ),
   allowance_twice: ({ unguarded }) =>
     unguarded(
       `select hookledger.grant_credits('user:1', 'tokens', 100, n::text, 'welcome', 'app', null) from generate_series(1, 2) n`,

@@ -22,6 +22,7 @@ import { ProviderLink } from '../components/provider-link.tsx'
 import { AccountSummary } from './subject/account.tsx'
 import { Activity, ProviderRecords } from './subject/activity.tsx'
 import { Problems } from './subject/problems.tsx'
+import { TopUps } from './subject/top-ups.tsx'
 
 type Record = Answer<'GET /subjects/{subject}'>
 type Ground = Record['grounds'][number]
@@ -83,6 +84,7 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
         (account === null || Boolean(access?.may_use.length)) && <Access record={access} />
       )}
       {account !== null && <AccountSummary account={account} customer={customer} />}
+      {account !== null && <TopUps account={account} />}
       <Activity customer={customer} />
       {/* Without a catalogue, the entitlements and orders are the only account of what was bought. */}
       <details className="customer-details" open={account === null}>

@@ -92,7 +92,10 @@ export function notShown(
 }
 
 /** Opens a finding about the attempt's order. */
-export async function openFinding({ parts, order }: Attempt, draft: FindingDraft): Promise<void> {
+export async function openFinding(
+  { parts, order }: { readonly parts: AttemptParts; readonly order: string | null },
+  draft: FindingDraft,
+): Promise<void> {
   const db = parts.database()
   const part = findingsPart(db.schema, (await parts.installation()).id, parts.config.findings, [
     { draft, source: 'outbox', orderId: order, eventKey: null },

@@ -147,7 +147,8 @@ export async function perform(parts: BillingParts, intent: Intent): Promise<Acti
   }
 }
 
-function note(by: Intent['by'], what: 'reason' | 'actor'): string {
+/** The checked reason or actor. */
+export function note(by: Intent['by'], what: 'reason' | 'actor'): string {
   const value = by[what]
   if (typeof value !== 'string' || value.trim() === '')
     throw invalid(`the ${what} is missing: pass one for the audit log`)
@@ -156,7 +157,8 @@ function note(by: Intent['by'], what: 'reason' | 'actor'): string {
   return printable(value)
 }
 
-function report({ signals }: BillingParts, error: unknown): void {
+/** Logs a failure that only delays an action. */
+export function report({ signals }: BillingParts, error: unknown): void {
   signals.emit('worker.loop.failed', { loop: 'action', message: describeDatabaseError(error) })
 }
 
@@ -225,11 +227,11 @@ async function record(parts: BillingParts, action: Identified): Promise<void> {
 }
 
 /** Works on the destination until the operation has ended, here or in a worker, or the time is up. */
-async function dispatch(
+export async function dispatch<R extends Pick<Recorded, 'destination' | 'state' | 'dueInMs'>>(
   parts: BillingParts,
-  recorded: Recorded,
-  find: () => Promise<Recorded | undefined>,
-): Promise<Recorded> {
+  recorded: R,
+  find: () => Promise<R | undefined>,
+): Promise<R> {
   const { config, signals, tracing } = parts
   const until = performance.now() + dispatchMs
   const dispatcher = createDispatcher({
@@ -249,7 +251,7 @@ async function dispatch(
     await sleep(pauseMs)
     const working = dispatcher.drain(until).catch((error: unknown) => report(parts, error))
     await within(Math.max(0, until - performance.now()), working)
-    now = (await find()) as Recorded
+    now = (await find()) as R
   }
 }
 

@@ -28,6 +28,7 @@ import { createActions, type Actions } from './actions.ts'
 import { checkout, confirmCheckout, portal, refusePlaceholder, tagOf } from './checkout.ts'
 import type { CheckoutConfirmation, CheckoutRequest, PortalRequest } from './checkout.ts'
 import { cachedPrices, type ListedPrice } from './prices.ts'
+import { createPurchases, type Purchases } from './purchases.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
 
 /** The credit's name, and the app's transaction to join. */
@@ -41,7 +42,8 @@ export interface Billing<
   Product extends string = string,
   Entitlement extends string = string,
   Credit extends string = string,
-> extends Actions<Product> {
+>
+  extends Actions<Product>, Purchases<Product, Credit> {
   /**
    * Creates a checkout. Redirect the buyer to its `url`.
    *
@@ -130,6 +132,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     }
   return Object.freeze<Billing>({
     ...createActions(parts),
+    ...createPurchases(parts, allowanceOf),
     prices: cachedPrices(parts),
     checkout: (request) => checkout(parts, request),
     confirm: (request) => confirmCheckout(parts, confirm, request),

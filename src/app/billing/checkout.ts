@@ -34,6 +34,8 @@ export interface CheckoutRequest<Product extends string = string> {
   readonly addOns?: AddOns<Product> | undefined
   /** Default: the product's first source that has the price. */
   readonly source?: string | undefined
+  /** Saves the card of a one-time purchase for `buy` and top-up. Default: false. */
+  readonly saveCard?: boolean | undefined
   /** Passed to the provider. They cannot replace the tag, the item or the customer. */
   readonly params?: Readonly<Record<string, unknown>> | undefined
 }
@@ -68,6 +70,7 @@ const checkoutFields = [
   'quantity',
   'addOns',
   'source',
+  'saveCard',
   'params',
 ]
 
@@ -101,6 +104,7 @@ export async function checkout(
   if (!Number.isSafeInteger(quantity) || quantity < 1)
     throw invalid('quantity must be a positive integer')
   if (typeof params !== 'object' || params === null) throw invalid('params must be an object')
+  const saveCard = savesCard(seller, request)
   requireUrl('successUrl', successUrl)
   if (cancelUrl !== undefined) requireUrl('cancelUrl', cancelUrl)
   const addOns = await checkoutAddOns(
@@ -142,11 +146,21 @@ export async function checkout(
     seller.adapter.checkout(api, {
       ...input,
       addOns,
+      saveCard,
       trialDays,
       plan: planOf(sold),
       isListed,
       isRecorded,
     }),
+  )
+}
+
+function savesCard({ name, adapter }: Seller, { saveCard = false }: CheckoutRequest): boolean {
+  if (typeof saveCard !== 'boolean') throw invalid('saveCard must be true or false')
+  if (!saveCard || adapter.purchases !== undefined) return saveCard
+  throw new HookledgerError(
+    'HKL_BILLING_UNSUPPORTED',
+    `source "${name}": it cannot charge a saved card: remove saveCard`,
   )
 }
 
@@ -256,7 +270,7 @@ async function confirmOrders(
 }
 
 /** The most recently linked customer. Links of guests' orders are not customers. */
-async function linkedCustomer(
+export async function linkedCustomer(
   db: Database,
   { provider, account, environment }: Seller,
   subject: string,

@@ -13,7 +13,10 @@ const incomplete = 'the export is incomplete: discard the output and run it agai
 
 /** The command. */
 export const exportCommand: CommandDef = command(
-  { name: 'export', description: 'Write payments, refunds, entitlements or credits as CSV' },
+  {
+    name: 'export',
+    description: 'Write payments, refunds, saved-card purchases, entitlements or credits as CSV',
+  },
   {
     list: { type: 'positional', description: `One of ${exportNames.join(', ')}`, required: true },
     since: {

@@ -15,6 +15,7 @@ import { openStates } from '../../operator/outbox/operations.ts'
 import { nextStep, operationName, unmetAction } from '../../operator/outbox/story.ts'
 import type { OperationRecord } from '../../operator/outbox/views.ts'
 import type { Style } from './output.ts'
+import { topUpLines } from './top-up-lines.ts'
 import { columns, moment, relative } from './table.ts'
 
 /** The text of an explanation. */
@@ -38,6 +39,7 @@ export function explainText(found: Explanation, style: Style): string {
       ),
       style,
     ),
+    ...section('top-up', topUpLines(found), style),
     ...section(
       `credit history (up to ${creditEntryLimit} latest entries)`,
       found.credit_history.map(creditLine),

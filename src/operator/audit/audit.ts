@@ -12,6 +12,7 @@ import type { AuditCheck, AuditLimits } from './check.ts'
 import { checkpointChecks } from './checkpoints.ts'
 import { commitChecks } from './commits.ts'
 import { creditChecks } from './credits.ts'
+import { topUpChecks } from './top-ups.ts'
 import { entitledChecks } from './entitlements.ts'
 import { explainedChecks } from './explanations.ts'
 import { operationChecks } from './operations.ts'
@@ -22,6 +23,7 @@ export const auditChecks: readonly AuditCheck[] = [
   ...acceptedChecks,
   ...commitChecks,
   ...creditChecks,
+  ...topUpChecks,
   ...entitledChecks,
   ...progressChecks,
   ...operationChecks,

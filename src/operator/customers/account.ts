@@ -7,6 +7,7 @@ import { creditBalances } from '../../billing/credits/reads.ts'
 import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { count, digits, flag, text, time, type View } from '../shared/columns.ts'
+import { readSavedCard, savedCardView } from './top-ups.ts'
 
 const planView = z.strictObject({
   order_id: text,
@@ -30,6 +31,7 @@ export const accountView = z.strictObject({
   /** Whether the free plan applies. */
   is_free: flag,
   plans: z.array(planView),
+  ...savedCardView.shape,
   /** What the app sees: every credit of the catalogue, with the free plan's allowance. */
   balances: z.array(
     z.strictObject({
@@ -67,6 +69,7 @@ export async function readAccount(
   ])
   return {
     is_free: held.isFree,
+    ...(await readSavedCard(db, subject)),
     plans,
     balances: [...held.balances].map(([credit, balance]) => {
       const parts = stored.find((each) => each.credit === credit)

@@ -20,6 +20,7 @@ import { moneyActionRoutes, operatorAction } from './money-actions.ts'
 import { pricesRoute } from './prices.ts'
 import { customerProblem, customerProblems } from './problems.ts'
 import { readSubject, subjectView } from './subject-record.ts'
+import { removeTopUpRoute } from './top-ups.ts'
 
 const answer = z.strictObject({
   subjects: z.array(text),
@@ -47,6 +48,7 @@ export const customerRoutes: readonly ApiRoute[] = [
   ...creditRoutes,
   ...moneyActionRoutes,
   pricesRoute,
+  removeTopUpRoute,
   ...grantRoutes,
   ...eraseRoutes,
   defineRoute({

@@ -19,6 +19,7 @@ import {
   type CustomerMatch,
 } from '../customers/find-customer.ts'
 import { customerProblems, type CustomerProblem } from '../customers/problems.ts'
+import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
 import { findFindings, operationOf } from '../findings/findings.ts'
 import { noneInSequence, type Sequenced } from '../outbox/operations.ts'
 import { findSubject, type Subject } from './find-subject.ts'
@@ -27,7 +28,7 @@ import type { TimelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 
 /** The answer of `hookledger explain`; the keys are what `--json` prints. */
-export interface Explanation {
+export interface Explanation extends SavedCardView {
   /** What was asked, and as what it was found. */
   readonly asked: Subject
   /** Of a subject or a customer: its links and merges, by whom and why. */
@@ -78,12 +79,14 @@ export async function explain(
   const credits = []
   const history = []
   const free = []
+  const cards: SavedCardView[] = []
   const owners = records.flatMap(({ order }) => order?.subject ?? [])
   for (const subject of new Set([...(customer?.subjects ?? []), ...owners])) {
     for (const balance of await creditBalances(db.schema, db, subject))
       credits.push({ subject, ...balance })
     const entries = await creditHistory(db.schema, db, subject, { limit: creditEntryLimit })
     history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
+    cards.push(await readSavedCard(db, subject))
     if (catalogue?.free === undefined) continue
     const { isFree, due } = await holdingsOf(catalogue, db.schema, db, {
       subject,
@@ -106,6 +109,8 @@ export async function explain(
     credits,
     free_plan: free,
     credit_history: history,
+    top_ups: cards.flatMap((each) => each.top_ups),
+    card_purchases: cards.flatMap((each) => each.card_purchases),
   }
 }
 

@@ -2,11 +2,12 @@
 import { formatMoney } from '../../core/money.ts'
 import type { Database, Executor, Row, Value } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
+import { cardPurchasesSql } from '../customers/top-ups.ts'
 import { writeCsv, type CsvSink } from '../shared/csv.ts'
 import { paidAtSql, soldSql } from './products.ts'
 
 /** What can be exported. */
-export const exportNames = ['payments', 'refunds', 'entitlements', 'credits'] as const
+export const exportNames = ['payments', 'refunds', 'entitlements', 'credits', 'purchases'] as const
 
 /** One of them. */
 export type ExportName = (typeof exportNames)[number]
@@ -49,6 +50,11 @@ function definitions(
       columns: 'entry_id,credit,kind,amount,key,lot_id,order_id,reason,actor,recorded_at,customer',
       rows: `select h.*, h.subject as customer from ${s}credit_history h`,
       order: 'entry_id desc',
+    },
+    purchases: {
+      columns: 'operation_id,credit,product,quantity,outcome,order_id,recorded_at,customer',
+      rows: `select p.*, p.started_at as recorded_at, ${presentSubject(s, 'p.subject')} as customer from (${cardPurchasesSql(s)}) p`,
+      order: 'recorded_at desc, operation_id',
     },
     entitlements: {
       columns:

@@ -67,6 +67,10 @@ const single: Readonly<
     sql: (s) =>
       `(select count(*) from ${s}outbox_destinations where closed_until > now() and paused_at is null)`,
   },
+  top_ups_stopped: {
+    help: 'Top-up rules that have stopped, as after a decline.',
+    sql: (s) => `(select count(*) from ${s}top_up_rules where stop_reason is not null)`,
+  },
   findings_overdue: {
     help: 'Open findings past their due date.',
     sql: (s) =>

@@ -69,6 +69,8 @@ const elsewhere: Readonly<Record<string, string>> = {
   unknown_proration:
     'call billing.grantCredits if credits are due, then: hookledger findings dismiss',
   refunded_but_running: 'cancel the subscription at the provider, or: hookledger findings dismiss',
+  top_up_failed:
+    'fix the price or the key, have the app call setTopUp, then: hookledger findings dismiss',
   late_cancellation: 'refund the renewal with billing.refund, then: hookledger findings dismiss',
   action_differs:
     'check the subscription and its invoices at the provider, correct it with a new action, then: hookledger findings dismiss',

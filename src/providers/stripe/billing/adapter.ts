@@ -10,6 +10,7 @@ import {
   findCheckout,
   findPriceOrProduct,
 } from './checkout.ts'
+import { stripePurchases } from './card-invoices.ts'
 import { creditNoteEvents } from './credit-notes.ts'
 import { stripeEventKind } from './event-kind.ts'
 import { paymentEvents } from './invoice-payments.ts'
@@ -49,4 +50,5 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   },
   checkSetup,
   actions: stripeActions,
+  purchases: stripePurchases,
 }

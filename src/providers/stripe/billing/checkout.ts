@@ -41,6 +41,10 @@ export async function createCheckout(
         { price: price.id, ...(price.recurring?.usage_type !== 'metered' && { quantity }) },
         ...(input.addOns ?? []).map(itemParams),
       ],
+      ...(input.saveCard === true &&
+        !price.recurring && {
+          payment_intent_data: { ...params.payment_intent_data, setup_future_usage: 'off_session' },
+        }),
       success_url: input.successUrl,
       ...(cancelUrl !== undefined && { cancel_url: cancelUrl }),
       metadata: { ...params.metadata, ...tag },

@@ -53,14 +53,19 @@ export function ownPayments(invoice: Json): Json[] {
   return [{ amount_paid, currency, payment: { payment_intent, charge } }]
 }
 
+/** Whether the client's API version is from 2025-03-31 or later. */
+export function hasInvoicePayments(api: Stripe): boolean {
+  return api.getApiField('version') >= firstVersion
+}
+
 /** Version 17 of the SDK has no method for this list, and its API version does not have the list. */
-function listPayments(
+export function listPayments(
   api: Stripe,
   filter: Readonly<Record<string, string>>,
   page: PageParameters,
 ): Promise<Stripe.ApiList<Stripe.InvoicePayment>> {
   const query = new URLSearchParams({ ...filter, ...page, limit: String(page.limit) })
-  const options = api.getApiField('version') < firstVersion ? { apiVersion: firstVersion } : {}
+  const options = hasInvoicePayments(api) ? {} : { apiVersion: firstVersion }
   return api.rawRequest('GET', `/v1/invoice_payments?${query}`, undefined, options)
 }
 

@@ -6,6 +6,7 @@ import { findLostPayment } from '../../../../src/engine/lost-payments.ts'
 import { importBilling } from '../../../../src/import/billing/import.ts'
 import { syncBilling } from '../../../../src/import/billing/sync.ts'
 import { useStore, type Store } from '../../../billing/store.ts'
+import { failure, withCard } from '../../../billing/top-up/shop.ts'
 import { routeOf } from '../../../support/stripe-types/sdk-routes.ts'
 import { mismatches, recordTraffic } from '../../../support/stripe-types/traffic.ts'
 
@@ -70,6 +71,19 @@ const scenes: Record<string, (store: Store) => unknown> = {
     expect(actions.filter(({ status }) => status !== 'done')).toMatchObject([
       { status: 'needs_payment' },
     ])
+  },
+  async 'purchases with a saved card'(store) {
+    const subject = 'cy'
+    const { customer, set, spend, statuses } = await withCard(store, subject)
+    await store.billing.buy({ subject, product: 'pack', key: 'buy' })
+    const once = { match: { path: /finalize$/ }, respond: failure(400), once: true }
+    store.stripe.fault(once)
+    await store.billing.buy({ subject, product: 'pack', key: 'rejected' })
+    store.stripe.setCard(customer, 'declines')
+    await set()
+    await spend(900)
+    await store.work()
+    expect(statuses()).toEqual(['paid', 'void'])
   },
   async 'doctor, import, sync and reconciliation'(store) {
     await catalogueProblems(store.parts.config)

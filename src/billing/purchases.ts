@@ -1,0 +1,37 @@
+/** What an adapter implements to charge a saved card. Billing decides whether and when to take each step. */
+
+/** The invoice of a purchase, as the provider has it now. */
+export interface CardInvoice {
+  readonly id: string
+  /**
+   * `advance` leads from `empty` through `draft` and `open` to `paid` or `processing`, which is a
+   * bank debit under way. `declined` includes a demand for authentication. An `altered` invoice has
+   * other lines than its one item, or was written off.
+   */
+  readonly state:
+    'empty' | 'draft' | 'open' | 'processing' | 'paid' | 'declined' | 'altered' | 'void'
+}
+
+/** A purchase to make. */
+export interface CardPurchase {
+  readonly operation: string
+  readonly recordedAt: Date
+  readonly customer: string
+  /** The catalogue id to sell. */
+  readonly id: string
+  readonly quantity: number
+  readonly tag: { readonly hookledger: string }
+}
+
+/** The provider's side of `buy` and top-up. Errors are classified by the `failureOf` of its actions. */
+export interface PurchaseAdapter<Api = unknown> {
+  /** The invoice that an earlier `create` made for this operation. */
+  find(api: Api, purchase: CardPurchase): Promise<CardInvoice | undefined>
+  /** Creates an invoice that the provider never collects by itself. Undefined if no card is saved. */
+  create(api: Api, purchase: CardPurchase): Promise<CardInvoice | undefined>
+  fetch(api: Api, invoice: string): Promise<CardInvoice>
+  /** Takes the next step of an `empty`, `draft` or `open` invoice. */
+  advance(api: Api, invoice: CardInvoice, purchase: CardPurchase): Promise<CardInvoice>
+  /** Makes the invoice unpayable. It throws if the invoice was paid meanwhile. */
+  withdraw(api: Api, invoice: string): Promise<void>
+}
