@@ -86,6 +86,8 @@ export type { BuyRequest, RemoveTopUpRequest, SetTopUpRequest } from './app/bill
 export type { TopUp, TopUpStopped } from './billing/top-ups.ts'
 export type { BillingOverview } from './billing/overview.ts'
 export type { BillingAdapter } from './billing/adapter.ts'
+export type { BillingUsage } from './billing/usage/adapter.ts'
+export type { ReportRequest, ReportResult, Usage } from './billing/usage/counting.ts'
 export type { CreditRule } from './billing/credits/line-lots.ts'
 export type {
   CreditGrant,

@@ -44,6 +44,7 @@ import { createWorker, type Worker, type WorkerOptions } from './engine/worker.t
 import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
 import { allDestinations } from './app/billing/action-destinations.ts'
+import { usageSealer } from './app/billing/usage-sending.ts'
 import { Invocations } from './app/invocations.ts'
 
 /** How long a pass decides at a time what it waits for, in milliseconds. */
@@ -198,6 +199,7 @@ export class HookledgerParts {
         sweep,
         lostPayments: { db: work.db, config: this.config, signals: this.signals },
         poller: this.#poller(),
+        sealUsage: usageSealer(this),
         upkeep: async () => {
           await this.#support.run(this)
           await watchShadow(work.db, this.config, this.signals)
@@ -352,6 +354,7 @@ export class HookledgerParts {
       limits,
       signals: this.signals,
       tellChanges: () => this.tellChanges(contexts.work.addOperation),
+      sealUsage: usageSealer(this),
       support: (until) => this.#support.run(this, until),
     }
   }

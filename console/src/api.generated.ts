@@ -300,6 +300,15 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /export/usage.csv': {
+    params: Record<string, never>
+    query: {
+      from?: string
+      to?: string
+      customer?: string
+    }
+    body: undefined
+  }
   'GET /failures': {
     params: Record<string, never>
     query: {
@@ -1486,6 +1495,9 @@ interface Responses {
     answer: string
   }
   'GET /export/runs.csv': {
+    answer: string
+  }
+  'GET /export/usage.csv': {
     answer: string
   }
   'GET /failures': {
@@ -2762,6 +2774,29 @@ interface Responses {
           order_id: string | null
         }[]
       } | null
+      usage: {
+        period_id: string
+        meter: string
+        order_id: string | null
+        period_start: string
+        period_end: string
+        is_current: boolean
+        used: string
+        billable: string
+        sent: string
+        withheld: string
+        invoiced: string | null
+        days: {
+          day: string
+          used: string
+        }[]
+        batches: {
+          operation_id: string
+          amount: string
+          state: string
+          reported_at: string
+        }[]
+      }[]
       operator_actions: ('cancel' | 'refund')[]
       problems: {
         cause: string

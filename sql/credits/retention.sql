@@ -77,5 +77,5 @@ begin
   if (days >= 35) is not true then
     raise exception 'spends are kept for at least 35 days' using errcode = '22023';
   end if;
-  return /* schema */roll_up_entries(cutoff, most) + /* schema */drop_finished_holds(cutoff, most);
+  return /* schema */roll_up_entries(cutoff, most) + /* schema */drop_finished_holds(cutoff, most) + /* schema */roll_up_usage(cutoff, most);
 end $$;

@@ -112,6 +112,10 @@ language sql stable security definer set search_path = pg_catalog, pg_temp as $$
   join /* schema */card_purchases c on c.account_id = a.account_id join /* schema */outbox_operations o on o.operation_id = c.operation_id
   where a.subject = any (subjects) and c.order_id is not null and o.finished_at is null
   union all
+  select 'operation', 'usage:' || p.period_id, 'unsent', false from /* schema */credit_accounts a
+  join /* schema */usage_periods p on p.account_id = a.account_id
+  where a.subject = any (subjects) and p.billable > coalesce((select max(b.to_total) from /* schema */usage_batches b where b.period_id = p.period_id), 0)
+  union all
   select 'change', 'change:' || c.change_id, 'untold', false from /* schema */entitlement_changes c
   where c.subject = any (subjects)
 $$;

@@ -145,6 +145,11 @@ type UnlessNames<P extends Products> = CatalogueNames<P, 'entitlements'> & strin
 
 type NamesIn<T> = T extends readonly (infer Name)[] ? Name & string : keyof T & string
 
+/** The meters that a catalogue uses. */
+export type MeterNames<P> = {
+  [Name in keyof P]: 'meter' extends keyof P[Name] ? P[Name]['meter' & keyof P[Name]] & string : never
+}[keyof P]
+
 /** The entitlement or credit names that a catalogue uses. */
 export type CatalogueNames<P, Field extends 'entitlements' | 'credits'> = {
   [Name in keyof P]: Field extends keyof P[Name] ? NamesIn<NonNullable<P[Name][Field]>> : never

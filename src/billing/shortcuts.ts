@@ -12,6 +12,7 @@ import type { BillingSetup } from './routing.ts'
 import type { SubscriptionInput } from './subscription/input.ts'
 import { recalled } from './subscription/memo.ts'
 import { judgePayload } from './subscription/renewal.ts'
+import { meteredMemo } from './usage/terms.ts'
 
 /** For a subscription that has only renewed. It changes the memo's period and nothing else. */
 export function subscriptionShortcut({ adapter, catalogue }: BillingSetup): Shortcut | undefined {
@@ -32,8 +33,12 @@ export function subscriptionShortcut({ adapter, catalogue }: BillingSetup): Shor
       if (verdict === 'fetch' || unknown.length > 0) return undefined
       if (verdict === 'unchanged') return skip('the event shows the state that is stored')
       const { periodStart, periodEnd } = payload
+      const seen = { record: events.snapshot?.(event), subscription: payload }
+      const source = event.source.name ?? ''
+      const metered = attempt(() => meteredMemo({ adapter, catalogue }, source, seen, memo))
+      if (metered === undefined) return undefined
       return withExtras(skip(`it renewed until ${periodEnd}, and nothing else changed`), {
-        memo: { ...memo, periodStart, periodEnd, afterFetch: settledFetch },
+        memo: { ...memo, ...metered, periodStart, periodEnd, afterFetch: settledFetch },
       })
     },
   }

@@ -18,6 +18,7 @@ import { afterErasure, buyerSearch } from './subject.ts'
 import { withRecordedBills } from './subscription/bills.ts'
 import { decideSubscription, standings } from './subscription/decide.ts'
 import type { SubscriptionInput } from './subscription/input.ts'
+import { meterNames, usageProjection } from './usage/terms.ts'
 
 /** An account has payments that are not sales. Their events are ignored until a sale has their name. */
 const unclaimed = { unclaimed: 'ignore', unclaimedAfterMs: 60_000 } as const
@@ -191,5 +192,7 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
   const handlers = shape.handlers.flatMap(([types, handler]) =>
     types.map((type) => [type, handler] as const),
   )
-  return Object.freeze({ ...base, handlers: new Map(handlers), generated: { schema, project } })
+  const isMetered = kind === 'subscription' && meterNames(catalogue).length > 0
+  const generated = { schema, project, ...(isMetered && { projectEvery: usageProjection }) }
+  return Object.freeze({ ...base, handlers: new Map(handlers), generated })
 }

@@ -124,6 +124,10 @@ function resolveProduct(name: string, product: Product, around: Surroundings): C
       trialDays === undefined || billing?.trialBelongsToPrice !== true,
       `${at}.trialDays: on ${provider} a trial belongs to the price; set it there and remove trialDays`,
     )
+    check(
+      meter === undefined || billing?.usage !== undefined || problem !== undefined,
+      `${at}.meter: ${provider} cannot count usage exactly once; remove meter, and sell credits instead`,
+    )
     const list: unknown[] = Array.isArray(given) ? given : [given]
     check(list.length > 0, `${at}.ids.${source} is empty: add a price`)
     for (const id of list) requireName(`${at}.ids.${source}`, id, 255)

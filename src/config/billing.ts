@@ -101,10 +101,11 @@ function versionOf({
   sharedAccount,
   pausedBy,
 }: Catalogue): string {
-  const sold = [...products.values()].map(({ name, ids, entitlements, credits, flat, group }) => {
+  const sold = [...products.values()].map((product) => {
+    const { name, ids, entitlements, credits, flat, group, meter } = product
     // A catalogue without these options keeps the version that earlier releases gave it.
     const more = flat.length > 0 || group !== undefined ? [flat, group] : []
-    return JSON.stringify([name, [...ids], entitlements, credits, ...more])
+    return JSON.stringify([name, [...ids], entitlements, credits, ...more, ...(meter ? [meter] : [])])
   })
   return fingerprint([
     sold.sort(),

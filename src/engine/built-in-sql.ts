@@ -51,11 +51,13 @@ export async function runProjections(
 ): Promise<void> {
   for (const { name, generated, shadowOf } of registry.workflows.values()) {
     if (generated === undefined || shadowOf !== undefined) continue
-    const changes = settled.flatMap(({ outcome }) => {
+    const decided = settled.flatMap(({ outcome }) => {
       const order = orders.get(outcome.orderId ?? '')
-      return order?.workflow === name && outcome.effects.length > 0 ? { outcome, order } : []
+      return order?.workflow === name ? { outcome, order } : []
     })
+    const changes = decided.filter(({ outcome }) => outcome.effects.length > 0)
     if (changes.length > 0) await generated.project(sqlOf(generated.schema, tx), changes)
+    if (decided.length > 0) await generated.projectEvery?.(sqlOf(generated.schema, tx), decided)
   }
 }
 

@@ -32,6 +32,8 @@ export interface RunOnceParts extends LostPaymentContext {
   readonly limits: Limits
   /** Tells of changed entitlements; resolves with how many were told. */
   readonly tellChanges: () => Promise<number>
+  /** Makes batches of due usage, and resolves whether more is due. Absent without meters. */
+  readonly sealUsage?: (() => Promise<boolean>) | undefined
   /** Queues notifications and indexes customers; resolves with the number of notifications. */
   readonly support: (until: number) => Promise<number>
 }
@@ -90,10 +92,11 @@ export async function drain(parts: RunOnceParts, until: number): Promise<WorkDon
     // what was answered can be decided
     if (gathered !== undefined && gathered.requests > 0) continue
     if (await findLostPayment(parts)) continue
+    const isUsageDue = await parts.sealUsage?.()
     const dispatched = await parts.dispatcher.drain(until)
     operations += dispatched.operations
     if (!dispatched.idle) return { events, operations, idle: false }
-    more = dispatched.operations > 0
+    more = dispatched.operations > 0 || isUsageDue === true
   }
   return { events, operations, idle: true }
 }

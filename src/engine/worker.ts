@@ -50,6 +50,8 @@ export interface WorkerParts {
   readonly sweep: SweepContext
   readonly poller: Poller
   readonly lostPayments: LostPaymentContext
+  /** Makes batches of due usage, and resolves whether more is due. Absent without meters. */
+  readonly sealUsage?: (() => Promise<boolean>) | undefined
   /** Runs once a minute. */
   readonly upkeep: () => Promise<void>
   /** Tells of changed entitlements; resolves with how many were told. */
@@ -79,6 +81,7 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
     slowLoop(shared),
     tellingLoop(shared),
     ...lostPaymentLoops(parts),
+    ...usageLoops(parts),
     ...claims,
     ...urgent,
   ]
@@ -273,6 +276,13 @@ function lostPaymentLoops({ lostPayments, poller }: WorkerParts): Loop[] {
       turn: () => findLostPayment(lostPayments),
     }),
   ]
+}
+
+function usageLoops({ sealUsage: turn, poller, work: { db, signals } }: WorkerParts): Loop[] {
+  if (turn === undefined) return []
+  const s = db.schema
+  const watch = poller.when(`exists (select from ${s}usage_due where due_at <= ${s}billing_time())`)
+  return [createLoop({ name: 'usage', watch, minIdleMs: 250, maxIdleMs: 1000, signals, turn })]
 }
 
 /** How often a worker without events runs retention, in milliseconds. A busy one does every minute. */

@@ -173,6 +173,19 @@ const creditReads: readonly Right[] = [
   ...select('top_ups', 'top_up_rules', 'card_purchases'),
 ]
 
+const usageReads: readonly Right[] = [
+  ...select('usage_items', 'usage_periods', 'usage_records', 'usage_rollups', 'usage_due'),
+  ...select('usage_batches', 'usage_checks', 'usage_sends', 'usage_totals'),
+  ...execute('read_usage(text, text)'),
+]
+
+const usageWrites: readonly Right[] = [
+  ...execute('report_usage(text, text, bigint[], text[], bigint[])'),
+  ...execute('run_usage_calls(text, text[], bigint[], text[], bigint[])'),
+  ...execute('state_usage(text, text, boolean, jsonb)', 'seal_usage(jsonb, text, integer)'),
+  ['update (due_at, invoiced, is_matched)', 'table', 'usage_checks'],
+]
+
 /** No role writes the credit tables directly. */
 const creditWrites = execute(
   'spend_credits(text, text, bigint, text)',
@@ -204,6 +217,8 @@ const worker: readonly Right[] = [
   ...execute('set_top_up(text, text, jsonb, jsonb, text, text)'),
   ...execute('remove_top_up(text, text, text, text)'),
   ['update (order_id)', 'table', 'card_purchases'],
+  ...usageReads,
+  ...usageWrites,
   ...execute('subject_address(text)'),
   ['insert, delete, update (overdue)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],
@@ -391,6 +406,7 @@ const consoleRights: readonly Right[] = [
   ...keptBodies,
   ...select('payload_reads', 'operation_reads'),
   ...creditReads,
+  ...usageReads,
   ...sessions,
   ['select (one_row, installation_id, environment, created_at)', 'table', 'installation'],
 ]

@@ -13,6 +13,7 @@ import { scan } from './scan/scan.ts'
 import { withSourceRuns, type ScheduledRun } from './schedule/schedule.ts'
 import type { SourceRun } from './schedule/source-run.ts'
 import type { ReconcileSetup } from './setup.ts'
+import { compareUsage } from './usage/compare-usage.ts'
 
 /**
  * Reconciles the selected sources concurrently, then checks the database. A provider's failure does
@@ -64,6 +65,7 @@ async function reconcileSource(
     // such as for a lost webhook: the comparison also checks the endpoint.
     if (run.plan.isEventsOnly && run.counts.opened === 0) await run.plan.save()
     else await compareSource(setup, run)
+    if (!run.steps.isStopped) await compareUsage(setup, run)
     recovery.reportUndecided()
   }
   await run.finishSource()

@@ -52,6 +52,9 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   late_cancellation: { class: 'contradiction', severity: 'medium' },
   action_differs: { class: 'contradiction', severity: 'medium' },
   top_up_failed: { class: 'contradiction', severity: 'medium' },
+  usage_mismatch: { class: 'contradiction', severity: 'high' },
+  usage_late: { class: 'contradiction', severity: 'high' },
+  usage_withheld: { class: 'contradiction', severity: 'high' },
   unknown_price: { class: 'contradiction', severity: 'medium' },
   access_unpaid: { class: 'contradiction', severity: 'high' },
   access_missing: { class: 'contradiction', severity: 'high' },
@@ -114,6 +117,9 @@ export type FindingKind =
   | 'late_cancellation'
   | 'action_differs'
   | 'top_up_failed'
+  | 'usage_mismatch'
+  | 'usage_late'
+  | 'usage_withheld'
   | 'access_unpaid'
   | 'access_missing'
   | 'quantity_differs'

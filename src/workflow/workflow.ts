@@ -264,7 +264,14 @@ export interface Workflow {
    */
   readonly shadowOf?: Workflow | undefined
   /** Set on the workflows that `billing` generates. */
-  readonly generated?: { readonly schema: string; readonly project: Projection } | undefined
+  readonly generated?: 
+    | {
+        readonly schema: string
+        readonly project: Projection
+        /** Also runs for decisions without effects. */
+        readonly projectEvery?: Projection
+      }
+    | undefined
 }
 
 /** Whether a state is declared to entitle. */

@@ -28,6 +28,8 @@ export interface ChartProps {
   /** `sum`: counts, told as their sum; `last`: a level, told as its last value. */
   readonly told?: 'sum' | 'last'
   readonly height?: number
+  /** Each time is the start of a UTC day, and is drawn as a bar. */
+  readonly days?: boolean
   /** Text of a value; grouped digits where nothing is given. */
   format?(value: number): string
 }
@@ -52,7 +54,7 @@ export function Chart(props: ChartProps): ReactNode {
             {name} <strong>{text}</strong>
           </span>
         ))}
-        <span className="chart-time">{time === undefined ? '' : clockText(new Date(time))}</span>
+        <span className="chart-time">{time === undefined ? '' : props.days ? `${dayText(time)} UTC` : clockText(new Date(time))}</span>
       </figcaption>
       <div
         ref={frame}
@@ -66,7 +68,7 @@ export function Chart(props: ChartProps): ReactNode {
 }
 
 function useChart(
-  { times, series }: ChartProps,
+  { times, series, days = false }: ChartProps,
   height: number,
   setAt: (at: number | null) => void,
 ): React.RefObject<HTMLDivElement | null> {
@@ -81,7 +83,8 @@ function useChart(
     const element = frame.current
     if (element === null) return
     const tones = JSON.parse(shape) as [string, Series['tone']][]
-    const made = new UPlot(optionsOf(tones, element, height, setAt), newest.current, element)
+    const options = optionsOf(tones, element, height, setAt)
+    const made = new UPlot(days ? asDays(options) : options, newest.current, element)
     plot.current = made
     const observer = new ResizeObserver(() =>
       made.setSize({ width: Math.max(element.clientWidth, 120), height }),
@@ -92,7 +95,7 @@ function useChart(
       made.destroy()
       plot.current = null
     }
-  }, [shape, theme, height, setAt])
+  }, [shape, theme, height, days, setAt])
   useEffect(() => {
     plot.current?.setData(dataOf(times, series))
   }, [times, series])
@@ -145,6 +148,31 @@ function optionsOf(
       })),
     ],
     hooks: { setCursor: [({ cursor }) => setAt(cursor.idx ?? null)] },
+  }
+}
+
+const dayText = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
+
+function asDays(options: UPlot.Options): UPlot.Options {
+  const day = 86_400
+  const [timeAxis, ...others] = options.axes ?? []
+  const paths = UPlot.paths.bars?.({ size: [0.7, 48] })
+  return {
+    ...options,
+    scales: {
+      ...options.scales,
+      // At least a week wide, so that a period's first day is a bar too.
+      x: { time: false, range: (_plot, first, last) => [first - day / 2, Math.max(last, first + 6 * day) + day / 2] },
+    },
+    axes: [
+      {
+        ...timeAxis,
+        incrs: [1, 2, 7, 14, 30, 90].map((count) => count * day),
+        values: (_plot, splits) => splits.map((seconds) => dayText(seconds * 1000).slice(5)),
+      },
+      ...others,
+    ],
+    series: options.series.map((each, index) => (index > 0 && paths ? { ...each, paths } : each)),
   }
 }
 

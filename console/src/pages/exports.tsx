@@ -16,6 +16,7 @@ const files = [
   { list: 'refunds', rows: 'Refunds, including reversed ones' },
   { list: 'entitlements', rows: 'Current and past access, by the time it was granted' },
   { list: 'credits', rows: 'Credits granted, spent and revoked' },
+  { list: 'usage', rows: 'Usage by meter and day, with what was sent and invoiced' },
 ]
 
 /** The page. */

@@ -23,6 +23,7 @@ import { AccountSummary } from './subject/account.tsx'
 import { Activity, ProviderRecords } from './subject/activity.tsx'
 import { Problems } from './subject/problems.tsx'
 import { TopUps } from './subject/top-ups.tsx'
+import { Usage } from './subject/usage.tsx'
 
 type Record = Answer<'GET /subjects/{subject}'>
 type Ground = Record['grounds'][number]
@@ -85,6 +86,7 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
       )}
       {account !== null && <AccountSummary account={account} customer={customer} />}
       {account !== null && <TopUps account={account} />}
+      <Usage periods={customer.usage} />
       <Activity customer={customer} />
       {/* Without a catalogue, the entitlements and orders are the only account of what was bought. */}
       <details className="customer-details" open={account === null}>

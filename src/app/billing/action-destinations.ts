@@ -8,6 +8,7 @@ import type { Attempt, AttemptParts, Attempts } from './action-attempt.ts'
 import { commandAttempts } from './command-attempt.ts'
 import { purchaseDestinations } from './purchase-destination.ts'
 import { refundAttempts } from './refund-attempt.ts'
+import { usageDestinations } from './usage-sending.ts'
 
 /** The attempts outlast Paddle's lock of 30 minutes around a renewal, and an outage of an hour or two. */
 const unkeyed: DestinationContract = {
@@ -54,7 +55,7 @@ export function actionDestinationNames({ billing }: ResolvedConfig): string[] {
 /** The configured destinations and those of actions, which are registered only by their first operation. */
 export function allDestinations(parts: AttemptParts): Destinations {
   const { billing, sources, destinations } = parts.config
-  const all = new Map([...destinations, ...purchaseDestinations(parts)])
+  const all = new Map([...destinations, ...purchaseDestinations(parts), ...usageDestinations(parts.config)])
   for (const { name, account, source } of sources.values()) {
     const { calls, billing: { actions } = {} } = source
     if (!billing?.catalogue.byId.has(name) || calls === undefined || actions === undefined) continue

@@ -21,6 +21,9 @@ import type {
 } from '../../billing/credits/spending.ts'
 import { joinedTransaction } from '../../billing/joined-transaction.ts'
 import { overviewOf, type BillingOverview } from '../../billing/overview.ts'
+import { readUsage, reportUsage } from '../../billing/usage/counting.ts'
+import type { ReportRequest, ReportResult, Usage } from '../../billing/usage/counting.ts'
+import { meterNames } from '../../billing/usage/terms.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import type { Confirmation } from '../confirm/confirm.ts'
 import type { Confirm } from '../confirm/create-confirm.ts'
@@ -42,6 +45,7 @@ export interface Billing<
   Product extends string = string,
   Entitlement extends string = string,
   Credit extends string = string,
+  Meter extends string = string,
 >
   extends Actions<Product>, Purchases<Product, Credit> {
   /**
@@ -93,6 +97,12 @@ export interface Billing<
   unspend(request: UnspendRequest & CreditCall<Credit>): Promise<{ readonly balance: number }>
   /** Grants credits without a sale, once per key. */
   grantCredits(request: CreditGrant & CreditCall<Credit>): Promise<{ readonly balance: number }>
+  /** Counts usage in the current period, once per key. With `max`, it refuses to pass that total. */
+  report(
+    request: ReportRequest<Meter> & { readonly tx?: AppTransaction | undefined },
+  ): Promise<ReportResult>
+  /** What the subject has used of a meter in the current period. */
+  usage(subject: string, meter: Meter): Promise<Usage>
 }
 
 /** Creates the API. It reads the configuration on first use. */
@@ -112,7 +122,18 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     if (!credits.has(credit as string)) requireKnown('credit', String(credit), credits.keys())
     return credits.get(credit as string)
   }
+  let meters: ReadonlySet<unknown> | undefined
+  const checkedMeter = (meter: string): string => {
+    meters ??= new Set(meterNames(catalogue()))
+    if (!meters.has(meter)) requireKnown('meter', typeof meter === 'string' ? meter : `(${typeof meter})`, meterNames(catalogue()))
+    return meter
+  }
   let writer: CreditWriter | undefined
+  const locking = (subject: string, tx?: AppTransaction): [schema: string, Queryable] => {
+    const db = parts.database()
+    writer ??= new CreditWriter(db, parts.config.limits.statementTimeoutMs)
+    return [db.schema, transaction(tx) ?? writer.of(subject)]
+  }
   const writing =
     <Request extends UnspendRequest, Result>(
       write: (s: string, q: Queryable, request: Request, rule: AllowanceRule) => Promise<Result>,
@@ -121,14 +142,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
       const allowance = allowanceOf(request?.credit)
       // Otherwise all signed-out visitors would share one free allowance.
       if (allowance !== undefined) refusePlaceholder(checkedName(request.subject, 'subject'))
-      const db = parts.database()
-      writer ??= new CreditWriter(db, parts.config.limits.statementTimeoutMs)
-      return write(
-        db.schema,
-        transaction(request.tx) ?? writer.of(request.subject),
-        request,
-        allowance,
-      )
+      return write(...locking(request.subject, request.tx), request, allowance)
     }
   return Object.freeze<Billing>({
     ...createActions(parts),
@@ -164,6 +178,14 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     settle: writing(settle),
     unspend: writing(unspend),
     grantCredits: writing(grantCredits),
+    async report(request) {
+      checkedMeter(request?.meter)
+      // Otherwise all signed-out visitors would share one quota.
+      refusePlaceholder(checkedName(request.subject, 'subject'))
+      return reportUsage(...locking(request.subject, request.tx), request)
+    },
+    usage: async (subject, meter) =>
+      readUsage(...connection(), checkedSubject(subject), checkedMeter(meter)),
   })
 }
 

@@ -16,6 +16,7 @@ import type { Item, Subscription, SubscriptionStatus } from '../facts.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { takeOverEffects } from '../take-over.ts'
+import { meteredMemo } from '../usage/terms.ts'
 import { accessOf, type AccessInput } from './access.ts'
 import type { SubscriptionContext } from './bills.ts'
 import type { Followed, SubscriptionInput } from './input.ts'
@@ -157,8 +158,9 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
         : undefined,
   })
   const isNewSubscriber = subject !== undefined && order.subject === null
+  const seen = { record: input.current, subscription }
   return withExtras(decision, {
-    memo,
+    memo: { ...memo, ...meteredMemo(setup, source, seen, context?.memo) },
     flags:
       values.length > 0 && standing !== undefined
         ? [unknownValues({ subscription: id }, values)]

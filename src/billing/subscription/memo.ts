@@ -32,6 +32,8 @@ export interface Memo {
   readonly catalogue?: string | undefined
   readonly createdAt?: string | undefined
   readonly prices?: Subscription['prices']
+  /** The metered items, if the source sells a meter. See `meteredMemo`. */
+  readonly metered?: object | undefined
   /** Set if the period comes from an event: the number of the fetch that the rest comes from. */
   readonly afterFetch?: string | null | undefined
 }

@@ -34,7 +34,7 @@ export interface UsageBatch {
 export interface InvoicedUsage {
   readonly invoice: string
   readonly price: string
-  /** The time whose usage it bills. */
+  /** The time whose usage it bills. With `billsOnArrival`, the timestamps of its first and last events. */
   readonly period: { readonly start: string; readonly end: string }
   /** Including free units. Null if the line does not state it. */
   readonly quantity: number | null

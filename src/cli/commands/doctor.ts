@@ -2,6 +2,7 @@
 import type { CommandDef } from 'citty'
 import { allDestinations } from '../../app/billing/action-destinations.ts'
 import { catalogueProblems } from '../../app/billing/check-ids.ts'
+import { meterProblems, sendingProblems } from '../../app/billing/check-meters.ts'
 import { fenceFileProblem } from '../../maintenance/fence-file.ts'
 import type { Diagnosis } from '../../postgres/diagnosis.ts'
 import { diagnose } from '../../postgres/doctor.ts'
@@ -53,6 +54,8 @@ export const doctorCommand: CommandDef = command(
       const fence = wentBack?.lost ?? []
       const sellerNotes: string[] = []
       const catalogue = await catalogueProblems(project.parts.config, sellerNotes)
+      catalogue.push(...(await meterProblems(project.parts.config)))
+      destinations.push(...(await asked(db, () => sendingProblems(db))))
       const report: DoctorReport = {
         healthy: open.length + destinations.length + fence.length + catalogue.length === 0,
         accept_durability: accepted ?? null,
@@ -142,5 +145,6 @@ function needsText(needs: SourceNeeds): string[] {
       'plan changes, cancellations and refunds need write permission for',
       needs.action_permissions ?? [],
     ),
+    ...section('usage needs permission for', needs.usage_permissions ?? []),
   ]
 }

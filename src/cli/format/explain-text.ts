@@ -30,6 +30,7 @@ export function explainText(found: Explanation, style: Style): string {
       ...(index > 0 ? [''] : []),
       recordText(found, record, style),
     ]),
+    ...section('usage', found.usage.map(usageLine), style),
     ...section('free plan', found.free_plan.map(freePlanLine), style),
     ...section(
       'credits',
@@ -46,6 +47,15 @@ export function explainText(found: Explanation, style: Style): string {
       style,
     ),
   ].join('\n')
+}
+
+function usageLine(period: Explanation['usage'][number]): string {
+  const { subject, meter, used, billable, sent, withheld, invoiced } = period
+  return [
+    `${subject} used ${used} ${meter} from ${moment(period.period_start)} to ${moment(period.period_end)}: ${billable} billable, ${sent} sent`,
+    ...(withheld === '0' ? [] : [`${withheld} withheld`]),
+    ...(invoiced === null ? [] : [`${invoiced} invoiced`]),
+  ].join(', ')
 }
 
 function freePlanLine({ subject, entitlements, due }: Explanation['free_plan'][number]): string {

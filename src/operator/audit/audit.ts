@@ -13,6 +13,7 @@ import { checkpointChecks } from './checkpoints.ts'
 import { commitChecks } from './commits.ts'
 import { creditChecks } from './credits.ts'
 import { topUpChecks } from './top-ups.ts'
+import { usageChecks } from './usage.ts'
 import { entitledChecks } from './entitlements.ts'
 import { explainedChecks } from './explanations.ts'
 import { operationChecks } from './operations.ts'
@@ -24,6 +25,7 @@ export const auditChecks: readonly AuditCheck[] = [
   ...commitChecks,
   ...creditChecks,
   ...topUpChecks,
+  ...usageChecks,
   ...entitledChecks,
   ...progressChecks,
   ...operationChecks,

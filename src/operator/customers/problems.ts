@@ -104,6 +104,15 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
     cause: 'Credits were spent and then refunded, so the balance is negative.',
     fix: null,
   },
+  usage_mismatch: {
+    cause: 'The app reported {reported} {meter}, but the provider’s {compared_with} has {provider}.',
+    fix: null,
+  },
+  usage_late: { cause: '{units} {meter} were not sent in time for the invoice.', fix: null },
+  usage_withheld: {
+    cause: '{units} {meter} were not billed, because two subscriptions have this meter or its customer is unknown.',
+    fix: null,
+  },
   mirror_differs: {
     cause: 'The subscription changed at the provider and is being fetched again.',
     fix: null,

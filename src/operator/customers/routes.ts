@@ -21,6 +21,7 @@ import { pricesRoute } from './prices.ts'
 import { customerProblem, customerProblems } from './problems.ts'
 import { readSubject, subjectView } from './subject-record.ts'
 import { removeTopUpRoute } from './top-ups.ts'
+import { readUsagePeriods, usagePeriodView } from './usage.ts'
 
 const answer = z.strictObject({
   subjects: z.array(text),
@@ -29,6 +30,7 @@ const answer = z.strictObject({
   address: text.nullable(),
   /** Null unless billing is configured and exactly one subject matches. */
   account: accountView.nullable(),
+  usage: z.array(usagePeriodView),
   /** What the configuration lets operators ask of the provider. */
   operator_actions: z.array(operatorAction),
   problems: z.array(customerProblem),
@@ -105,6 +107,7 @@ export const customerRoutes: readonly ApiRoute[] = [
         access,
         address: addresses[0] ?? null,
         account,
+        usage: only === undefined || account === null ? [] : await readUsagePeriods(db, only),
         operator_actions: allowedActions(parts),
         problems,
         ...activity,

@@ -20,6 +20,7 @@ import {
 } from '../customers/find-customer.ts'
 import { customerProblems, type CustomerProblem } from '../customers/problems.ts'
 import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
+import { readUsagePeriods, type UsagePeriodView } from '../customers/usage.ts'
 import { findFindings, operationOf } from '../findings/findings.ts'
 import { noneInSequence, type Sequenced } from '../outbox/operations.ts'
 import { findSubject, type Subject } from './find-subject.ts'
@@ -46,6 +47,8 @@ export interface Explanation extends SavedCardView {
     /** Allowances that the next spend grants. They are not part of `credits`. */
     readonly due: Readonly<Record<string, number>>
   }[]
+  /** Their latest periods of usage, newest first. */
+  readonly usage: readonly (UsagePeriodView & { readonly subject: string })[]
   /** The latest entries of each of those subjects, oldest first. */
   readonly credit_history: readonly (CreditEntry & { readonly subject: string })[]
 }
@@ -80,6 +83,7 @@ export async function explain(
   const history = []
   const free = []
   const cards: SavedCardView[] = []
+  const usage = []
   const owners = records.flatMap(({ order }) => order?.subject ?? [])
   for (const subject of new Set([...(customer?.subjects ?? []), ...owners])) {
     for (const balance of await creditBalances(db.schema, db, subject))
@@ -87,6 +91,7 @@ export async function explain(
     const entries = await creditHistory(db.schema, db, subject, { limit: creditEntryLimit })
     history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
     cards.push(await readSavedCard(db, subject))
+    for (const period of await readUsagePeriods(db, subject)) usage.push({ subject, ...period })
     if (catalogue?.free === undefined) continue
     const { isFree, due } = await holdingsOf(catalogue, db.schema, db, {
       subject,
@@ -108,6 +113,7 @@ export async function explain(
     problems,
     credits,
     free_plan: free,
+    usage,
     credit_history: history,
     top_ups: cards.flatMap((each) => each.top_ups),
     card_purchases: cards.flatMap((each) => each.card_purchases),

@@ -7,7 +7,7 @@ import { writeCsv, type CsvSink } from '../shared/csv.ts'
 import { paidAtSql, soldSql } from './products.ts'
 
 /** What can be exported. */
-export const exportNames = ['payments', 'refunds', 'entitlements', 'credits', 'purchases'] as const
+export const exportNames = ['payments', 'refunds', 'entitlements', 'credits', 'purchases', 'usage'] as const
 
 /** One of them. */
 export type ExportName = (typeof exportNames)[number]
@@ -55,6 +55,15 @@ function definitions(
       columns: 'operation_id,credit,product,quantity,outcome,order_id,recorded_at,customer',
       rows: `select p.*, p.started_at as recorded_at, ${presentSubject(s, 'p.subject')} as customer from (${cardPurchasesSql(s)}) p`,
       order: 'recorded_at desc, operation_id',
+    },
+    usage: {
+      columns: 'meter,day,used,order_id,period_start,period_end,period_used,period_sent,period_invoiced,customer',
+      rows: `select t.meter, (date '1970-01-01' + d)::text as day, p.days[d] as used, t.order_id, t.period_start, t.period_end, t.period_id,
+          t.used as period_used, t.sent as period_sent, t.invoiced as period_invoiced, t.subject as customer,
+          (date '1970-01-01' + d)::timestamp at time zone 'UTC' as recorded_at
+        from (select * from ${s}usage_totals offset 0) t join ${s}usage_periods p using (period_id), generate_subscripts(p.days, 1) d
+        where p.days[d] is not null`,
+      order: 'recorded_at desc, period_id',
     },
     entitlements: {
       columns:

@@ -99,7 +99,7 @@ function attemptDetails(operation: OperationView, attempt: AttemptView): string[
 
 /** What an operation's promise means, as a sentence. */
 export function promiseOf({ promise, destination }: OperationView): string {
-  if (isActionDestination(destination))
+  if (isActionDestination(destination) && !destination.endsWith(':usage'))
     return 'once: the provider is checked before every call, and a call that could act twice is not repeated'
   return promise === 'once'
     ? `once: ${destination} honors the idempotency key, so retries are safe until the key expires`

@@ -1,5 +1,6 @@
 /** What the operator layer reads from the configuration. */
 import { actionDestinationNames } from '../../app/billing/action-destinations.ts'
+import { usageDestinations } from '../../app/billing/usage-sending.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { Signals } from '../../core/signals.ts'
 import type { HookledgerParts } from '../../parts.ts'
@@ -27,7 +28,7 @@ export function configuredWorkflow(
 
 /** The destinations that send an order's operations in sequence, so that one can block another. */
 export function sequencedOf({ config }: Pick<HookledgerParts, 'config'>): ReadonlySet<string> {
-  const sequenced = [...config.destinations].filter(
+  const sequenced = [...config.destinations, ...usageDestinations(config)].filter(
     ([, { contract }]) => contract.sequence === 'order',
   )
   return new Set([...sequenced.map(([name]) => name), ...actionDestinationNames(config)])

@@ -2,6 +2,7 @@
  * The figures of `/metrics` that only the database knows: one query over small tables and partial indexes,
  * whatever the size of inbox, ledger and outbox.
  */
+import { overdueSql } from '../../billing/usage/troubles.ts'
 import type { Database } from '../../postgres/executor.ts'
 
 /** One family of figures. */
@@ -70,6 +71,14 @@ const single: Readonly<
   top_ups_stopped: {
     help: 'Top-up rules that have stopped, as after a decline.',
     sql: (s) => `(select count(*) from ${s}top_up_rules where stop_reason is not null)`,
+  },
+  usage_unsent_periods: {
+    help: 'Periods with billable usage that is in no batch yet.',
+    sql: (s) => `(select count(*) from ${s}usage_due)`,
+  },
+  usage_oldest_due_seconds: {
+    help: 'For how long the oldest usage has been due for a batch; 0 when none is.',
+    sql: overdueSql,
   },
   findings_overdue: {
     help: 'Open findings past their due date.',

@@ -1,4 +1,5 @@
 /** What has to be enabled at each provider for a configuration to work. Nothing is fetched. */
+import { meterNames } from '../../billing/usage/terms.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 
 /** The event types that a source's endpoint must send, and the permissions that its API key must have. */
@@ -10,6 +11,8 @@ export interface SourceNeeds {
   readonly write_permissions?: readonly string[]
   /** For `billing.change`, `cancel`, `resume` and `refund`. */
   readonly action_permissions?: readonly string[]
+  /** For products with a `meter`. */
+  readonly usage_permissions?: readonly string[]
 }
 
 /** Lists them for every source. */
@@ -19,12 +22,15 @@ export function sourceNeeds({ sources, registry, billing }: ResolvedConfig): Sou
     const permissions = source.records?.needs?.(types).permissions ?? []
     const adapter = billing?.catalogue.byId.has(name) ? source.billing : undefined
     const [selling, acting] = [adapter?.permissions, adapter?.actions?.permissions]
+    const isMetered = billing !== null && meterNames(billing.catalogue, name).length > 0
+    const metering = isMetered ? adapter?.usage?.permissions : undefined
     return {
       source: name,
       event_types: types,
       read_permissions: [...permissions, ...(selling?.read ?? [])],
       ...(selling && { write_permissions: selling.write }),
       ...(acting && { action_permissions: acting }),
+      ...(metering && { usage_permissions: metering }),
     }
   })
 }

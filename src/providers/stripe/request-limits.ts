@@ -32,11 +32,13 @@ interface Bucket {
 export class RequestLimits {
   /** When each bucket is full again, by `performance.now()`. */
   readonly #fullAt = new Map<string, number>()
+  readonly #isSandbox: boolean
   #perAccount: number
   #perEndpoint = 25
 
   constructor(key: string) {
-    this.#perAccount = key.includes('_test_') ? 25 : 100
+    this.#isSandbox = key.includes('_test_')
+    this.#perAccount = this.#isSandbox ? 25 : 100
   }
 
   /** A configured rate above Stripe's standard limit means that the account has a higher one. */
@@ -72,6 +74,9 @@ export class RequestLimits {
     // A list and its objects count together, because ids can be any text.
     const resource = /^\/v\d\/(?:(?:checkout|billing|billing_portal)\/)?\w+/.exec(path)?.[0]
     const endpoint = `${account} ${method} ${resource}`
+    // In live mode, meter events have a limit of their own instead of the others.
+    if (resource === '/v1/billing/meter_events' && !this.#isSandbox && account === '')
+      return [bucket(endpoint, 1000, usual, 0)]
     return [
       bucket(account, this.#perAccount, usual, reserves[rank]),
       bucket(endpoint, this.#perEndpoint, usual, reserves[rank]),

@@ -8,6 +8,7 @@
 import { reopenDismissed } from '../findings/actions.ts'
 import type { WrittenFindings } from '../findings/write.ts'
 import { checkApiVersions } from './api-versions.ts'
+import { checkUnsentUsage } from '../usage/unsent.ts'
 import type { Check, CheckDeps, CheckResult, CheckWindow } from './check.ts'
 import { checkCreditDebt } from './credit-debt.ts'
 import { checkDuplicates } from './duplicates.ts'
@@ -28,6 +29,7 @@ const checks: readonly Check[] = [
   checkOverdueWaits,
   checkOperations,
   checkSubjects,
+  checkUnsentUsage,
   checkMoney,
 ]
 

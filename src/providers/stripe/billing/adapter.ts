@@ -18,6 +18,7 @@ import { invoiceEvents } from './invoices.ts'
 import { purchaseEvents } from './purchases.ts'
 import { returnEvents } from './returns.ts'
 import { subscriptionEvents } from './subscriptions.ts'
+import { stripeUsage } from './usage.ts'
 
 /** The adapter of every Stripe source. */
 export const stripeBilling: BillingAdapter<Stripe> = {
@@ -51,4 +52,5 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   checkSetup,
   actions: stripeActions,
   purchases: stripePurchases,
+  usage: stripeUsage,
 }
