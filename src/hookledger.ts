@@ -6,7 +6,13 @@ import { HookledgerParts } from './parts.ts'
 import type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
 import type { RunOptions, ReconcileReport } from './reconciliation/report.ts'
 import { createBilling, type Billing } from './app/billing/billing-api.ts'
-import type { CatalogueNames, DefaultFreePlan, FreePlan, MeterNames, Products } from './billing/options.ts'
+import type {
+  CatalogueNames,
+  DefaultFreePlan,
+  FreePlan,
+  MeterNames,
+  Products,
+} from './billing/options.ts'
 import { endGiven, giveAway } from './app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from './app/subjects/subjects.ts'
 import { onEntitlementsChanged } from './engine/entitlement-changes.ts'

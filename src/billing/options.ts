@@ -147,7 +147,9 @@ type NamesIn<T> = T extends readonly (infer Name)[] ? Name & string : keyof T & 
 
 /** The meters that a catalogue uses. */
 export type MeterNames<P> = {
-  [Name in keyof P]: 'meter' extends keyof P[Name] ? P[Name]['meter' & keyof P[Name]] & string : never
+  [Name in keyof P]: 'meter' extends keyof P[Name]
+    ? P[Name]['meter' & keyof P[Name]] & string
+    : never
 }[keyof P]
 
 /** The entitlement or credit names that a catalogue uses. */

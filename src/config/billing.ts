@@ -105,7 +105,14 @@ function versionOf({
     const { name, ids, entitlements, credits, flat, group, meter } = product
     // A catalogue without these options keeps the version that earlier releases gave it.
     const more = flat.length > 0 || group !== undefined ? [flat, group] : []
-    return JSON.stringify([name, [...ids], entitlements, credits, ...more, ...(meter ? [meter] : [])])
+    return JSON.stringify([
+      name,
+      [...ids],
+      entitlements,
+      credits,
+      ...more,
+      ...(meter ? [meter] : []),
+    ])
   })
   return fingerprint([
     sold.sort(),

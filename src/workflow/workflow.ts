@@ -264,7 +264,7 @@ export interface Workflow {
    */
   readonly shadowOf?: Workflow | undefined
   /** Set on the workflows that `billing` generates. */
-  readonly generated?: 
+  readonly generated?:
     | {
         readonly schema: string
         readonly project: Projection

@@ -179,6 +179,27 @@ export function describeInApp(name: string, scene: Scene, connect) {
       expect(await billing.balance('user:1', 'tokens')).toBe(70)
     })
 
+    it('reports usage with the transaction', async () => {
+      const { billing } = scene.bench.another({
+        workflows: [],
+        sources: { stripe: stripe({ signingSecrets: [probeSecret] }) },
+        billing: { products: { calls: { ids: { stripe: 'calls' }, meter: 'calls' } } },
+      })
+      const report = (tx, key, max?) =>
+        billing.report({ tx, subject: 'user:1', meter: 'calls', amount: 30, key, max })
+      await app.transaction(async (tx) => {
+        const counted = { ok: true, used: 30, billable: false, replayed: false }
+        expect(await report(tx, 'a')).toEqual(counted)
+        expect(await report(tx, 'a', 50)).toEqual({ ...counted, replayed: true })
+        expect(await report(tx, 'b', 50)).toEqual({ ...counted, ok: false })
+      })
+      const failing = app.transaction((tx) =>
+        report(tx, 'c').then(() => Promise.reject(new Error('planned'))),
+      )
+      await expect(failing).rejects.toThrow('planned')
+      expect(await billing.usage('user:1', 'calls')).toMatchObject({ used: 30 })
+    })
+
     it('reserves, settles and reads a limit with the transaction', async () => {
       const { billing } = scene.bench.another({
         workflows: [],

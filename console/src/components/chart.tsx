@@ -54,7 +54,13 @@ export function Chart(props: ChartProps): ReactNode {
             {name} <strong>{text}</strong>
           </span>
         ))}
-        <span className="chart-time">{time === undefined ? '' : props.days ? `${dayText(time)} UTC` : clockText(new Date(time))}</span>
+        <span className="chart-time">
+          {time === undefined
+            ? ''
+            : props.days
+              ? `${dayText(time)} UTC`
+              : clockText(new Date(time))}
+        </span>
       </figcaption>
       <div
         ref={frame}
@@ -162,7 +168,10 @@ function asDays(options: UPlot.Options): UPlot.Options {
     scales: {
       ...options.scales,
       // At least a week wide, so that a period's first day is a bar too.
-      x: { time: false, range: (_plot, first, last) => [first - day / 2, Math.max(last, first + 6 * day) + day / 2] },
+      x: {
+        time: false,
+        range: (_plot, first, last) => [first - day / 2, Math.max(last, first + 6 * day) + day / 2],
+      },
     },
     axes: [
       {

@@ -8,7 +8,7 @@ import type { ProviderApi } from '../../workflow/provider-api.ts'
 import type { BillingParts } from './sellers.ts'
 
 /** What the destinations of actions need. */
-export type AttemptParts = Pick<BillingParts, 'config' | 'database' | 'installation'>
+export type AttemptParts = Pick<BillingParts, 'config' | 'database' | 'installation' | 'signals'>
 
 /** What earlier attempts left. */
 interface History {

@@ -55,7 +55,11 @@ export function actionDestinationNames({ billing }: ResolvedConfig): string[] {
 /** The configured destinations and those of actions, which are registered only by their first operation. */
 export function allDestinations(parts: AttemptParts): Destinations {
   const { billing, sources, destinations } = parts.config
-  const all = new Map([...destinations, ...purchaseDestinations(parts), ...usageDestinations(parts.config)])
+  const all = new Map([
+    ...destinations,
+    ...purchaseDestinations(parts),
+    ...usageDestinations(parts.config),
+  ])
   for (const { name, account, source } of sources.values()) {
     const { calls, billing: { actions } = {} } = source
     if (!billing?.catalogue.byId.has(name) || calls === undefined || actions === undefined) continue

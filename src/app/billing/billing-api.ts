@@ -125,7 +125,12 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
   let meters: ReadonlySet<unknown> | undefined
   const checkedMeter = (meter: string): string => {
     meters ??= new Set(meterNames(catalogue()))
-    if (!meters.has(meter)) requireKnown('meter', typeof meter === 'string' ? meter : `(${typeof meter})`, meterNames(catalogue()))
+    if (!meters.has(meter))
+      requireKnown(
+        'meter',
+        typeof meter === 'string' ? meter : `(${typeof meter})`,
+        meterNames(catalogue()),
+      )
     return meter
   }
   let writer: CreditWriter | undefined

@@ -12,7 +12,8 @@ export async function meterProblems(config: ResolvedConfig): Promise<string[]> {
   for (const source of config.billing?.catalogue.byId.keys() ?? []) {
     if (meterNames(billingOf(config).catalogue, source).length === 0) continue
     try {
-      for (const seller of sellersOf(config, source)) problems.push(...(await check(config, seller)))
+      for (const seller of sellersOf(config, source))
+        problems.push(...(await check(config, seller)))
     } catch (error) {
       if (!(error instanceof HookledgerError)) throw error
       problems.push(`the catalogue's meters were not checked: ${error.message}`)
@@ -51,7 +52,9 @@ export async function sendingProblems(db: Database): Promise<string[]> {
     values: [late.map(({ order }) => order)],
   })
   const handled = new Set(dismissed.map(({ key }) => key))
-  const open = late.filter((each) => !handled.has(`${each.order} ${each.meter} ${each.periodStart.toISOString()}`))
+  const open = late.filter(
+    (each) => !handled.has(`${each.order} ${each.meter} ${each.periodStart.toISOString()}`),
+  )
   const fix = 'start a worker, or call runOnce at least every five minutes'
   return [
     ...(minutes < 15 ? [] : [`usage has been due for sending for ${minutes} minutes: ${fix}`]),

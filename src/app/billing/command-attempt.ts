@@ -11,6 +11,7 @@ import type { Attempt, Attempts } from './action-attempt.ts'
 import { obsoleteBy, openCommands, requestOf, type StoredRequest } from './command-queue.ts'
 import { readCommand, type Reading, type SubscriptionRequest } from './command-reading.ts'
 import { queueRefetch } from './refetch.ts'
+import { awaitUsage } from './usage-sending.ts'
 
 /** The `status` of an unfinished call's outcome records how far it got. */
 const accepted = 200
@@ -124,6 +125,8 @@ class CommandAttempt {
         ? { kind: 'sent', receipt: await this.#differs(reading) }
         : { kind: 'uncertain', error: notYetShown }
     if (isComplete) return { kind: 'sent', receipt: await this.#ending(reading, held) }
+    const error = held ? undefined : await awaitUsage(this.#attempt, reading.command)
+    if (error !== undefined) return { kind: 'retry', error }
     if (step !== undefined) return this.#sendBeside(reading, step)
     if (held !== undefined || resumes === 'before') return this.#sendBeside(reading, 'resume')
     return this.#send(reading)

@@ -1,5 +1,6 @@
 /** Turns reported usage into batches, and sends each once through the outbox. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Command } from '../../billing/actions.ts'
 import type { BillingUsage, UsageBatch } from '../../billing/usage/adapter.ts'
 import { meterReader } from '../../billing/usage/meter-cache.ts'
 import { meterNames } from '../../billing/usage/terms.ts'
@@ -10,9 +11,7 @@ import { createDispatcher } from '../../outbox/dispatcher.ts'
 import { windowMsOf } from '../../outbox/promise.ts'
 import { within } from '../../runtime/timeout.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
-import type { BillingParts } from './sellers.ts'
-
-type Parts = Pick<BillingParts, 'config' | 'database' | 'installation' | 'signals' | 'tracing'>
+import { failureOf, type Attempt, type AttemptParts } from './action-attempt.ts'
 
 /** What `seal_usage` writes as an operation's request. */
 type BatchRequest = Omit<UsageBatch, 'id'> & Record<'meter' | 'price', string>
@@ -76,21 +75,20 @@ function destinationOf(usage: BillingUsage, calls: ProviderApi, account: string)
         await usage.send(api, found, { id, ...batch })
         return { kind: 'sent', receipt: { units: batch.amount } }
       } catch (cause) {
-        const failure = calls.failureOf(cause)
-        const error = failure.text
+        const failure = failureOf(calls, cause)
         // A missing permission affects every batch, and none of them must die of it.
-        const kind = isSending && failure.kind !== 'refused' ? usage.failureOf(cause) : 'retry'
+        const isKey = calls.failureOf(cause).kind === 'refused'
+        const kind = isSending && !isKey ? usage.failureOf(cause) : 'retry'
         if (kind === 'refused' || kind === 'declined')
-          return { kind: 'refused', error, settlesEarlier: false }
-        const retryAfterMs = failure.kind === 'later' ? failure.retryAfterMs : null
-        return { kind, error, ...(retryAfterMs !== null && { retryAfterMs }) }
+          return { kind: 'refused', error: failure.error, settlesEarlier: false }
+        return { kind, ...failure }
       }
     },
   }
 }
 
 /** Makes batches of the usage that is due, or of all of one subscription's. Returns whether more is due. */
-async function seal(parts: Parts, order: string | null): Promise<boolean> {
+async function seal(parts: AttemptParts, order: string | null): Promise<boolean> {
   const db = parts.database()
   const destinations = usageDestinations(parts.config)
   const windows = [...bySource(parts.config)].map(([name, { contract }]) => [
@@ -110,41 +108,37 @@ async function seal(parts: Parts, order: string | null): Promise<boolean> {
 }
 
 /** The step that a worker and `runOnce` repeat. Undefined without meters, so that nothing polls. */
-export function usageSealer(parts: Parts): (() => Promise<boolean>) | undefined {
+export function usageSealer(parts: AttemptParts): (() => Promise<boolean>) | undefined {
   return bySource(parts.config).size === 0 ? undefined : () => seal(parts, null)
 }
 
-/** A change or cancellation that may close its subscription's period. */
-export interface ClosingCommand {
-  readonly order: string
-  readonly operation: string
-  readonly isCancel: boolean
-}
-
 /**
- * Sends a subscription's usage before a command, and returns why the command must still wait. A
+ * Sends a subscription's usage before a command that can close its period, and returns why the command must still wait. A
  * cancellation waits at most an hour, and never into the renewal, which would charge the customer again.
  */
 export async function awaitUsage(
-  parts: Parts,
-  { order, operation, isCancel }: ClosingCommand,
+  { parts, order, operation }: Attempt,
+  command: Command,
 ): Promise<string | undefined> {
   const destinations = usageDestinations(parts.config)
-  if (destinations.size === 0) return undefined
+  if (destinations.size === 0 || command.kind === 'resume' || command.when !== 'now')
+    return undefined
   await seal(parts, order)
   const db = parts.database()
   const read = async (): Promise<Waiting> =>
-    (await db.query<Waiting>({ text: waitingSql(db.schema), values: [order, operation] }))[0] as Waiting
+    (
+      await db.query<Waiting>({ text: waitingSql(db.schema), values: [order, operation] })
+    )[0] as Waiting
   let waiting = await read()
   if (waiting.unsent > 0) {
-    const { config, signals, tracing } = parts
+    const { config, signals } = parts
     const { findings: policy, limits } = config
     const { id: installationId } = await parts.installation()
-    const outbox = { db, installationId, destinations, policy, limits, signals, tracing }
+    const outbox = { db, installationId, destinations, policy, limits, signals }
     await within(flushMs, createDispatcher(outbox).drain(performance.now() + flushMs))
     waiting = await read()
   }
-  if (waiting.awaited > 0 && !(isCancel && waiting.isOverdue))
+  if (waiting.awaited > 0 && !(command.kind === 'cancel' && waiting.isOverdue))
     return "the subscription's usage has not reached the provider yet"
   // Providers cut periods at whole seconds, so the last report's second has to be over.
   if (waiting.recentMs > 0) await sleep(Math.min(waiting.recentMs, 1000))

@@ -71,7 +71,9 @@ export async function reportUsage(
       'this key was reported with another amount: repeat that amount, or use a new key',
     )
   if (outcome === 'overflow')
-    throw invalidCredit("the period's total would exceed the largest safe integer: use a larger unit")
+    throw invalidCredit(
+      "the period's total would exceed the largest safe integer: use a larger unit",
+    )
   return {
     ok: outcome === 'done' || outcome === 'replayed',
     used: Number(used),

@@ -9,7 +9,10 @@ const keepMs = 5 * 60_000
 
 /** Failures are not kept, so a corrected meter is used at the next attempt. */
 export function meterReader(usage: BillingUsage): MeterReader {
-  const known = new Map<string, { readonly until: number; readonly meter: Promise<ProviderMeter> }>()
+  const known = new Map<
+    string,
+    { readonly until: number; readonly meter: Promise<ProviderMeter> }
+  >()
   const read: MeterReader = async (api, price, name) => {
     const meter = await usage.meter(api, price, name)
     if (meter !== null && meter.problem === undefined) return meter

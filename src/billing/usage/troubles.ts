@@ -10,7 +10,8 @@ export interface UsageTrouble {
   readonly units: number
 }
 
-const columns = 'p.period_id::text as period, p.order_id as "order", p.meter, p.starts_at as "periodStart"'
+const columns =
+  'p.period_id::text as period, p.order_id as "order", p.meter, p.starts_at as "periodStart"'
 
 /**
  * Units that had not reached the provider an hour after their period, when Stripe finalizes an invoice

@@ -15,7 +15,8 @@ const incomplete = 'the export is incomplete: discard the output and run it agai
 export const exportCommand: CommandDef = command(
   {
     name: 'export',
-    description: 'Write payments, refunds, saved-card purchases, entitlements, credits or usage as CSV',
+    description:
+      'Write payments, refunds, saved-card purchases, entitlements, credits or usage as CSV',
   },
   {
     list: { type: 'positional', description: `One of ${exportNames.join(', ')}`, required: true },

@@ -89,7 +89,7 @@ export const operationChecks: readonly AuditCheck[] = [
       from ${s}outbox_operations o cross join lateral (
         select count(*) as entries from ${s}operator_acts p where p.target = 'order:' || o.order_id
           and p.act = 'billing ' || o.name and p.details ->> 'operation' = o.operation_id::text) a
-      where o.destination like 'billing:%' and o.destination not like '%:purchases' and a.entries <> 1`,
+      where o.destination like 'billing:%' and o.destination !~ ':(purchases|usage)$' and a.entries <> 1`,
   },
   {
     promise: 'P6',

@@ -129,7 +129,7 @@ export async function customerActivity(
       rows.messages,
       `select operation_id::text, name, destination, state, created_at,
         case when destination like 'billing:%' and receipt ->> 'status' = 'refused' then coalesce(receipt ->> 'detail', receipt ->> 'code') end as refusal
-      from ${mine(`${s}outbox_operations`)} order by sequence desc`,
+      from ${mine(`(select * from ${s}outbox_operations where destination not like 'billing:%:usage')`)} order by sequence desc`,
     ),
   ])
   return { orders, subscriptions, payments, refunds, credits, messages }

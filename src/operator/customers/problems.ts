@@ -105,12 +105,14 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
     fix: null,
   },
   usage_mismatch: {
-    cause: 'The app reported {reported} {meter}, but the provider’s {compared_with} has {provider}.',
+    cause:
+      'The app reported {reported} {meter}, but the provider’s {compared_with} has {provider}.',
     fix: null,
   },
   usage_late: { cause: '{units} {meter} were not sent in time for the invoice.', fix: null },
   usage_withheld: {
-    cause: '{units} {meter} were not billed, because two subscriptions have this meter or its customer is unknown.',
+    cause:
+      '{units} {meter} were not billed, because two subscriptions have this meter or the customer is not linked.',
     fix: null,
   },
   mirror_differs: {

@@ -31,7 +31,8 @@ export type UsagePeriodView = View<typeof usagePeriodView>
 /** The subject's 12 latest periods, newest first. */
 export function readUsagePeriods(db: Database, subject: string): Promise<UsagePeriodView[]> {
   const s = db.schema
-  const dayOf = (moment: string): string => `(${moment} at time zone 'UTC')::date - date '1970-01-01'`
+  const dayOf = (moment: string): string =>
+    `(${moment} at time zone 'UTC')::date - date '1970-01-01'`
   return queryView(db, usagePeriodView, {
     text: `with recent as materialized (
         select p.* from ${s}credit_accounts a

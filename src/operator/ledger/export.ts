@@ -7,7 +7,14 @@ import { writeCsv, type CsvSink } from '../shared/csv.ts'
 import { paidAtSql, soldSql } from './products.ts'
 
 /** What can be exported. */
-export const exportNames = ['payments', 'refunds', 'entitlements', 'credits', 'purchases', 'usage'] as const
+export const exportNames = [
+  'payments',
+  'refunds',
+  'entitlements',
+  'credits',
+  'purchases',
+  'usage',
+] as const
 
 /** One of them. */
 export type ExportName = (typeof exportNames)[number]
@@ -57,7 +64,8 @@ function definitions(
       order: 'recorded_at desc, operation_id',
     },
     usage: {
-      columns: 'meter,day,used,order_id,period_start,period_end,period_used,period_sent,period_invoiced,customer',
+      columns:
+        'meter,day,used,order_id,period_start,period_end,period_used,period_sent,period_invoiced,customer',
       rows: `select t.meter, (date '1970-01-01' + d)::text as day, p.days[d] as used, t.order_id, t.period_start, t.period_end, t.period_id,
           t.used as period_used, t.sent as period_sent, t.invoiced as period_invoiced, t.subject as customer,
           (date '1970-01-01' + d)::timestamp at time zone 'UTC' as recorded_at

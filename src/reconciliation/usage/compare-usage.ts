@@ -51,7 +51,11 @@ interface Comparison {
 interface Result {
   /** When to compare again. Null after the invoice. */
   readonly dueAt: number | null
-  readonly figures?: { readonly reported: number; readonly provider: number; readonly agree: boolean }
+  readonly figures?: {
+    readonly reported: number
+    readonly provider: number
+    readonly agree: boolean
+  }
 }
 
 /** A failure makes the run incomplete, and the period is compared again later. */
@@ -140,8 +144,14 @@ async function withInvoices({ api, usage, meter, period, batches }: Comparison):
   const isWithin = (time: number): boolean => time >= start && (isLast || time < end)
   const subscription = order.replace(/^[^:]+:[^:]+:/, '')
   const lines = (await usage.invoiced(api, { subscription, since: iso(start) }))
-    .map((line) => ({ ...line, from: Date.parse(line.period.start), to: Date.parse(line.period.end) }))
-    .filter(({ price, from, to }) => period.prices.includes(price) && isWithin(onArrival ? to : from))
+    .map((line) => ({
+      ...line,
+      from: Date.parse(line.period.start),
+      to: Date.parse(line.period.end),
+    }))
+    .filter(
+      ({ price, from, to }) => period.prices.includes(price) && isWithin(onArrival ? to : from),
+    )
   const isClosed = lines.some(({ to }) => onArrival || to >= end - minute)
   if (!isClosed && now < end + invoiceWaitMs)
     return { dueAt: Math.min(now + Math.max(hour, now - end), end + invoiceWaitMs) }
@@ -150,7 +160,9 @@ async function withInvoices({ api, usage, meter, period, batches }: Comparison):
   const reported = sum(batches, ({ reportedAt: at, sentAt }) => {
     if (!onArrival) return isWithin(at)
     const isCarriedOver = !isLast && sentAt !== null && sentAt > end - carryOverMs
-    return lines.some(({ from, to }) => at >= from && at < to + 1000) || (isWithin(at) && !isCarriedOver)
+    return (
+      lines.some(({ from, to }) => at >= from && at < to + 1000) || (isWithin(at) && !isCarriedOver)
+    )
   })
   const agree = provider === reported || (since !== null && provider > reported)
   return { dueAt: null, figures: { reported, provider, agree } }
@@ -166,7 +178,10 @@ async function record(
   const about = `usage:${id}`
   const evidence = figures && {
     ...{ order, meter, period_start: iso(start), reported: String(figures.reported) },
-    ...{ provider: String(figures.provider), compared_with: isInvoice ? 'invoice' : 'meter summary' },
+    ...{
+      provider: String(figures.provider),
+      compared_with: isInvoice ? 'invoice' : 'meter summary',
+    },
   }
   const ended = figures?.agree ? ['usage_mismatch', ...(isInvoice ? ['usage_late'] : [])] : []
   const written = await findings.write({
@@ -182,7 +197,12 @@ async function record(
   await db.query({
     text: `update ${db.schema}usage_checks set due_at = $2::timestamptz, invoiced = $3::bigint, is_matched = $4::boolean
       where period_id = $1::bigint`,
-    values: [id, dueAt && iso(dueAt), isInvoice ? figures.provider : null, isInvoice && figures.agree],
+    values: [
+      id,
+      dueAt && iso(dueAt),
+      isInvoice ? figures.provider : null,
+      isInvoice && figures.agree,
+    ],
   })
   return written
 }

@@ -11,7 +11,12 @@ export async function checkUnsentUsage({ db, billing }: CheckDeps): Promise<Chec
   const as =
     (kind: FindingKind) =>
     ({ period, order, meter, periodStart, units }: UsageTrouble): Discrepancy => {
-      const figures = { order, meter, period_start: periodStart.toISOString(), units: String(units) }
+      const figures = {
+        order,
+        meter,
+        period_start: periodStart.toISOString(),
+        units: String(units),
+      }
       return discrepancy(finding(kind, `usage:${period}`, figures), { orderId: order })
     }
   const late = await lateUsage(db.schema, db)

@@ -88,9 +88,12 @@ const elsewhere: Readonly<Record<string, string>> = {
     'use hookledger billing refund and hookledger billing cancel, or: hookledger findings dismiss',
   order_unreadable:
     'find who changed its rows with hookledger explain; it closes when the order can be read',
-  usage_mismatch: 'invoice or credit the difference at the provider, then: hookledger findings dismiss',
-  usage_late: 'it closes if the invoice has the units; otherwise invoice them, then: hookledger findings dismiss',
-  usage_withheld: 'cancel the second subscription, invoice the units, then: hookledger findings dismiss',
+  usage_mismatch:
+    'invoice or credit the difference at the provider, then: hookledger findings dismiss',
+  usage_late:
+    'it closes if the invoice has the units; otherwise invoice them, then: hookledger findings dismiss',
+  usage_withheld:
+    'cancel the second subscription or link the customer, invoice the units, then: hookledger findings dismiss',
   beyond_reach: "compare manually with the provider's reports, then: hookledger findings dismiss",
 }
 

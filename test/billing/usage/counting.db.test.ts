@@ -151,7 +151,10 @@ describe('periods', () => {
     const states: Record<string, [billable: boolean, (id: string) => unknown]> = {
       past_due: [true, fail],
       unpaid: [true, (id) => [fail(id), stripe.giveUpPayment(id, 'unpaid')]],
-      refunded: [true, (id) => stripe.refund(shop.store.paymentOf(stripe.find('subscription', id)!))],
+      refunded: [
+        true,
+        (id) => stripe.refund(shop.store.paymentOf(stripe.find('subscription', id)!)),
+      ],
       paused: [false, (id) => stripe.pauseSubscription(id)],
       canceled: [false, (id) => stripe.cancelSubscription(id)],
     }
@@ -181,7 +184,9 @@ describe('periods', () => {
   test('merged subjects share their keys, their month and their subscription', async () => {
     const shop = await open()
     const merge = (from: string, into: string) =>
-      appTransaction(shop.store.bench.pool, (tx) => shop.store.hookledger.mergeSubjects(tx, { from, into, ...by }))
+      appTransaction(shop.store.bench.pool, (tx) =>
+        shop.store.hookledger.mergeSubjects(tx, { from, into, ...by }),
+      )
     await shop.report(5, { subject: 'guest', key: 'both' })
     await shop.report(3, { key: 'both' })
     await merge('guest', 'ada')

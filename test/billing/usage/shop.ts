@@ -1,5 +1,6 @@
 /** A catalogue with meters on the simulated Stripe. The test decides when events arrive and when usage is sent. */
 import type Stripe from 'stripe'
+import { expect } from 'vitest'
 import { timeline } from '../../../src/dev/testing/stripe/double/timeline.ts'
 import { useStore, type Store } from '../store.ts'
 
@@ -25,9 +26,9 @@ export class UsageShop {
       store.stripe.createPrice({
         id: `price_${key}`,
         lookupKey: key,
-        unitAmount: 2,
+        tiers: [{ upTo: 10, unitAmount: 0 }, { unitAmount: 2 }],
         interval: 'month',
-        metered: true,
+        meter: store.stripe.createMeter({ eventName: `app_${key}`, valueKey: 'units' }).id,
       })
   }
 
@@ -39,13 +40,14 @@ export class UsageShop {
     return this.store.billing
   }
 
-  async subscribe(subject = 'ada', input: Parameters<Store['subscribe']>[1] = {}) {
+  async subscribe(subject = 'ada', input: Parameters<Store['subscribe']>[1] = {}, isLinked = true) {
     const metadata = { hookledger: `app:${subject}` }
     const made = this.store.subscribe('solo', {
       more: [{ price: 'price_events' }],
       metadata,
       ...input,
     })
+    if (isLinked) await this.store.link(String(made.customer), subject)
     await this.store.deliver()
     return made
   }
@@ -69,8 +71,8 @@ export class UsageShop {
 
   /** Moves both clocks. Nothing else happens. */
   async skip(ms: number) {
-    await this.store.bench.rows('select advance_billing_clock($1)', [Math.ceil(ms)])
     this.aheadMs += Math.ceil(ms)
+    await this.store.bench.rows('select advance_billing_clock($1)', [Math.ceil(ms)])
   }
 
   skipToEnd(subscription: Pick<Stripe.Subscription, 'id'>, offsetMs = 0) {
@@ -80,7 +82,7 @@ export class UsageShop {
 
   /** Stripe does what is due by now, and its events stay queued. */
   runStripe() {
-    for (let due; (due = timeline(this.stripe)[0]) && due.at * 1000 <= this.store.clockMs; )
+    for (let due; (due = timeline(this.stripe)[0]) && due.at * 1000 <= this.store.clockMs;)
       due.run()
   }
 
@@ -90,11 +92,41 @@ export class UsageShop {
 
   /** Ends the period with a worker that runs in time. */
   async closePeriod(subscription: Pick<Stripe.Subscription, 'id'>) {
-    await this.skipToEnd(subscription, -9000)
+    await this.skipToEnd(subscription, -30_000)
     await this.work()
     await this.skipToEnd(subscription, 1000)
     this.runStripe()
     await this.store.deliver()
+  }
+
+  /** The units of each meter event that Stripe has accepted. */
+  sent() {
+    return this.stripe.all('billing.meter_event').map(({ payload }) => Number(payload['units']))
+  }
+
+  /** The units on all finalized invoices of a customer, or of everyone. */
+  invoiced(customer?: unknown) {
+    return this.stripe
+      .all('invoice')
+      .filter((each) => each.status !== 'draft' && (customer ?? each.customer) === each.customer)
+      .flatMap(({ lines }) => lines.data)
+      .filter(({ description }) => description?.includes('app_events'))
+      .reduce((sum, { quantity }) => sum + (quantity ?? 0), 0)
+  }
+
+  /** Makes every waiting operation due, as if its pause or lease had run out. */
+  async retryNow() {
+    await this.store.bench
+      .rows(`update outbox_operations set next_attempt_at = now() where next_attempt_at is not null;
+      update outbox_operations set leased_until = now() where state = 'sending'`)
+    await this.work()
+  }
+
+  /** Reconciles, and returns the open findings about usage. */
+  async reconciled() {
+    const { runs } = await this.store.hookledger.reconcile()
+    expect(runs.map(({ error }) => error)).toEqual([null])
+    return this.usageFindings()
   }
 
   async usageFindings() {
@@ -109,7 +141,8 @@ export function useUsageShop() {
   const open = useStore()
   return async (options: Parameters<typeof open>[0] = {}) => {
     const store = await open({ billing: { products }, ...options })
-    await store.bench.rows(`create or replace function billing_time(moment timestamptz default now())
+    await store.bench
+      .rows(`create or replace function billing_time(moment timestamptz default now())
       returns timestamptz language sql stable parallel safe return moment;
       update outbox_destinations set failures = 0, closed_until = null, under_way = 0`)
     return new UsageShop(store)

@@ -80,9 +80,7 @@ function Current({ period }: { period: Period }): ReactNode {
           label={`Usage of ${meter} by day`}
           days
           times={days.map(({ day }) => Date.parse(day))}
-          series={[
-            { name: 'Used', tone: 'accent', values: days.map((each) => Number(each.used)) },
-          ]}
+          series={[{ name: 'Used', tone: 'accent', values: days.map((each) => Number(each.used)) }]}
         />
       )}
     </Section>

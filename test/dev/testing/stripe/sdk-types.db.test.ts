@@ -7,6 +7,7 @@ import { importBilling } from '../../../../src/import/billing/import.ts'
 import { syncBilling } from '../../../../src/import/billing/sync.ts'
 import { useStore, type Store } from '../../../billing/store.ts'
 import { failure, withCard } from '../../../billing/top-up/shop.ts'
+import { products, UsageShop } from '../../../billing/usage/shop.ts'
 import { routeOf } from '../../../support/stripe-types/sdk-routes.ts'
 import { mismatches, recordTraffic } from '../../../support/stripe-types/traffic.ts'
 
@@ -103,6 +104,21 @@ test('requests, responses and events match the SDK', async () => {
   expect(mismatches(traffic, store.stripe.all('event'))).toEqual([])
   const routes = new Set(traffic.map(({ method, path }) => routeOf(method, path)!.name))
   expect(routes.size).toBeGreaterThanOrEqual(20)
+}, 120_000)
+
+test('the requests of usage match the SDK', async () => {
+  const shop = new UsageShop(await open({ billing: { products } }))
+  const traffic = recordTraffic(shop.store.url)
+  const subscription = await shop.subscribe()
+  await shop.report(15)
+  await shop.skip(26 * 3_600_000)
+  await shop.work()
+  await shop.reconciled()
+  await shop.closePeriod(subscription)
+  await shop.skip(3 * 3_600_000)
+  expect(await shop.reconciled()).toEqual([])
+  expect(mismatches(traffic)).toEqual([])
+  expect(traffic.filter(({ path }) => /meter_events$|event_summaries$/.test(path))).toHaveLength(2)
 }, 120_000)
 
 test('the simulator accepts only parameters that the SDK has', () => {
