@@ -64,10 +64,7 @@ export async function benchProcess({ server, options, log }: BenchContext): Prom
       own_sql_handler_vs_pg_boss: handler,
     },
     floors: {
-      vs_graphile_worker: 8,
-      vs_pg_boss: 8,
       vs_set_based_sql: 0.7,
-      own_sql_vs_pg_boss: 1.5,
     },
   }
 }

@@ -8,6 +8,7 @@ import { benchColdImport } from './cold-import.ts'
 import { benchConsole } from './console.ts'
 import { benchDispatch } from './dispatch.ts'
 import { benchHotOrder } from './hot-order.ts'
+import { benchHotSubject } from './hot-subject/hot-subject.ts'
 import { benchLatency } from './latency.ts'
 import { benchLockedAccount } from './locked-account.ts'
 import { benchProcess } from './process.ts'
@@ -38,6 +39,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   console: benchConsole,
   support: benchSupport,
   billing: benchBilling,
+  'hot-subject': benchHotSubject,
   'locked-account': benchLockedAccount,
   'renewal-day': benchRenewalDay,
 }
@@ -51,6 +53,7 @@ const smaller: Readonly<
   'renewal-day': { events: '2000', rounds: '1' },
   'locked-account': { seconds: '10', rounds: '1' },
   dispatch: { events: '6000' },
+  'hot-subject': { rounds: '5' },
   backlog: { backlog: '100000' },
 }
 

@@ -3,7 +3,7 @@ import type { Limits } from '../core/limits.ts'
 import type { Database } from '../postgres/executor.ts'
 
 /** Rows per step. A step holds the locks of their accounts, so it must stay well below 100 ms. */
-const stepRows = 250
+export const stepRows = 250
 
 /** Rolls up until nothing is left or `until` has come. Each step is one statement, so a kill loses nothing. */
 export async function rollUpCredits(
