@@ -170,6 +170,7 @@ const creditReads: readonly Right[] = [
   ...execute('credit_balance(text, text)', 'has_entitlement(text, text)'),
   ...execute('subject_access(text, boolean, boolean)', 'due_allowance(text, text, jsonb)'),
   ...execute('credit_balance_after_refunds(text, text)'),
+  ...execute('credit_events(text, text, timestamptz, bigint, integer)'),
   ...select('top_ups', 'top_up_rules', 'card_purchases'),
 ]
 

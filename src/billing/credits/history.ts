@@ -1,7 +1,7 @@
 /** A subject's credit history as its account page shows it: one entry per event, however many lots it touched. */
 import type { Queryable } from './call.ts'
-import { historySql } from './history-sql.ts'
 import { checkedName, invalidCredit } from './input.ts'
+import { isoTimeSql } from './reads.ts'
 
 /** Which page to read. */
 export interface HistoryRequest<Credit extends string = string> {
@@ -45,16 +45,16 @@ export async function historyOf(
   const position = /^(\d{1,16})\.(\d{1,18})$/.exec(String(cursor ?? '9000000000000000.0'))
   if (position === null) throw invalidCredit('the cursor is invalid: request the first page again')
   const rows: { line: string; cursor: string }[] = []
-  // A span can hold fewer events than entries, because the lots of one sale are one event.
-  for (let start = position.slice(1); rows.length <= limit;) {
-    const span = await q.query<(typeof rows)[0] & { since: string | null }>({
-      text: historySql(schema),
-      values: [checkedName(subject, 'subject'), credit ?? null, ...start, `${limit + 1}`],
+  for (let start: string | undefined = position[0]; start !== undefined && rows.length <= limit;) {
+    const span: { kind: string | null; line: string; cursor: string }[] = await q.query({
+      text: `select kind, (extract(epoch from at) * 1000000)::bigint || '.' || place as cursor,
+          json_build_object('at', ${isoTimeSql('at')}, 'credit', credit, 'kind', kind, 'amount', amount, 'key', key, 'reason', reason,
+            'order', order_id)::text as line
+        from ${schema}credit_events($1::text, $2::text, timestamptz 'epoch' + $3::text::bigint * interval '1 microsecond', $4::text::bigint, $5::text::int)`,
+      values: [checkedName(subject, 'subject'), credit ?? null, ...start.split('.'), `${limit + 1}`],
     })
-    rows.push(...span.filter(({ line }) => line !== null))
-    const since = span[0]?.since ?? null
-    if (since === null) break
-    start = [since, '0']
+    rows.push(...span.filter(({ kind }) => kind !== null))
+    start = span.find(({ kind }) => kind === null)?.cursor
   }
   return {
     entries: rows.slice(0, limit).map(({ line }) => JSON.parse(line) as HistoryPage['entries'][0]),
