@@ -21,6 +21,7 @@ const reported = [
   'fsync',
   'full_page_writes',
   'synchronous_commit',
+  'jit',
   'shared_buffers',
   'min_wal_size',
   'max_wal_size',
@@ -34,7 +35,7 @@ export async function startBenchServer(): Promise<BenchServer> {
   }
   const directory = mkdtempSync(join(tmpdir(), 'hookledger-bench-'))
   chmodSync(directory, 0o755) // the server's own account must enter it
-  const server = await startEmbeddedPostgres({ dataDir: directory })
+  const server = await startEmbeddedPostgres({ dataDir: directory, settings: { jit: 'on' } })
   await age(server.url)
   return {
     url: server.url,

@@ -213,7 +213,7 @@ end $$;
 -- where it stopped, a minute behind whatever may still be about to commit.
 create or replace function /* schema */drop_requests(most integer) returns integer
 language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set enable_bitmapscan = off as $$
+set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set enable_bitmapscan = off set jit = off as $$
 declare
   dropped integer := 0;
   of_one integer;
@@ -249,7 +249,7 @@ end $$;
 -- to be decided from.
 create or replace function /* schema */drop_evidence(keep_days integer, at_most integer) returns integer
 language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off as $$
+set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set jit = off as $$
 declare
   gone integer;
 begin

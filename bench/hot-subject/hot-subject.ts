@@ -30,7 +30,12 @@ const versusSql = (call: string, sql: string, more: Partial<Side> = {}): [Side, 
   { call, subject: 'team', ...more },
   { call: sql, subject: 'team', ...more },
 ]
-const alone = (call: string, subject: string, isLocal = false): Side => ({ call, subject, callers: 1, isLocal })
+const alone = (call: string, subject: string, isLocal = false): Side => ({
+  call,
+  subject,
+  callers: 1,
+  isLocal,
+})
 
 const parts: Readonly<Record<string, readonly Comparison[]>> = {
   one: [
@@ -40,7 +45,11 @@ const parts: Readonly<Record<string, readonly Comparison[]>> = {
   ],
   lone: ['spend', 'hold', 'access'].flatMap((call): Comparison[] => [
     [`lone_${call}`, alone(call, 'lone'), { ...alone(call, 'lone'), isReleased: true }, 1 / 1.1],
-    [`lone_${call}_local`, alone(call, 'lone', true), { ...alone(call, 'lone', true), isReleased: true }],
+    [
+      `lone_${call}_local`,
+      alone(call, 'lone', true),
+      { ...alone(call, 'lone', true), isReleased: true },
+    ],
   ]),
   many: [
     ['many_spend', ...versusSql('spend', 'sql_spend', { subject: many }), 1],
@@ -55,7 +64,12 @@ const parts: Readonly<Record<string, readonly Comparison[]>> = {
   ),
   history: [
     ['history_with_100x_lots', alone('history', 'old', true), alone('history', 'young', true), 0.5],
-    ['history_of_rare_credit', alone('rare_history', 'busy', true), alone('history', 'busy', true), 0.5],
+    [
+      'history_of_rare_credit',
+      alone('rare_history', 'busy', true),
+      alone('history', 'busy', true),
+      0.5,
+    ],
   ],
 }
 
@@ -80,11 +94,21 @@ export async function benchHotSubject(context: BenchContext): Promise<Report> {
   if (only.includes('erasure')) {
     const small = await onSite(server.url, (site) => erasureMs(site, 50_000))
     const large = await onSite(server.url, (site) => erasureMs(site, 500_000))
-    record('erasure_with_10x_entries', { ms: rounded(large), other_ms: rounded(small) }, small / large, 0.5)
+    record(
+      'erasure_with_10x_entries',
+      { ms: rounded(large), other_ms: rounded(small) },
+      small / large,
+      0.5,
+    )
   }
   if (only.includes('year')) {
     const year = await onSite(server.url, (site) => playYear(site, 200))
-    record('size_day_180_vs_365', year, Number(year['day_180_kb']) / Number(year['day_365_kb']), 0.8)
+    record(
+      'size_day_180_vs_365',
+      year,
+      Number(year['day_180_kb']) / Number(year['day_365_kb']),
+      0.8,
+    )
     record('limit_vs_retention_step', {}, 100 / Number(year['longest_step_ms']), 1)
   }
   const load = '32 warm callers, a pool of 10, the database 2 ms away'
@@ -108,10 +132,18 @@ async function compare(
     while (children.length < 4) children.push(await site.fork('../hot-subject/load-child.js'))
     const charged = new Map<string, number>()
     let memoryMb = 0
-    const rateOf = async ({ processes = 1, callers = 32, isLocal, isReleased, ...side }: Side): Promise<number> => {
+    const rateOf = async ({
+      processes = 1,
+      callers = 32,
+      isLocal,
+      isReleased,
+      ...side
+    }: Side): Promise<number> => {
       const [url, schema] = [isLocal ? server.url : proxy.url, isReleased ? released : site.schema]
       const load: Load = { ...side, url, schema, callers: callers / processes, ms: turnMs }
-      const all = await Promise.all(children.slice(0, processes).map((child) => ask<Done>(child, load)))
+      const all = await Promise.all(
+        children.slice(0, processes).map((child) => ask<Done>(child, load)),
+      )
       const calls = all.reduce((sum, each) => sum + each.calls, 0)
       if (!isReleased) charged.set(side.call, (charged.get(side.call) ?? 0) + calls)
       memoryMb = Math.max(memoryMb, ...all.map((each) => each.memoryMb))
@@ -121,9 +153,18 @@ async function compare(
       const turns: [number, number][] = []
       // The first turn only warms both sides up.
       while (turns.length <= options.rounds) turns.push([await rateOf(ours), await rateOf(other)])
-      const middle = (of: (turn: [number, number]) => number): number => median(turns.slice(1).map(of))
-      const rates = { rate: Math.round(middle(([a]) => a)), other: Math.round(middle(([, b]) => b)) }
-      record(name, rates, middle(([a, b]) => a / b), floor)
+      const middle = (of: (turn: [number, number]) => number): number =>
+        median(turns.slice(1).map(of))
+      const rates = {
+        rate: Math.round(middle(([a]) => a)),
+        other: Math.round(middle(([, b]) => b)),
+      }
+      record(
+        name,
+        rates,
+        middle(([a, b]) => a / b),
+        floor,
+      )
     }
     record('limit_vs_memory', { mb: Math.round(memoryMb) }, 300 / memoryMb, 1)
     await requireExact(site, (call) => charged.get(call) ?? 0)
@@ -154,7 +195,10 @@ async function seed({ pool, schema }: Site, released: string): Promise<void> {
 async function requireExact(site: Site, count: (call: string) => number): Promise<void> {
   const taken = (from: string): string => `sum(${opening} - balance) from ${from}`
   // The 1,000 lots of ten and the 10,000 open holds of the seed cancel each other out.
-  await site.reach(taken(`@credit_balances where credit = 'tokens'`), count('spend') + count('hold'))
+  await site.reach(
+    taken(`@credit_balances where credit = 'tokens'`),
+    count('spend') + count('hold'),
+  )
   await site.reach(taken('@wallets'), count('sql_spend') + count('sql_hold'))
   for (const { sql } of creditChecks) await site.reach(`count(*) from (${sql('@')}) v`, 0)
 }

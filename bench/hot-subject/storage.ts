@@ -35,7 +35,12 @@ export async function playYear(site: Site, daily: number): Promise<Record<string
   const figures: Record<string, number> = {}
   let longestStepMs = 0
   for (let day = 1; day <= 365; day++) {
-    const job = (): Parameters<typeof billing.spend>[0] => ({ subject: 'team', credit: 'tokens', amount: 1, key: randomUUID() })
+    const job = (): Parameters<typeof billing.spend>[0] => ({
+      subject: 'team',
+      credit: 'tokens',
+      amount: 1,
+      key: randomUUID(),
+    })
     const held = Array.from({ length: daily }, job)
     await Promise.all(held.flatMap((each) => [billing.reserve(each), billing.spend(job())]))
     await Promise.all(held.map((each) => billing.settle(each)))

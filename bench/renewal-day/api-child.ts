@@ -10,6 +10,8 @@ export interface ApiState {
   readonly period: number
   readonly status?: 'past_due'
   readonly isDown?: boolean
+  /** Without latency and rate limits, for a set-up. */
+  readonly isInstant?: boolean
   /** How many subscriptions are listed. */
   readonly listed?: number
   /** Whether they are from before Hookledger, with a year of invoices. */
@@ -74,7 +76,10 @@ function respond(url: URL): [status: number, body: string] {
   const error = (code: string): string => JSON.stringify({ error: { type: 'api_error', code } })
   const [, , kind = '', id] = url.pathname.replace('checkout/', '').split('/')
   counts.requests++
-  if ([isOver('', 100), isOver(`${kind} ${id === undefined}`, 25)].includes(true)) {
+  if (
+    state.isInstant !== true &&
+    [isOver('', 100), isOver(`${kind} ${id === undefined}`, 25)].includes(true)
+  ) {
     counts.limited++
     return [429, error('rate_limit')]
   }
@@ -92,7 +97,7 @@ const server = createServer((request, response) => {
   const [status, body] = respond(new URL(request.url ?? '/', 'http://localhost'))
   setTimeout(
     () => response.writeHead(status, { 'content-type': 'application/json' }).end(body),
-    150,
+    state.isInstant === true ? 0 : 150,
   )
 }).listen(0, '127.0.0.1', report)
 

@@ -1,4 +1,5 @@
 /** `renewal-day`: a burst of renewals beside a handler that trusts the events, and the reads of bulk work. */
+import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { partsOf, type Hookledger } from '../../src/hookledger.ts'
@@ -25,7 +26,8 @@ interface Shop {
   readonly api: (state: Omit<ApiState, 'renewsAt'>) => Promise<ApiCounts>
 }
 
-const parts = ['baseline', 'burst', 'reconcile', 'import']
+const parts = ['baseline', 'burst', 'cold', 'reconcile', 'import']
+const rateFloors: Figures = { rate_vs_baseline: 0.5, cold_vs_baseline: 0.7 }
 const tokens = seats * tokensPerSeat
 const bytes = `sum(pg_total_relation_size(oid)) from pg_class
   where relkind = 'r' and relnamespace = to_regnamespace(rtrim('@', '.'))`
@@ -45,6 +47,7 @@ export async function benchRenewalDay(context: BenchContext): Promise<Report> {
   if (provider === 'stripe') {
     await measure('baseline', (site) => baseline(site, context))
     await measure('burst', (site) => burst(site, context))
+    await measure('cold', (site) => coldStart(site, context))
     await measure('reconcile', (site) => reconcile(site, Math.min(count * 5, 10_000)))
     await measure('import', (site) => importYear(site, Math.min(Math.ceil(count / 2), 1000)))
   } else await measure('burst', (site) => sellerBurst(site, provider, { count, workers }))
@@ -55,9 +58,7 @@ export async function benchRenewalDay(context: BenchContext): Promise<Report> {
     conditions: { load: `${count} subscriptions on ${provider}, ${workers} app processes` },
     results: Object.entries(results).map(([name, figures]) => ({ name, ...figures })),
     ratios,
-    floors: Object.fromEntries(
-      Object.keys(ratios).map((name) => [name, name === 'rate_vs_baseline' ? 0.5 : 1]),
-    ),
+    floors: Object.fromEntries(Object.keys(ratios).map((name) => [name, rateFloors[name] ?? 1])),
   }
 }
 
@@ -65,6 +66,7 @@ export async function benchRenewalDay(context: BenchContext): Promise<Report> {
 function ratiosOf({
   baseline = {},
   burst = {},
+  cold = {},
   reconcile = {},
   import: imported = {},
 }: Record<string, Figures>): Figures {
@@ -72,6 +74,7 @@ function ratiosOf({
   const limit = (most: number, value = NaN): number => most / Math.max(value, most / 1000)
   const ratios = {
     rate_vs_baseline: Number(burst['per_second']) / Number(baseline['per_second']),
+    cold_vs_baseline: Number(cold['per_second']) / Number(cold['baseline_per_second']),
     limit_vs_requests: limit(0.1, burst['requests_per_renewal']),
     limit_vs_wait: limit(3000, Math.max(buyer, payer)),
     limit_vs_memory: limit(300, burst['memory_mb']),
@@ -124,15 +127,19 @@ async function timed(site: Site, count: number, run: () => Promise<void>): Promi
   }
 }
 
-async function baseline(site: Site, { server, options }: BenchContext): Promise<Figures> {
-  const { events: count, workers } = options
-  const total = count + warmUpSize(count)
+async function createBaseline(site: Site, total: number): Promise<void> {
   await site.pool.query(`create schema ${site.schema}
     create table accounts (id text primary key, balance bigint not null default 0, status text, seats integer, period_end bigint)
     create table credits (invoice text primary key, account text not null, amount bigint not null)
     create table payments (id text primary key, invoice text not null)
     create table events (id text primary key);
     insert into ${site.schema}.accounts select 'cus_N' || lpad(n::text, 7, '0') from generate_series(0, ${total - 1}) n`)
+}
+
+async function baseline(site: Site, { server, options }: BenchContext): Promise<Figures> {
+  const { events: count, workers } = options
+  const total = count + warmUpSize(count)
+  await createBaseline(site, total)
   await site.startApps('baseline', workers)
   const renewal = new Account(Math.floor(Date.now() / 1000)).renewal()
   await site.send(deliveries(renewal, [count, total - count]))
@@ -142,7 +149,7 @@ async function baseline(site: Site, { server, options }: BenchContext): Promise<
   return figures
 }
 
-export async function openShop(site: Site): Promise<Shop> {
+export async function openShop(site: Site, gather = {}): Promise<Shop> {
   const child = await site.fork('api-child.js')
   const account = new Account(Math.floor(Date.now() / 1000) - 60)
   const api: Shop['api'] = async (state) => {
@@ -151,7 +158,12 @@ export async function openShop(site: Site): Promise<Shop> {
     return counts
   }
   const apiBase = `http://127.0.0.1:${(await api({ period: -1 })).port}`
-  return { account, api, apiBase, hookledger: await site.open(stripeOptions(apiBase)) }
+  return {
+    account,
+    api,
+    apiBase,
+    hookledger: await site.open({ ...stripeOptions(apiBase), gather }),
+  }
 }
 
 /** Follows one subscription through its event and fetch. */
@@ -214,15 +226,70 @@ async function burst(site: Site, { server, options }: BenchContext): Promise<Fig
   }
 }
 
-/** Every subscriber's balance, payment, seats and period. The buyer and the payer have only the last two. */
-async function requireExact(site: Site, account: Account, total: number): Promise<void> {
+/** All events of a renewal day in a fixed random order, with one in twenty repeated. */
+function* shuffled(templates: readonly string[], count: number): Generator<Buffer> {
+  const all = Array.from({ length: count * templates.length }, (_, index) => index)
+  const placeOf = (index: number): string => hash('sha1', String(index))
+  const order = [...all, ...all.filter((index) => index % 20 === 0)]
+    .map((index, copy) => ({ index, place: placeOf(copy) }))
+    .sort((a, b) => (a.place < b.place ? -1 : 1))
+  for (const { index } of order) {
+    const { rawBody, headers } = signed(
+      templates[index % templates.length] ?? '',
+      Math.floor(index / templates.length),
+    )
+    yield signedBytes(rawBody, headers)
+  }
+}
+
+/** Both sides start in a new process, without a warm-up or fresh statistics. Every subscription came from its own event. */
+async function coldStart(site: Site, { server, options }: BenchContext): Promise<Figures> {
+  const { events: count, workers } = options
+  const shop = await openShop(site, { callsPerSecondPerAccount: 1000 })
+  const renewal = shop.account.renewal()
+  await shop.api({ period: -1, isInstant: true })
+  for (let n = 0; n < count; n++) await subscribe(shop, n)
+  while ((await site.number(`count(*) from @orders where state = 'active'`)) < count)
+    await shop.hookledger.runOnce({ budgetMs: 30_000, checks: false })
+  await shop.api({ period: 0 })
+  const other = await onSite(server.url, async (plain) => {
+    await createBaseline(plain, count)
+    await plain.startApps('baseline', workers)
+    const figures = await timed(plain, count, () => plain.send(shuffled(renewal, count)))
+    await plain.reach(
+      `count(*) from @accounts where balance = ${tokens} and seats = ${seats}`,
+      count,
+    )
+    return figures
+  })
+  await site.startApps('stripe', workers, shop.apiBase)
+  const figures = await timed(site, count, async () => {
+    await site.send(shuffled(renewal, count))
+    await site.reach('count(*) from @credit_lots', count, 20 + count / 200)
+  })
+  await site.drained()
+  await requireExact(site, shop.account, count, 0)
+  return {
+    ...figures,
+    baseline_per_second: Number(other['per_second']),
+    requests_per_renewal: (await shop.api({ period: 0 })).requests / count,
+  }
+}
+
+/** Every subscriber's balance, payment, seats and period. The `arrivals` have only the last two. */
+async function requireExact(
+  site: Site,
+  account: Account,
+  total: number,
+  arrivals = 2,
+): Promise<void> {
   const end = new Date(Number(account.subscription(0).items.data[0]?.current_period_end) * 1000)
   await site.reach(`count(*) from @credit_balances where balance = ${tokens}`, total)
   await site.reach('count(*) from @ledger_payments where applied', total)
   await site.reach(
     `count(*) from @entitlements e where active and quantity = ${seats}
       and ${memoSql('@', 'e.order_id')} ->> 'periodEnd' = '${end.toISOString()}'`,
-    total + 2,
+    total + arrivals,
   )
 }
 

@@ -51,7 +51,12 @@ export async function historyOf(
           json_build_object('at', ${isoTimeSql('at')}, 'credit', credit, 'kind', kind, 'amount', amount, 'key', key, 'reason', reason,
             'order', order_id)::text as line
         from ${schema}credit_events($1::text, $2::text, timestamptz 'epoch' + $3::text::bigint * interval '1 microsecond', $4::text::bigint, $5::text::int)`,
-      values: [checkedName(subject, 'subject'), credit ?? null, ...start.split('.'), `${limit + 1}`],
+      values: [
+        checkedName(subject, 'subject'),
+        credit ?? null,
+        ...start.split('.'),
+        `${limit + 1}`,
+      ],
     })
     rows.push(...span.filter(({ kind }) => kind !== null))
     start = span.find(({ kind }) => kind === null)?.cursor

@@ -46,6 +46,6 @@ export const entitlementList = defineList({
       },
       columns: `t.*, ${inForce(db.schema)} as in_force`,
       // Otherwise a scan that covers most of the table would be planned as a sort.
-      setup: 'set local enable_sort = off',
+      setup: 'set local enable_sort = off; set local jit = off',
     }),
 })

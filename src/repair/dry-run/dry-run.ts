@@ -62,7 +62,7 @@ export async function dryRun(
     'set transaction isolation level repeatable read, read only',
     'set local statement_timeout = 600000',
     // a page is always found by keys, whatever the statistics say
-    'set local enable_seqscan = off; set local enable_hashjoin = off; set local enable_mergejoin = off',
+    'set local enable_seqscan = off; set local enable_hashjoin = off; set local enable_mergejoin = off; set local jit = off',
   ].join('; ')
   try {
     return await ctx.db.transaction((tx) => new DryRun(ctx, tx, since, control).run(), { setup })

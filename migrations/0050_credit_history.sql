@@ -95,4 +95,62 @@ begin
 end $$;
 revoke execute on function /* schema */credit_events from public;
 
+-- Bytes of what is finished, past the window in which the destination would still know its key; at most so
+-- many of each destination. What is dead or uncertain keeps them: a person may send it again. It goes on
+-- where it stopped, a minute behind whatever may still be about to commit.
+create or replace function /* schema */drop_requests(most integer) returns integer
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set enable_bitmapscan = off set jit = off as $$
+declare
+  dropped integer := 0;
+  of_one integer;
+  place record;
+  ids uuid[];
+  reached timestamptz;
+begin
+  for place in
+    select d.destination, d.dropped_until from /* schema */outbox_destinations d order by d.destination
+    for no key update skip locked
+  loop
+    select array_agg(f.operation_id), max(f.finished_at) into ids, reached from (
+      select o.operation_id, o.finished_at from /* schema */outbox_operations o
+      where o.destination = place.destination and o.finished_at is not null and o.finished_at >= place.dropped_until
+        and o.finished_at < now() - (select make_interval(mins => r.request_minutes) from /* schema */retention r)
+        and o.finished_at < now() - o.window_ms * interval '1 millisecond'
+        and exists (select 1 from /* schema */outbox_requests r where r.operation_id = o.operation_id)
+      order by o.finished_at limit most) f;
+    continue when ids is null;
+    delete from /* schema */outbox_requests r where r.operation_id = any (ids);
+    get diagnostics of_one = row_count;
+    dropped := dropped + of_one;
+    -- what finished earlier under a longer window is not passed over
+    select least(reached, min(o.finished_at)) into reached from /* schema */outbox_operations o
+    where o.destination = place.destination and o.finished_at is not null and o.finished_at >= place.dropped_until
+      and o.finished_at <= reached and o.finished_at >= now() - o.window_ms * interval '1 millisecond';
+    update /* schema */outbox_destinations d set dropped_until = reached where d.destination = place.destination;
+  end loop;
+  return dropped;
+end $$;
+
+-- The bytes of answers past the time that bodies are kept, at most so many; not those that an event is about
+-- to be decided from.
+create or replace function /* schema */drop_evidence(keep_days integer, at_most integer) returns integer
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set jit = off as $$
+declare
+  gone integer;
+begin
+  update /* schema */evidence e set body = null
+  where e.evidence_id in (
+    select o.evidence_id from /* schema */evidence o
+    where o.body is not null and o.fetched_at < now() - make_interval(days =>
+        coalesce((select /* schema */kept_days(keep_days, r.payload_days) from /* schema */retention r), 36500))
+      and not exists (select from /* schema */inbox_gathers g
+        where g.order_id = o.order_id and g.source_id = o.source_id and g.kind = o.kind and g.object_id = o.object_id
+          and not g.waiting and g.wanted <= o.number)
+    order by o.fetched_at limit least(at_most, 10000) for update skip locked);
+  get diagnostics gone = row_count;
+  return gone;
+end $$;
+
 -- End of the generated section.
