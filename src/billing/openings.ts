@@ -19,6 +19,19 @@ export function findOpening<Events extends Pick<SaleEvents, 'types' | 'route'>>(
   source: SourceIdentity,
   candidates: readonly MadeEvent[],
 ): Opening<Events> | undefined {
+  for (const found of routedEvents(groups, source, candidates)) {
+    const { opens, isUnpaid } = found.route
+    if (opens !== undefined && isUnpaid !== true) return { id: opens, ...found }
+  }
+  return undefined
+}
+
+/** Each of the events that the groups handle, with its route. @throws PermanentError for an unexpected shape */
+export function* routedEvents<Events extends Pick<SaleEvents, 'types' | 'route'>>(
+  groups: readonly Events[],
+  source: SourceIdentity,
+  candidates: readonly MadeEvent[],
+): Generator<Omit<Opening<Events>, 'id'>> {
   for (const made of candidates) {
     const events = groups.find(({ types }) => types.includes(made.eventType))
     if (events === undefined) continue
@@ -29,9 +42,6 @@ export function findOpening<Events extends Pick<SaleEvents, 'types' | 'route'>>(
       receivedAt: new Date(),
       occurredAt: made.occurredAt,
     }
-    const route = events.route(event)
-    if (route.opens !== undefined && route.isUnpaid !== true)
-      return { id: route.opens, made, event, route, events }
+    yield { made, event, route: events.route(event), events }
   }
-  return undefined
 }

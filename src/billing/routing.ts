@@ -42,6 +42,8 @@ export interface Command {
   readonly fetched?: unknown
   /** `--grant-credits`. */
   readonly grantsCredits?: boolean | undefined
+  /** `--rows`: an imported sale gets the monthly credits that start after the cutover. */
+  readonly keepsMonths?: boolean | undefined
 }
 
 /** The command behind an event. A delivery cannot carry one. */

@@ -201,6 +201,13 @@ const creditWrites = execute(
   'state_sale_credits(jsonb)',
   'lock_credit_accounts(jsonb)',
   'advance_billing_clock(bigint)',
+  'take_back_credits(text, text, bigint, text, text, text, boolean)',
+  'movable_credit_lots(text[], text)',
+  'move_credit_lots(text[], text, bigint)',
+  'import_balances(jsonb)',
+  'match_balances(jsonb, timestamptz, text, text)',
+  'subjects_sold_since(text[], timestamptz)',
+  'subjects_with_open_events(text[])',
 )
 
 const decisionColumns =

@@ -4,7 +4,7 @@ import { viewEffects } from '../../workflow/fold-context.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Catalogue } from '../catalogue.ts'
 import { readRecord, standingOfSale } from '../sale/record.ts'
-import { returnedOfLine, splitOf } from '../sale/returns.ts'
+import { returnedOfLots } from '../sale/returns.ts'
 import { applyTakeOvers } from '../take-over.ts'
 import type { SaleLot } from './line-lots.ts'
 import { stateSaleCredits, type SaleCredits } from './sale-credits.ts'
@@ -31,11 +31,7 @@ function soldCredits(catalogue: Catalogue, { effects }: OrderLedger): Credits | 
   const record = readRecord(viewEffects(effects, []))
   if (record === undefined) return undefined
   const { returned, frozen } = standingOfSale(catalogue, record)
-  const { total, items, sale, splits } = record
-  const split = splitOf(record)
-  const lines = (splits.size === 0 ? [] : items).flatMap(({ line, lots }) =>
-    lots.map(({ key }) => [key, returnedOfLine(record, split, returned, line)] as const),
-  )
+  const { total, items, sale } = record
   return {
     subscription: sale.subscription,
     lots: items.flatMap((item) => item.lots),
@@ -43,7 +39,7 @@ function soldCredits(catalogue: Catalogue, { effects }: OrderLedger): Credits | 
     returned,
     frozen,
     balance: sale.balance,
-    lines: Object.fromEntries(lines),
+    lines: returnedOfLots(record, returned),
   }
 }
 

@@ -24,12 +24,14 @@ import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
 import { lateReturnsFlag } from './late-returns.ts'
 import { missingCredits } from './missing-credits.ts'
+import { remainingMonths } from './remaining-months.ts'
 import {
   emptyRecord,
   entitlementsOfSale,
   readRecord,
   standingOfSale,
   withSupplements,
+  type ItemData,
   type SaleRecord,
 } from './record.ts'
 
@@ -76,7 +78,7 @@ export function decideSale(
     (facts.sale && newRecord(facts.sale, input, isShadow || command?.action === 'import'))
   if (record === undefined) return withoutSale(input)
   const isNew = recorded === undefined
-  if (facts.sale === undefined || !(isNew || command?.action === 'sync')) {
+  if (facts.sale === undefined || !(isNew || command?.action === 'sync' || command?.keepsMonths)) {
     const subject = order.subject ?? undefined
     const binds = isAlone || subject !== undefined || record.items.length > 0
     return apply(catalogue, input, record, {
@@ -173,8 +175,7 @@ function apply(
     if (flag !== undefined)
       return withExtras(skip('its refunds and disputes wait for a repair'), { flags: [flag] })
   }
-  const supplements =
-    grants && command?.grantsCredits === true ? missingCredits(catalogue, source, record) : []
+  const supplements = grants ? supplementsOf(catalogue, source, record, input) : []
   const items = withSupplements([...record.items, ...supplements])
   const hooks =
     subject === undefined || isSilent
@@ -198,7 +199,7 @@ function apply(
       ...changes.effects,
       ...supplements.map((data) => ({
         type: 'item',
-        reference: `${data.line}+${command?.run}`,
+        reference: `${data.line}+${data.sold ? 'months' : command?.run}`,
         data,
       })),
       ...hooks,
@@ -224,6 +225,19 @@ function apply(
       ...(facts.sale !== undefined && unknown.length === 0 ? ['unknown_status'] : []),
     ],
   })
+}
+
+/** The credits that a command adds to the sale's items. */
+function supplementsOf(
+  catalogue: Catalogue,
+  source: string,
+  record: SaleRecord,
+  { event, context }: SaleInput,
+): ItemData[] {
+  const command = commandOf(event)
+  if (command?.keepsMonths === true && context !== undefined)
+    return remainingMonths(catalogue, source, record, context.cutoverMs)
+  return command?.grantsCredits === true ? missingCredits(catalogue, source, record) : []
 }
 
 /** Undefined leaves them as they are. A refund that names lines restates those that were granted. */

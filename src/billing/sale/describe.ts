@@ -14,7 +14,10 @@ export function describeSale(catalogue: Catalogue, source: string, record: SaleR
     items.map(describeItem).join(', '),
     unknown.length > 0 && `not in the catalogue: ${unknown.join(', ')}`,
     sale.reason === 'trial' && 'trial',
-    sale.imported && 'imported without credits',
+    sale.imported &&
+      (items.some(({ lots }) => lots.length > 0)
+        ? 'imported with its remaining months'
+        : 'imported without credits'),
     returned > 0n && `${text(returned)} of ${text(total)} returned`,
     frozen && 'a dispute is open',
   ]

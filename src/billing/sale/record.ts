@@ -7,7 +7,7 @@ import { returnedOfLine, splitOf } from './returns.ts'
 
 /** The data of the effect `sale`. Its amount is the total. */
 export type SaleData = Omit<Sale, 'buyer' | 'total'> & {
-  /** Imported, or recorded in shadow mode: it never grants credits and never calls `paid`. */
+  /** Imported, or recorded in shadow mode: it never calls `paid`, and its only credits are `remainingMonths`. */
   readonly imported: boolean
   /** The app that its tag names. */
   readonly app?: string | undefined
@@ -23,7 +23,9 @@ export type ItemData = {
   readonly lots: readonly SaleLot[]
   /** The product's credits when it was sold, for the money checks. */
   readonly rates?: Readonly<Record<string, Pick<Exclude<CreditRule, number>, 'amount' | 'every'>>>
-  /** From `billing sync --grant-credits`: it only adds lots and rates to the line's item. */
+  /** By credit, the whole amount that an imported line paid for. Its lots are only the later months. */
+  readonly sold?: Readonly<Record<string, number>>
+  /** From `billing sync --grant-credits` or `billing import --rows`: it only adds lots and rates to the line's item. */
   readonly isSupplement?: boolean
   /** Set when it is read, if a repair reversed it. */
   readonly isReversed?: boolean
@@ -100,8 +102,9 @@ export function withSupplements(items: readonly ItemData[]): ItemData[] {
       supplements
         .filter(({ line }) => line === item.line)
         .reduce(
-          (all, { lots, rates }) => ({
+          (all, { lots, rates, sold }) => ({
             ...all,
+            ...(sold && { sold }),
             lots: [...all.lots, ...lots],
             rates: { ...all.rates, ...rates },
           }),

@@ -1,4 +1,5 @@
 /** Splits what a sale has returned over its lines. Pure and exact. */
+import type { SaleLot } from '../credits/line-lots.ts'
 import type { Refund, Sale } from '../facts.ts'
 
 /** The part of a sale's record that the split follows from. */
@@ -64,8 +65,40 @@ export function returnedOfLine(
   const own = named.has(line) ? fraction(amount * total, size * (total - tax)) : 0n
   const rest = returned - tax - allNamed
   const spread = rest > 0n ? fraction(rest, total - tax - allNamed) : 0n
-  const sum = own + ((whole - own) * spread + whole - 1n) / whole
-  return sum >= whole ? '1' : `0.${String(sum).padStart(digits, '0')}`
+  return decimal(own + ((whole - own) * spread + whole - 1n) / whole)
+}
+
+/** An item, as far as its credits go. */
+interface Granted {
+  readonly line: string
+  readonly lots: readonly SaleLot[]
+  readonly sold?: Readonly<Record<string, number>>
+}
+
+/**
+ * By lot key, the returned fraction of the line's lots, where it differs from that of the sale. An imported
+ * line has only its later months, and a refund of half the year still takes six of them.
+ */
+export function returnedOfLots(
+  record: Returns & { readonly items: readonly Granted[] },
+  returned: bigint,
+): Record<string, string> {
+  const split = splitOf(record)
+  const entries = record.items.flatMap(({ line, lots, sold }) => {
+    if (record.splits.size === 0 && sold === undefined) return []
+    const ofLine = returnedOfLine(record, split, returned, line)
+    return lots.map(({ key, credit }) => {
+      if (sold?.[credit] === undefined || ofLine === '1') return [key, ofLine] as const
+      const kept = lots.reduce((sum, lot) => sum + (lot.credit === credit ? lot.amount : 0), 0)
+      const part = BigInt(ofLine.slice(2)) * BigInt(Math.abs(sold[credit]))
+      return [key, decimal(fraction(part, whole * BigInt(Math.abs(kept))))] as const
+    })
+  })
+  return Object.fromEntries(entries)
+}
+
+function decimal(part: bigint): string {
+  return part >= whole ? '1' : `0.${String(part).padStart(digits, '0')}`
 }
 
 function fraction(part: bigint, of: bigint): bigint {

@@ -33,23 +33,40 @@ function fieldName(header: string): string {
   return shortNames.get(name) ?? name
 }
 
-/** Finds the header in the first lines of a file: the row with the column `event`, or `order` and others. */
-export function csvLayout(head: string): CsvLayout | null {
+function isAdoptHeader(cells: readonly string[]): boolean {
+  const names = cells.map(fieldName).filter(Boolean)
+  return names.includes('event') || (names.includes('order') && names.length > 1)
+}
+
+/** Finds the header in the first lines of a file. By default it has the column `event`, or `order` and others. */
+export function csvLayout(
+  head: string,
+  isHeader: (cells: readonly string[]) => boolean = isAdoptHeader,
+): CsvLayout | null {
   for (const [index, text] of head.split('\n', 50).entries()) {
-    for (const delimiter of [',', ';', '\t', '|']) {
-      const names = text.split(delimiter).map(fieldName).filter(Boolean)
-      if (names.includes('event') || (names.includes('order') && names.length > 1))
-        return { line: index + 1, delimiter }
-    }
+    const delimiter = [',', ';', '\t', '|'].find((each) => isHeader(text.split(each)))
+    if (delimiter !== undefined) return { line: index + 1, delimiter }
   }
   return null
 }
 
-/** Each row below the header that is not blank. */
+/** Each row as a record of `adopt`. */
 export async function* csvRecords(
   chunks: AsyncIterable<string>,
-  { line, delimiter }: CsvLayout,
+  layout: CsvLayout,
 ): AsyncGenerator<FileRecord> {
+  let known: string[] | undefined
+  for await (const { line, header, cells } of csvCells(chunks, layout)) {
+    const names = (known ??= header.map(fieldName))
+    yield { line, read: () => rowOf(names, cells) }
+  }
+}
+
+/** Each row below the header that is not blank and does not repeat the header. */
+export async function* csvCells(
+  chunks: AsyncIterable<string>,
+  { line, delimiter }: CsvLayout,
+): AsyncGenerator<{ line: number; header: readonly string[]; cells: readonly string[] }> {
   const parser = parse({
     delimiter,
     info: true,
@@ -61,12 +78,13 @@ export async function* csvRecords(
   // A read error reaches the loop below, because it destroys the parser.
   pipeline(Readable.from(withoutTitle(chunks, line - 1)), parser, () => {})
   let header: string[] | undefined
+  let known: string[] | undefined
   for await (const { record, info } of parser as AsyncIterable<{ record: string[]; info: Info }>) {
     const cells = record.map((cell) => cell.trim())
-    const names = (header ??= cells.map(fieldName))
+    header ??= cells
+    const names = (known ??= cells.map(fieldName))
     const isHeader = cells.every((cell, index) => fieldName(cell) === names[index])
-    if (!isHeader && cells.some(Boolean))
-      yield { line: info.lines, read: () => rowOf(names, cells) }
+    if (!isHeader && cells.some(Boolean)) yield { line: info.lines, header, cells }
   }
 }
 

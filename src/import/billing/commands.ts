@@ -18,7 +18,7 @@ export interface CommandOptions {
   /** Without it the command is a preview, which writes nothing. */
   readonly apply?: { readonly reason: string; readonly actor: string } | undefined
   readonly source?: string | undefined
-  readonly onProgress?: ((checked: number) => void) | undefined
+  readonly onProgress?: ((count: number, what?: string) => void) | undefined
 }
 
 /** Something that a command could not finish. */
@@ -140,7 +140,7 @@ export async function finish(parts: BillingParts, keys: readonly bigint[]): Prom
 }
 
 /** Works until no event is ready or fetching, or until there has been no progress for a while. */
-async function decide(parts: BillingParts, keys: readonly bigint[]): Promise<void> {
+export async function decide(parts: BillingParts, keys: readonly bigint[]): Promise<void> {
   const db = parts.database()
   let [fewest, deadline] = [Infinity, Infinity]
   while (performance.now() < deadline) {

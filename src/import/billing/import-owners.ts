@@ -12,6 +12,8 @@ import { billingOf, type BillingParts, type Seller } from '../../app/billing/sel
 /** What is known about one object. */
 export interface Known {
   readonly isRecorded: boolean
+  /** Whether it is an imported sale with a monthly credit, whose remaining months were never added. */
+  readonly lacksMonths: boolean
   /** Of its billing order, or of its subscription's. */
   readonly subject: string | null
   /** The subject that its customer is linked with. */
@@ -87,6 +89,9 @@ export async function readErasure(
 
 function knownSql(s: string): string {
   return `select exists (select from ${s}orders where order_id = k.own and state <> 'pending') as "isRecorded",
+      (select bool_or(f.data -> 'imported' = 'true') and count(*) filter (where f.data @? '$.rates.*.every' and not f.data ? 'isSupplement')
+          > count(*) filter (where f.data ? 'sold')
+        from ${s}fulfillment_effects f where f.order_id = k.own) is true as "lacksMonths",
       (select min(${presentSubject(s, 'o.subject')}) from ${s}orders o where o.order_id in (k.own, k.parent)) as subject,
       (select subject from ${s}customer_links where source_id = n.source_id and customer_id = coalesce(k.customer, k.own)) as linked,
       (select jsonb_build_object('order', o.order_id, 'workflow', o.workflow, 'subjects', coalesce(

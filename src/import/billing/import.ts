@@ -1,31 +1,27 @@
 /**
- * `billing import`: current subscriptions, and sales from before the cutover. Each object is one
+ * `billing import`: subscriptions, and sales from before the cutover. Each object is one
  * event with a fixed id, so a second run skips what is done and continues with the rest.
  */
-import type {
-  BulkReader,
-  BuyerSearch,
-  SaleEvents,
-  SubscriptionEvents,
-} from '../../billing/adapter.ts'
-import { productOf, unknownIds } from '../../billing/catalogue.ts'
+import { randomUUID } from 'node:crypto'
+import type { BulkReader } from '../../billing/adapter.ts'
+import { productOf, unknownIds, type Catalogue } from '../../billing/catalogue.ts'
 import { readCutover } from '../../billing/context.ts'
-import type { Item, Sale } from '../../billing/facts.ts'
-import { findOpening, type Opening } from '../../billing/openings.ts'
-import type { Command } from '../../billing/routing.ts'
+import { findOpening } from '../../billing/openings.ts'
+import { billingOrderId } from '../../billing/routing.ts'
 import { afterErasure, buyerSearch, ownershipOf, subjectOf } from '../../billing/subject.ts'
+import { standings } from '../../billing/subscription/decide.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
+import { isPseudonym } from '../../core/recorded-text.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
-import { retry } from '../../runtime/retry.ts'
-import type { FetchInput } from '../../workflow/gathering.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
-import { name } from '../../workflow/resolution.ts'
 import { linkCustomer } from '../../app/subjects/subjects.ts'
 import { askerOf, beginCommand, commandEvent, finish, submit } from './commands.ts'
 import type { CommandOptions, Unfinished } from './commands.ts'
 import { readErasure, readKnown, type Known } from './import-owners.ts'
+import { inspect, type Candidate } from './inspect.ts'
 import { salesPaidSince } from './paid-since.ts'
+import type { RowScope } from './row-scope.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../../app/billing/sellers.ts'
 
 /** The options of {@link importBilling}. */
@@ -34,6 +30,8 @@ export interface ImportOptions extends CommandOptions {
   readonly takeOver?: string | undefined
   /** Link each customer that has exactly one subject. */
   readonly link?: boolean | undefined
+  /** Set by `--rows`. */
+  readonly scope?: RowScope | undefined
 }
 
 /** What was imported, or would be. */
@@ -53,17 +51,10 @@ export interface ImportReport {
   readonly unfinished: Unfinished[]
 }
 
-type Candidate = Opening<SaleEvents | SubscriptionEvents> & { readonly record: ProviderRecord }
-type Inspected = Pick<Sale, 'buyer' | 'isAdHoc'> & {
-  readonly items: readonly Item[]
-  /** What the workflow need not fetch again. */
-  readonly listed?: Pick<Command, 'buyer' | 'fetched'> | undefined
-}
-
 /** With fewer subscriptions, their own requests may cost less than the whole account's lists. */
 const bulkFrom = 50
 
-/** Imports from every seller. It grants access only: no credits, and no hooks. */
+/** Imports from every seller. It calls no hooks. Its only credits are a paid year's remaining months, with `scope`. */
 export async function importBilling(
   parts: BillingParts,
   options: ImportOptions,
@@ -106,6 +97,7 @@ class SourceImport {
   readonly #report: ImportReport
   /** The subjects of each unlinked customer. */
   readonly #subjects = new Map<string, Set<string>>()
+  readonly #catalogue: Catalogue
   #cutoverMs = 0
   #bulk: BulkReader | undefined
   #paidLater: Promise<Set<string>> | undefined
@@ -115,6 +107,9 @@ class SourceImport {
     this.#seller = seller
     this.#options = options
     this.#report = report
+    const { catalogue } = billingOf(parts.config)
+    // An old checkout's reference may name a user where the rows name a team.
+    this.#catalogue = options.scope ? { ...catalogue, subject: undefined } : catalogue
   }
 
   async run(): Promise<void> {
@@ -134,13 +129,16 @@ class SourceImport {
       for await (const records of pagesOf(kind)) yield* records
     }
     const keys: bigint[] = []
+    let isLarge = false
     // Subscriptions come first, because their invoices inherit their subjects.
     for (const kind of [adapter.records.subscription, ...adapter.records.sales]) {
       const areSubscriptions = kind === adapter.records.subscription
       for await (const records of pagesOf(kind)) {
-        if (areSubscriptions && records.length >= bulkFrom)
-          this.#bulk ??= await adapter.bulk?.(recordsOf)
-        const events = await this.#planPage(records, areSubscriptions)
+        isLarge ||= areSubscriptions && records.length >= bulkFrom
+        const readBulk = async (): Promise<void> => {
+          if (isLarge) this.#bulk ??= await adapter.bulk?.(recordsOf)
+        }
+        const events = await this.#planPage(records, areSubscriptions, readBulk)
         if (this.#options.apply !== undefined)
           keys.push(...(await submit(this.#parts, this.#seller, events)))
         this.#report.checked += records.length
@@ -154,18 +152,18 @@ class SourceImport {
   async #planPage(
     records: readonly ProviderRecord[],
     areSubscriptions: boolean,
+    readBulk: () => Promise<void>,
   ): Promise<MadeEvent[]> {
     const seller = this.#seller
     const { subscriptions, sales } = seller.adapter
     const groups: readonly Candidate['events'][] = areSubscriptions ? [subscriptions] : sales
-    const candidates = records.flatMap((record) => {
+    const candidates = records.flatMap((record): Candidate[] => {
       try {
         const found = findOpening(groups, seller, seller.records.eventsOf(record))
-        const status =
-          found && areSubscriptions && subscriptions.read(record.object, found.event).status
-        return found === undefined || status === 'ended' || status === 'expired'
-          ? []
-          : [{ ...found, record }]
+        if (found === undefined) return []
+        const read = areSubscriptions ? subscriptions.read(record.object, found.event) : undefined
+        const status = typeof read?.status === 'string' ? read.status : undefined
+        return status === 'expired' ? [] : [{ ...found, record, status }]
       } catch (error) {
         return this.#setAside(record.id, error)
       }
@@ -176,39 +174,90 @@ class SourceImport {
       areSubscriptions ? 'subscription' : 'sale',
       candidates,
     )
+    // A repeated run has little to fetch, and must not hold the account's lists in memory.
+    const { subscriptions: planned, sales: plannedSales } = this.#report
+    const fresh = known.filter(({ isRecorded }) => !isRecorded).length
+    const isFirstPage = this.#report.checked === 0
+    if ((isFirstPage ? fresh : planned + plannedSales) >= bulkFrom) await readBulk()
     const events: MadeEvent[] = []
     for (const some of inSlices([...candidates.entries()], 4)) {
-      const planned = some.map(([index, each]) =>
+      const plans = some.map(([index, each]) =>
         this.#plan(each, known[index] as Known).catch((error: unknown) =>
           this.#setAside(each.id, error),
         ),
       )
-      events.push(...(await Promise.all(planned)).flat())
+      events.push(...(await Promise.all(plans)).flat())
     }
     return events
   }
 
-  async #plan(candidate: Candidate, known: Known): Promise<MadeEvent[]> {
+  /** Skips what is recorded, new or another workflow's. */
+  async #plan(candidate: Candidate, stored: Known): Promise<MadeEvent[]> {
     const report = this.#report
-    const { id, route, events } = candidate
-    const { owner } = known
+    const { scope, takeOver } = this.#options
+    const { id, route, events, status } = candidate
+    const isSale = 'facts' in events
+    const order = billingOrderId(this.#seller.provider, isSale ? 'sale' : 'subscription', id)
+    const inRows = scope?.subjectOf(route.customer ?? order)
+    const known = { ...stored, linked: inRows ?? stored.linked }
+    const { owner, linked } = known
+    // An ended subscription matters only as a used trial of a known customer.
+    if (status === 'ended' && (linked === null || isPseudonym(linked) || owner !== null)) return []
     this.#note(candidate, known, [known.subject, ...(owner?.subjects ?? [])])
+    const subject = known.subject ?? linked
+    if (scope !== undefined && standings[status ?? ''] !== undefined) {
+      if (inRows === undefined) await this.#noteUnlisted(scope, candidate, known)
+      else if (subject !== inRows)
+        scope.elsewhere.set(inRows, `${order} serves ${subject}: see "hookledger billing move"`)
+    }
     if (known.isRecorded) {
       report.already_recorded++
-      return []
+      if (scope === undefined || !known.lacksMonths || subject === null) return []
+      scope.planned.add(subject)
+      return [commandEvent(candidate, { action: 'import', run: randomUUID(), keepsMonths: true })]
     }
-    if (owner !== null && owner.workflow !== this.#options.takeOver) {
+    if (owner !== null && owner.workflow !== takeOver) {
       report.owned[owner.workflow] = (report.owned[owner.workflow] ?? 0) + 1
       return []
     }
-    const isSale = 'facts' in events
-    if (isSale && owner === null && (await this.#isNew(candidate))) return []
+    if (scope !== undefined && (subject ?? owner ?? route.tag) === undefined) {
+      scope.skipped++
+      return []
+    }
+    if (!isSale || owner !== null || !(await this.#isNew(candidate)))
+      return this.#planImport(candidate, known)
+    if (subject !== null)
+      scope?.unrecorded.set(subject, `sale ${id} is not recorded yet: run "hookledger reconcile"`)
+    return []
+  }
 
-    const { catalogue } = billingOf(this.#parts.config)
+  /** Reports a running subscription of this app whose customer is in no row, with the buyer's address. */
+  async #noteUnlisted(scope: RowScope, candidate: Candidate, known: Known): Promise<void> {
+    const { id, route } = candidate
+    const isForeign = known.isRecorded && known.subject === null
+    const isServed = route.tag !== undefined || (scope.isFinished && known.linked !== null)
+    if (isForeign || isServed || known.owner !== null) return
+    const search = { needsBuyer: true, needsEmail: () => true }
+    const found = await inspect(this.#seller, candidate, search, this.#bulk)
+    if (found === undefined) return
+    const isListed = found.items.some((item) => productOf(this.#catalogue, this.#seller.name, item))
+    if (ownershipOf(this.#catalogue, found.buyer, isListed) === 'foreign') return
+    scope.unlisted.push({ id, customer: route.customer ?? null, email: found.buyer.email ?? null })
+  }
+
+  async #planImport(candidate: Candidate, known: Known): Promise<MadeEvent[]> {
+    const report = this.#report
+    const { scope } = this.#options
+    const { id, route, events, status } = candidate
+    const { owner } = known
+    const isSale = 'facts' in events
+    const catalogue = this.#catalogue
     const source = this.#seller.name
-    const inspected = await this.#inspect(candidate)
+    const search = buyerSearch(catalogue, source, null)
+    const inspected = await inspect(this.#seller, candidate, search, this.#bulk)
     if (inspected === undefined) return []
-    const { buyer, items, isAdHoc, listed } = inspected
+    const { buyer, items, isAdHoc } = inspected
+    const listed = { ...inspected.listed, ...(scope && isSale && { keepsMonths: true }) }
     const ownership = ownershipOf(
       catalogue,
       buyer,
@@ -232,8 +281,8 @@ class SourceImport {
         ),
       )
     this.#note(candidate, known, [subject])
-    // A past invoice gives no access, so neither its prices nor its subject are needed.
-    const givesAccess = route.subscription === undefined
+    // A past invoice or an ended subscription gives no access, so neither its prices nor its subject are needed.
+    const givesAccess = route.subscription === undefined && status !== 'ended'
     const unknown = givesAccess ? unknownIds(catalogue, source, items) : []
     report.unknown_prices.push(...unknown.filter((each) => !report.unknown_prices.includes(each)))
     if (
@@ -254,6 +303,7 @@ class SourceImport {
         reason: 'it has no subject: link its customer, or set billing.subject',
       })
     report[isSale ? 'sales' : 'subscriptions']++
+    if (subject !== undefined) scope?.planned.add(subject)
     if (owner === null)
       return [commandEvent(candidate, { action: 'import', run: 'new', ...listed })]
     report.taken_over++
@@ -277,48 +327,6 @@ class SourceImport {
     const asker = askerOf(this.#parts, this.#seller)
     this.#paidLater ??= salesPaidSince(this.#seller, asker, nextSecondMs)
     return (await this.#paidLater).has(id)
-  }
-
-  /** Fetches what the workflow will fetch, to report it beforehand. Undefined for a receipt. */
-  async #inspect({ id, event, events, record }: Candidate): Promise<Inspected | undefined> {
-    const { name: source, account, call } = this.#seller
-    const common = {
-      source,
-      account,
-      ...buyerSearch(billingOf(this.#parts.config).catalogue, source, null),
-    }
-    const bulk = this.#bulk
-    const request = <T>(
-      run: (input: Omit<FetchInput, 'object'> & BuyerSearch) => Promise<T>,
-    ): Promise<T> =>
-      retry(() => call((api, signal) => run({ ...common, api, signal })), {
-        when: (error) => error instanceof HookledgerError && error.retryable,
-        forMs: 90_000,
-        maxPauseMs: 10_000,
-      })
-    if (!('facts' in events)) {
-      const entry = events.read(record.object, event)
-      if (bulk !== undefined && entry.hasMoreItems !== true) {
-        const buyer = await request(({ api }) => bulk.buyer(api, record, common))
-        return { buyer, items: entry.items, listed: { buyer } }
-      }
-      const object = name('subscription', id)
-      return events.read(await request((input) => events.fetch({ ...input, object })), event)
-    }
-    const whole =
-      bulk &&
-      (await request((input) => bulk.gather({ ...input, event, withHistory: true }, record)))
-    const fetched =
-      whole ??
-      (await request(async (input) => events.gather?.({ ...input, event, withHistory: false })))
-    const { sale, receipt } = events.facts(event, fetched)
-    if (receipt !== undefined) return undefined
-    return {
-      buyer: { metadata: {} },
-      ...sale,
-      items: sale?.lines ?? [],
-      listed: whole === undefined ? undefined : { fetched: whole },
-    }
   }
 
   #note(

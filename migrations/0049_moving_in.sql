@@ -1,0 +1,211 @@
+-- Generated from sql/ by "npm run migration". Edit the definitions there.
+
+-- A balance without the free plan's allowance. `held` is what open holds need beyond the allowance, and `available`
+-- is what is left after it. `spent` is what the app and support have taken, other than from allowances.
+create or replace function /* schema */owned_credits(asked text, credit_name text,
+  out available bigint, out frozen bigint, out held bigint, out spent bigint)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  account constant /* schema */credit_accounts := /* schema */find_credit_account(asked);
+  moment constant timestamptz := /* schema */billing_time(statement_timestamp());
+  allowance bigint;
+begin
+  select coalesce(sum(l.remaining) filter (where l.free and not l.closed and l.expires_at > moment), 0),
+    coalesce(sum(l.remaining) filter (where l.frozen and l.remaining > 0 and not l.closed and l.starts_at <= moment and l.expires_at > moment), 0),
+    coalesce(sum(l.spent) filter (where not l.free), 0)
+  into allowance, frozen, spent from /* schema */credit_lots l where l.account_id = account.account_id and l.credit = credit_name;
+  if spent > 0 then
+    -- Two ranges of the index on keys: a semicolon follows the colon.
+    spent := spent + (select coalesce(sum(e.amount), 0)
+      from unnest(account.merged_ids || account.account_id) a(id), unnest(array['import', 'moved']) p(prefix),
+      lateral (select x.amount from /* schema */credit_entries x where x.account_id = a.id and x.credit = credit_name
+        and x.key > p.prefix || ':' and x.key < p.prefix || ';' and x.kind = 'spend' and x.act_id is not null offset 0) e);
+  end if;
+  select t.balance into available from /* schema */credit_totals t
+  where t.account_id = account.account_id and t.credit = credit_name;
+  held := greatest(0, /* schema */held_credits(account, credit_name, moment) - allowance);
+  available := coalesce(available, 0) - allowance - held;
+end $$;
+revoke execute on function /* schema */owned_credits from public;
+
+-- Books a spend with an audit record. Unlike the app's spends, it leaves allowances alone and starts no top-up.
+-- The caller holds the account's lock, and has checked with `owned_credits` that the lots have enough.
+create or replace function /* schema */withdraw_credits(account /* schema */credit_accounts, credit_name text, wanted bigint, spend_key text,
+  why text, who text, grants_first boolean) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform /* schema */settle_credit_debt(account.account_id);
+  with act as (
+    insert into /* schema */operator_acts (act, target, reason, actor, details)
+    values ('credit take-back', 'subject:' || account.subject, why, who, jsonb_build_object('credit', credit_name, 'amount', wanted))
+    returning act_id),
+  shares as (
+    select l.lot_id, least(l.remaining, wanted - (sum(l.remaining) over earlier - l.remaining)) as taken, row_number() over earlier as part
+    from /* schema */credit_lots l
+    where l.account_id = account.account_id and l.credit = credit_name and l.live and l.remaining > 0 and not l.free and not l.closed
+      and l.starts_at <= /* schema */billing_time(statement_timestamp())
+    window earlier as (order by l.frozen, case when grants_first and l.order_id is null then -l.lot_id end, l.expires_at, l.lot_id)),
+  drawn as (
+    update /* schema */credit_lots l set spent = l.spent + s.taken from shares s where l.lot_id = s.lot_id and s.taken > 0 returning s.*)
+  insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, key, part, act_id)
+  select account.account_id, credit_name, d.lot_id, 'spend', -d.taken, spend_key, d.part, act.act_id from drawn d, act order by d.part;
+end $$;
+revoke execute on function /* schema */withdraw_credits from public;
+
+-- Takes credits back once per key, from the newest manual grants first. Without `applies` it only reports the outcome.
+create or replace function /* schema */take_back_credits(asked text, credit_name text, wanted bigint, given_key text, why text, who text,
+  applies boolean, out outcome text, out available bigint)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  account constant /* schema */credit_accounts :=
+    case when applies then /* schema */lock_credit_account(asked, false) else /* schema */find_credit_account(asked) end;
+  spend_key constant text := 'taken-back:' || given_key;
+begin
+  if (wanted > 0 and (given_key <> '' or not applies)) is not true then
+    raise exception 'taking credits back needs a positive amount and a key' using errcode = '22023';
+  end if;
+  available := greatest(0, (/* schema */owned_credits(asked, credit_name)).available);
+  select case when sum(e.amount) = -wanted then 'replayed' else 'used' end into outcome from /* schema */credit_entries e
+  where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name and e.kind <> 'grant'
+  group by e.account_id order by 1 limit 1;
+  outcome := coalesce(outcome, case when available < wanted then 'refused' else 'done' end);
+  if applies and outcome = 'done' then
+    perform /* schema */withdraw_credits(account, credit_name, wanted, spend_key, why, who, true);
+  end if;
+end $$;
+revoke execute on function /* schema */take_back_credits from public;
+
+-- The lots that follow these orders to `target`. A sale's lots stay together. Those of a sale that is over, with
+-- nothing left, or in debt stay behind, so that its refund is owed by the subject that spent the credits.
+create or replace function /* schema */movable_credit_lots(orders text[], target text) returns setof /* schema */credit_lots
+language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+  select l.* from /* schema */credit_lots l
+  where l.account_id is distinct from (/* schema */find_credit_account(target)).account_id and l.order_id = any (array(
+    select x.order_id from /* schema */credit_lots x where x.order_id = any (orders) group by x.order_id
+    having min(x.remaining) >= 0 and bool_or(x.period_end > /* schema */billing_time(statement_timestamp())
+      or (x.remaining > 0 and x.expires_at > /* schema */billing_time(statement_timestamp())))))
+  order by l.lot_id
+$$;
+revoke execute on function /* schema */movable_credit_lots from public;
+
+-- Entries are append-only and belong to one account, so a lot cannot change accounts. It stays, emptied and detached
+-- from its sale, and a copy takes its place. The copy counts what was spent, so refunds work as before.
+-- The caller holds the locks of the orders and of all accounts.
+create or replace function /* schema */move_credit_lots(orders text[], target text, act bigint) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  account constant bigint := (/* schema */lock_credit_account(target, true)).account_id;
+  accounts constant bigint[] := account || array(select distinct m.account_id from /* schema */movable_credit_lots(orders, target) m);
+  lot /* schema */credit_lots;
+  copy bigint;
+  unspent bigint;
+begin
+  perform /* schema */settle_credit_debt(id) from unnest(accounts) id;
+  for lot in select * from /* schema */movable_credit_lots(orders, target) loop
+    -- A negative line has no entries.
+    if lot.granted = 0 then
+      update /* schema */credit_lots l set account_id = account where l.lot_id = lot.lot_id;
+      continue;
+    end if;
+    unspent := case when lot.closed then 0 else lot.remaining end;
+    update /* schema */credit_lots l set order_id = null, lot_key = null, subscription_id = null, trial = false, superseded = false,
+      sale_total = null, sale_returned = null, refunded = 0, omitted = false, ends_with_renewal = false, revoked = l.revoked + unspent
+    where l.lot_id = lot.lot_id;
+    insert into /* schema */credit_lots (account_id, credit, order_id, lot_key, product, subscription_id, period_start, period_end, trial,
+      superseded, starts_at, expires_at, granted, refunded, revoked, spent, frozen, frozen_at, closed, per_unit, aliases,
+      sale_total, sale_returned, sale_balance, line_returned, omitted, old_rules, ends_with_renewal)
+    values (account, lot.credit, lot.order_id, lot.lot_key, lot.product, lot.subscription_id, lot.period_start, lot.period_end, lot.trial,
+      lot.superseded, lot.starts_at, lot.expires_at, lot.granted, lot.refunded, lot.revoked, lot.spent + lot.repaid, lot.frozen, lot.frozen_at,
+      lot.closed, lot.per_unit, lot.aliases, lot.sale_total, lot.sale_returned, lot.sale_balance, lot.line_returned, lot.omitted, lot.old_rules,
+      lot.ends_with_renewal)
+    returning lot_id into copy;
+    insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, key, act_id)
+    select e.account_id, lot.credit, e.lot_id, e.kind, e.amount, e.key, act from (values
+      (lot.account_id, lot.lot_id, 'revoke', -unspent, null),
+      (account, copy, 'grant', lot.granted, null),
+      (account, copy, 'revoke', -lot.revoked, null),
+      (account, copy, 'spend', -lot.spent - lot.repaid, 'moved:' || copy),
+      (account, copy, 'freeze', 0, null)) e(account_id, lot_id, kind, amount, key)
+    where e.amount <> 0 or (e.kind = 'freeze' and lot.frozen);
+  end loop;
+  perform /* schema */revoke_credit_lots(id), /* schema */settle_credit_debt(id) from unnest(accounts) id;
+end $$;
+revoke execute on function /* schema */move_credit_lots from public;
+
+-- For each {subject, credit, balance}: what the subject has, and what it should have. Credits that a dispute has frozen
+-- count, because they return if it is won. Credits that an open hold needs are never taken.
+create or replace function /* schema */import_balances(given jsonb)
+returns table (subject text, credit text, has bigint, wanted bigint, spent bigint)
+language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+  select k.subject, k.credit, o.available + o.frozen,
+    greatest(k.balance - o.spent - o.held, least(o.available + o.frozen, 0), -o.held), o.spent
+  from jsonb_to_recordset(given) k(subject text, credit text, balance bigint), /* schema */owned_credits(k.subject, k.credit) o
+$$;
+revoke execute on function /* schema */import_balances from public;
+
+-- Those of the subjects that have a sale, refund or dispute from `since` or later. An imported sale counts by its payment.
+create or replace function /* schema */subjects_sold_since(subjects text[], since timestamptz) returns setof text
+language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+  select k.subject from unnest(subjects) k(subject) where exists (
+    select from unnest(k.subject || array(select m.from_subject from /* schema */subject_merges m where m.into_subject = k.subject)) n(name),
+      lateral (select o.order_id from /* schema */orders o where o.subject = n.name and o.workflow like 'billing-%' offset 0) o,
+      lateral (select * from /* schema */fulfillment_effects f where f.order_id = o.order_id and f.recorded_at >= since
+        and f.effect_type in ('sale', 'period', 'refund', 'refund:reversed', 'dispute') offset 0) f,
+      lateral (select d.event_key from /* schema */ledger_decisions d where d.decision_id = f.decision_id offset 0) d
+      left join lateral (select * from /* schema */inbox_events e where e.event_key = d.event_key offset 0) e on true
+    where case when e.event_id like 'object:import:%' then (f.data ->> 'paidAt')::timestamptz between since and e.received_at
+      else coalesce(e.received_at, f.recorded_at) >= since end offset 0)
+$$;
+revoke execute on function /* schema */subjects_sold_since from public;
+
+-- The subjects whose customer or payment is named by an unprocessed event of these types. Such an event may have no
+-- order yet, so its body is searched.
+create or replace function /* schema */subjects_with_open_events(types text[]) returns setof text
+language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+  select distinct coalesce((select m.into_subject from /* schema */subject_merges m where m.from_subject = s.subject), s.subject)
+  from (select event_key from /* schema */inbox_ready union select event_key from /* schema */inbox_delayed
+    union select event_key from /* schema */inbox_deferred union select event_key from /* schema */inbox_dead
+    union select event_key from /* schema */inbox_suspects union select event_key from /* schema */inbox_gathers where waiting) k,
+  lateral (select * from /* schema */inbox_events e where e.event_key = k.event_key and e.event_type = any (types) offset 0) e,
+  regexp_matches(encode(coalesce(
+      (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
+      (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)), 'escape'),
+    '"(?:customer|customer_id|payment_intent|order_id)"\s*:\s*"?([\w-]+)', 'g') id,
+  lateral (select l.subject from /* schema */customer_links l where l.source_id = e.source_id and l.customer_id = id[1]
+    union all select o.subject from /* schema */ledger_payments p join /* schema */orders o using (order_id)
+    where p.source_id = e.source_id and p.payment_id = id[1]) s
+  where s.subject is not null
+$$;
+revoke execute on function /* schema */subjects_with_open_events from public;
+
+-- Books what `import_balances` finds, under the accounts' locks, so that a repeated or concurrent call books nothing
+-- twice. `booked` is null for a subject that has had a sale or refund since `since`.
+create or replace function /* schema */match_balances(given jsonb, since timestamptz, why text, who text)
+returns table (subject text, credit text, booked bigint)
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  subjects constant jsonb := jsonb_path_query_array(given, '$[*].subject');
+  busy text[];
+  entry_key text;
+  outcome text;
+begin
+  perform /* schema */lock_credit_accounts(subjects);
+  busy := array(select /* schema */subjects_sold_since(array(select jsonb_array_elements_text(subjects)), since));
+  for subject, credit, booked in select b.subject, b.credit, b.wanted - b.has from /* schema */import_balances(given) b loop
+    entry_key := 'import:' || gen_random_uuid();
+    if subject = any (busy) then
+      booked := null;
+    elsif booked > 0 then
+      outcome := (/* schema */grant_credits(subject, credit, booked, entry_key, why, who, null)).outcome;
+      if outcome <> 'done' then raise exception 'an opening balance was not granted: %', outcome using errcode = '22003'; end if;
+    elsif booked < 0 then
+      perform /* schema */withdraw_credits(/* schema */find_credit_account(subject), credit, -booked, entry_key, why, who, false);
+    end if;
+    return next;
+  end loop;
+end $$;
+revoke execute on function /* schema */match_balances from public;
+
+-- End of the generated section.

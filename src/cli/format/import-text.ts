@@ -1,0 +1,106 @@
+/** The reports of `billing import` and `billing sync`, as text. */
+import type { ImportReport } from '../../import/billing/import.ts'
+import type { SyncReport } from '../../import/billing/sync.ts'
+import type { RowProblem } from '../../import/rows/app-rows.ts'
+import type { Difference } from '../../import/rows/difference.ts'
+import { isMatched, type RowsReport } from '../../import/rows/import-rows.ts'
+import { plural } from './table.ts'
+
+const titles: Readonly<Record<Difference['kind'], string>> = {
+  access_lost: 'less access than in the app',
+  access_gained: 'more access than in the app',
+  no_subject: 'subscribers that are in no row',
+  balance: 'balances that differ',
+  not_imported: 'not compared yet',
+  busy: 'skipped in this run',
+}
+
+/** What `--rows` adds to the import's report. */
+export function rowsLines(report: RowsReport, asksToFinish: boolean): string[] {
+  const { applied, finished, differences, without_subject: skipped } = report
+  const grants = plural(report.manual_grants, 'manual grant')
+  const done = applied
+    ? `made ${grants} and changed ${plural(report.booked, 'balance')}`
+    : `would make ${grants}`
+  const lines = [
+    `Read ${plural(report.subjects, 'subject')}; ${done}.`,
+    skipped > 0 && `Skipped: ${skipped} whose customer is in no row.`,
+    report.unknown_prices.length > 0 &&
+      'Add those prices to the catalogue, then run "hookledger billing sync --apply".',
+    ...Object.entries(titles).flatMap(([kind, title]) =>
+      section(`${kind}: ${title}`, differences.filter((each) => each.kind === kind).map(lineOf)),
+    ),
+    !finished && isMatched(report) && 'Nothing differs.',
+    finished && 'The move is finished. Later runs only link and import.',
+    !finished && asksToFinish && 'The move is not finished, because something is left.',
+  ]
+  return lines.filter((line) => line !== false)
+}
+
+function lineOf({ subject, customer, email, app, hookledger, reason }: Difference): string {
+  const side = (value: Difference['app']): string =>
+    typeof value === 'number'
+      ? String(value)
+      : Object.entries(value ?? {})
+          .map(([name, quantity]) => `${quantity} ${name}`)
+          .join(', ')
+  const values = app === null ? '' : `app ${side(app)}, Hookledger ${side(hookledger)}: `
+  return `${subject ?? `${customer} (${email ?? 'no address'})`}: ${values}${reason}`
+}
+
+/** Every problem, with its row and column. */
+export function problemsText(problems: readonly RowProblem[]): string {
+  const lines = problems.map(({ row, column, message }) =>
+    row === null ? message : `row ${row}${column === null ? '' : `, ${column}`}: ${message}`,
+  )
+  return [`The rows have ${plural(lines.length, 'problem')}:`, ...lines].join('\n  ')
+}
+
+/** What was imported, or would be. */
+export function importLines(report: ImportReport): string[] {
+  const found = `${plural(report.subscriptions, 'subscription')} and ${plural(report.sales, 'sale')}`
+  const verb = !report.applied
+    ? 'Would import'
+    : report.unfinished.length > 0
+      ? 'Submitted'
+      : 'Imported'
+  return [
+    `${verb} ${found} (${report.taken_over} taken over).`,
+    `Skipped: ${report.already_recorded} already recorded, ${report.foreign} of other apps.`,
+    ...Object.entries(report.owned).map(
+      ([workflow, count]) =>
+        `Skipped: ${count} of workflow ${workflow}; move them with --take-over ${workflow}.`,
+    ),
+    ...section('Prices that are not in the catalogue', report.unknown_prices),
+    ...section(
+      'Customer links',
+      report.links.map(({ customer, subject }) => `${customer}: ${subject}`),
+    ),
+    ...section('Customers with several subjects, not linked', report.ambiguous_customers),
+  ]
+}
+
+/** What sync changed, or would change. */
+export function syncLines({ checked, changes, missing_credits: missing }: SyncReport): string[] {
+  const lines = changes.map(
+    ({ order, subject, change }) => `${order} (${subject ?? 'no subject'}): ${change}`,
+  )
+  return [
+    `Checked ${plural(checked, 'order')}${lines.length + missing.length === 0 ? ': nothing to change' : ''}.`,
+    ...section('Changes', lines),
+    ...section(
+      'Sales that lack credits of their product; --grant-credits grants them, less refunds',
+      missing.map(({ order, subject, credits }) => `${order} (${subject}): ${credits}`),
+    ),
+  ]
+}
+
+/** A titled list of at most 50 lines. Nothing if it is empty. */
+export function section(title: string, lines: readonly string[]): string[] {
+  if (lines.length === 0) return []
+  const more = lines.length > 50 ? [`and ${lines.length - 50} more (--json lists all)`] : []
+  return [
+    `${title} (${lines.length}):`,
+    ...[...lines.slice(0, 50), ...more].map((line) => `  ${line}`),
+  ]
+}
