@@ -67,6 +67,8 @@ export { defaultContract } from './outbox/destination.ts'
 export type { Notification, NotificationOptions } from './config/notification-options.ts'
 export type { Action } from './app/billing/action-operations.ts'
 export type { Billing } from './app/billing/billing-api.ts'
+export type { MoveRequest, MoveTerms, SubscriptionMove } from './app/billing/move-subscription.ts'
+export type { TakeBack, TakeBackRequest, TakeBackTerms } from './app/billing/take-back-credits.ts'
 export type {
   CheckoutConfirmation,
   CheckoutRequest,

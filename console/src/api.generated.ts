@@ -682,6 +682,26 @@ interface Requests {
       expires_at?: string
     }
   }
+  'POST /credits/take-back': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: {
+      subject: string
+      credit: string
+      amount: number
+      key: string
+      reason: string
+    }
+  }
+  'POST /credits/take-back/preview': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: {
+      subject: string
+      credit: string
+      amount: number
+    }
+  }
   'POST /customers/link': {
     params: Record<string, never>
     query: Record<string, never>
@@ -855,6 +875,27 @@ interface Requests {
     query: Record<string, never>
     body: {
       reason: string
+    }
+  }
+  'POST /orders/{order_id}/move': {
+    params: {
+      order_id: string
+    }
+    query: Record<string, never>
+    body: {
+      to: string
+      keep_customer?: boolean
+      reason: string
+    }
+  }
+  'POST /orders/{order_id}/move/preview': {
+    params: {
+      order_id: string
+    }
+    query: Record<string, never>
+    body: {
+      to: string
+      keep_customer?: boolean
     }
   }
   'POST /orders/{order_id}/refund': {
@@ -3177,6 +3218,18 @@ interface Responses {
       warnings: string[]
     }
   }
+  'POST /credits/take-back': {
+    answer: {
+      balance: string
+      replayed: boolean
+    }
+  }
+  'POST /credits/take-back/preview': {
+    answer: {
+      balance: string
+      replayed: boolean
+    }
+  }
   'POST /customers/link': {
     answer: {
       outcome: 'linked' | 'existed'
@@ -3375,6 +3428,34 @@ interface Responses {
       to: string
       key_generation: number
       attempts: number
+    }
+  }
+  'POST /orders/{order_id}/move': {
+    answer: {
+      order_id: string
+      from: string
+      to: string
+      replayed: boolean
+      credits: {
+        credit: string
+        amount: string
+      }[]
+      customer: string | null
+      warnings: string[]
+    }
+  }
+  'POST /orders/{order_id}/move/preview': {
+    answer: {
+      order_id: string
+      from: string
+      to: string
+      replayed: boolean
+      credits: {
+        credit: string
+        amount: string
+      }[]
+      customer: string | null
+      warnings: string[]
     }
   }
   'POST /orders/{order_id}/refund': {

@@ -73,7 +73,8 @@ function given<T extends object>(value: T, what: string): T {
   throw invalid(`${what} takes the transaction and an object`)
 }
 
-function checkedActor({ reason, actor }: SubjectActor): SubjectActor {
+/** The reason and actor, checked. @throws HookledgerError HKL_SUBJECT_INVALID */
+export function checkedActor({ reason, actor }: SubjectActor): SubjectActor {
   return { reason: said(reason, 'reason'), actor: said(actor, 'actor') }
 }
 

@@ -62,7 +62,7 @@ it('answers a ticket on the first screen, and gives credits once', async () => {
   const renewal = new Date(subscription.items.data[0].current_period_end * 1000)
   const day = renewal.toLocaleDateString('en-GB', { dateStyle: 'medium', timeZone: 'UTC' })
   expect(await page.locator('.page-lead').innerText()).toMatch(/^ada@example.com$/i)
-  expect(await text('Plan')).toBe(`Plan solo active 20.00 USD per month Renews ${day}`)
+  expect(await text('Plan')).toBe(`Plan solo active 20.00 USD per month Renews ${day} Move subscription`)
   expect(await text('Credits')).toContain('1 150 tokens Available now 50 more on hold')
   expect((await rows('Payments')).map((row) => row.slice(0, 2)).sort()).toEqual([
     ['pack', '4.00 refunded'],
@@ -105,6 +105,34 @@ it('answers a ticket on the first screen, and gives credits once', async () => {
   })
   expect([refused.status, refused.text]).toEqual([403, expect.stringContaining('operatorActions')])
   expect(faults).toEqual([expect.stringContaining('ERR_FAILED')])
+})
+
+it('takes credits back and moves a subscription, each after its preview', async () => {
+  const { store, look } = await openShop()
+  const { page, dialog, faults } = await look('/subjects/ada')
+  const submit = async (reason: string) => {
+    await dialog.getByLabel('Reason').fill(reason)
+    await dialog.locator('button[type=submit]').click()
+  }
+  await page.getByRole('button', { name: 'Take credits back' }).click()
+  await dialog.getByLabel('Amount').fill('9000')
+  await dialog.getByText(/only 1150 tokens/i).waitFor()
+  await dialog.getByLabel('Amount').fill('150')
+  await dialog.getByText(/loses 150 tokens and keeps 1.000/).waitFor()
+  await picture(page, 'take-back')
+  await submit('a typo')
+  await page.getByText('Credits taken back').waitFor()
+  await page.getByRole('button', { name: 'Move subscription' }).click()
+  await dialog.getByLabel('New subject').fill('team:7')
+  await dialog.getByText(/team:7 gets it, with its invoices and 750 tokens/).waitFor()
+  await picture(page, 'move-subscription')
+  await submit('bought for the team')
+  await page.getByText('now belongs to team:7').waitFor()
+  expect(await store.holdings('team:7')).toEqual({ pro: 1, tokens: 750 })
+  expect(
+    await store.column(`select act from operator_acts where actor = 'operator@example.com' and reason like '% t%' order by act_id`),
+  ).toEqual(['credit take-back', 'subscription move'])
+  expect(faults).toEqual([expect.stringContaining('400')])
 })
 
 it('lists customers, orders and sales, whose totals equal the exports', async () => {

@@ -30,6 +30,9 @@ import type { Confirm } from '../confirm/create-confirm.ts'
 import { createActions, type Actions } from './actions.ts'
 import { checkout, confirmCheckout, portal, refusePlaceholder, tagOf } from './checkout.ts'
 import type { CheckoutConfirmation, CheckoutRequest, PortalRequest } from './checkout.ts'
+import type { Corrections } from './corrections.ts'
+import { moveSubscription, previewMove } from './move-subscription.ts'
+import { previewTakeBack, takeBackCredits } from './take-back-credits.ts'
 import { cachedPrices, type ListedPrice } from './prices.ts'
 import { createPurchases, type Purchases } from './purchases.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
@@ -47,7 +50,7 @@ export interface Billing<
   Credit extends string = string,
   Meter extends string = string,
 >
-  extends Actions<Product>, Purchases<Product, Credit> {
+  extends Actions<Product>, Purchases<Product, Credit>, Corrections<Credit> {
   /**
    * Creates a checkout. Redirect the buyer to its `url`.
    *
@@ -191,6 +194,11 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     },
     usage: async (subject, meter) =>
       readUsage(...connection(), checkedSubject(subject), checkedMeter(meter)),
+    takeBackCredits: writing(takeBackCredits),
+    previewTakeBack: async (terms) =>
+      previewTakeBack(...connection(), terms, allowanceOf(terms?.credit)),
+    moveSubscription: (request) => moveSubscription(parts, request),
+    previewMove: (terms) => previewMove(parts, terms),
   })
 }
 

@@ -1,16 +1,19 @@
 /** `hookledger billing import|sync`. Both only preview unless `--apply` is given. */
 import type { CommandDef } from 'citty'
 import type { CommandOptions, Unfinished } from '../../import/billing/commands.ts'
-import { importBilling, type ImportReport } from '../../import/billing/import.ts'
-import { syncBilling, type SyncReport } from '../../import/billing/sync.ts'
+import { importBilling } from '../../import/billing/import.ts'
+import { syncBilling } from '../../import/billing/sync.ts'
+import { importRows, InvalidRows, isMatched } from '../../import/rows/import-rows.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { RecordsError } from '../../workflow/records.ts'
 import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
+import { importLines, problemsText, rowsLines, section, syncLines } from '../format/import-text.ts'
 import type { Output } from '../format/output.ts'
-import { plural } from '../format/table.ts'
 import { withDatabase, type Parts } from '../project.ts'
+import { timeOption } from '../time-option.ts'
 import { cancelCommand, refundCommand } from './billing-actions.ts'
+import { moveCommand } from './corrections.ts'
 import { actorOf } from './replay.ts'
 
 const commonArgs = {
@@ -30,7 +33,7 @@ const commonArgs = {
 const importCommand: CommandDef = command(
   {
     name: 'import',
-    description: 'Import current subscriptions and past sales, without credits or hooks',
+    description: "Import subscriptions and past sales without hooks, and match the app's rows",
   },
   {
     ...commonArgs,
@@ -43,15 +46,51 @@ const importCommand: CommandDef = command(
       type: 'boolean',
       description: 'Link customers that have exactly one subject (default: false)',
     },
+    rows: {
+      type: 'string',
+      description: "Link, grant and match balances from the app's rows: a .sql query, CSV or JSON",
+      valueHint: 'FILE',
+    },
+    settle: {
+      type: 'string',
+      description: 'With --rows, skip subjects with a sale or refund this recent (default: 60s)',
+      valueHint: 'TIME',
+    },
+    finish: {
+      type: 'boolean',
+      description: 'With --rows and --apply, end the move if nothing differs (default: false)',
+    },
   },
-  (input) => {
-    const { 'take-over': takeOver, link } = input.args
-    return run(
-      input,
-      'import',
-      (parts, options) => importBilling(parts, { ...options, takeOver, link }),
-      importLines,
-    )
+  async (input) => {
+    const { 'take-over': takeOver, link, rows: file, settle, finish, apply } = input.args
+    if (file === undefined) {
+      if (settle !== undefined || finish === true)
+        throw usageError('--settle and --finish need --rows')
+      return run(
+        input,
+        'import',
+        (parts, options) => importBilling(parts, { ...options, takeOver, link }),
+        importLines,
+      )
+    }
+    if (link === true) throw usageError('--rows excludes --link: the rows say whom to link')
+    if (finish === true && apply !== true) throw usageError('--finish needs --apply')
+    const settledAt = timeOption('settle', settle ?? '60s').getTime()
+    const settleMs = Date.now() - settledAt
+    if (settleMs < 0) throw usageError('--settle must be a duration such as 60s or 5m')
+    try {
+      return await run(
+        input,
+        'import',
+        (parts, options) => importRows(parts, { ...options, takeOver, file, settleMs, finish }),
+        (report) => [...importLines(report), ...rowsLines(report, finish === true)],
+        isMatched,
+      )
+    } catch (error) {
+      if (!(error instanceof InvalidRows)) throw error
+      input.out.result({ problems: error.problems }, ({ problems }) => problemsText(problems))
+      return 2
+    }
   },
 )
 
@@ -82,9 +121,9 @@ const syncCommand: CommandDef = command(
 export const billingCommand: CommandDef = commandGroup(
   {
     name: 'billing',
-    description: 'Import customers, apply a corrected catalogue, refund or cancel',
+    description: 'Import customers, apply a corrected catalogue, refund, cancel or move',
   },
-  { import: importCommand, sync: syncCommand, refund: refundCommand, cancel: cancelCommand },
+  { import: importCommand, sync: syncCommand, refund: refundCommand, cancel: cancelCommand, move: moveCommand },
 )
 
 interface Invocation {
@@ -106,6 +145,8 @@ function run<
   name: string,
   work: (parts: Parts, options: CommandOptions) => Promise<Report>,
   linesOf: (report: Report) => string[],
+  isDone = ({ applied, unfinished, missing_credits: missing = [] }: Report): boolean =>
+    !(applied && unfinished.length > 0) && missing.length === 0,
 ): Promise<ExitCode> {
   const by = { reason: args.reason ?? `billing ${name}`, actor: args.actor ?? actorOf(world) }
   if (by.reason.trim() === '' || by.actor.trim() === '')
@@ -115,7 +156,7 @@ function run<
       const report = await work(parts, {
         apply: args.apply === true ? by : undefined,
         source: args.source,
-        onProgress: (checked) => out.progress(`${checked} checked`),
+        onProgress: (count, what = 'checked') => out.progress(`${count} ${what}`),
       })
       out.result(report, (safe) =>
         [
@@ -127,8 +168,7 @@ function run<
           ...(safe.applied ? [] : ['This was a preview. Add --apply to make the changes.']),
         ].join('\n'),
       )
-      const { applied, unfinished, missing_credits: missing = [] } = report
-      return (applied && unfinished.length > 0) || missing.length > 0 ? 3 : 0
+      return isDone(report) ? 0 : 3
     } catch (cause) {
       if (!(cause instanceof RecordsError)) throw cause
       const code = cause.trouble === 'refused' ? 'HKL_BILLING_REFUSED' : 'HKL_BILLING_UNAVAILABLE'
@@ -139,50 +179,4 @@ function run<
       await parts.close()
     }
   })
-}
-
-function importLines(report: ImportReport): string[] {
-  const found = `${plural(report.subscriptions, 'subscription')} and ${plural(report.sales, 'sale')}`
-  const verb = !report.applied
-    ? 'Would import'
-    : report.unfinished.length > 0
-      ? 'Submitted'
-      : 'Imported'
-  return [
-    `${verb} ${found} (${report.taken_over} taken over).`,
-    `Skipped: ${report.already_recorded} already recorded, ${report.foreign} of other apps.`,
-    ...Object.entries(report.owned).map(
-      ([workflow, count]) =>
-        `Skipped: ${count} of workflow ${workflow}; move them with --take-over ${workflow}.`,
-    ),
-    ...section('Prices that are not in the catalogue', report.unknown_prices),
-    ...section(
-      'Customer links',
-      report.links.map(({ customer, subject }) => `${customer}: ${subject}`),
-    ),
-    ...section('Customers with several subjects, not linked', report.ambiguous_customers),
-  ]
-}
-
-function syncLines({ checked, changes, missing_credits: missing }: SyncReport): string[] {
-  const lines = changes.map(
-    ({ order, subject, change }) => `${order} (${subject ?? 'no subject'}): ${change}`,
-  )
-  return [
-    `Checked ${plural(checked, 'order')}${lines.length + missing.length === 0 ? ': nothing to change' : ''}.`,
-    ...section('Changes', lines),
-    ...section(
-      'Sales that lack credits of their product; --grant-credits grants them, less refunds',
-      missing.map(({ order, subject, credits }) => `${order} (${subject}): ${credits}`),
-    ),
-  ]
-}
-
-function section(title: string, lines: readonly string[]): string[] {
-  if (lines.length === 0) return []
-  const more = lines.length > 50 ? [`and ${lines.length - 50} more (--json lists all)`] : []
-  return [
-    `${title} (${lines.length}):`,
-    ...[...lines.slice(0, 50), ...more].map((line) => `  ${line}`),
-  ]
 }

@@ -5,6 +5,7 @@ import { printable } from '../../observe/printable.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'
 import { optionalTime } from '../time-option.ts'
+import { takeBackCommand } from './corrections.ts'
 import { actorOf } from './replay.ts'
 
 const grantCommand: CommandDef = command(
@@ -49,6 +50,6 @@ const grantCommand: CommandDef = command(
 
 /** The commands about credits. */
 export const creditsCommand: CommandDef = commandGroup(
-  { name: 'credits', description: 'Give credits to a subject' },
-  { grant: grantCommand },
+  { name: 'credits', description: 'Give credits to a subject, or take them back' },
+  { grant: grantCommand, 'take-back': takeBackCommand },
 )

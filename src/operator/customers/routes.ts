@@ -10,6 +10,7 @@ import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { accountView, readAccount } from './account.ts'
 import { activityLimit, activityView, customerActivity, recentEventKeys } from './activity.ts'
 import { addressesOf } from './addresses.ts'
+import { correctionRoutes } from './corrections.ts'
 import { creditRoutes } from './credits.ts'
 import { entitlementList } from './entitlements.ts'
 import { eraseRoutes } from './erase.ts'
@@ -48,6 +49,7 @@ export const customerRoutes: readonly ApiRoute[] = [
   ...customerList,
   ...entitlementList,
   ...creditRoutes,
+  ...correctionRoutes,
   ...moneyActionRoutes,
   pricesRoute,
   removeTopUpRoute,

@@ -10,6 +10,7 @@ import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { Tone } from '../../words.ts'
 import type { Account, Customer, Plan } from '../types.ts'
+import { MoveButton } from './corrections.tsx'
 import { CancelButton } from './money-actions.tsx'
 
 const tones: Readonly<Record<string, Tone>> = {
@@ -31,7 +32,8 @@ export function AccountSummary({
 }): ReactNode {
   const { plans, is_free: isFree, balances } = account
   const current = plans.filter((plan) => !hasEnded(plan))
-  const mayCancel = useMay('operate') && customer.operator_actions.includes('cancel')
+  const mayOperate = useMay('operate')
+  const mayCancel = mayOperate && customer.operator_actions.includes('cancel')
   return (
     <div className="columns account">
       <Section title="Plan">
@@ -43,6 +45,7 @@ export function AccountSummary({
             {mayCancel && !hasEnded(plan) && (
               <CancelButton subject={customer.subjects[0] ?? ''} plan={plan} />
             )}
+            {mayOperate && <MoveButton plan={plan} />}
           </PlanSummary>
         ))}
         {isFree && current.length > 0 && <p className="plan">The free plan applies.</p>}

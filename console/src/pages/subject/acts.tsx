@@ -15,6 +15,7 @@ import { visibleText } from '../../visible-text.ts'
 import { Banner } from '../../components/banner.tsx'
 import { countOf } from '../../figures.ts'
 import type { Account, Customer } from '../types.ts'
+import { TakeBackDialog } from './corrections.tsx'
 import { GiveCreditsDialog } from './give-credits.tsx'
 import { NameWarnings } from './name-warnings.tsx'
 
@@ -52,6 +53,14 @@ export function SubjectActs({
               name: 'Give credits',
               open: (close) => (
                 <GiveCreditsDialog subject={subject} balances={balances} close={close} />
+              ),
+            },
+          mayOperate &&
+            subject !== undefined &&
+            balances.length > 0 && {
+              name: 'Take credits back',
+              open: (close) => (
+                <TakeBackDialog subject={subject} balances={balances} close={close} />
               ),
             },
           mayOperate && {

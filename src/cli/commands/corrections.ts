@@ -1,0 +1,98 @@
+/** `hookledger credits take-back` and `billing move`. Both only preview unless `--apply` is given. */
+import type { CommandDef } from 'citty'
+import { move, takeBack } from '../../operator/customers/corrections.ts'
+import type { SubjectActor } from '../../workflow/subject-acts.ts'
+import { command, usageError, type CommandWorld } from '../command.ts'
+import { withDatabase } from '../project.ts'
+import { printable } from '../../observe/printable.ts'
+import { actorOf } from './replay.ts'
+
+const applyArgs = {
+  apply: { type: 'boolean', description: 'Make the change (default: preview only)' },
+  reason: { type: 'string', description: 'Reason for the audit log (required with --apply)' },
+  actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+} as const
+
+const previewNote = '\nThis was a preview. Add --apply to make the change.'
+
+/** Undefined for a preview. */
+function appliedBy(
+  args: Partial<Record<'reason' | 'actor', string | undefined> & { apply: boolean | undefined }>,
+  world: CommandWorld,
+): SubjectActor | undefined {
+  if (args.apply !== true) return undefined
+  if (!args.reason?.trim()) throw usageError('--reason is missing: it is recorded with the change')
+  return { reason: args.reason, actor: args.actor ?? actorOf(world) }
+}
+
+/** The command `credits take-back`. */
+export const takeBackCommand: CommandDef = command(
+  { name: 'take-back', description: 'Take unspent credits back, once per key' },
+  {
+    subject: { type: 'positional', description: 'The subject, such as user:42', required: true },
+    credit: { type: 'positional', description: 'A credit of the catalogue', required: true },
+    amount: { type: 'positional', description: 'How many to take', required: true },
+    key: {
+      type: 'string',
+      description: 'Take nothing more if this key is repeated (required with --apply)',
+    },
+    ...applyArgs,
+  },
+  ({ args, out, world }) => {
+    const { subject, credit, key } = args
+    if (!/^[1-9]\d{0,14}$/.test(args.amount))
+      throw usageError(`AMOUNT must be a positive whole number, not "${args.amount.slice(0, 80)}"`)
+    const by = appliedBy(args, world)
+    if (by !== undefined && !key?.trim())
+      throw usageError('--key is missing: it makes the command safe to repeat')
+    const terms = { subject, credit, amount: Number(args.amount), key }
+    return withDatabase(world, args.config, async (_, { parts }) => {
+      const taken = await takeBack(parts, terms, by && { ...by, key: key ?? '' }).finally(() =>
+        parts.close(),
+      )
+      out.result({ applied: by !== undefined, ...terms, ...taken }, (safe) => {
+        const what = `${safe.amount} ${safe.credit} back from ${safe.subject}`
+        if (safe.replayed)
+          return `Key ${safe.key} was used before, so nothing is taken. The balance is ${safe.balance}.`
+        return safe.applied
+          ? `Took ${what}, who now has ${safe.balance}.`
+          : `Would take ${what}, who would have ${safe.balance}.${previewNote}`
+      })
+      return 0
+    })
+  },
+)
+
+/** The command `billing move`. */
+export const moveCommand: CommandDef = command(
+  { name: 'move', description: 'Move a subscription and its unspent credits to another subject' },
+  {
+    subscription: { type: 'positional', description: 'Its id or order id', required: true },
+    to: { type: 'positional', description: 'The new subject, such as team:7', required: true },
+    'keep-customer': {
+      type: 'boolean',
+      description: "Leave the provider's customer linked with the old subject (default: false)",
+    },
+    ...applyArgs,
+  },
+  ({ args, out, world }) => {
+    const { subscription, to, 'keep-customer': keepCustomer } = args
+    const by = appliedBy(args, world)
+    return withDatabase(world, args.config, async (_, { parts }) => {
+      const moved = await move(parts, { subscription, to, keepCustomer }, by).finally(() =>
+        parts.close(),
+      )
+      for (const warning of moved.warnings) out.warn(printable(warning))
+      out.result({ applied: by !== undefined, ...moved }, (safe) => {
+        if (safe.replayed) return `${safe.order_id} already belongs to ${safe.to}.`
+        const credits = safe.credits.map(({ amount, credit }) => `${amount} ${credit}`).join(', ')
+        const link =
+          safe.customer === null
+            ? 'The link of its customer stays as it is.'
+            : `Customer ${safe.customer} goes with it, and so do the portal and the saved card.`
+        return `${safe.applied ? 'Moved' : 'Would move'} ${safe.order_id} from ${safe.from} to ${safe.to}, with ${credits || 'no credits'}.\n${link}${safe.applied ? '' : previewNote}`
+      })
+      return 0
+    })
+  },
+)

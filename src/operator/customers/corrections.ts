@@ -1,0 +1,114 @@
+/** Takes credits back and moves subscriptions, for the console, the API and the CLI. */
+import { z } from 'zod'
+import { allowanceRules } from '../../app/billing/billing-api.ts'
+import { moveSubscription, previewMove, type MoveTerms } from '../../app/billing/move-subscription.ts'
+import { billingOf, checkedSubject, type BillingParts } from '../../app/billing/sellers.ts'
+import { previewTakeBack, takeBackCredits } from '../../app/billing/take-back-credits.ts'
+import type { TakeBack, TakeBackTerms } from '../../app/billing/take-back-credits.ts'
+import { grantWarnings } from '../../app/subjects/suggestions.ts'
+import { requireKnown } from '../../config/config-problem.ts'
+import type { SubjectActor } from '../../workflow/subject-acts.ts'
+import { digits, flag, text, type View } from '../shared/columns.ts'
+import { by, idText, reasonText } from '../shared/inputs.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
+
+const takenView = z.strictObject({
+  /** Afterwards. */
+  balance: digits,
+  /** True if an earlier request with this key took the credits, and this one takes none. */
+  replayed: flag,
+})
+
+const movedView = z.strictObject({
+  order_id: text,
+  from: text,
+  to: text,
+  /** True if the subscription already belongs to `to`. */
+  replayed: flag,
+  credits: z.array(z.strictObject({ credit: text, amount: digits })),
+  /** The provider's customer, if its link moves too. */
+  customer: text.nullable(),
+  warnings: z.array(text),
+})
+
+/** Without `applied` it is a preview. */
+export function takeBack(
+  parts: BillingParts,
+  terms: TakeBackTerms,
+  applied?: SubjectActor & { readonly key: string },
+): Promise<TakeBack> {
+  const rules = allowanceRules(billingOf(parts.config).catalogue)
+  requireKnown('credit', terms.credit, rules.keys())
+  const db = parts.database()
+  return applied === undefined
+    ? previewTakeBack(db.schema, db, terms, rules.get(terms.credit))
+    : takeBackCredits(db.schema, db, { ...terms, ...applied }, rules.get(terms.credit))
+}
+
+/** Without `applied` it is a preview. */
+export async function move(
+  parts: BillingParts,
+  terms: MoveTerms,
+  applied?: SubjectActor,
+): Promise<View<typeof movedView>> {
+  const warnings = await grantWarnings(parts.database(), checkedSubject(terms.to), [])
+  const { order, credits, ...moved } = await (applied === undefined
+    ? previewMove(parts, terms)
+    : moveSubscription(parts, { ...terms, ...applied }))
+  const amounts = credits.map(({ credit, amount }) => ({ credit, amount: String(amount) }))
+  return { order_id: order, ...moved, credits: amounts, warnings }
+}
+
+const takeTerms = z.strictObject({
+  subject: idText,
+  credit: idText,
+  amount: z.number().int().min(1),
+})
+const orderParams = z.strictObject({ order_id: idText })
+const moveTerms = z.strictObject({ to: idText, keep_customer: z.boolean().optional() })
+
+const taken = ({ balance, replayed }: TakeBack): View<typeof takenView> => ({
+  balance: String(balance),
+  replayed,
+})
+const termsOf = (
+  { order_id: subscription }: z.output<typeof orderParams>,
+  { to, keep_customer: keepCustomer }: z.output<typeof moveTerms>,
+): MoveTerms => ({ subscription, to, keepCustomer })
+
+export const correctionRoutes: readonly ApiRoute[] = [
+  defineRoute({
+    method: 'POST',
+    path: '/credits/take-back/preview',
+    permission: 'operate',
+    summary: 'Get the balance that taking credits back would leave.',
+    shape: { body: takeTerms, answer: takenView },
+    handle: async ({ parts }, { body }) => taken(await takeBack(parts, body)),
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/credits/take-back',
+    permission: 'operate',
+    summary: 'Take credits back, once per key.',
+    shape: { body: takeTerms.extend({ key: idText, reason: reasonText }), answer: takenView },
+    handle: async (context, { body }) =>
+      taken(await takeBack(context.parts, body, { key: body.key, ...by(context, body) })),
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/orders/{order_id}/move/preview',
+    permission: 'operate',
+    summary: 'Get what moving a subscription to another subject would move.',
+    shape: { params: orderParams, body: moveTerms, answer: movedView },
+    handle: ({ parts }, { params, body }) => move(parts, termsOf(params, body)),
+  }),
+  defineRoute({
+    method: 'POST',
+    path: '/orders/{order_id}/move',
+    permission: 'operate',
+    summary: 'Move a subscription, with its unspent credits, to another subject.',
+    shape: { params: orderParams, body: moveTerms.extend({ reason: reasonText }), answer: movedView },
+    handle: (context, { params, body }) =>
+      move(context.parts, termsOf(params, body), by(context, body)),
+  }),
+]
