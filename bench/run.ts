@@ -9,6 +9,7 @@ import { benchConsole } from './console.ts'
 import { benchDispatch } from './dispatch.ts'
 import { benchHotOrder } from './hot-order.ts'
 import { benchHotSubject } from './hot-subject/hot-subject.ts'
+import { benchImportRows } from './import-rows.ts'
 import { benchLatency } from './latency.ts'
 import { benchLockedAccount } from './locked-account.ts'
 import { benchProcess } from './process.ts'
@@ -38,6 +39,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   reconcile: benchReconcile,
   console: benchConsole,
   support: benchSupport,
+  'import-rows': benchImportRows,
   billing: benchBilling,
   'hot-subject': benchHotSubject,
   'locked-account': benchLockedAccount,

@@ -62,7 +62,9 @@ it('answers a ticket on the first screen, and gives credits once', async () => {
   const renewal = new Date(subscription.items.data[0].current_period_end * 1000)
   const day = renewal.toLocaleDateString('en-GB', { dateStyle: 'medium', timeZone: 'UTC' })
   expect(await page.locator('.page-lead').innerText()).toMatch(/^ada@example.com$/i)
-  expect(await text('Plan')).toBe(`Plan solo active 20.00 USD per month Renews ${day} Move subscription`)
+  expect(await text('Plan')).toBe(
+    `Plan solo active 20.00 USD per month Renews ${day} Move subscription`,
+  )
   expect(await text('Credits')).toContain('1 150 tokens Available now 50 more on hold')
   expect((await rows('Payments')).map((row) => row.slice(0, 2)).sort()).toEqual([
     ['pack', '4.00 refunded'],
@@ -130,7 +132,9 @@ it('takes credits back and moves a subscription, each after its preview', async 
   await page.getByText('now belongs to team:7').waitFor()
   expect(await store.holdings('team:7')).toEqual({ pro: 1, tokens: 750 })
   expect(
-    await store.column(`select act from operator_acts where actor = 'operator@example.com' and reason like '% t%' order by act_id`),
+    await store.column(
+      `select act from operator_acts where actor = 'operator@example.com' and reason like '% t%' order by act_id`,
+    ),
   ).toEqual(['credit take-back', 'subscription move'])
   expect(faults).toEqual([expect.stringContaining('400')])
 })

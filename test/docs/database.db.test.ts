@@ -12,6 +12,9 @@ const queried = headings(section(text, 'Tables and views')).map((each) => each.t
 let database: TestDatabase
 beforeAll(async () => {
   database = await createHookledgerDatabase()
+  await rows(
+    `create table public.teams (id int, stripe_customer_id text, plan text, seats int, status text, credits int)`,
+  )
   // the event that the documents read
   await rows(`with source as (
       insert into hookledger.sources (provider, provider_account, environment) values ('stripe', 'stripe', 'test') returning source_id),

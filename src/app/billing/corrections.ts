@@ -11,7 +11,10 @@ export interface Corrections<Credit extends string = string> {
    * @throws HookledgerError HKL_CREDIT_INVALID if the subject has fewer that can be taken
    */
   takeBackCredits(
-    request: TakeBackRequest & { readonly credit: Credit; readonly tx?: AppTransaction | undefined },
+    request: TakeBackRequest & {
+      readonly credit: Credit
+      readonly tx?: AppTransaction | undefined
+    },
   ): Promise<TakeBack>
   /** What `takeBackCredits` would return or throw. */
   previewTakeBack(terms: TakeBackTerms & { readonly credit: Credit }): Promise<TakeBack>

@@ -123,7 +123,13 @@ export const billingCommand: CommandDef = commandGroup(
     name: 'billing',
     description: 'Import customers, apply a corrected catalogue, refund, cancel or move',
   },
-  { import: importCommand, sync: syncCommand, refund: refundCommand, cancel: cancelCommand, move: moveCommand },
+  {
+    import: importCommand,
+    sync: syncCommand,
+    refund: refundCommand,
+    cancel: cancelCommand,
+    move: moveCommand,
+  },
 )
 
 interface Invocation {

@@ -24,7 +24,11 @@ const adoptTable: TableFormat = {
  *
  * @throws HookledgerError HKL_ADOPT_INVALID if the file is unreadable, cut off or of an unknown format
  */
-export async function* fileRecords(file: string, hash: Hash, table: TableFormat = adoptTable): AsyncGenerator<FileRecord> {
+export async function* fileRecords(
+  file: string,
+  hash: Hash,
+  table: TableFormat = adoptTable,
+): AsyncGenerator<FileRecord> {
   const text = textOf(file, hash)
   try {
     const head = String((await text.next()).value ?? '')

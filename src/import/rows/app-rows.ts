@@ -80,7 +80,8 @@ export class AppRows {
       const known = own.balances.find((each) => each.credit === credit)?.balance
       if (balance === undefined || balance === known) continue
       if (known === undefined) own.balances = own.balances.concat({ credit, balance })
-      else row.refuse(`balance.${credit}`, `an earlier row of ${subject} has ${known}: give it once`)
+      else
+        row.refuse(`balance.${credit}`, `an earlier row of ${subject} has ${known}: give it once`)
     }
   }
 

@@ -44,7 +44,8 @@ export function numberCell(value: unknown, delimiter: string | undefined): numbe
     )
   const grouped = /^([1-9]\d{0,2}([.,'’ \u00a0\u202f])\d{3}(?:\2\d{3})*)(?:(?!\2)[.,]0+)?$/
   const isDecimal = mark === '.'
-  const [, whole] = (isDecimal ? null : grouped.exec(digits)) ?? /^(\d+)(?:[.,]0+)?$/.exec(digits) ?? []
+  const [, whole] =
+    (isDecimal ? null : grouped.exec(digits)) ?? /^(\d+)(?:[.,]0+)?$/.exec(digits) ?? []
   const number = Number(whole?.replace(/\D/g, ''))
   if (!Number.isSafeInteger(number))
     throw new Error(`${shown(value)} is not a whole number of at most 15 digits`)

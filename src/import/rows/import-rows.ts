@@ -188,7 +188,9 @@ async function compare(
   const { rows, plan, since } = snapshot
   const db = parts.database()
   // Unprocessed events come first: one that is decided meanwhile is then found in the ledger.
-  const busy = report.finished ? new Map<string, string>() : await busySubjects(parts, seller, since)
+  const busy = report.finished
+    ? new Map<string, string>()
+    : await busySubjects(parts, seller, since)
   for (const [subject, reason] of scope.unrecorded) busy.set(subject, busy.get(subject) ?? reason)
   if (report.applied && isQuery(options.file))
     for (const { subject } of plan.links) busy.set(subject, 'its customer is new: run again')

@@ -1,7 +1,11 @@
 /** Takes credits back and moves subscriptions, for the console, the API and the CLI. */
 import { z } from 'zod'
 import { allowanceRules } from '../../app/billing/billing-api.ts'
-import { moveSubscription, previewMove, type MoveTerms } from '../../app/billing/move-subscription.ts'
+import {
+  moveSubscription,
+  previewMove,
+  type MoveTerms,
+} from '../../app/billing/move-subscription.ts'
 import { billingOf, checkedSubject, type BillingParts } from '../../app/billing/sellers.ts'
 import { previewTakeBack, takeBackCredits } from '../../app/billing/take-back-credits.ts'
 import type { TakeBack, TakeBackTerms } from '../../app/billing/take-back-credits.ts'
@@ -107,7 +111,11 @@ export const correctionRoutes: readonly ApiRoute[] = [
     path: '/orders/{order_id}/move',
     permission: 'operate',
     summary: 'Move a subscription, with its unspent credits, to another subject.',
-    shape: { params: orderParams, body: moveTerms.extend({ reason: reasonText }), answer: movedView },
+    shape: {
+      params: orderParams,
+      body: moveTerms.extend({ reason: reasonText }),
+      answer: movedView,
+    },
     handle: (context, { params, body }) =>
       move(context.parts, termsOf(params, body), by(context, body)),
   }),

@@ -224,7 +224,9 @@ test('a query can only read, and invalid rows write nothing', async () => {
     await problems(`select * from (values ('a', 'cus_2'), ('b', 'cus_1')) t(subject, customer)`),
   ).toMatchObject([{ row: 2, column: 'customer' }])
   expect(await store.column('select customer_id from customer_links')).toEqual(['cus_1'])
-  await query(`-- Teams\nselect 't:' || id as subject, credits as "balance.tokens" from public.old_teams;\n`)
+  await query(
+    `-- Teams\nselect 't:' || id as subject, credits as "balance.tokens" from public.old_teams;\n`,
+  )
   expect(await store.holdings('t:1')).toEqual({ tokens: 7 })
 })
 
@@ -243,7 +245,8 @@ describe.each([
     const { id } = await billing.checkout(api, { ...input, successUrl: 'https://app.example' })
     const { subscription } = seller.pay(id, false)
     seller.takeDeliveries()
-    const cutover = (time) => shop.rows(`update workflow_versions set first_registered_at = ${time}`)
+    const cutover = (time) =>
+      shop.rows(`update workflow_versions set first_registered_at = ${time}`)
     await cutover(`now() + interval '1 hour'`)
     const { differences } = await run(parts, [{ subject: 'user:42' }])
     expect(differences).toMatchObject([{ kind: 'no_subject', customer: expect.any(String) }])
