@@ -52,6 +52,7 @@ interface Requests {
       cursor?: string
       limit?: number
       subject?: string
+      status?: 'unpaid' | 'past_due' | 'paused' | 'active' | 'trialing' | 'pending' | 'ended' | 'expired'
     }
     body: undefined
   }
@@ -160,6 +161,7 @@ interface Requests {
     params: Record<string, never>
     query: {
       subject?: string
+      status?: 'unpaid' | 'past_due' | 'paused' | 'active' | 'trialing' | 'pending' | 'ended' | 'expired'
     }
     body: undefined
   }
@@ -260,6 +262,8 @@ interface Requests {
       applied?: 'true' | 'false'
       from?: string
       to?: string
+      paid_from?: string
+      paid_to?: string
       customer?: string
     }
     body: undefined
@@ -1159,6 +1163,7 @@ interface Responses {
           credit: string
           balance: string
         }[]
+        status: ('unpaid' | 'past_due' | 'paused' | 'active' | 'trialing' | 'pending' | 'ended' | 'expired') | null
       }[]
       next: string | null
     }
@@ -2768,6 +2773,7 @@ interface Responses {
             product: string
             quantity: number
           }[]
+          product: string | null
           price: string | null
           unit_amount: string | null
           currency: string | null
@@ -2776,6 +2782,19 @@ interface Responses {
           trial_end: string | null
           period_end: string | null
           ends_at: string | null
+          scheduled: {
+            at: string
+            items: {
+              product: string
+              quantity: number
+            }[]
+          } | null
+          unpaid_bills: {
+            id: string
+            created_at: string
+            amount: string | null
+            has_failed: boolean
+          }[]
         }[]
         top_ups: {
           subject: string
@@ -2813,6 +2832,7 @@ interface Responses {
           key: string | null
           reason: string | null
           order_id: string | null
+          sale: string | null
         }[]
       } | null
       usage: {
@@ -2870,6 +2890,7 @@ interface Responses {
         recorded_at: string
         product: string | null
         paid_at: string
+        imported: boolean
       }[]
       refunds: {
         refund_id: string
@@ -2895,6 +2916,7 @@ interface Responses {
         state: string
         created_at: string
         refusal: string | null
+        request: string | null
       }[]
       events: {
         kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer'

@@ -157,6 +157,8 @@ export interface CurrentPrice {
   readonly currency: string
   readonly interval: Interval | undefined
   readonly isUsage?: boolean | undefined
+  /** The product's name at the provider. It is needed only `withName`. */
+  readonly name?: string | undefined
   /** The provider raises a lower quantity to this one. Default: 1. */
   readonly minQuantity?: number | undefined
   /** Whatever `cannotUpdate` needs to know of a change's price. It is not stored. */
@@ -184,7 +186,7 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
    */
   readonly resumes?: 'with' | 'before' | 'after' | undefined
   /** Null if the catalogue id names no single price. */
-  price(api: Api, id: string): Promise<CurrentPrice | null>
+  price(api: Api, id: string, withName?: boolean): Promise<CurrentPrice | null>
   subscription(api: Api, id: string): Promise<CurrentSubscription<Subscribed>>
   /**
    * The bills of the present period, and earlier ones that are still owed. Without it, `status` decides.

@@ -19,6 +19,13 @@ export interface BillingOverview<
 > {
   /** Whether the free plan applies. */
   readonly free: boolean
+  /** The running subscription that is the subject's plan, with that plan's item. Null if none runs. */
+  readonly plan:
+    | (BillingOverview<Product>['subscriptions'][number] & {
+        readonly product: Product
+        readonly quantity: number
+      })
+    | null
   readonly subscriptions: readonly {
     readonly order: string
     readonly id: string
@@ -108,6 +115,24 @@ export async function subscriptionsOf(
   })
 }
 
+const runningStates = ['active', 'trialing', 'past_due', 'paused', 'unpaid']
+
+/** Prefers a product of a group to an add-on, then a subscription that is being paid, then the newest. */
+function currentPlan(
+  { products }: Catalogue,
+  subscriptions: readonly Subscribed[],
+): BillingOverview['plan'] {
+  const rank = ({ product, state }: Subscribed & { product: string }): number => {
+    const { group, meter } = products.get(product) ?? {}
+    const kind = group !== undefined ? 0 : meter === undefined ? 1 : 2
+    return kind * runningStates.length + runningStates.indexOf(state)
+  }
+  const candidates = subscriptions
+    .filter(({ state }) => runningStates.includes(state))
+    .flatMap((each) => each.items.map((item) => ({ ...each, ...item })))
+  return candidates.sort((a, b) => rank(a) - rank(b))[0] ?? null
+}
+
 async function salesOf(
   catalogue: Catalogue,
   s: string,
@@ -146,6 +171,7 @@ export async function overviewOf(
   const spent = (await creditBalances(s, q, subject)).map(({ credit }) => [credit, 0] as const)
   return {
     free: held.isFree,
+    plan: currentPlan(catalogue, subscriptions),
     subscriptions,
     ...sales,
     entitlements: [...held.entitlements]

@@ -31,6 +31,73 @@ it('offers to link a purchase that names no user', async () => {
   )
 })
 
+it('reports an unlinked subscriber once, by the customer id', async () => {
+  const store = await open()
+  const { customer } = store.subscribe('solo', { metadata: {} })
+  await store.deliver()
+  await store.reconcile()
+  const api = await startApi(store.hookledger)
+  expect((await api.get(`/subjects/${customer}/summary`)).problems).toMatchObject([{ fix: 'link' }])
+  expect(
+    (await api.get('/overview')).todo.flatMap(({ code, text }) =>
+      code === 'never_checked' ? [] : text,
+    ),
+  ).toEqual([`customer ${customer} has paid, but is not linked to a user`])
+})
+
+it('shows and filters by subscription status, also after a merge', async () => {
+  const store = await open()
+  const subscribe = (subject, price = 'solo') =>
+    store.subscribe(price, { metadata: { hookledger: `app:${subject}` } })
+  for (const subject of ['ada', 'bob', 'eve']) subscribe(subject)
+  const [late, gone] = [subscribe('old-bob', 'team'), subscribe('kim')]
+  store.stripe.renewSubscription(late.id, { early: true })
+  await store.deliver()
+  store.stripe.renewSubscription(late.id, { early: true, outcome: 'failed' })
+  store.stripe.cancelSubscription(gone.id)
+  store.buy('pack', { metadata: { hookledger: 'app:pat' } })
+  await store.deliver()
+  const api = await startApi(store.hookledger)
+  const { account } = await api.get('/subjects/old-bob/summary')
+  expect(account.history.map(({ sale }) => sale).sort()).toEqual(['renewal', 'subscription'])
+  expect(account.plans[0].unpaid_bills).toMatchObject([
+    {
+      id: store.stripe.find('subscription', late.id).latest_invoice,
+      amount: '8000',
+      has_failed: true,
+    },
+  ])
+  await api.post('/subjects/old-bob/merge', {
+    into: 'bob',
+    reason: 'the same person',
+    confirm: 'old-bob',
+  })
+  const listed = async (query) =>
+    (await api.get('/customers', query)).items.map((row) => `${row.subject} ${row.status}`)
+  expect(await listed({})).toEqual([
+    'ada active',
+    'bob past_due',
+    'eve active',
+    'kim ended',
+    'pat null',
+  ])
+  expect(await listed({ status: 'past_due' })).toEqual(['bob past_due'])
+  const { next: cursor } = await api.get('/customers', { status: 'active', limit: '1' })
+  expect(await listed({ status: 'active', cursor })).toEqual(['eve active'])
+
+  expect((await store.billing.overview('bob')).plan).toMatchObject({
+    product: 'solo',
+    quantity: 1,
+    state: 'active',
+  })
+  expect((await store.billing.overview('kim')).plan).toBeNull()
+  expect(['solo', 'constructor', undefined].map(store.billing.isProduct)).toEqual([
+    true,
+    false,
+    false,
+  ])
+})
+
 it('sums the applied payments and the unreversed refunds of the exports', async () => {
   const store = await open()
   store.subscribe('solo')
@@ -70,6 +137,21 @@ it('sums the applied payments and the unreversed refunds of the exports', async 
     { product: 'pack', refunds: '300' },
   ])
   expect(refunds.filter((row) => row.reversed === 'false')).toMatchObject([{ amount: '300' }])
+  const yesterday = new Date(Date.now() - day * 1000).toISOString()
+  const products = async (query) =>
+    (await api.get('/sales', query)).days.flatMap((row) => (row.payments > 0 ? [row.product] : []))
+  expect(await products({ from: yesterday })).toEqual(['solo'])
+  expect(await products({ from, to: yesterday })).toEqual(['lifetime', 'pack', null])
+  expect(
+    parse(
+      await api.get('/export/payments.csv', {
+        paid_from: from,
+        paid_to: yesterday,
+        applied: 'true',
+      }),
+      { columns: true, bom: true },
+    ),
+  ).toHaveLength(3)
   expect((await api.get('/sales', { to: from })).days).toEqual([])
   expect((await api.ask('GET', '/sales', { query: { from: to, to } })).status).toBe(400)
 })

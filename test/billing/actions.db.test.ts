@@ -377,15 +377,16 @@ it('refuses an action inside a transaction', async () => {
 })
 
 it('caches prices for five minutes, and through an outage', async () => {
-  const calls = { ids: { stripe: ['price_calls', 'unknown'] }, entitlements: ['api'] }
+  const calls = { ids: { stripe: ['price_calls', 'unknown'] }, entitlements: ['api'], trialDays: 7 }
   const { pack, annual } = products
   const { stripe, billing } = await open({ billing: { products: { pack, annual, calls } } })
   stripe.createPrice({ id: 'price_calls', unitAmount: 2, interval: 'month', metered: true })
   const prices = await billing.prices()
+  const name = (id) => stripe.find('product', stripe.find('price', id).product).name
   expect(prices.map(Object.values)).toEqual([
-    ['pack', 'stripe', 'price_pack', 1000, 'USD', null, null],
-    ['annual', 'stripe', 'annual', 12_000, 'USD', 'year', 1],
-    ['calls', 'stripe', 'price_calls', null, 'USD', 'month', 1],
+    ['pack', 'stripe', 'price_pack', 1000, 'USD', null, null, name('price_pack'), null],
+    ['annual', 'stripe', 'annual', 12_000, 'USD', 'year', 1, name('price_annual'), null],
+    ['calls', 'stripe', 'price_calls', null, 'USD', 'month', 1, name('price_calls'), 7],
   ])
   const outage = stripe.fault({ respond: failure(503) })
   expect([await billing.prices(), outage.hits]).toEqual([prices, 0])

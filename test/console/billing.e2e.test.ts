@@ -139,14 +139,42 @@ it('takes credits back and moves a subscription, each after its preview', async 
   expect(faults).toEqual([expect.stringContaining('400')])
 })
 
+it('shows what a past-due customer owes, and marks an imported payment', async () => {
+  const { store, subscription, look } = await openShop({ operatorActions: ['refund'] })
+  store.stripe.renewSubscription(subscription.id, { early: true, outcome: 'failed' })
+  await store.deliver()
+  await store.bench.rows(`begin; set local session_replication_role = replica;
+    update fulfillment_effects set data = data || '{"imported": true}' where data ->> 'subscription' = '${subscription.id}'; commit`)
+  const { page, text, rows, dialog, go } = await look('/subjects/ada')
+  expect(await text('Plan')).toMatch(
+    /past due.* Payment failed for the invoice of .*20.00 USD.* Access ends /,
+  )
+  await picture(page, 'past-due')
+  await page
+    .getByRole('row', { name: /imported/ })
+    .getByRole('button', { name: 'Refund' })
+    .click()
+  await dialog.getByText(/This sale was imported/).waitFor()
+
+  await go('/subjects?status=past_due')
+  expect((await rows('Customers')).map((row) => [row[0], row[3]])).toEqual([['ada', 'past due']])
+
+  await page.setViewportSize({ width: 390, height: 844 })
+  await go('/subjects/ada')
+  const widths = await page
+    .locator('.page-actions .button')
+    .evaluateAll((all) => all.map((each) => each.offsetWidth))
+  expect(new Set(widths).size).toBe(1)
+})
+
 it('lists customers, orders and sales, whose totals equal the exports', async () => {
   const { store, look, api } = await openShop()
   const { page, rows, text, go, faults } = await look('/subjects')
   expect((await rows('Customers')).map((row) => row.map((cell) => cell.toLowerCase()))).toEqual([
-    [markup, 'bob@example.com', 'free plan', '—', '520 tokens'],
-    ['ada', 'ada@example.com', 'solo', 'pro', '1\u202f150 tokens'],
-    ['free', '—', 'free plan', '—', '15 tokens'],
-    ['org:acme', 'ada@example.com', 'team', 'seats', '12\u202f000 tokens'],
+    [markup, 'bob@example.com', 'free plan', '—', '—', '520 tokens'],
+    ['ada', 'ada@example.com', 'solo', 'active', 'pro', '1\u202f150 tokens'],
+    ['free', '—', 'free plan', '—', '—', '15 tokens'],
+    ['org:acme', 'ada@example.com', 'team', 'active', 'seats', '12\u202f000 tokens'],
   ])
   expect(await api.get('/export/customers.csv')).toContain(`"'=1+1 <img`)
   await picture(page, 'customers')

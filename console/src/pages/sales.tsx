@@ -41,13 +41,19 @@ export function SalesPage(): ReactNode {
   return (
     <Page
       title="Sales"
-      lead="Payments and refunds in the ledger, with tax and before fees. The default period is 30 days."
+      lead="Payments by the day they were paid, and refunds, with tax and before fees. The default period is 30 days."
     >
       <FilterBar filters={filters}>
-        {period &&
-          ['payments', 'refunds'].map((list) => (
-            <ExportLink key={list} list={list} query={period} label={`${list}.csv`} />
-          ))}
+        {period && (
+          <>
+            <ExportLink
+              list="payments"
+              query={{ paid_from: period.from, paid_to: period.to }}
+              label="payments.csv"
+            />
+            <ExportLink list="refunds" query={period} label="refunds.csv" />
+          </>
+        )}
       </FilterBar>
       <Read of={sales} lines={8}>
         {({ from, to, days }) =>

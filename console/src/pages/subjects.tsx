@@ -10,22 +10,40 @@ import { groupedText } from '../figures.ts'
 import { linkTo } from '../links.ts'
 import { visibleText } from '../visible-text.ts'
 import { CustomerTabs } from './entitlements.tsx'
+import { PlanStatus } from './subject/account.tsx'
 
 const filters: readonly Filter[] = [
   { kind: 'text', name: 'subject', label: 'Customer', hint: 'begins with' },
+  {
+    kind: 'choice',
+    name: 'status',
+    label: 'Status',
+    choices: ['active', 'trialing', 'past_due', 'unpaid', 'paused', 'ended'],
+  },
 ]
 
 const shown = (text: string | null): ReactNode =>
   text ? visibleText(text) : <span className="none">—</span>
 
 const columns: readonly Column<ItemOf<'GET /customers'>>[] = [
-  { head: 'Customer', wide: true, cell: ({ subject }) => visibleText(subject) },
+  {
+    head: 'Customer',
+    cell: ({ subject }) => <span className="capped">{visibleText(subject)}</span>,
+  },
   { head: 'Address', wide: true, cell: ({ address }) => shown(address) },
   {
     head: 'Plan',
     cell: ({ plan, is_free: isFree }) => shown(plan ?? (isFree ? 'Free plan' : null)),
   },
-  { head: 'Access', wide: true, spare: true, cell: (row) => shown(row.entitlements.join(', ')) },
+  {
+    head: 'Status',
+    cell: ({ status }) => (status === null ? shown(null) : <PlanStatus quiet state={status} />),
+  },
+  {
+    head: 'Access',
+    spare: true,
+    cell: (row) => <span className="capped">{shown(row.entitlements.join(', '))}</span>,
+  },
   {
     head: 'Balance',
     align: 'end',

@@ -71,6 +71,8 @@ export interface Billing<
   portal(request: PortalRequest): Promise<{ readonly url: string }>
   /** The catalogue's prices, for a pricing page. Cached for five minutes, and longer during an outage. */
   prices(): Promise<readonly ListedPrice<Product>[]>
+  /** Whether a value, such as a form field, is the name of one of the catalogue's products. */
+  isProduct(value: unknown): value is Product
   /** Returns subscriptions, purchases, entitlements and balances as plain JSON. */
   overview(subject: string): Promise<BillingOverview<Product, Entitlement, Credit>>
   /** Whether the subject has the entitlement now. */
@@ -156,6 +158,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     ...createActions(parts),
     ...createPurchases(parts, allowanceOf),
     prices: cachedPrices(parts),
+    isProduct: (value): value is string => catalogue().products.has(value as string),
     checkout: (request) => checkout(parts, request),
     confirm: (request) => confirmCheckout(parts, confirm, request),
     tag: (subject) => tagOf(parts, subject),

@@ -17,6 +17,10 @@ export interface ListedPrice<Product extends string = string> {
   /** Null for a one-time price. */
   readonly interval: Interval['unit'] | null
   readonly intervalCount: number | null
+  /** The product's name at the provider. */
+  readonly name: string | null
+  /** The trial that `checkout` gives to a subject who has had none. */
+  readonly trialDays: number | null
 }
 
 const freshMs = 5 * 60_000
@@ -55,12 +59,23 @@ export function currencyOf({ currency }: { readonly currency: string }): string 
 async function fetchPrices({ config }: BillingParts): Promise<ListedPrice[]> {
   const { byId } = billingOf(config).catalogue
   const fetched = sellersOf(config).flatMap((seller) =>
-    [...(byId.get(seller.name) ?? [])].map(async ([price, { name: product }]) => {
-      const found = await seller.call((api) => actionsOf(seller).price(api, price), 10_000)
+    [...(byId.get(seller.name) ?? [])].map(async ([price, { name: product, trialDays = null }]) => {
+      const found = await seller.call((api) => actionsOf(seller).price(api, price, true), 10_000)
       if (found === null) return []
       const { unit: interval = null, count: intervalCount = null } = found.interval ?? {}
       const cost = { amount: found.amount, currency: currencyOf(found) }
-      return [{ product, source: seller.name, price, ...cost, interval, intervalCount }]
+      return [
+        {
+          product,
+          source: seller.name,
+          price,
+          ...cost,
+          interval,
+          intervalCount,
+          name: found.name ?? null,
+          trialDays,
+        },
+      ]
     }),
   )
   return (await Promise.all(fetched)).flat()

@@ -30,6 +30,7 @@ export function explainText(found: Explanation, style: Style): string {
       ...(index > 0 ? [''] : []),
       recordText(found, record, style),
     ]),
+    ...section('subscriptions', found.subscriptions.map(subscriptionLine), style),
     ...section('usage', found.usage.map(usageLine), style),
     ...section('free plan', found.free_plan.map(freePlanLine), style),
     ...section(
@@ -56,6 +57,21 @@ function usageLine(period: Explanation['usage'][number]): string {
     ...(withheld === '0' ? [] : [`${withheld} withheld`]),
     ...(invoiced === null ? [] : [`${invoiced} invoiced`]),
   ].join(', ')
+}
+
+function subscriptionLine(of: Explanation['subscriptions'][number]): string {
+  const { id, state, items, scheduled, endsAt } = of
+  const names = (list: typeof items): string =>
+    list.map(({ product, quantity }) => `${product} × ${quantity}`).join(' + ') ||
+    'no listed product'
+  const isOver = state === 'ended' || state === 'expired'
+  return [
+    `${id} is ${state}, with ${names(items)}`,
+    ...(scheduled === null || isOver
+      ? []
+      : [`it changes to ${names(scheduled.items)} at ${moment(scheduled.at)}`]),
+    ...(endsAt === null || isOver ? [] : [`it ends at ${moment(endsAt)}`]),
+  ].join('; ')
 }
 
 function freePlanLine({ subject, entitlements, due }: Explanation['free_plan'][number]): string {

@@ -1,20 +1,25 @@
 /** A customer's plans, balances and credit history. It reads only the database, so it works while a provider is down. */
 import { z } from 'zod'
-import type { Catalogue } from '../../billing/catalogue.ts'
+import { presentName, type Catalogue } from '../../billing/catalogue.ts'
 import { holdingsOf } from '../../billing/credits/access.ts'
 import { historyOf } from '../../billing/credits/history.ts'
 import { creditBalances } from '../../billing/credits/reads.ts'
 import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
+import { memoSql } from '../../billing/subscription/memo.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { count, digits, flag, text, time, type View } from '../shared/columns.ts'
 import { readSavedCard, savedCardView } from './top-ups.ts'
+
+const itemsView = z.array(z.strictObject({ product: text, quantity: count }))
 
 const planView = z.strictObject({
   order_id: text,
   subscription_id: text,
   state: text,
-  items: z.array(z.strictObject({ product: text, quantity: count })),
-  /** Of the first item, as the catalogue lists it. */
+  items: itemsView,
+  /** The product of `price`: the item that has a group, or else the first. */
+  product: text.nullable(),
+  /** Of that item, as the catalogue lists it. */
   price: text.nullable(),
   /** What one unit of that price was last billed at, before discounts. */
   unit_amount: digits.nullable(),
@@ -25,6 +30,12 @@ const planView = z.strictObject({
   period_end: time.nullable(),
   /** Set if a cancellation is scheduled. */
   ends_at: time.nullable(),
+  /** Set if a change is scheduled. `items` are all that it will then have. */
+  scheduled: z.strictObject({ at: time, items: itemsView }).nullable(),
+  /** What a subscription that is past due or unpaid owes. `amount` is before discounts and tax. */
+  unpaid_bills: z.array(
+    z.strictObject({ id: text, created_at: time, amount: digits.nullable(), has_failed: flag }),
+  ),
 })
 
 export const accountView = z.strictObject({
@@ -52,6 +63,8 @@ export const accountView = z.strictObject({
       key: text.nullable(),
       reason: text.nullable(),
       order_id: text.nullable(),
+      /** What that order billed: `purchase`, `trial`, `subscription`, `renewal` or `change`. */
+      sale: text.nullable(),
     }),
   ),
 })
@@ -61,8 +74,9 @@ export async function readAccount(
   catalogue: Catalogue,
   subject: string,
 ): Promise<View<typeof accountView>> {
-  const [plans, held, stored, { entries }] = await Promise.all([
+  const [plans, sales, held, stored, { entries }] = await Promise.all([
     readPlans(db, catalogue, subject),
+    saleKinds(db, subject),
     holdingsOf(catalogue, db.schema, db, { subject, withCredits: true }),
     creditBalances(db.schema, db, subject),
     historyOf(db.schema, db, { subject, limit: 100 }),
@@ -85,8 +99,43 @@ export async function readAccount(
       ...entry,
       amount: String(entry.amount),
       order_id: order,
+      sale: sales.get(order ?? '') ?? null,
     })),
   }
+}
+
+/** What each of the subject's sales billed, by order. */
+async function saleKinds(db: Database, subject: string): Promise<Map<string, string>> {
+  const s = db.schema
+  const rows = await db.query<{ order_id: string; kind: string }>({
+    text: `select o.order_id, case when e.data ->> 'reason' <> 'period' then e.data ->> 'reason'
+        when row_number() over (partition by e.data ->> 'subscription', e.data ->> 'reason' order by e.data ->> 'paidAt', e.decision_id) = 1
+        then 'subscription' else 'renewal' end as kind
+      from ${s}orders o cross join lateral (
+        select * from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'sale' and e.data ? 'lines' offset 0) e
+      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'`,
+    values: [subject],
+  })
+  return new Map(rows.map(({ order_id: id, kind }) => [id, kind]))
+}
+
+type UnpaidBill = View<typeof planView>['unpaid_bills'][number]
+
+/** The bills that the last fetch of these subscriptions showed as unpaid, and that no sale has recorded since. */
+function unpaidBills(
+  db: Database,
+  orders: readonly string[],
+): Promise<(UnpaidBill & { order: string })[]> {
+  const s = db.schema
+  return db.query({
+    text: `select k.id as "order", b ->> 'id' as id, b ->> 'createdAt' as created_at, b ->> 'status' = 'failed' as has_failed,
+        (select sum((line ->> 'amount')::bigint)::text from jsonb_array_elements(b -> 'lines') line) as amount
+      from unnest($1::text[]) k(id), jsonb_array_elements(${memoSql(s, 'k.id collate "C"')} -> 'bills') b
+      where b ->> 'status' in ('failed', 'pending') and not exists (select from ${s}fulfillment_effects
+        where order_id = (split_part(k.id, ':', 1) || ':sale:' || (b ->> 'id')) collate "C" and effect_type = 'sale' offset 0)
+      order by 3`,
+    values: [orders],
+  })
 }
 
 /** The subject's subscriptions, newest first. */
@@ -108,6 +157,14 @@ export async function readPlans(
       order by e.data ->> 'paidAt' desc, e.decision_id desc limit 500`,
     values: [subject],
   })
+  const owing = subscriptions.filter(({ state }) => state === 'past_due' || state === 'unpaid')
+  const unpaid =
+    owing.length === 0
+      ? []
+      : await unpaidBills(
+          db,
+          owing.map(({ order }) => order),
+        )
   return subscriptions.map(({ order, id, state, items, price, interval, ...rest }) => {
     const last = billed.find((line) => line.id === id && line.ids.includes(price ?? ''))
     return {
@@ -115,6 +172,7 @@ export async function readPlans(
       subscription_id: id,
       state,
       items,
+      product: price === null ? null : presentName(catalogue, '', [price]) || null,
       price,
       unit_amount: last?.amount ?? null,
       currency: last?.currency ?? null,
@@ -123,6 +181,8 @@ export async function readPlans(
       trial_end: rest.trialEnd,
       period_end: rest.periodEnd,
       ends_at: rest.endsAt,
+      scheduled: rest.scheduled,
+      unpaid_bills: unpaid.flatMap(({ order: of, ...bill }) => (of === order ? bill : [])),
     }
   })
 }

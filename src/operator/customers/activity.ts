@@ -26,6 +26,8 @@ const rows = {
     ...money,
     product: text.nullable(),
     paid_at: time,
+    /** True if its sale was imported or recorded in shadow mode, and so granted no credits at the time. */
+    imported: flag,
   }),
   refunds: z.strictObject({
     refund_id: text,
@@ -49,6 +51,8 @@ const rows = {
     created_at: time,
     /** Why the provider refused a billing action. Its operation is `sent` all the same. */
     refusal: text.nullable(),
+    /** What a billing action asked for, such as `price pro, prorate none, quantity 2`. */
+    request: text.nullable(),
   }),
 }
 
@@ -111,7 +115,9 @@ export async function customerActivity(
     list(
       rows.payments,
       `select payment_id, source, order_id, amount::text, currency, applied, recorded_at,
-        ${soldSql(s, 'p.order_id')} as product, ${paidAtSql(s)} as paid_at
+        ${soldSql(s, 'p.order_id')} as product, ${paidAtSql(s)} as paid_at,
+        exists (select from ${s}fulfillment_effects e where e.order_id = p.order_id and e.effect_type = 'sale'
+          and e.data -> 'imported' = 'true' offset 0) as imported
       from (select t.* from ${mine(`${s}payments`)}) p order by recorded_at desc`,
     ),
     list(
@@ -128,7 +134,9 @@ export async function customerActivity(
     list(
       rows.messages,
       `select operation_id::text, name, destination, state, created_at,
-        case when destination like 'billing:%' and receipt ->> 'status' = 'refused' then coalesce(receipt ->> 'detail', receipt ->> 'code') end as refusal
+        case when destination like 'billing:%' and receipt ->> 'status' = 'refused' then coalesce(receipt ->> 'detail', receipt ->> 'code') end as refusal,
+        (select string_agg(key || ' ' || value, ', ' order by key) from (select * from ${s}operator_acts where target = 'order:' || t.order_id offset 0) a,
+          jsonb_each_text(a.details - 'digest' - 'operation') where a.act like 'billing %' and a.details ->> 'operation' = t.operation_id::text) as request
       from ${mine(`(select * from ${s}outbox_operations where destination not like 'billing:%:usage')`)} order by sequence desc`,
     ),
   ])

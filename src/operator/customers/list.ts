@@ -7,8 +7,9 @@ import { isRunningSql, planSql } from '../ledger/products.ts'
 import { digits, flag, text } from '../shared/columns.ts'
 import { textFilter } from '../shared/inputs.ts'
 import { defineList } from '../shared/list.ts'
-import { cursorForms, pageOf, pastPrefix, readCursor } from '../shared/pager.ts'
+import { cursorForms, pageOf, pastPrefix, readCursor, stopOf } from '../shared/pager.ts'
 import { addressesOf } from './addresses.ts'
+import { customerStatus, isSubscriptionSql, statusSql } from './status.ts'
 
 const listedCustomer = z.strictObject({
   subject: text,
@@ -19,7 +20,13 @@ const listedCustomer = z.strictObject({
   is_free: flag,
   entitlements: z.array(text),
   balances: z.array(z.strictObject({ credit: text, balance: digits })),
+  /** Of several subscriptions, the one that most needs attention. Null without any. */
+  status: customerStatus.nullable(),
 })
+
+type CustomerRow = Pick<z.output<typeof listedCustomer>, 'subject' | 'plan' | 'status'> & {
+  held: AccessRow[]
+}
 
 /** Where a subject can be known. Each column has an index. */
 const places = [
@@ -30,13 +37,30 @@ const places = [
   ['subject_merges', 'into_subject'],
 ] as const
 
-function pageSql(s: string): string {
-  const firsts = places.map(
-    ([table, column]) => `(select distinct t.${column} as subject from ${s}${table} t
-      where t.${column} > $1 and t.${column} >= $2 and t.${column} < $3
+/** The places of subscribers, each with its condition for the status $5 and the last subject $6 to scan. */
+function subscriberPlaces(
+  s: string,
+): (readonly [table: string, column: string, condition: string])[] {
+  const has = (subject: string): string =>
+    `and ($6::text is null or ${subject} <= $6) and ${statusSql(s, subject)} = $5`
+  return [
+    [
+      `(select subject from ${s}orders o where ${isSubscriptionSql} and o.state = $5)`,
+      'subject',
+      has('t.subject'),
+    ],
+    [`${s}subject_merges`, 'into_subject', has('t.into_subject')],
+  ]
+}
+
+function pageSql(s: string, isFiltered: boolean): string {
+  const all = places.map(([table, column]) => [s + table, column, ''] as const)
+  const firsts = (isFiltered ? subscriberPlaces(s) : all).map(
+    ([table, column, condition]) => `(select distinct t.${column} as subject from ${table} t
+      where t.${column} > $1 and t.${column} >= $2 and t.${column} < $3 ${condition}
         and not exists (select from ${s}subject_merges m where m.from_subject = t.${column} offset 0) order by 1 limit $4)`,
   )
-  return `select k.subject,
+  return `select k.subject, ${statusSql(s, 'k.subject')} as status,
       (select string_agg(distinct ${planSql(s, 'o.order_id')}, ' + ') from ${s}orders o
         where o.subject = any (${mergedSubjectsSql(s, 'k.subject')}) and ${isRunningSql}) as plan,
       (select coalesce(json_agg(json_build_object('kind', kind, 'name', name, 'amount', amount::text)), '[]')
@@ -46,20 +70,31 @@ function pageSql(s: string): string {
 
 export const customerList = defineList({
   name: 'customers',
-  summary: 'List customers with their address, plan and balances, by subject.',
+  summary: 'List customers with their address, plan, status and balances, by subject.',
   filters: {
     /** The beginning of a subject. */
     subject: textFilter.refine((id) => !id?.includes('\0'), 'must not contain NUL'),
+    status: customerStatus.optional(),
   },
   item: listedCustomer,
-  async page(db, { subject: prefix = '', cursor, limit }, { config }, identity) {
+  async page(db, { subject: prefix = '', status, cursor, limit }, { config }, identity) {
     const [after = ''] = readCursor(cursor, [cursorForms.text]) ?? []
-    const rows = await db.transaction(
-      (tx) =>
-        tx.query<{ subject: string; plan: string | null; held: AccessRow[] }>({
-          text: pageSql(db.schema),
-          values: [after, prefix, pastPrefix(prefix), limit + 1],
-        }),
+    const range = [after, prefix, pastPrefix(prefix)]
+    const { rows, stop } = await db.transaction(
+      async (tx) => {
+        // No index has the status, so one page scans a bounded number of orders.
+        const text = `select array[subject] from ${db.schema}orders where subject > $1 and subject >= $2 and subject < $3 order by subject`
+        const stop = status === undefined ? null : await stopOf(tx, { text, values: range })
+        const rows = await tx.query<CustomerRow>({
+          text: pageSql(db.schema, status !== undefined),
+          values: [
+            ...range,
+            limit + 1,
+            ...(status === undefined ? [] : [status, stop?.[0] ?? null]),
+          ],
+        })
+        return { rows, stop }
+      },
       { setup: keyedPlans },
     )
     const addresses = await addressesOf(
@@ -67,7 +102,7 @@ export const customerList = defineList({
       rows.map((row) => row.subject),
     )
     const catalogue = config.billing?.catalogue ?? { products: new Map(), free: undefined }
-    const customers = rows.map(({ subject, plan, held }, at) => {
+    const customers = rows.map(({ subject, plan, status, held }, at) => {
       const { isFree, entitlements, balances } = combineHoldings(catalogue, held, true)
       return {
         subject,
@@ -76,6 +111,7 @@ export const customerList = defineList({
         is_free: isFree,
         entitlements: [...entitlements.keys()].sort(),
         balances: [...balances].map(([credit, balance]) => ({ credit, balance: String(balance) })),
+        status,
       }
     })
     return pageOf(
@@ -83,6 +119,7 @@ export const customerList = defineList({
       limit,
       (last) => [last.subject],
       (row) => row,
+      stop,
     )
   },
 })

@@ -166,6 +166,8 @@ async function findings(
   })
 }
 
+const awaitsSale = 'is waiting for its sale to be recorded.'
+
 interface EventRow extends Record<
   'order_id' | 'last_error' | 'waits_for' | 'skipped',
   string | null
@@ -203,9 +205,12 @@ async function events(
     order_id: row.order_id,
     ...diagnoseEvent(row),
   }))
-  // One link fixes every event that waits for it.
-  return problems.filter(
-    (each) => each.fix !== 'link' || each === problems.find(({ cause }) => cause === each.cause),
+  // One link fixes every event that waits for it, and those that wait for its sale.
+  const needsLink = problems.some(({ fix }) => fix === 'link')
+  return problems.filter((each) =>
+    each.fix === 'link'
+      ? each === problems.find(({ cause }) => cause === each.cause)
+      : !(needsLink && each.cause.endsWith(awaitsSale)),
   )
 }
 
@@ -226,6 +231,8 @@ function diagnoseEvent({
   const unlinked = /customer (\S+) to be linked/.exec(waits ?? '')?.[1]
   if (unlinked !== undefined)
     return { cause: `The purchase names no user: customer ${unlinked} is not linked.`, fix: 'link' }
+  if (waits?.startsWith('effect sale'))
+    return { cause: `The ${type} event ${awaitsSale}`, fix: null }
   if (waits !== null) return { cause: `The ${type} event is waiting for ${waits}.`, fix: 'grant' }
   return { cause: `The ${type} event is waiting for a worker.`, fix: null }
 }

@@ -10,6 +10,7 @@ import {
   type CreditBalance,
   type CreditEntry,
 } from '../../billing/credits/reads.ts'
+import { subscriptionsOf, type BillingOverview } from '../../billing/overview.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { actsAboutSubjects, type SubjectActView } from '../customers/acts-about-subjects.ts'
 import {
@@ -38,6 +39,8 @@ export interface Explanation extends SavedCardView {
   readonly records: readonly ExplainedRecord[]
   /** Of a customer: what is wrong, and what fixes it. */
   readonly problems: readonly CustomerProblem[]
+  /** The subscriptions among those orders, with their items and what is scheduled. */
+  readonly subscriptions: BillingOverview['subscriptions']
   /** The current balances of the customer, or of the subjects of those orders. */
   readonly credits: readonly (CreditBalance & { readonly subject: string })[]
   /** Those of the subjects that are on the free plan, which is configured and not stored. */
@@ -84,6 +87,7 @@ export async function explain(
   const free = []
   const cards: SavedCardView[] = []
   const usage = []
+  const subscriptions = new Map<string, BillingOverview['subscriptions'][number]>()
   const owners = records.flatMap(({ order }) => order?.subject ?? [])
   for (const subject of new Set([...(customer?.subjects ?? []), ...owners])) {
     for (const balance of await creditBalances(db.schema, db, subject))
@@ -92,7 +96,10 @@ export async function explain(
     history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
     cards.push(await readSavedCard(db, subject))
     for (const period of await readUsagePeriods(db, subject)) usage.push({ subject, ...period })
-    if (catalogue?.free === undefined) continue
+    if (catalogue === undefined) continue
+    for (const each of await subscriptionsOf(db.schema, db, subject, catalogue))
+      if (asked.order_ids.includes(each.order)) subscriptions.set(each.order, each)
+    if (catalogue.free === undefined) continue
     const { isFree, due } = await holdingsOf(catalogue, db.schema, db, {
       subject,
       withCredits: true,
@@ -111,6 +118,7 @@ export async function explain(
     subject_acts: acts,
     records,
     problems,
+    subscriptions: [...subscriptions.values()],
     credits,
     free_plan: free,
     usage,

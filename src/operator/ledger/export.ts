@@ -87,6 +87,8 @@ function definitions(
 const conditions: Readonly<Record<string, string>> = {
   from: 'recorded_at >= ?::timestamptz',
   to: 'recorded_at < ?::timestamptz',
+  paid_from: 'paid_at >= ?::timestamptz',
+  paid_to: 'paid_at < ?::timestamptz',
   customer: 'customer = ?',
   order_id: 'order_id = ?',
   applied: 'applied = ?::boolean',

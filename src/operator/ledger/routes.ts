@@ -7,7 +7,7 @@ import { cached } from '../shared/cached.ts'
 import { digits, flag, text } from '../shared/columns.ts'
 import { configuredWorkflow } from '../shared/config.ts'
 import { csvDownload } from '../shared/csv.ts'
-import { idText, period, textFilter } from '../shared/inputs.ts'
+import { idText, period, textFilter, timeFilter } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { actList } from './acts.ts'
 import { exportCsv, exportNames, type ExportName } from './export.ts'
@@ -30,7 +30,7 @@ const workflowsAnswer = z.strictObject({
 })
 
 const exportFilters: Partial<Record<ExportName, z.ZodRawShape>> = {
-  payments: paymentFilters,
+  payments: { ...paymentFilters, paid_from: timeFilter, paid_to: timeFilter },
   entitlements: entitlementFilters,
 }
 

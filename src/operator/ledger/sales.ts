@@ -35,18 +35,21 @@ const creditTotal = z.strictObject({
   outstanding: digits,
 })
 
-/** The period selects the same rows as the exports do: by the time that they were recorded. */
+/** The period selects payments by their payment date, and refunds by the time that they were recorded. */
 function salesByDay(db: Database, from: string, to: string): Promise<View<typeof salesDay>[]> {
   const s = db.schema
   const inPeriod = 'p.recorded_at >= $1::timestamptz and p.recorded_at < $2::timestamptz'
+  // Nothing is recorded before it is paid, so this bound serves the index. It allows for clocks that differ.
+  const mayBeInPeriod = `p.recorded_at >= $1::timestamptz - (${s}billing_time() - now()) - interval '1 day'`
   const products = `${soldProductsSql(s, 'p.order_id')} as products`
   return report(db, salesDay, {
     text: `select day::text, ${joinedSql('unnest(products)')} as product, currency, sum(payments)::bigint as payments,
         sum(sales)::text as sales, sum(refunds)::text as refunds
       from (
-        select (${paidAtSql(s)} at time zone 'UTC')::date as day, ${products}, currency,
+        select (paid_at at time zone 'UTC')::date as day, ${products}, currency,
           count(*) as payments, sum(amount) as sales, 0 as refunds
-        from ${s}ledger_payments p where p.applied and ${inPeriod} group by 1, 2, 3
+        from (select p.*, ${paidAtSql(s)} as paid_at from ${s}ledger_payments p where p.applied and ${mayBeInPeriod} offset 0) p
+        where paid_at >= $1::timestamptz and paid_at < $2::timestamptz group by 1, 2, 3
         union all
         select (recorded_at at time zone 'UTC')::date, ${products}, currency, 0, 0, sum(amount)
         from (${refundsSql(s)}) p where not p.reversed and ${inPeriod} group by 1, 2, 3) t

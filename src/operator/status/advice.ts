@@ -158,13 +158,7 @@ function personAdvice(facts: AdviceFacts): Advice[] {
       ),
     )
   if (unservedOrder !== undefined)
-    told.push(
-      advice(
-        'unserved',
-        `${unservedOrder.order_id === null ? 'a customer' : `order ${unservedOrder.order_id}`}: ${unservedOrder.why}`,
-        unservedOrder.about,
-      ),
-    )
+    told.push(advice('unserved', unservedText(unservedOrder), unservedOrder.about))
   if (findings.overdue > 0)
     told.push(
       advice('findings_overdue', `${plural(findings.overdue, 'finding')} overdue`, firsts.finding),
@@ -187,6 +181,15 @@ function personAdvice(facts: AdviceFacts): Advice[] {
       ),
     )
   return told
+}
+
+function unservedText({
+  order_id: order,
+  subject,
+  why,
+}: AdviceFacts['unserved']['items'][number]): string {
+  if (order === null) return why
+  return `order ${order}: ${why}${subject === null ? '' : ` (customer ${subject})`}`
 }
 
 function sendAdvice(facts: AdviceFacts): Advice[] {

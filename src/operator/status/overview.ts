@@ -12,6 +12,7 @@ import { destinationStatus } from '../outbox/destinations.ts'
 import { count, text, type View } from '../shared/columns.ts'
 import { activityFigures, totalOf, type Activity } from './activity.ts'
 import { adviceOf, adviceView, type Advice } from './advice.ts'
+import { moneyFindingKinds } from '../../reconciliation/checks/money/kinds.ts'
 import { moneyAdvice } from './money-advice.ts'
 import { neverRun } from './never-run.ts'
 import {
@@ -27,7 +28,7 @@ import {
   type Stage,
 } from './overview-parts.ts'
 import { shadowStatus, shadowView } from './shadow.ts'
-import { readUnserved, type UnservedReport } from './unserved.ts'
+import { isOverdueWait, readUnserved, type UnservedReport } from './unserved.ts'
 
 export const overviewView = overviewFacts.extend({
   /** Whether every paying customer is served, as far as the database shows. */
@@ -89,7 +90,9 @@ export async function overview(
   })
   const todo = [
     ...money,
-    ...adviceOf({ ...facts, firsts, rejections, wentBack: firsts.went_back !== null }),
+    ...adviceOf({ ...facts, firsts, rejections, wentBack: firsts.went_back !== null }).filter(
+      (each) => !isRepeat(each, facts),
+    ),
     ...unchecked.map((text) => ({
       code: text.includes('never been reconciled') ? 'never_reconciled' : 'never_checked',
       text,
@@ -109,6 +112,17 @@ export async function overview(
     rejections,
     shadow,
   }
+}
+
+/** Whether a line would only count again what the lines about money or about an unserved customer say. */
+function isRepeat({ code }: Advice, { findings, unserved }: OverviewFacts): boolean {
+  const named = unserved.items.find(({ about }) => about.kind !== 'event')
+  if (code === 'waits_overdue') return named !== undefined && isOverdueWait(named)
+  if (code !== 'contradictions') return false
+  const money = findings.by_kind.filter(({ kind }) =>
+    moneyFindingKinds.some((each) => each === kind),
+  )
+  return findings.contradiction <= money.reduce((sum, { open }) => sum + open, 0)
 }
 
 /** Adds the outbox and reconciliation stages, which are derived from the other facts. */

@@ -66,6 +66,13 @@ const withholding: Readonly<Record<string, string>> = {
   operation_uncertain: 'the outcome of its outbox operation is unknown',
 }
 
+const notLinked = 'has paid, but is not linked to a user'
+
+/** Whether an item stands for events that wait past their deadline. */
+export function isOverdueWait({ why }: Unserved): boolean {
+  return why === withholding['wait_overdue'] || why.endsWith(notLinked)
+}
+
 /** Of those, the ones that matter also where the order entitles. */
 const evenEntitled = [
   'access_missing',
@@ -141,7 +148,8 @@ export function countsStatement(s: string): string {
 
 async function unservedFindings(db: Database): Promise<Unserved[]> {
   const columns = `f.finding_id::text as finding_id, f.kind, coalesce(f.order_id, f.evidence ->> 'order') as order_id,
-    o.order_id is not null as is_order, o.subject, f.first_seen_at as since`
+    o.order_id is not null as is_order, o.subject, f.first_seen_at as since,
+    substring(f.evidence ->> 'waits_for' from 'customer (\\S+) to be linked') as unlinked`
   return queryView(
     db,
     unservedItem,
@@ -149,11 +157,19 @@ async function unservedFindings(db: Database): Promise<Unserved[]> {
       text: `${withheld(db.schema, columns, '$1', '$2', '$3')} order by f.first_seen_at, f.finding_id limit ${shown}`,
       values: [Object.keys(withholding), evenEntitled, findingKinds],
     },
-    (row: Record<'finding_id' | 'kind' | 'order_id', string> & { is_order: boolean }) => ({
+    (
+      row: Record<'finding_id' | 'kind' | 'order_id', string> & {
+        is_order: boolean
+        unlinked: string | null
+      },
+    ) => ({
       about: row.is_order
         ? { kind: 'order', id: row.order_id }
         : { kind: 'finding', id: row.finding_id },
-      why: withholding[row.kind] ?? `${row.kind}: the event was rejected`,
+      why:
+        row.unlinked === null
+          ? (withholding[row.kind] ?? `${row.kind}: the event was rejected`)
+          : `customer ${row.unlinked} ${notLinked}`,
     }),
   )
 }

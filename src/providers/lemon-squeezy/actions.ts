@@ -124,13 +124,14 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Sold> 
     const variant = id.startsWith('product:') ? null : await orMissing(get(api, 'variant', id))
     if (variant === null) return null
     const product_id = String(variant.attributes['product_id'])
-    const { store_id } = (await get(api, 'product', product_id)).attributes
+    const { store_id, name } = (await get(api, 'product', product_id)).attributes
     const store = await api.getOnce<Json>(path`/v1/stores/${String(store_id)}`)
     const { currency } = read(resource(z.object({ currency: z.string() })), store['data'])
     const [newest] = (await pages('price', 'variant_id', id)(api, undefined)).items
     const { item, unitAmount, cost } = planOf({ variant_id: id, product_id }, undefined, newest)
     const amount = cost === 0 ? 0 : (unitAmount ?? null)
-    return { id, amount, currency, interval: item.interval, isUsage: item.isUsage }
+    const { interval, isUsage } = item
+    return { id, amount, currency, interval, isUsage, ...(typeof name === 'string' && { name }) }
   },
   subscription: fetchSubscription,
   async bills(api, current, needsReturns) {

@@ -22,6 +22,7 @@ const price = z.object({
   id,
   billing_cycle: cycle,
   unit_price: z.object({ amount, currency_code: z.string() }),
+  product: optional(z.object({ name: z.string() })),
 })
 const item = z.object({
   price: z.object({ id, product_id: id, billing_cycle: cycle }),
@@ -100,11 +101,12 @@ async function cancel(api: RestApi, current: Current, when: When): Promise<unkno
 export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
   permissions: ['adjustment.write', 'subscription.write'],
   supports: ['dropPause', 'endNow', 'items', 'next_invoice', 'noCharge', 'noCredit', 'none'],
-  async price(api, id) {
-    const found = read(optional(price), await dataOf(orMissing(api.get(path`/prices/${id}`))))
+  async price(api, id, withName) {
+    const request = api.get(path`/prices/${id}`, withName === true ? { include: 'product' } : {})
+    const found = read(optional(price), await dataOf(orMissing(request)))
     if (found === undefined) return null
     const { amount, currency_code: currency } = found.unit_price
-    return { id, amount, currency, interval: found.billing_cycle }
+    return { id, amount, currency, interval: found.billing_cycle, name: found.product?.name }
   },
   async subscription(api, id) {
     const current = read(subscription, await dataOf(api.get(path`/subscriptions/${id}`)))

@@ -25,6 +25,7 @@ const price = z.object({
   seat_tiers: optional(z.object({ tiers: z.array(tier) })),
 })
 const product = recurrence.extend({
+  name: optional(z.string()),
   prices: z.array(price),
   trial_interval: optional(intervalUnit),
   trial_interval_count: optional(z.int()),
@@ -171,6 +172,7 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
       amount: another === undefined && nextTier === undefined ? (flat ?? null) : null,
       currency,
       interval: intervalOf(found),
+      name: found.name,
       minQuantity: Math.max(1, ...least.map((each) => each ?? 1)),
       raw: unit && count ? { unit, count } : undefined,
     }

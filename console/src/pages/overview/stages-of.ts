@@ -52,13 +52,15 @@ export function stagesOf({ stages, todo }: Pick<Overview, 'stages' | 'todo'>): S
   })
 }
 
-function ageOf({ unfinished, oldest_age_ms: age }: Given): string {
+function ageOf({ stage, unfinished, oldest_age_ms: age }: Given): string {
+  if (stage === 'findings' && unfinished > 0) return `${groupedText(unfinished)} open`
   if (age !== null) return durationText(age)
   return unfinished === 0 ? 'clear' : 'on time'
 }
 
 /** The age of reconciliation is that of what was looked at last; of all others, of the oldest unfinished. */
-function aboutOf({ stage, unfinished }: Given): string {
+function aboutOf({ stage, unfinished, oldest_age_ms: age }: Given): string {
+  if (stage === 'findings' && age !== null) return `oldest: ${durationText(age)}`
   if (stage === 'reconciliation')
     return unfinished === 0 ? 'since the last check' : `${groupedText(unfinished)} to verify`
   return unfinished === 0 ? 'nothing queued' : `${groupedText(unfinished)} unfinished`

@@ -11,6 +11,8 @@ import type { Overview } from '../types.ts'
 /** The answer, as large as it matters, with all that there is to do, the worst first. */
 export function Verdict({ overview }: { overview: Overview }): ReactNode {
   const { served, verdict, todo, unserved } = overview
+  // A single customer is already named among the next steps.
+  const isNamed = unserved.count === 1 && todo.some(({ code }) => code === 'unserved')
   const tone =
     served === 'no' || todo[0]?.code === 'money_differs'
       ? 'bad'
@@ -39,7 +41,7 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
           )}
         </div>
       </div>
-      {unserved.items.length > 0 && <Unserved of={unserved} />}
+      {unserved.items.length > 0 && !isNamed && <Unserved of={unserved} />}
     </section>
   )
 }

@@ -31,7 +31,7 @@ function nameOf(product: Day['product']): string {
 
 /** The section. */
 export function CurrencySales(props: Props): ReactNode {
-  const { currency, from, days } = props
+  const { currency, days } = props
   const of = (product: Day['product']): Day[] => days.filter((day) => day.product === product)
   const products = [...new Set(days.map(({ product }) => product))].sort((a, b) =>
     Number(sum(of(b), 'sales') - sum(of(a), 'sales')),
@@ -40,7 +40,6 @@ export function CurrencySales(props: Props): ReactNode {
   const net = (some: readonly Day[]): ReactNode => money(sum(some, 'sales') - sum(some, 'refunds'))
   const colorOf = (product: Day['product']): number =>
     Math.min(products.indexOf(product), colors - 1)
-  const earlier = days.filter(({ day }) => day < from.slice(0, 10))
   const columns: Column<Day['product']>[] = [
     {
       head: 'Product',
@@ -66,17 +65,7 @@ export function CurrencySales(props: Props): ReactNode {
             ['Net', net(days)],
           ]}
         />
-        <Bars
-          {...props}
-          days={days.filter(({ day }) => day >= from.slice(0, 10))}
-          colorOf={colorOf}
-        />
-        {earlier.length > 0 && (
-          <p className="muted">
-            The totals include {money(sum(earlier, 'sales'))} that was paid before this period and
-            recorded in it, for example by an import.
-          </p>
-        )}
+        <Bars {...props} colorOf={colorOf} />
       </div>
       <DataTable
         label={`Products in ${currency}`}
@@ -98,7 +87,7 @@ function Bars({
 }: Props & { colorOf(product: Day['product']): number }): ReactNode {
   const numberOf = (time: string | number): number => Math.floor(new Date(time).getTime() / dayMs)
   const first = numberOf(from)
-  const last = Math.max(numberOf(Date.parse(to) - 1), numberOf(days.at(-1)?.day ?? from))
+  const last = numberOf(Date.parse(to) - 1)
   const sorted = days.toSorted((a, b) => colorOf(a.product) - colorOf(b.product))
   const stack = (field: 'sales' | 'refunds'): { bars: ReactNode[]; highest: number } => {
     const heights = new Map<string, number>()

@@ -3,6 +3,7 @@ import type { ReactNode } from 'react'
 import { Day } from '../../components/moment.tsx'
 import { Count, Money } from '../../components/money.tsx'
 import { Section } from '../../components/page.tsx'
+import { ProviderLink } from '../../components/provider-link.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
 import { groupedText } from '../../figures.ts'
 import { useMay } from '../../session.tsx'
@@ -18,6 +19,17 @@ const tones: Readonly<Record<string, Tone>> = {
   trialing: 'good',
   past_due: 'warn',
   unpaid: 'bad',
+}
+
+/** A subscription's status. */
+export function PlanStatus({
+  state,
+  quiet = false,
+}: {
+  state: string
+  quiet?: boolean
+}): ReactNode {
+  return <StateBadge quiet={quiet} state={state} tone={tones[state] ?? 'calm'} />
 }
 
 const hasEnded = ({ state }: Plan): boolean => state === 'ended' || state === 'expired'
@@ -41,7 +53,7 @@ export function AccountSummary({
           <p className="plan plan-name">{isFree ? 'Free plan' : 'No subscription'}</p>
         )}
         {(current.length > 0 ? current : plans.slice(0, 1)).map((plan) => (
-          <PlanSummary key={plan.order_id} plan={plan}>
+          <PlanSummary key={plan.order_id} plan={plan} customer={customer}>
             {mayCancel && !hasEnded(plan) && (
               <CancelButton subject={customer.subjects[0] ?? ''} plan={plan} />
             )}
@@ -71,25 +83,70 @@ export function AccountSummary({
   )
 }
 
-function PlanSummary({ plan, children }: { plan: Plan; children: ReactNode }): ReactNode {
-  const { items, state } = plan
+function itemsText(items: Plan['items']): string {
   const names = items.map(({ product, quantity }) =>
     quantity > 1 ? `${product} × ${quantity}` : product,
   )
+  return visibleText(names.join(' + ') || 'Not in the catalogue')
+}
+
+interface PlanProps {
+  readonly plan: Plan
+  readonly customer: Customer
+}
+
+function PlanSummary({ plan, customer, children }: PlanProps & { children: ReactNode }): ReactNode {
+  const { items, state, scheduled } = plan
   return (
     <div className="plan">
       <div>
         <p>
-          <span className={hasEnded(plan) ? undefined : 'plan-name'}>
-            {visibleText(names.join(' + ') || 'Not in the catalogue')}
-          </span>{' '}
-          <StateBadge state={state} tone={tones[state] ?? 'calm'} />
+          <span className={hasEnded(plan) ? undefined : 'plan-name'}>{itemsText(items)}</span>{' '}
+          <PlanStatus state={state} />
         </p>
         <Price plan={plan} />
+        <Arrears plan={plan} customer={customer} />
         <NextDate plan={plan} />
+        {scheduled !== null && !hasEnded(plan) && (
+          <p>
+            <strong>Changes to {itemsText(scheduled.items)}</strong> on <Day at={scheduled.at} />
+          </p>
+        )}
       </div>
       {children}
     </div>
+  )
+}
+
+/** What a subscription that is not being paid owes, and how long its access lasts. */
+function Arrears({ plan, customer }: PlanProps): ReactNode {
+  const { order_id: order, state, currency } = plan
+  const { source, access_until: until = null } =
+    customer.subscriptions.find((each) => each.order_id === order) ?? {}
+  const hasAccess = customer.access?.grounds.some(
+    (each) => each.order_id === order && each.in_force,
+  )
+  return (
+    <>
+      {plan.unpaid_bills.map(({ id, created_at: at, amount, has_failed: hasFailed }) => (
+        <p key={id}>
+          <strong>{hasFailed ? 'Payment failed' : 'Not paid yet'}</strong> for the invoice of{' '}
+          <Day at={at} />
+          {amount !== null && currency !== null && (
+            <>
+              {' ('}
+              <Money amount={amount} currency={currency} /> before discounts and tax)
+            </>
+          )}
+          : <ProviderLink source={source} id={id} />
+        </p>
+      ))}
+      {['past_due', 'unpaid', 'paused'].includes(state) && until !== null && (
+        <p>
+          <strong>{hasAccess ? 'Access ends' : 'Access ended'}</strong> <Day at={until} />
+        </p>
+      )}
+    </>
   )
 }
 
@@ -100,15 +157,16 @@ function Price({ plan }: { plan: Plan }): ReactNode {
   const listed = data?.prices.find(({ price }) => price === plan.price)
   const amount = plan.unit_amount ?? listed?.amount ?? null
   const currency = plan.currency ?? listed?.currency
+  const item = items.find(({ product }) => product === plan.product) ?? items[0]
   if (interval === null && amount === null) return null
   return (
     <p>
       {amount === null ? 'Billed' : <Money amount={amount} currency={currency} />}
-      {amount !== null && (items[0]?.quantity ?? 1) > 1 && ' each,'}
+      {amount !== null && (item?.quantity ?? 1) > 1 && ' each,'}
       {interval !== null &&
         ((count ?? 1) === 1 ? ` per ${interval}` : ` every ${count} ${interval}s`)}
       {plan.unit_amount === null && amount !== null && ' (list price)'}
-      {items.length > 1 && ` for ${visibleText(items[0]?.product ?? '')}`}
+      {items.length > 1 && ` for ${visibleText(item?.product ?? '')}`}
     </p>
   )
 }

@@ -6,7 +6,7 @@ import { Day, Moment } from '../../components/moment.tsx'
 import { Count, Money } from '../../components/money.tsx'
 import { ProviderLink } from '../../components/provider-link.tsx'
 import { Rows } from '../../components/rows.tsx'
-import { StateBadge } from '../../components/state-badge.tsx'
+import { StateBadge, Tag } from '../../components/state-badge.tsx'
 import { amountText, groupedText } from '../../figures.ts'
 import { linkOf } from '../../links.ts'
 import { useMay } from '../../session.tsx'
@@ -53,14 +53,20 @@ const causes: Readonly<Record<string, string>> = {
   revoke: 'refund, dispute or plan change',
 }
 
+/** For credits that a sale granted. */
+const sales: Readonly<Record<string, string>> = { change: 'plan change' }
+
+function reasonOf({ kind, reason, key, sale }: Account['history'][number]): string {
+  const sold = kind === 'grant' && sale !== null ? (sales[sale] ?? sale) : null
+  return reason ?? key ?? sold ?? causes[kind] ?? ''
+}
+
 const historyColumns: Column<Account['history'][number]>[] = [
   { head: 'Change', cell: ({ kind }) => changes[kind] ?? kind },
   {
     head: 'Reason',
     wide: true,
-    cell: ({ kind, reason, key }) => (
-      <span className="wraps">{visibleText(reason ?? key ?? causes[kind] ?? '')}</span>
-    ),
+    cell: (entry) => <span className="wraps">{visibleText(reasonOf(entry))}</span>,
   },
   {
     head: 'Amount',
@@ -72,7 +78,16 @@ const historyColumns: Column<Account['history'][number]>[] = [
 ]
 
 const messageColumns: Column<Customer['messages'][number]>[] = [
-  { head: 'Message', wide: true, cell: (row) => visibleText(row.name) },
+  {
+    head: 'Message',
+    wide: true,
+    cell: ({ name, request }) => (
+      <span className="wraps">
+        {visibleText(name)}
+        {request !== null && <span className="muted">: {visibleText(request)}</span>}
+      </span>
+    ),
+  },
   { head: 'To', cell: (row) => visibleText(row.destination) },
   {
     head: 'Status',
@@ -137,7 +152,20 @@ export function Activity({ customer }: { customer: Customer }): ReactNode {
   const { payments, refunds, credits, account, subjects } = customer
   const paymentColumns: Column<Payment>[] = [
     { head: 'Product', cell: ({ product }) => visibleText(product ?? '—') },
-    { head: 'Status', cell: (row) => <PaymentStatus payment={row} customer={customer} /> },
+    {
+      head: 'Status',
+      cell: (row) => (
+        <>
+          <PaymentStatus payment={row} customer={customer} />
+          {row.imported && (
+            <>
+              {' '}
+              <Tag>imported</Tag>
+            </>
+          )}
+        </>
+      ),
+    },
     {
       head: 'Payment',
       wide: true,
@@ -156,6 +184,18 @@ export function Activity({ customer }: { customer: Customer }): ReactNode {
     <>
       <Rows
         title="Payments"
+        none={
+          customer.problems.some(({ fix }) => fix === 'link')
+            ? 'The payment appears here once the customer is linked.'
+            : 'None.'
+        }
+        aside={
+          payments.some(({ imported }) => imported) && (
+            <span className="muted">
+              Imported payments granted no credits for the time before the import.
+            </span>
+          )
+        }
         columns={paymentColumns.slice(payments.some(({ product }) => product !== null) ? 0 : 1)}
         rows={payments.toSorted((a, b) => b.paid_at.localeCompare(a.paid_at))}
         keyOf={keyOf}

@@ -113,9 +113,11 @@ function RefundDialog({ payment, close }: { payment: Payment; close(): void }): 
           <p aria-live="polite">
             {isValid ? (
               <>
-                The customer gets {money(amount)} back, which cannot be undone. Credits from this
-                sale are taken back in proportion, and access from it can end. A subscription
-                continues.
+                The customer gets {money(amount)} back, which cannot be undone.{' '}
+                {payment.imported
+                  ? 'This sale was imported, so only credits that it has granted since are taken back. To remove others, use “Take credits back”.'
+                  : 'Credits from this sale are taken back in proportion.'}{' '}
+                Access from the sale can end. A subscription continues.
               </>
             ) : (
               left > 0 && <>Enter an amount up to {money(left)}.</>
@@ -186,6 +188,12 @@ function CancelDialog({ subject, plan, close }: CancelProps & { close(): void })
         )}
         {choice('now', 'Now. The subscription ends at once and cannot be resumed.')}
       </div>
+      {['past_due', 'unpaid', 'paused'].includes(plan.state) && (
+        <p>
+          If no paid time is left, it can end at once with either choice, so that nothing more is
+          charged.
+        </p>
+      )}
       <p>Nothing is refunded.</p>
     </ConfirmDialog>
   )

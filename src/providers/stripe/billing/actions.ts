@@ -17,6 +17,17 @@ import { losesUsage, prepare, preview, update, wasAccepted } from './updates.ts'
 
 type Payment = { readonly id: string; readonly amount: number }
 
+/** Undefined if the key may not read products, because a price is still useful without its name. */
+function productName(api: Stripe, { product }: Stripe.Price): Promise<string | undefined> {
+  return api.products.retrieve(idOf(product) ?? '').then(
+    ({ name }) => name,
+    (error: { readonly statusCode?: number }) => {
+      if (error.statusCode !== 403 && error.statusCode !== 404) throw error
+      return undefined
+    },
+  )
+}
+
 async function paymentsOf(api: Stripe, id: string, record: string): Promise<Payment[]> {
   if (record === 'invoice') {
     const payments = await fetchPayments(api, { ...(await api.invoices.retrieve(id)), id })
@@ -46,7 +57,7 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
   ],
   resumes: 'with',
   hasIdempotencyKeys: true,
-  async price(api, id) {
+  async price(api, id, withName) {
     const price = await priceToSell(api, id).catch((error: unknown) => {
       if (error instanceof HookledgerError && error.code === 'HKL_BILLING_INVALID') return null
       throw error
@@ -55,7 +66,8 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
     const isUsage = isMetered({ ...price })
     const amount = amountOf(price)
     const interval = intervalOf(recordIn({ ...price }, 'recurring') ?? {})
-    return { id: price.id, amount, currency: price.currency, interval, isUsage }
+    const name = withName === true ? await productName(api, price) : undefined
+    return { id: price.id, amount, currency: price.currency, interval, isUsage, name }
   },
   subscription: currentSubscription,
   bills: currentBills,
