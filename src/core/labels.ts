@@ -24,6 +24,7 @@ const labels = new Map([
   ['mirror_differs', 'out of sync with provider'],
   ['access_unpaid', 'access without payment'],
   ['access_missing', 'paid, but no access'],
+  ['balance_unbacked', 'balance without payment'],
   ['deleted_there', 'deleted at provider'],
   ['database_went_back', 'database lost commits'],
 ])

@@ -179,6 +179,7 @@ describe('a filter that no index knows, and that nothing fits', () => {
     ['/payments', { applied: 'false' }],
     ['/orders', { state: 'none' }],
     ['/orders', { workflow: 'none' }],
+    ['/customers', { status: 'past_due' }],
     ['/entitlements', { entitlement: 'none' }],
     ['/operations', { destination: 'none' }],
     ['/operations', { state: 'discarded' }],

@@ -44,13 +44,15 @@ export async function isExplained(s: string, tx: Query, suspicion: Suspicion): P
     items === undefined || present === undefined ? isReported : items === present
   const lastUnpaid = reports.findLastIndex((each) => each.isBeforePayment && each.isUpdate)
   const since = reports.slice(lastUnpaid).filter((each) => each.isUpdate)
-  if (sale !== of.sales[0] && lastUnpaid !== -1 && since.every(isPresent)) {
+  const billedMs = Date.parse(sale.paidAt)
+  // Events have whole seconds, so their order proves nothing about a renewal that was paid at once.
+  const wasUnpaid = sale !== of.sales[0] && billedMs > Date.parse(of.memo.periodStart ?? '') + 5000
+  if (wasUnpaid && lastUnpaid !== -1 && since.every(isPresent)) {
     const prorate = await lastProration(s, tx, of.orderId)
     return prorate === 'next_invoice' || (prorate === 'none' && hasAllBilled)
   }
   const stated = new Set(reports.flatMap(({ items }) => items ?? []))
   if (new Set([...stated, ...(present === undefined ? [] : [present])]).size > 1) return true
-  const billedMs = Date.parse(sale.paidAt)
   const fetches = await readFetches(s, tx, of.orderId)
   const earlier = fetches.findIndex(({ end }) => end !== of.memo.periodEnd)
   const seen = earlier === -1 ? fetches : fetches.slice(0, earlier + 1)
