@@ -177,11 +177,17 @@ class Life {
     )
   }
 
-  tokenRange() {
+  /** The money that was kept for each period. It is negative if a refunded bill was also credited. */
+  keptByPeriod() {
     const periods = []
     for (const { lines, total, refunded } of this.bills)
       for (const { period, amount } of lines)
         periods[period] = (periods[period] ?? 0) + amount * (refunded ? 1 - refunded / total : 1)
+    return periods
+  }
+
+  tokenRange() {
+    const periods = this.keptByPeriod()
     const kept = this.trialTokens + tokensPerCent * sum(periods.map((each) => Math.max(0, each)))
     // A refund beside an unused balance counts as its payout.
     const balance = sum(this.bills.map(({ total }) => Math.max(0, -total)))
@@ -237,7 +243,10 @@ async function expectModel(shop, lives, name) {
     const access = Object.fromEntries(Object.entries(entitlements).filter(([, count]) => count > 0))
     if (!life.access().some((each) => isDeepStrictEqual(each, access)))
       report('access', access, life.access())
-    const own = findings.filter(({ subject }) => subject === life.subject)
+    const isUnbacked = life.keptByPeriod().some((kept) => kept < 0)
+    const own = findings.filter(
+      ({ subject, kind }) => subject === life.subject && !(isUnbacked && kind === 'balance_unbacked'),
+    )
     if (!own.every(isExcused)) report('findings', own, [])
     if (own.some(isExcused) && life.story.some((each) => each.includes('change'))) continue
     const [least, most] = life.tokenRange()
