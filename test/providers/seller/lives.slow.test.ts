@@ -245,7 +245,8 @@ async function expectModel(shop, lives, name) {
       report('access', access, life.access())
     const isUnbacked = life.keptByPeriod().some((kept) => kept < 0)
     const own = findings.filter(
-      ({ subject, kind }) => subject === life.subject && !(isUnbacked && kind === 'balance_unbacked'),
+      ({ subject, kind }) =>
+        subject === life.subject && !(isUnbacked && kind === 'balance_unbacked'),
     )
     if (!own.every(isExcused)) report('findings', own, [])
     if (own.some(isExcused) && life.story.some((each) => each.includes('change'))) continue
