@@ -180,11 +180,12 @@ describe('plans', () => {
       [{ price: 'team' }, 'price of product "solo"'],
       [lines('price_annual'), 'pass price: "annual"'],
       [lines('team'), 'pass price: "team"'],
+      [lines('price_workshop'), 'cannot add a price'],
+      [lines('price_none'), 'cannot add a price'],
     ])
       await expect(store.billing.checkout({ ...solo, ...more })).rejects.toThrow(message)
     expect(store.stripe.all('customer')).toEqual([])
-    for (const ignored of ['price_solo', 'price_workshop', 'price_none'])
-      await store.billing.checkout({ ...solo, ...lines(ignored) })
+    await store.billing.checkout({ ...solo, ...lines('price_solo') })
     const { items } = await subscribe(store, { price: 'annual' })
     expect(items.data[0].price.id).toBe('price_annual')
   })

@@ -76,8 +76,11 @@ export function afterFailure({ actions, calls }: Attempt, cause: unknown): CallO
   const kind = actions.failureOf(cause)
   const failure = failureOf(calls, cause)
   if (kind === 'retry' || kind === 'uncertain') return { kind, ...failure }
-  const code = kind === 'declined' ? kind : 'provider'
-  return { kind: 'sent', receipt: { status: 'refused', code, detail: failure.error } }
+  const refusal =
+    kind === 'declined'
+      ? { code: kind, detail: `the payment failed: have the buyer update the card in billing.portal (${failure.error})` }
+      : { code: 'provider', detail: failure.error }
+  return { kind: 'sent', receipt: { status: 'refused', ...refusal } }
 }
 
 /** The outcome of a lookup that found no trace of the call. */

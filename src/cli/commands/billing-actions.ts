@@ -78,7 +78,9 @@ export const cancelCommand: CommandDef = command(
         const plan = plans.find((each) => each.order_id === order)
         const end = plan?.period_end ? ` (${moment(plan.period_end)})` : ''
         const products = plan?.items.map(({ product }) => product).join(' + ')
-        const text = `Would cancel ${order} (${products}, ${plan?.state}) ${now === true ? 'now' : `at the period's end${end}`}. Nothing is refunded.`
+        const isUnpaid = now !== true && ['past_due', 'unpaid', 'paused'].includes(plan?.state ?? '')
+        const early = isUnpaid ? ' It can end at once instead, because it is unpaid or paused.' : ''
+        const text = `Would cancel ${order} (${products}, ${plan?.state}) ${now === true ? 'now' : `at the period's end${end}`}.${early} Nothing is refunded.`
         return { ...plan, when, text }
       },
     })

@@ -1,6 +1,7 @@
 /** Our requests, and the simulated Stripe's responses and events, have the types of the SDK. */
 import { expect, test } from 'vitest'
 import { catalogueProblems } from '../../../../src/app/billing/check-ids.ts'
+import { sellersOf } from '../../../../src/app/billing/sellers.ts'
 import { removedIn, writeEndpoints } from '../../../../src/dev/testing/stripe/double/api-writes.ts'
 import { findLostPayment } from '../../../../src/engine/lost-payments.ts'
 import { importBilling } from '../../../../src/import/billing/import.ts'
@@ -85,6 +86,25 @@ const scenes: Record<string, (store: Store) => unknown> = {
     await spend(900)
     await store.work()
     expect(statuses()).toEqual(['paid', 'void'])
+  },
+  async 'scheduled and unpaid changes, coupons and a lost response'(store) {
+    const { billing, stripe } = store
+    const subject = 'cleo'
+    const { id, customer } = store.subscribe('solo', { metadata: { hookledger: `app:${subject}` } })
+    await store.link(customer as string, subject)
+    await store.deliver()
+    stripe.createCoupon({ id: 'TEN', percentOff: 10, months: 3 })
+    const change = (key, options) => billing.change({ subject, key, ...options })
+    const actions = [
+      await change('g', { quantity: 2, coupon: 'TEN', prorate: 'next_invoice' }),
+      await change('h', { product: 'annual', when: 'period_end' }),
+    ]
+    stripe.changeSubscription(id, { quantity: 3, proration: 'invoice', outcome: 'failed' })
+    actions.push(await billing.cancel({ subject, key: 'i' }))
+    expect(actions).toMatchObject([{ status: 'done' }, { status: 'done' }, { status: 'done' }])
+    const [seller] = sellersOf(store.parts.config)
+    const call = { key: 'lost', since: new Date() }
+    await seller.call((api) => seller.adapter.actions.wasAccepted(api, undefined, call))
   },
   async 'doctor, import, sync and reconciliation'(store) {
     await catalogueProblems(store.parts.config)
