@@ -21,7 +21,11 @@ async function shop() {
   const store = await open({ billing: { products: plans, afterCommit: {} } })
   const { stripe, bench } = store
   const driver = stripeDriver(store)
-  const source = { signingSecrets: [stripe.signingSecret], apiKey: 'sk_test_store', apiBase: store.url }
+  const source = {
+    signingSecrets: [stripe.signingSecret],
+    apiKey: 'sk_test_store',
+    apiBase: store.url,
+  }
   const env = remoteEnv(bench.database.url, { source, billing: { products: plans } })
   const handle = stripe.handleRequest
   return {
@@ -80,17 +84,26 @@ it.each(scenes)('ends as without a fault: %s, %s %j', async (state, method, opti
       await expect(app.call(method, request)).rejects.toThrow('exited')
     } else {
       // The SDK repeats a request whose connection was reset, so a gateway's error stands in for the response.
-      const lose = (response) => response.socket.end('HTTP/1.1 504 Timeout\r\nretry-after: 30\r\ncontent-length: 12\r\nconnection: close\r\n\r\n{"error":{}}')
+      const lose = (response) =>
+        response.socket.end(
+          'HTTP/1.1 504 Timeout\r\nretry-after: 30\r\ncontent-length: 12\r\nconnection: close\r\n\r\n{"error":{}}',
+        )
       watch(at, lose)
-      await store.billing[method](request).catch((error) => expect(error.code).toBe('HKL_BILLING_UNAVAILABLE'))
+      await store.billing[method](request).catch((error) =>
+        expect(error.code).toBe('HKL_BILLING_UNAVAILABLE'),
+      )
     }
     watch()
-    await store.bench.rows(`update outbox_operations set leased_until = now() where state = 'sending'`)
+    await store.bench.rows(
+      `update outbox_operations set leased_until = now() where state = 'sending'`,
+    )
     for (const minutes of [0, 11, 0]) await later(store, minutes)
     expect(await store.billing[method](request), request.key).toMatchObject({ status: 'done' })
     expect(outcome(request.subject), request.key).toEqual(outcome('plain'))
   }
-  expect(await store.column(`select kind from findings where kind ~ '^(action|operation)_'`)).toEqual([])
+  expect(
+    await store.column(`select kind from findings where kind ~ '^(action|operation)_'`),
+  ).toEqual([])
 })
 
 it('leaves commands with new options, steps or refusals to a new worker, in sequence', async () => {
@@ -106,24 +119,33 @@ it('leaves commands with new options, steps or refusals to a new worker, in sequ
   ].map(([subject, options]) => ({ subject, key: subject, ...options }))
   for (const { subject } of requests) await driver.states[subject](subject)
   await driver.settle()
-  const respond = { status: 429, headers: { 'retry-after': '600' }, body: { error: { message: 'no' } } }
+  const respond = {
+    status: 429,
+    headers: { 'retry-after': '600' },
+    body: { error: { message: 'no' } },
+  }
   const outage = stripe.fault({ match: { method: 'POST', path: /^\/v1\/subscription/ }, respond })
-  for (const request of requests) expect(await billing.change(request)).toMatchObject({ status: 'pending' })
+  for (const request of requests)
+    expect(await billing.change(request)).toMatchObject({ status: 'pending' })
   await billing.cancel({ subject: 'half price', key: 'behind' })
   outage.remove()
 
   const old = start((await checkOutRelease('0.3.0')).released)
   const seen = watch()
-  await store.bench.rows(`update outbox_operations set next_attempt_at = now() where next_attempt_at is not null`)
+  await store.bench.rows(
+    `update outbox_operations set next_attempt_at = now() where next_attempt_at is not null`,
+  )
   await old.call('runOnce')
   await old.kill()
-  const column = (where) => store.column(`select count(*)::integer from outbox_operations where ${where}`)
+  const column = (where) =>
+    store.column(`select count(*)::integer from outbox_operations where ${where}`)
   // It has tried all but the cancellation, and has sent only the plain change.
   expect([await column('attempts > 1'), await column(`state = 'sent'`)]).toEqual([[6], [1]])
   expect(seen.filter((method) => method !== 'GET')).toHaveLength(1)
 
   await later(store)
-  for (const request of requests) expect(await billing.change(request)).toMatchObject({ status: 'done' })
+  for (const request of requests)
+    expect(await billing.change(request)).toMatchObject({ status: 'done' })
   expect(driver.money('half price')).toMatchObject({ plan: { quantity: 3 }, isEnding: true })
   expect(driver.money('refunded')).toMatchObject({ plan: { product: 'basic' }, balance: -0 })
 })

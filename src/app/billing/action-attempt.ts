@@ -78,7 +78,10 @@ export function afterFailure({ actions, calls }: Attempt, cause: unknown): CallO
   if (kind === 'retry' || kind === 'uncertain') return { kind, ...failure }
   const refusal =
     kind === 'declined'
-      ? { code: kind, detail: `the payment failed: have the buyer update the card in billing.portal (${failure.error})` }
+      ? {
+          code: kind,
+          detail: `the payment failed: have the buyer update the card in billing.portal (${failure.error})`,
+        }
       : { code: 'provider', detail: failure.error }
   return { kind: 'sent', receipt: { status: 'refused', ...refusal } }
 }

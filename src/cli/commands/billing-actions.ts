@@ -78,7 +78,8 @@ export const cancelCommand: CommandDef = command(
         const plan = plans.find((each) => each.order_id === order)
         const end = plan?.period_end ? ` (${moment(plan.period_end)})` : ''
         const products = plan?.items.map(({ product }) => product).join(' + ')
-        const isUnpaid = now !== true && ['past_due', 'unpaid', 'paused'].includes(plan?.state ?? '')
+        const isUnpaid =
+          now !== true && ['past_due', 'unpaid', 'paused'].includes(plan?.state ?? '')
         const early = isUnpaid ? ' It can end at once instead, because it is unpaid or paused.' : ''
         const text = `Would cancel ${order} (${products}, ${plan?.state}) ${now === true ? 'now' : `at the period's end${end}`}.${early} Nothing is refunded.`
         return { ...plan, when, text }
@@ -124,6 +125,8 @@ function run(
       out.result({ applied: true, ...outcome }, (safe) => {
         const operation = `operation ${safe.operation_id}`
         if (outcome.status === 'done') return `The provider accepted it (${operation}).`
+        if (outcome.detail === 'superseded')
+          return `It was not sent, because a later action or a change at the provider replaced it (${operation}).`
         return outcome.status === 'refused'
           ? `The provider refused it: ${safe.detail} (${operation}).`
           : `Not finished: ${operation} is queued. Repeat this command with the same key to see its status.`

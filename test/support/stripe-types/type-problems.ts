@@ -47,9 +47,7 @@ export function expansionProblems(path: string, response: ts.Type, at: string): 
       .flatMap((each) => fieldOf(each, step) ?? [])
   }
   // A field is expandable if it is an id or an object, or if it is absent until it is requested.
-  const last = types
-    .flatMap(membersOf)
-    .flatMap((each) => membersOf(elementOf(each) ?? each))
+  const last = types.flatMap(membersOf).flatMap((each) => membersOf(elementOf(each) ?? each))
   const isExpandable =
     last.some(({ flags }) => flags & Flags.Object) &&
     last.some(({ flags }) => flags & (Flags.String | Flags.Undefined))
