@@ -25,6 +25,7 @@ export const commands: Readonly<Record<string, Lazy>> = {
   billing: async () => (await import('./commands/billing.ts')).billingCommand,
   adopt: async () => (await import('./commands/adopt.ts')).adoptCommand,
   drill: async () => (await import('./commands/drill.ts')).drillCommand,
+  rehearse: async () => (await import('./commands/rehearse.ts')).rehearseCommand,
   shadow: async () => (await import('./commands/shadow.ts')).shadowCommand,
   replay: async () => (await import('./commands/replay.ts')).replayCommand,
   send: async () => (await import('./commands/send.ts')).sendCommand,

@@ -50,7 +50,7 @@ export function loadEnvFiles(
     !variables['DATABASE_URL'] && findRunningDev(new Environment(given, cwd).dataDir) !== null
   if (hasDev(variables)) delete found['HOOKLEDGER_DATA_DIR']
   const isDevelopment =
-    command === 'dev' || command === 'drill' || hasDev({ ...found, ...variables })
+    ['dev', 'drill', 'rehearse'].includes(command) || hasDev({ ...found, ...variables })
 
   const ignored: string[] = []
   for (const [name, value] of Object.entries(found)) {

@@ -144,7 +144,7 @@ interface Interruption {
 }
 
 /** The first signal lets the case in hand end and everything be removed; another one ends the process. */
-function listenForInterruption(): Interruption {
+export function listenForInterruption(): Interruption {
   const controller = new AbortController()
   let code: ExitCode | null = null
   const interrupt = (signal: NodeJS.Signals): void => {
@@ -178,7 +178,7 @@ function milliseconds(text: string): number {
 }
 
 /** It is never shown: it may hold a password. */
-function requireDatabaseUrl(text: string): void {
+export function requireDatabaseUrl(text: string): void {
   const url = URL.canParse(text) ? new URL(text) : null
   if (url === null || !/^postgres(ql)?:$/.test(url.protocol) || url.hostname === '')
     throw usageError(
@@ -213,7 +213,7 @@ function readSetup(path: string, given: string): string {
 const apiKey = 'sk_test_drill_only_0123456789'
 
 /** Nothing that the configuration makes in this process may lead anywhere: only children connect, to the drill's own. */
-function shield(): void {
+export function shield(): void {
   process.env['DATABASE_URL'] = 'postgresql://127.0.0.1:1/drill'
   process.env[worldVariable] = '{}'
   process.env['STRIPE_WEBHOOK_SECRET'] ||= 'whsec_drill_only_0123456789abcdef'

@@ -52,7 +52,8 @@ interface Target {
   readonly source: string
 }
 
-const signingSecret = 'whsec_simulated_0123456789abcdef'
+/** The secret that `deliver` signs with. */
+export const signingSecret = 'whsec_simulated_0123456789abcdef'
 const apiKey = 'sk_test_simulated_0123456789'
 const settleMs = 60_000
 
@@ -146,7 +147,8 @@ function connected(target: Target | undefined): Target {
   )
 }
 
-async function deliver(
+/** Signs the events for a source, and resolves once they are processed. Rejects with the error of one that failed. */
+export async function deliver(
   { hookledger, source }: Target,
   events: readonly Stripe.Event[],
 ): Promise<void> {

@@ -49,7 +49,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
   const { base, key, apiVersion, environment, limits } = options
   const reach = { base, key, apiVersion, callMs, account: options.account, limits }
   const api = new StripeApi({ ...reach, priority: priority.background })
-  const keyMode = /^[rs]k_(?:org_)?(live|test)_/.exec(key)?.[1]
+  const keyMode = /^(?:[rs]k|rkcs)_(?:org_)?(live|test)_/.exec(key)?.[1]
   const keyAccount = new KeyAccount(api, options.account)
   const header = (account: string): string | null => headerAccount(options, account)
   return Object.freeze<Records>({

@@ -141,12 +141,8 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
     handleRequest: withPages(api, bindVerbs(state, account)),
     fault: (rule) => faults.plant(rule),
     configure: (next) => void (state.behavior = { ...state.behavior, ...next }),
-    setListLag: (next) => {
-      lag = next
-    },
-    setWebhookEndpoints: (next) => {
-      endpoints = next
-    },
+    setListLag: (next) => void (lag = next),
+    setWebhookEndpoints: (next) => void (endpoints = next),
     setKey: (key, access) => void keys.set(key, access),
     forget: (id, owner = account) => state.forget(owner, id),
     onEvent(listener) {

@@ -1,0 +1,163 @@
+/** `hookledger rehearse`: plays customers' lives with the catalogue, on the simulated Stripe, in a sandbox or from a recording. */
+import { randomUUID } from 'node:crypto'
+import { mkdirSync, readFileSync } from 'node:fs'
+import { join, relative, resolve } from 'node:path'
+import type { CommandDef } from 'citty'
+import { parseRecording } from '../../dev/rehearsal/recording.ts'
+import { cleanSandbox, rehearse, type RehearsalInput } from '../../dev/rehearsal/rehearse.ts'
+import { countSteps } from '../../dev/rehearsal/report.ts'
+import type { Sandbox } from '../../dev/rehearsal/sandbox.ts'
+import { rehearsedCatalogue } from '../../dev/rehearsal/shop.ts'
+import { command, usageError, type CommandInput, type CommandWorld } from '../command.ts'
+import { findConfigFile, loadConfig } from '../config-file.ts'
+import type { ExitCode } from '../exit-codes.ts'
+import { rehearsalText } from '../format/rehearsal-text.ts'
+import { reportFile, writeReport, type ReportFile } from '../report-files.ts'
+import { listenForInterruption, requireDatabaseUrl, shield } from './drill.ts'
+
+const options = {
+  sandbox: {
+    type: 'boolean',
+    description:
+      'Use the Stripe sandbox of HOOKLEDGER_SANDBOX_KEY; experimental (default: the simulated Stripe)',
+  },
+  only: {
+    type: 'string',
+    description: 'Play only these lives and probes (separate with commas)',
+    valueHint: 'NAMES',
+  },
+  product: {
+    type: 'string',
+    description: 'Play with these products (default: the first that fits each life)',
+    valueHint: 'NAMES',
+  },
+  'allow-endpoints': {
+    type: 'boolean',
+    description: 'Run although the sandbox has webhook endpoints',
+  },
+  record: {
+    type: 'string',
+    description: 'Write a recording (default: one in .hookledger/ for a sandbox run)',
+    valueHint: 'FILE',
+  },
+  replay: {
+    type: 'string',
+    description: 'Play a recording, without a network or configuration',
+    valueHint: 'FILE',
+  },
+  clean: { type: 'boolean', description: 'Only remove what killed runs left in the sandbox' },
+  'database-url': {
+    type: 'string',
+    description: 'Use this EMPTY database, which is wiped (default: a temporary one)',
+    valueHint: 'URL',
+  },
+} as const
+
+type Input = CommandInput<typeof options>
+
+/** The command. */
+export const rehearseCommand: CommandDef = command(
+  {
+    name: 'rehearse',
+    description: "Play customers' lives with your catalogue; exit 3 if a step differs",
+  },
+  options,
+  async (input) => {
+    const { args, out } = input
+    refuseTogether(args, 'replay', ['sandbox', 'record', 'clean', 'allow-endpoints'])
+    refuseTogether(args, 'clean', ['only', 'product', 'record', 'database-url'])
+    if (args['allow-endpoints'] && !args.sandbox)
+      throw usageError('--allow-endpoints applies only to a sandbox: add --sandbox')
+    if (args['database-url'] !== undefined) requireDatabaseUrl(args['database-url'])
+    const sandbox = {
+      base: 'https://api.stripe.com',
+      key: process.env['HOOKLEDGER_SANDBOX_KEY'],
+      allowsEndpoints: args['allow-endpoints'],
+    }
+    if (!args.clean) return play(input, args.sandbox ? sandbox : undefined)
+    const leftBehind = await cleanSandbox(sandbox)
+    out.result(
+      { leftBehind },
+      (safe) =>
+        safe.leftBehind.map((each) => `Left behind: ${each}`).join('\n') ||
+        'Nothing is left running.',
+    )
+    return leftBehind.length === 0 ? 0 : 1
+  },
+)
+
+async function play(input: Input, sandbox: Sandbox | undefined): Promise<ExitCode> {
+  const { args, list, out, world } = input
+  const what = await load(input, sandbox)
+  const file = reportFile('record', args.record ?? (sandbox && defaultRecording(world)), world.cwd)
+  if (sandbox)
+    out.warn(
+      '--sandbox is experimental. Stop "stripe listen" first: it cannot be detected, and would forward the events.',
+    )
+  const interruption = listenForInterruption()
+  try {
+    const { report, recording } = await rehearse(what, {
+      only: args.only === undefined ? undefined : list('only'),
+      products: args.product === undefined ? undefined : list('product'),
+      databaseUrl: args['database-url'],
+      signal: interruption.signal,
+      progress: (text) => out.progress(text),
+    })
+    out.result(report, rehearsalText)
+    const unwritten = file && write(file, recording)
+    if (unwritten) out.error(unwritten)
+    else if (file) out.note(`Recording: ${relative(world.cwd, file.path)}`)
+    return (
+      interruption.exitCode() ??
+      (countSteps(report.lives).differs > 0 ? 3 : report.ok && !unwritten ? 0 : 1)
+    )
+  } finally {
+    interruption.end()
+  }
+}
+
+async function load({ args, world }: Input, sandbox: Sandbox | undefined): Promise<RehearsalInput> {
+  shield()
+  // The fence belongs to the app's own database.
+  delete process.env['HOOKLEDGER_FENCE_FILE']
+  if (args.replay === undefined) {
+    const { hookledger, simulatedPrices } = await loadConfig(
+      findConfigFile(world.cwd, args.config),
+      world.cwd,
+    )
+    return { catalogue: rehearsedCatalogue(hookledger), prices: simulatedPrices, sandbox }
+  }
+  try {
+    return { recording: parseRecording(readFileSync(resolve(world.cwd, args.replay), 'utf8')) }
+  } catch (error) {
+    const { syscall, code } = error as NodeJS.ErrnoException
+    throw syscall
+      ? usageError(`--replay: ${args.replay} cannot be read (${code}); check the path`)
+      : error
+  }
+}
+
+/** Returns why the recording was not written, or null. */
+function write(file: ReportFile, recording: () => string): string | null {
+  try {
+    const text = recording()
+    return writeReport(file, () => text)
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+function defaultRecording({ environment: { dataDir } }: CommandWorld): string {
+  mkdirSync(dataDir, { recursive: true })
+  return join(dataDir, `rehearsal-${randomUUID().slice(0, 4)}.json`)
+}
+
+function refuseTogether(
+  args: Readonly<Record<string, unknown>>,
+  option: string,
+  others: readonly string[],
+): void {
+  const other = others.find((name) => args[name])
+  if (args[option] && other)
+    throw usageError(`--${option} cannot be combined with --${other}: remove one of them`)
+}

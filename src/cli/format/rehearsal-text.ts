@@ -1,0 +1,81 @@
+/** A rehearsal's report for a terminal. */
+import { formatMoney, money } from '../../core/money.ts'
+import {
+  countSteps,
+  type Holdings,
+  type LifeResult,
+  type Rehearsal,
+} from '../../dev/rehearsal/report.ts'
+import { unlimited } from '../../dev/rehearsal/should-have.ts'
+import type { Style } from './output.ts'
+import { columns, plural } from './table.ts'
+
+const titles = {
+  simulated: 'Simulated Stripe',
+  sandbox: 'Stripe sandbox (experimental)',
+  replay: 'Recording',
+}
+
+/** One table for each life, and then what was learned and what was not covered. */
+export function rehearsalText(report: Rehearsal, style: Style): string {
+  const {
+    mode,
+    apiVersions: { requests, events },
+    leftBehind,
+  } = report
+  const { ok, differs, error, skipped } = countSteps(report.lives)
+  const counts = `${ok} ok, ${differs} differ, ${plural(error, 'error')}, ${skipped} skipped.`
+  const ending =
+    ok + differs === 0
+      ? ' Nothing was checked.'
+      : leftBehind.length === 0
+        ? ' Nothing is left running.'
+        : ''
+  return [
+    style.strong(
+      `${titles[mode]}, API ${requests}${events && events !== requests ? `, events ${events}` : ''}`,
+    ),
+    ...report.lives.map(lifeText),
+    ...report.differences.map(
+      ({ life, step, field, simulated, stripe }) =>
+        `Simulator: ${life}/${step}, ${field}: ${simulated}; Stripe: ${stripe}`,
+    ),
+    ...report.answers.map(
+      ({ probe, answer, detail }) => `Probe ${probe}: ${detail} ${answer ?? 'No answer.'}`,
+    ),
+    `Not covered: ${report.notCovered.join(', ')}`,
+    ...leftBehind.map((each) => `Left behind, for "hookledger rehearse --clean": ${each}`),
+    (report.ok ? style.good(counts) : style.bad(counts)) + ending,
+  ].join('\n')
+}
+
+function lifeText({ name, product, steps }: LifeResult): string {
+  if (product === null) return `${name}: skipped, because ${steps[0]?.detail}`
+  const rows = steps.map(({ result, day, name: step, paid, has, should }) => [
+    `  ${result.padEnd(7)} ${(day === null ? '' : `day ${day}`).padEnd(7)} ${step}`,
+    paid ? formatMoney(money(paid.amount, paid.currency)) : '',
+    holdingsText(has),
+    holdingsText(should),
+  ])
+  const [head, ...lines] = columns([
+    [`${name}: ${product}`, 'paid', 'has', 'should have'],
+    ...rows,
+  ]).split('\n')
+  return [
+    head,
+    ...lines.map((line, at) =>
+      steps[at]?.detail ? `${line}\n          ${steps[at].detail}` : line,
+    ),
+  ].join('\n')
+}
+
+function holdingsText(holdings: Holdings<number | readonly [number, number]> | null): string {
+  if (holdings === null) return ''
+  const entitlements = Object.entries(holdings.entitlements).map(([name, quantity]) =>
+    quantity === 1 ? name : `${quantity === unlimited ? 'unlimited' : quantity} ${name}`,
+  )
+  const credits = Object.entries(holdings.credits).map(
+    ([name, amount]) => `${[...new Set([amount].flat())].join(' to ')} ${name}`,
+  )
+  return [...entitlements.sort(), ...credits].join(', ') || 'nothing'
+}

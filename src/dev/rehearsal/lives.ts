@@ -1,0 +1,392 @@
+/** The lives that a rehearsal plays. A step acts, states what the buyer should now have, and names the events to wait for. */
+import { billedUnits, day, hour } from './buyer.ts'
+import type { Shop } from './report.ts'
+import { intervalSeconds, type Stage } from './stage.ts'
+
+/** One step. Every step ends with a comparison of what the buyer has and should have. */
+export interface Step {
+  readonly name: string
+  readonly events: readonly string[]
+  act(stage: Stage): Promise<unknown>
+  /** Further checks, once the events are processed. */
+  verify?: ((stage: Stage) => Promise<void>) | undefined
+}
+
+/** One kind of life. */
+export interface Life {
+  /** What a product must be to play it. */
+  readonly needs: string
+  /** 0 if it cannot be played with this product. The first product with the highest number is the default. */
+  fit(shop: Shop, product: string): number
+  steps(shop: Shop, product: string): Step[]
+}
+
+const by = { reason: 'rehearsal', actor: 'rehearsal' }
+const updated = 'customer.subscription.updated'
+const deleted = 'customer.subscription.deleted'
+const paidPlan = 'a recurring price that is neither free nor metered'
+
+function step(
+  name: string,
+  events: readonly string[],
+  act: Step['act'],
+  verify?: Step['verify'],
+): Step {
+  return { name, events, act, verify }
+}
+
+/** An action's step. It differs unless the result has this status. */
+function action(
+  name: string,
+  events: readonly string[],
+  call: (
+    stage: Stage,
+    request: { subject: string; key: string },
+  ) => Promise<{ status: string; code?: string }>,
+  wanted = 'done',
+): Step {
+  return step(name, events, async (stage) => {
+    const { status, code } = await call(stage, { subject: stage.subject, key: name })
+    stage.expect('the result', [status, code].filter(Boolean).join(' '), wanted)
+  })
+}
+
+function buy(
+  shop: Shop,
+  product: string,
+  how: Parameters<Stage['buy']>[2] = {},
+  card = 'pm_card_visa',
+): Step {
+  const created = shop.prices[product]!.recurring ? ['customer.subscription.created'] : []
+  return step('buy', ['invoice.paid', ...created], (stage) => stage.buy(product, card, how))
+}
+
+/** Moves on, and differs if the buyer pays anything but usage meanwhile. */
+function withoutCharge(name: string, events: readonly string[], act: Step['act']): Step {
+  return step(name, events, async (stage) => {
+    const paid = async (): Promise<number> =>
+      (await stage.buyer.invoices()).reduce((sum, each) => sum + each.amount_paid, 0)
+    const before = await paid()
+    await act(stage)
+    stage.expect('the amount charged after the cancellation', (await paid()) - before, 0)
+  })
+}
+
+function decline(shop: Shop): Step {
+  return step('decline', ['invoice.payment_failed', updated], async (stage) => {
+    await stage.buyer.use('pm_card_chargeCustomerFail')
+    await stage.renew()
+    if (graceOf(shop) < 2 * hour) stage.expected.items = {}
+  })
+}
+
+function graceOf({ grace }: Shop): number {
+  return (grace?.days ?? 3) * day
+}
+
+function isSoldAlone({ products, prices }: Shop, product: string): boolean {
+  const isAddOn = Object.values(products).some((each) => each.with?.includes(product))
+  return (
+    !isAddOn &&
+    prices[product]!.unit_amount !== 0 &&
+    prices[product]!.recurring?.usage_type !== 'metered'
+  )
+}
+
+function isPlan(shop: Shop, product: string): boolean {
+  return isSoldAlone(shop, product) && shop.prices[product]!.recurring !== null
+}
+
+function isPack(shop: Shop, product: string): boolean {
+  return isSoldAlone(shop, product) && shop.prices[product]!.recurring === null
+}
+
+/** A plan of the same group, interval and currency that costs at least as much (1) or less (-1). */
+function otherPlan(shop: Shop, product: string, direction: 1 | -1): string | undefined {
+  const own = shop.prices[product]!
+  return Object.entries(shop.prices).find(
+    ([name, price]) =>
+      name !== product &&
+      isPlan(shop, name) &&
+      shop.products[name]!.group === shop.products[product]!.group &&
+      intervalSeconds(price) === intervalSeconds(own) &&
+      price.currency === own.currency &&
+      (Math.sign(Number(price.unit_amount) - Number(own.unit_amount)) || 1) === direction,
+  )?.[0]
+}
+
+function meteredWith(shop: Shop, product: string): string | undefined {
+  return [product, ...(shop.products[product]!.with ?? [])].find(
+    (name) => shop.products[name]?.meter,
+  )
+}
+
+const purchase: Life = {
+  needs: 'a one-time price that is not free',
+  fit: (shop, product) => Number(isPack(shop, product)),
+  steps(shop, product) {
+    const refund = (name: string, isHalf: boolean): Step =>
+      action(name, ['charge.refunded'], async ({ app, buyer, expected }, { key }) => {
+        const { id, amount_paid: paid } = (await buyer.invoices())[0]!
+        const amount = isHalf ? Math.floor(paid / 2) : undefined
+        expected.kept = 1 - (amount ?? paid) / paid
+        if (!isHalf || shop.partialRefund === 'revoke') expected.items = {}
+        return app.billing.refund({ order: `stripe:sale:${id}`, key, amount, ...by })
+      })
+    return [buy(shop, product), refund('refund half', true), refund('refund the rest', false)]
+  },
+}
+
+const renewal: Life = {
+  needs: paidPlan,
+  fit: (shop, product) => Number(isPlan(shop, product)),
+  steps: (shop, product) => [
+    buy(shop, product, { withTrial: true }),
+    step('draft hour', ['invoice.created', updated], async (stage) =>
+      stage.advance((await stage.item()).current_period_end + hour / 2),
+    ),
+    step('renew', ['invoice.paid'], async (stage) =>
+      stage.renew((await stage.item()).current_period_start),
+    ),
+    action('cancel', [updated], ({ app }, request) => app.billing.cancel(request)),
+    action('resume', [updated], ({ app }, request) => app.billing.resume(request)),
+    action('cancel again', [updated], ({ app }, request) => app.billing.cancel(request)),
+    withoutCharge('end', [deleted], async (stage) => {
+      await stage.renew()
+      stage.expected.items = {}
+    }),
+  ],
+}
+
+const change: Life = {
+  needs: paidPlan,
+  fit: (shop, product) => Number(isPlan(shop, product)) * (otherPlan(shop, product, 1) ? 2 : 1),
+  steps(shop, product) {
+    // Stripe loses usage when a metered price is replaced in mid-period, so such a plan changes only its quantity.
+    const other = meteredWith(shop, product) ? undefined : otherPlan(shop, product, 1)
+    const target = { product: other ?? product, quantity: 2 }
+    const isMetered = meteredWith(shop, target.product) !== undefined
+    return [
+      buy(shop, product),
+      action('change', ['invoice.paid', updated], async (stage, request) => {
+        const { current_period_start: start, current_period_end: end } = await stage.item()
+        await stage.advance(Math.round((start + end) / 2) + 3 * hour)
+        stage.holds(target.product, target.quantity)
+        return stage.app.billing.change({ ...request, ...target })
+      }),
+      action(
+        '3-D Secure',
+        isMetered ? [] : [updated],
+        async ({ app, buyer }, request) => {
+          await buyer.use('pm_card_authenticationRequired')
+          return app.billing.change({ ...request, quantity: 5 })
+        },
+        isMetered ? 'refused declined' : 'needs_payment',
+      ),
+    ]
+  },
+}
+
+const downgrade: Life = {
+  needs: paidPlan,
+  fit: (shop, product) => Number(isPlan(shop, product)) * (otherPlan(shop, product, -1) ? 2 : 1),
+  steps(shop, product) {
+    const other = otherPlan(shop, product, -1)
+    const target = other === undefined ? { quantity: 1 } : { product: other }
+    return [
+      buy(shop, product, { quantity: other === undefined ? 2 : 1 }),
+      action('schedule', ['subscription_schedule.updated'], ({ app }, request) =>
+        app.billing.change({ ...request, ...target, when: 'period_end' }),
+      ),
+      step('renew', ['invoice.paid', updated], async (stage) => {
+        await stage.renew()
+        stage.holds(other ?? product)
+      }),
+    ]
+  },
+}
+
+const recovery: Life = {
+  needs: `${paidPlan}, and a grace period that is shorter than its interval and than 13 days`,
+  fit: (shop, product) =>
+    Number(
+      isPlan(shop, product) &&
+        graceOf(shop) + day < Math.min(14 * day, intervalSeconds(shop.prices[product]!)),
+    ),
+  steps: (shop, product) => [
+    buy(shop, product),
+    decline(shop),
+    step('lapse', [], async (stage) => {
+      await stage.advance(stage.buyer.now + graceOf(shop) + day / 2)
+      stage.expected.items = {}
+    }),
+    step('recover', ['invoice.paid', updated], async (stage) => {
+      await stage.buyer.use('pm_card_visa')
+      await stage.buyer.api.invoices.pay((await stage.buyer.invoices()).at(-1)!.id)
+      stage.holds(product)
+    }),
+  ],
+}
+
+const cancelPastDue: Life = {
+  needs: paidPlan,
+  fit: (shop, product) => Number(isPlan(shop, product)),
+  steps: (shop, product) => [
+    buy(shop, product),
+    decline(shop),
+    action('cancel', [deleted], ({ app, expected }, request) => {
+      expected.items = {}
+      return app.billing.cancel(request)
+    }),
+    withoutCharge('new card', [], async (stage) => {
+      await stage.buyer.use('pm_card_visa')
+      await stage.advance(stage.buyer.now + 10 * day)
+    }),
+  ],
+}
+
+/** Access follows a subscription, so only a purchase loses it to a dispute. */
+function dispute(isWon: boolean): Life {
+  return {
+    needs: 'a price that is neither free nor metered',
+    fit: (shop, product) => Number(isSoldAlone(shop, product)) + Number(isPack(shop, product)),
+    steps(shop, product) {
+      const bought = buy(shop, product, {}, 'pm_card_createDispute')
+      const endsAccess = isPack(shop, product)
+      return [
+        step('dispute', [...bought.events, 'charge.dispute.created'], async (stage) => {
+          await bought.act(stage)
+          if (shop.openDispute !== 'keep')
+            Object.assign(stage.expected, { kept: 0 }, endsAccess && { items: {} })
+        }),
+        step(
+          isWon ? 'win' : 'lose',
+          ['charge.dispute.closed', ...(isWon || endsAccess ? [] : [deleted])],
+          async (stage) => {
+            const { api, id: customer } = stage.buyer
+            const [charge] = (await api.charges.list({ customer })).data
+            const [open] = (await api.disputes.list({ charge: charge!.id })).data
+            const evidence = { uncategorized_text: isWon ? 'winning_evidence' : 'losing_evidence' }
+            await api.disputes.update(open!.id, { evidence, submit: true })
+            stage.expected.kept = Number(isWon)
+            if (isWon) return stage.holds(product)
+            if (stage.subscription) await api.subscriptions.cancel(stage.subscription)
+            stage.expected.items = {}
+          },
+        ),
+      ]
+    },
+  }
+}
+
+const usage: Life = {
+  needs: 'a meter, or a product with a meter that comes with it',
+  fit: (shop, product) =>
+    Number(meteredWith(shop, product) !== undefined) * (isPlan(shop, product) ? 2 : 1),
+  steps(shop, product) {
+    const metered = meteredWith(shop, product)!
+    const price = shop.prices[metered]!
+    return [
+      buy(shop, product),
+      step('report', [], async (stage) => {
+        const { app, subject } = stage
+        const meter = shop.products[metered]!.meter!
+        for (const [key, amount] of [
+          ['first', 700],
+          ['first', 700],
+          ['second', 500],
+        ] as const)
+          await app.billing.report({ subject, meter, key, amount })
+        // Usage is sent every hour.
+        await stage.advance(stage.buyer.now + 2 * hour)
+        await app.runOnce({ budgetMs: 60_000, checks: false })
+        stage.expect('the usage', (await app.billing.usage(subject, meter)).used, 1200)
+        stage.expect(
+          "the meter's summary",
+          await stage.buyer.usage(price.recurring!.meter!, 1200),
+          1200,
+        )
+      }),
+      step('renew', ['invoice.paid', updated], async (stage) => {
+        await stage.renew()
+        const units = billedUnits(await stage.buyer.invoices(), price.id)
+        if (!price.transform_quantity)
+          stage.expect(
+            'the invoiced usage',
+            units.reduce((sum, each) => sum + each, 0),
+            1200,
+          )
+      }),
+    ]
+  },
+}
+
+const topUp: Life = {
+  needs: 'a one-time price that grants at least two credits and no entitlement',
+  fit: (shop, product) =>
+    Number(
+      isPack(shop, product) &&
+        !shop.products[product]!.entitlements &&
+        grantOf(shop, product).amount > 1,
+    ),
+  steps(shop, product) {
+    const { credit, amount } = grantOf(shop, product)
+    const spendAll = async ({ app, subject, expected }: Stage, key: string): Promise<void> => {
+      await app.billing.spend({ subject, credit, amount, key })
+      expected.spent = { [credit]: (expected.spent[credit] ?? 0) + amount }
+      await app.runOnce({ budgetMs: 60_000, checks: false })
+    }
+    const ends = (state: string, invoices: string) => async (stage: Stage) => {
+      stage.expect(
+        'the rule',
+        (await stage.app.billing.overview(stage.subject)).topUps[0]?.state,
+        state,
+      )
+      stage.expect(
+        'the list of invoices',
+        (await stage.buyer.invoices()).map(({ status }) => status).join(),
+        invoices,
+      )
+    }
+    const start = async (stage: Stage): Promise<void> => {
+      await stage.app.billing.setTopUp({
+        subject: stage.subject,
+        credit,
+        product,
+        below: 1,
+        maxPerMonth: 5,
+        ...by,
+      })
+      await spendAll(stage, 'first')
+    }
+    const fail = async (stage: Stage): Promise<void> => {
+      await stage.buyer.use('pm_card_chargeCustomerFail')
+      await spendAll(stage, 'second')
+      await stage.app.billing.spend({ subject: stage.subject, credit, amount: 1, key: 'refused' })
+    }
+    return [
+      buy(shop, product),
+      step('top up', ['invoice.paid'], start, ends('on', 'paid,paid')),
+      step('decline', ['invoice.voided'], fail, ends('stopped', 'paid,paid,void')),
+    ]
+  },
+}
+
+function grantOf({ products }: Shop, product: string): { credit: string; amount: number } {
+  const [credit = '', rule = 0] = Object.entries(products[product]!.credits ?? {})[0] ?? []
+  return { credit, amount: typeof rule === 'number' ? rule : rule.amount }
+}
+
+/** Every life by name, in the order of the report. */
+export const lives: Readonly<Record<string, Life>> = {
+  purchase,
+  renewal,
+  change,
+  downgrade,
+  recovery,
+  'cancel-past-due': cancelPastDue,
+  'dispute-won': dispute(true),
+  'dispute-lost': dispute(false),
+  usage,
+  'top-up': topUp,
+}

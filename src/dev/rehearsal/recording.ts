@@ -1,0 +1,183 @@
+/** A rehearsal's traffic as a file without secrets or personal details, and as a target that plays it again. */
+import { createHmac, randomUUID } from 'node:crypto'
+import { z } from 'zod'
+import { HookledgerError } from '../../core/errors.ts'
+import { lives } from './lives.ts'
+import type { Played } from './play-life.ts'
+import { failure, type Target } from './relay.ts'
+import type { Rehearsal, Shop } from './report.ts'
+
+/** One request. `operations` are the ids of outbox operations that it carried. */
+interface Exchange {
+  readonly method: string
+  readonly path: string
+  readonly operations: readonly string[]
+  readonly status: number
+  readonly body: unknown
+}
+
+/** The contents of a recording. */
+export interface Recording extends Pick<
+  Rehearsal,
+  'version' | 'apiVersions' | 'answers' | 'differences'
+> {
+  /** Unix seconds. */
+  readonly recordedAt: number
+  readonly shop: Shop
+  readonly lives: readonly { name: string; product: string; exchanges: readonly Exchange[] }[]
+}
+
+const anyObject = z.record(z.string(), z.looseObject({}))
+const exchangeShape = z.looseObject({
+  method: z.string(),
+  path: z.string(),
+  operations: z.array(z.string()),
+  status: z.number(),
+})
+const shape = z
+  .looseObject({
+    version: z.literal(1),
+    recordedAt: z.number(),
+    shop: z.looseObject({ products: anyObject, prices: anyObject }),
+    lives: z.array(
+      z.looseObject({
+        name: z.enum(Object.keys(lives)),
+        product: z.string(),
+        exchanges: z.array(exchangeShape),
+      }),
+    ),
+  })
+  .refine(
+    ({ shop, lives: played }) =>
+      played.every(({ product }) => product in shop.prices && product in shop.products),
+    'a life names an unknown product',
+  )
+
+const privateField =
+  /email|phone|address$|secret|fingerprint|last4|routing_number|statement_descriptor|^(?:account|customer|business|individual|bank)_name$|^(?:receipt_)?number$|^invoice_prefix$|^idempotency_key$|^footer$|^custom_(?:fields|text)$|^branding_settings$|shipping$|^(?:billing|customer)_details$|tax_ids$/
+/** The names of test cards look like ids, and a replay must find them. */
+const stripeId = /\b(?!pm_card_)([a-z]+(?:_[a-z]+)*_)(?=[a-z]*[A-Z\d])([A-Za-z\d]{14,})\b/g
+const keyPattern = /\b(?:[rsp]k|rkcs)_(?:test|live|org)_\w|whsec_\w|_secret_\w*[A-Z\d]/
+const uuid = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g
+const timeField =
+  /^(?:created|updated|timestamp|date|start|end|billing_cycle_anchor|next_payment_attempt)$|_(?:at|time|start|end|date|after|by)$/
+/** Four years keep the lengths of the months. */
+const shiftSeconds = 1461 * 86_400
+
+/**
+ * The text of a recording. Product names and amounts stay.
+ *
+ * @throws HookledgerError HKL_CONFIG_SECRET if something in it still looks like a key
+ */
+export function recordingText(report: Rehearsal, shop: Shop, played: readonly Played[]): string {
+  const { apiVersions, answers, differences } = report
+  const recording: Recording = {
+    ...{ version: 1, recordedAt: Math.floor(Date.now() / 1000), apiVersions, answers, differences },
+    // The catalogue's names are the user's own, so one such as `emails` must stay.
+    shop: {
+      ...shop,
+      prices: Object.fromEntries(
+        Object.entries(shop.prices).map(([name, price]) => [name, scrubbed(price)]),
+      ),
+    },
+    lives: played.map(({ name, product, exchanges }) => ({
+      name,
+      product,
+      exchanges: exchanges.map(({ method, path, form, status, body }) => ({
+        ...{ method, path, status },
+        operations: form.match(uuid) ?? [],
+        body: scrubbed(body),
+      })),
+    })),
+  }
+  const salt = randomUUID()
+  // An unlimited entitlement is `Infinity`, which JSON lacks.
+  const text = JSON.stringify(recording, (_, value: unknown) =>
+    value === Infinity ? 'Infinity' : value,
+  )
+    .replaceAll(/https?:\/\/[^\s"\\]+/g, 'https://example.com/')
+    .replaceAll(/[\w.+-]{1,64}@[\w-]+\.[\w.-]+/g, 'someone@example.com')
+    .replaceAll(/\b(?:[rs]k|rkcs)_\w*\*+\w*/g, '[key]')
+    .replaceAll(
+      stripeId,
+      (id, prefix: string) =>
+        prefix + createHmac('sha256', salt).update(id).digest('hex').slice(0, 24),
+    )
+  if (keyPattern.test(text))
+    throw new HookledgerError(
+      'HKL_CONFIG_SECRET',
+      'the recording was not written, because a text in it looks like a key: check the names and descriptions of your products',
+    )
+  return `${text}\n`
+}
+
+function scrubbed<T>(value: T): T {
+  return JSON.parse(JSON.stringify(value), (field, each: unknown) => {
+    if (field === 'metadata' && each)
+      return Object.fromEntries(
+        Object.entries(each).filter(([key]) => key.startsWith('hookledger')),
+      )
+    return privateField.test(field) ? null : each
+  }) as T
+}
+
+/**
+ * Reads a recording, and moves its times into the future, where billing's clock can follow.
+ *
+ * @throws HookledgerError HKL_CLI_USAGE if it is none
+ */
+export function parseRecording(text: string): Recording {
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(text)
+  } catch {
+    // The check below reports it.
+  }
+  const [issue] = shape.safeParse(parsed).error?.issues ?? []
+  if (issue)
+    throw new HookledgerError(
+      'HKL_CLI_USAGE',
+      `--replay: the file is not a recording (${issue.path.join('.') || 'its contents'}: ${issue.message}); name a file that "hookledger rehearse" wrote`,
+    )
+  const age = Date.now() / 1000 - (parsed as Recording).recordedAt
+  const shift = Math.ceil((age + 86_400) / shiftSeconds) * shiftSeconds
+  return JSON.parse(text, (field, value: unknown) => {
+    if (value === 'Infinity') return Infinity
+    return typeof value === 'number' && value > 1e9 && timeField.test(field) ? value + shift : value
+  }) as Recording
+}
+
+/** Serves the recorded writes in order, and for a read its latest response before the next write. */
+export function replayTarget(exchanges: readonly Exchange[]): Target {
+  const routeOf = ({ method, path }: { method: string; path: string }): string =>
+    `${method} ${path.replaceAll(/(?:created[^=]*|start_time|end_time)=\d+/g, '')}`
+  const operations = new Map<string, string>()
+  let written = -1
+  return async (call) => {
+    const isRead = call.method === 'GET'
+    const next = exchanges.findIndex((each, at) => at > written && each.method !== 'GET')
+    const past = exchanges.slice(0, next < 0 ? undefined : next)
+    if (isRead && call.path.startsWith('/v1/events?')) {
+      const created = Math.floor(Date.now() / 1000)
+      const events = past.flatMap(({ path, body }) =>
+        path === '/v1/events' ? (body as object[]) : [],
+      )
+      const data = events.map((event) => ({ ...event, created })).reverse()
+      return { status: 200, body: renamed({ object: 'list', data, has_more: false }, operations) }
+    }
+    const isSame = (each: Exchange): boolean => routeOf(each) === routeOf(call)
+    const at = isRead
+      ? past.findLastIndex(isSame)
+      : exchanges.findIndex((each, index) => index > written && isSame(each))
+    const found = exchanges[at]
+    if (!found) return failure(400, `The recording has no response to ${call.method} ${call.path}.`)
+    if (!isRead) written = at
+    // Operation ids differ in every schema.
+    call.form.match(uuid)?.forEach((id, index) => operations.set(found.operations[index] ?? id, id))
+    return { status: found.status, body: renamed(found.body, operations) }
+  }
+}
+
+function renamed(body: unknown, operations: ReadonlyMap<string, string>): unknown {
+  return JSON.parse(JSON.stringify(body).replaceAll(uuid, (id) => operations.get(id) ?? id))
+}

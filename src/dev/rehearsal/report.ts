@@ -1,0 +1,88 @@
+/** What a rehearsal plays and reports. `Rehearsal` is the JSON of `hookledger rehearse`. */
+import type Stripe from 'stripe'
+import type { BillingOptions, Products } from '../../billing/options.ts'
+
+/** The part of a configuration that is rehearsed. Its only source is named `stripe`. */
+export interface RehearsedCatalogue extends Pick<
+  BillingOptions,
+  'grace' | 'partialRefund' | 'openDispute' | 'pausedBy'
+> {
+  readonly products: Products
+}
+
+/** A catalogue, and the price that checkout sells for each of its products. */
+export interface Shop extends RehearsedCatalogue {
+  readonly prices: Readonly<Record<string, Stripe.Price>>
+}
+
+/** Entitlement quantities and credits by name. Those that are zero are left out. */
+export interface Holdings<Credit = number> {
+  readonly entitlements: Readonly<Record<string, number>>
+  readonly credits: Readonly<Record<string, Credit>>
+}
+
+/** One step of a life. The figures are null if it did not get as far as its check. */
+export interface StepResult {
+  readonly name: string
+  readonly day: number | null
+  readonly result: 'ok' | 'differs' | 'error' | 'skipped'
+  /** What the seller has kept so far, in minor units. */
+  readonly paid: { readonly amount: number; readonly currency: string } | null
+  readonly detail: string | null
+  readonly has: Holdings | null
+  /** Each credit has the least and the most that is right. */
+  readonly should: Holdings<readonly [number, number]> | null
+}
+
+/** One customer's life. */
+export interface LifeResult {
+  readonly name: string
+  readonly product: string | null
+  readonly steps: readonly StepResult[]
+}
+
+/** Something that the simulated Stripe does differently from the sandbox. */
+export interface Difference {
+  readonly life: string
+  readonly step: string
+  readonly field: string
+  readonly simulated: string
+  readonly stripe: string
+}
+
+/** What Stripe responded to a probe. */
+export interface Answer {
+  readonly probe: string
+  readonly answer: string | null
+  readonly detail: string
+}
+
+/** The result of a run. */
+export interface Rehearsal {
+  readonly version: 1
+  readonly mode: 'simulated' | 'sandbox' | 'replay'
+  readonly ok: boolean
+  readonly apiVersions: { readonly requests: string | null; readonly events: string | null }
+  readonly lives: readonly LifeResult[]
+  readonly differences: readonly Difference[]
+  readonly answers: readonly Answer[]
+  readonly notCovered: readonly string[]
+  /** What could not be removed from the sandbox. */
+  readonly leftBehind: readonly string[]
+}
+
+/** A step that has no figures. */
+export function unchecked(
+  name: string,
+  result: StepResult['result'],
+  detail: string | null,
+): StepResult {
+  return { name, day: null, result, paid: null, detail, has: null, should: null }
+}
+
+/** How many steps ended in each way. */
+export function countSteps(lives: readonly LifeResult[]): Record<StepResult['result'], number> {
+  const counts = { ok: 0, differs: 0, error: 0, skipped: 0 }
+  for (const { result } of lives.flatMap(({ steps }) => steps)) counts[result]++
+  return counts
+}

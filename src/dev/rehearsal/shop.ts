@@ -1,0 +1,94 @@
+/** From the user's configuration to what a rehearsal sells, and a simulated Stripe that sells it. */
+import type Stripe from 'stripe'
+import { catalogueProblems } from '../../app/billing/check-ids.ts'
+import type { Product } from '../../billing/options.ts'
+import { partsOf, type Hookledger } from '../../hookledger.ts'
+import { priceToSell } from '../../providers/stripe/billing/checkout.ts'
+import { defined } from '../testing/stripe/double/parameter-readers.ts'
+import { serveStripeDouble } from '../testing/stripe/double/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../testing/stripe/double/stripe-double.ts'
+import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
+import { apiTarget, errorText, relayKey, type Relay, type Target } from './relay.ts'
+import type { RehearsedCatalogue, Shop } from './report.ts'
+import { refusal } from './sandbox.ts'
+import { rehearsedApp } from './stage.ts'
+
+/** The products of the first Stripe source that sells any, and the policies. No hook is copied. */
+export function rehearsedCatalogue(hookledger: Hookledger): RehearsedCatalogue {
+  const { config, options } = partsOf(hookledger)
+  const { products: all = {}, grace, partialRefund, openDispute, pausedBy } = options.billing ?? {}
+  const source = [...simulatedSources(config)].find((name) =>
+    Object.values(all).some(({ ids }) => ids[name]),
+  )
+  if (source === undefined)
+    throw refusal(
+      'there is nothing to rehearse: list a product with a Stripe id in billing.products',
+    )
+  const products = Object.entries(all).flatMap(
+    ([name, { ids, inTransaction: _, afterCommit: __, ...rest }]): [string, Product][] =>
+      ids[source] ? [[name, { ...rest, ids: { stripe: ids[source] } }]] : [],
+  )
+  return { products: Object.fromEntries(products), grace, partialRefund, openDispute, pausedBy }
+}
+
+/** Fetches the prices. @throws HookledgerError HKL_CLI_USAGE for what `doctor` would report about the catalogue */
+export async function openShop(
+  catalogue: RehearsedCatalogue,
+  relay: Relay,
+  database: string,
+): Promise<Shop> {
+  const app = rehearsedApp(catalogue, relay, { database, schema: 'rehearsal' })
+  const problems = await catalogueProblems(partsOf(app).config).finally(() => app.stop())
+  const prices: Record<string, Stripe.Price> = {}
+  for (const [name, { ids }] of problems.length === 0 ? Object.entries(catalogue.products) : []) {
+    try {
+      const price = await priceToSell(relay.api, [ids['stripe']!].flat()[0]!)
+      prices[name] =
+        price.billing_scheme === 'tiered'
+          ? await relay.api.prices.retrieve(price.id, { expand: ['tiers'] })
+          : price
+    } catch (error) {
+      problems.push(`billing.products.${name}: ${errorText(error)}`)
+    }
+  }
+  if (problems.length > 0) throw refusal(problems.join('; '))
+  return { ...catalogue, prices }
+}
+
+/** Runs `work` against a simulated Stripe of its own. */
+export async function withSimulator<T>(
+  stock: (double: StripeDouble) => void,
+  work: (target: Target) => Promise<T>,
+): Promise<T> {
+  const double = createStripeDouble({ signingSecret: 'whsec_unused' })
+  stock(double)
+  const served = await serveStripeDouble(double)
+  return work(apiTarget(served.url, relayKey, 0)).finally(() => served.close())
+}
+
+/** Gives a simulated Stripe copies of a sandbox's prices. */
+export function copyPrices(double: StripeDouble, { prices }: Shop): void {
+  for (const price of Object.values(prices)) {
+    const { id, currency, recurring, lookup_key: lookupKey, tiers } = price
+    const product = price.product as string
+    const meter = recurring?.meter ?? undefined
+    if (!double.find('product', product))
+      double.createProduct({ id: product, name: product, defaultPrice: id })
+    if (meter && !double.find('billing.meter', meter))
+      double.createMeter({ id: meter, eventName: meter })
+    double.createPrice({
+      ...{ id, product, currency, unitAmount: Number(price.unit_amount_decimal) },
+      ...defined({
+        meter,
+        lookupKey: lookupKey ?? undefined,
+        interval: recurring?.interval as 'month' | undefined,
+        intervalCount: recurring?.interval_count,
+        tiersMode: (price.tiers_mode ?? undefined) as 'volume' | undefined,
+        tiers: tiers?.map((tier) => ({
+          unitAmount: Number(tier.unit_amount_decimal),
+          ...defined({ upTo: tier.up_to ?? undefined, flatAmount: tier.flat_amount ?? undefined }),
+        })),
+      }),
+    })
+  }
+}

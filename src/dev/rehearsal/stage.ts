@@ -1,0 +1,247 @@
+/** Where one life is played: a schema, a Hookledger and a buyer of its own, and the events between them. */
+import type Stripe from 'stripe'
+import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
+import { audit } from '../../operator/audit/audit.ts'
+import { migrate } from '../../postgres/migrate.ts'
+import { stripe } from '../../providers/stripe/stripe.ts'
+import { checkMoney } from '../../reconciliation/checks/money/money.ts'
+import { createSetup } from '../../reconciliation/setup.ts'
+import { withClient } from '../drill/world/scratch-client.ts'
+import { parseParameters } from '../testing/stripe/double/form-parameters.ts'
+import { deliver, signingSecret } from '../testing/stripe/simulate-stripe.ts'
+import { Buyer, day, hour, poll } from './buyer.ts'
+import { relayKey, type Relay } from './relay.ts'
+import type { RehearsedCatalogue, Shop } from './report.ts'
+import type { Expected } from './should-have.ts'
+
+/** What a stage is built from. */
+export interface StageOptions {
+  readonly shop: Shop
+  readonly relay: Relay
+  readonly databaseUrl: string
+  readonly schema: string
+  /** The name of the run's test clocks. */
+  readonly name: string
+  /** How long to wait for a step's events. */
+  readonly eventSeconds: number
+}
+
+const intervalDays: Readonly<Record<string, number>> = { day: 1, week: 7, month: 28, year: 365 }
+
+/** A Hookledger that has only the catalogue. Its tag names another app, so the real one ignores these sales. */
+export function rehearsedApp(
+  { products, grace, partialRefund, openDispute, pausedBy }: RehearsedCatalogue,
+  relay: Relay,
+  place: { database: string; schema: string },
+): Hookledger {
+  return createHookledger({
+    ...place,
+    environment: 'test',
+    sources: {
+      stripe: stripe({ signingSecrets: [signingSecret], apiKey: relayKey, apiBase: relay.url }),
+    },
+    billing: { app: 'hookledger-rehearsal', products, grace, partialRefund, openDispute, pausedBy },
+    reconcile: false,
+    // The relay limits the rate of all lives together.
+    gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
+    log: { debug() {}, info() {}, warn() {}, error() {} },
+  })
+}
+
+/** The shortest that a price's period can be, in seconds. */
+export function intervalSeconds({ recurring }: Stripe.Price): number {
+  return (intervalDays[recurring?.interval ?? ''] ?? 1) * (recurring?.interval_count ?? 1) * day
+}
+
+/** A life's steps act through it. */
+export class Stage {
+  readonly subject = 'buyer'
+  readonly shop: Shop
+  readonly app: Hookledger
+  readonly expected: Expected = { items: {}, kept: 1, spent: {}, trialEnd: null }
+  /** The buyer's events of the types that billing handles. */
+  readonly delivered: Stripe.Event[] = []
+  /** Remarks on the current step, and the ways in which it went wrong. */
+  readonly notes: string[] = []
+  readonly problems: string[] = []
+  buyer!: Buyer
+  subscription: string | undefined
+  readonly #options: StageOptions
+  /** The ids of the buyer, their payments and the events that were seen. */
+  readonly #known = new Set<string>()
+  #polledAt = Date.now()
+
+  constructor(options: StageOptions) {
+    this.#options = options
+    this.shop = options.shop
+    this.app = rehearsedApp(options.shop, options.relay, {
+      database: options.databaseUrl,
+      schema: options.schema,
+    })
+  }
+
+  /** Creates the schema and then the buyer, because billing ignores sales from before its first start. */
+  async open(): Promise<void> {
+    const parts = partsOf(this.app)
+    await migrate(parts.database(), { environment: 'test', partitionsAheadDays: 1 })
+    await parts.register()
+    this.buyer = await Buyer.create(this.#options.relay.api, this.#options.name)
+    this.#known.add(this.buyer.id)
+    const link = {
+      source: 'stripe',
+      customer: this.buyer.id,
+      subject: this.subject,
+      reason: 'rehearsal',
+      actor: 'rehearsal',
+    }
+    await withClient(this.#options.databaseUrl, (client) => this.app.linkCustomer(client, link))
+    await this.#followClock()
+  }
+
+  /** Calls the real `checkout`. Its page cannot be automated, so this then sells what the session would have sold. */
+  async buy(
+    product: string,
+    card: string,
+    how: { quantity?: number; withTrial?: boolean } = {},
+  ): Promise<void> {
+    const { api, id: customer } = this.buyer
+    const { quantity = 1 } = how
+    await this.buyer.use(card)
+    const request = { subject: this.subject, product, successUrl: 'https://example.com/' }
+    const session = await this.app.billing.checkout({
+      ...request,
+      ...(quantity > 1 && { quantity }),
+    })
+    const { form } = this.#options.relay.exchanges.findLast(
+      (each) => each.method === 'POST' && each.path === '/v1/checkout/sessions',
+    )!
+    await api.checkout.sessions.expire(session.id)
+    const sent = parseParameters(form) as unknown as Stripe.Checkout.SessionCreateParams
+    const items = sent.line_items!.map((line) => ({
+      price: line.price!,
+      ...(line.quantity && { quantity: Number(line.quantity) }),
+    }))
+    this.holds(product, quantity)
+    if (sent.mode === 'payment')
+      return void (await api.invoices.pay(await this.buyer.invoice(items, sent.metadata)))
+    const { metadata = {}, trial_period_days: days } = sent.subscription_data ?? {}
+    const { id, trial_end } = await api.subscriptions.create({
+      ...{ customer, items, metadata, payment_behavior: 'error_if_incomplete' },
+      ...(how.withTrial && days && { trial_period_days: Number(days) }),
+    })
+    this.subscription = id
+    this.expected.trialEnd = trial_end
+  }
+
+  /** States that the buyer should now have this product, and those that come with it. */
+  holds(product: string, quantity = 1): void {
+    const others = (this.shop.products[product]!.with ?? []).map((name) => [name, 1] as const)
+    this.expected.items = { ...Object.fromEntries(others), [product]: quantity }
+  }
+
+  /** Makes the step differ unless the values are equal. */
+  expect(what: string, actual: unknown, wanted: unknown): void {
+    if (actual !== wanted)
+      this.problems.push(`${what} is ${String(actual)}, and should be ${String(wanted)}`)
+  }
+
+  /** The first item of the subscription that is not metered, or else its first. */
+  async item(): Promise<Stripe.SubscriptionItem> {
+    const { data } = (await this.buyer.api.subscriptions.retrieve(this.subscription!)).items
+    return data.find(({ price }) => price.recurring?.usage_type !== 'metered') ?? data[0]!
+  }
+
+  /** Moves Stripe's clock, and billing's after it. */
+  async advance(to: number): Promise<void> {
+    await this.buyer.advance(to, 2 * intervalSeconds((await this.item()).price))
+    await this.#followClock()
+  }
+
+  /** Moves to two hours after a period's end. A failing webhook endpoint can keep the invoice a draft, so this collects it. */
+  async renew(periodEnd?: number): Promise<void> {
+    await this.advance((periodEnd ?? (await this.item()).current_period_end) + 2 * hour)
+    for (const { id, status } of await this.buyer.invoices()) {
+      if (status !== 'draft') continue
+      this.notes.push(
+        'the invoice was still a draft after two hours, so the rehearsal finalized and charged it',
+      )
+      if ((await this.buyer.api.invoices.finalizeInvoice(id)).status === 'open')
+        await this.buyer.charge(id)
+    }
+  }
+
+  /** Waits for new events of these types, never for a result, and has Hookledger process all that have come. */
+  async receive(types: readonly string[]): Promise<void> {
+    const fresh: Stripe.Event[] = []
+    const since = Math.floor(this.#polledAt / 1000) - 60
+    const missing = (): string[] =>
+      types.filter((type) => !fresh.some((event) => event.type === type))
+    await poll(this.#options.eventSeconds, async () => {
+      this.#polledAt = Date.now()
+      const listed = await this.buyer.api.events
+        .list({ created: { gte: since }, limit: 100 })
+        .autoPagingToArray({ limit: 10_000 })
+      fresh.push(...listed.reverse().filter((event) => this.#isNewAndOwn(event)))
+      return missing().length === 0
+    })
+    this.#options.relay.exchanges.push({
+      method: 'GET',
+      path: '/v1/events',
+      form: '',
+      status: 200,
+      body: fresh,
+    })
+    const { sale, subscription } = partsOf(this.app).config.billing!.providers[0]!
+    const handled = fresh.filter(
+      ({ type }) => sale.handlers.has(type) || subscription.handlers.has(type),
+    )
+    this.delivered.push(...handled)
+    await deliver({ hookledger: this.app, source: 'stripe' }, handled).catch((error: Error) =>
+      this.problems.push(error.message),
+    )
+    if (missing().length > 0 && this.problems.length === 0)
+      throw new Error(`the event ${missing().join(' and the event ')} did not arrive in time`)
+  }
+
+  /** What `audit` and the money checks find, and the findings that are open. */
+  async faults(): Promise<string[]> {
+    const parts = partsOf(this.app)
+    const { config, signals } = parts
+    const db = parts.database()
+    const setup = createSetup({ db, installed: await parts.installation(), config, signals })
+    const { found = [] } = await checkMoney(setup, {
+      from: new Date(0),
+      to: new Date(Date.now() + 60_000),
+      signal: new AbortController().signal,
+      verifySuspects: async (orders) => new Set(orders),
+    })
+    await setup.findings.write({ found, resolved: [] })
+    const open = await db.query<{ kind: string }>({
+      text: `select distinct kind from ${db.schema}findings where state = 'open'`,
+    })
+    const { checks } = await audit(db)
+    return [
+      ...open.map(({ kind }) => `the finding ${kind} is open`),
+      ...checks.filter(({ holds }) => !holds).map(({ check }) => `the audit check ${check} fails`),
+    ]
+  }
+
+  /** A refund or dispute names only its payment, so the buyer's payments are learned on the way. */
+  #isNewAndOwn({ id, data }: Stripe.Event): boolean {
+    const object = data.object as unknown as Record<string, string>
+    const isOwn = ['customer', 'payment_intent', 'invoice'].some((field) =>
+      this.#known.has(object[field]!),
+    )
+    if (!isOwn || this.#known.has(id)) return false
+    this.#known.add(id).add(object['id'] ?? id)
+    return true
+  }
+
+  async #followClock(): Promise<void> {
+    const db = partsOf(this.app).database()
+    await db.query({
+      text: `select ${db.schema}advance_billing_clock(greatest(0, ceil($1::float8 - extract(epoch from ${db.schema}billing_time()) * 1000))::bigint)`,
+      values: [this.buyer.now * 1000],
+    })
+  }
+}
