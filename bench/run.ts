@@ -20,6 +20,7 @@ import { startBenchServer } from './server.ts'
 import { benchEndToEnd, benchWorkers } from './end-to-end/end-to-end.ts'
 import { benchSources } from './sources.ts'
 import { benchSupport } from './support.ts'
+import { benchUsage } from './usage/usage.ts'
 import { benchIdle } from './idle.ts'
 import { benchSlowHandler } from './slow-handler.ts'
 
@@ -44,6 +45,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   'hot-subject': benchHotSubject,
   'locked-account': benchLockedAccount,
   'renewal-day': benchRenewalDay,
+  usage: benchUsage,
 }
 
 /** Defaults that keep a run to about five minutes. */

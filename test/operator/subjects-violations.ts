@@ -46,6 +46,13 @@ export const subjectsViolations: Readonly<
     fixture.sql(
       `insert into hookledger.top_up_rules values (1, 'tokens', 'stripe', 'cus_1', 'pack', 1, 5, 5)`,
     ),
+  usage_total_differs: ({ fixture }) =>
+    fixture.sql(`insert into hookledger.usage_rollups values (1, 5, 0)`),
+  usage_batches_differ: ({ unguarded }) =>
+    unguarded(
+      `select hookledger.report_usage('user:1', 'events', '{5}', '{job}', '{null}')`,
+      `insert into hookledger.usage_batches select period_id, 2, 5, now(), now(), gen_random_uuid() from hookledger.usage_periods`,
+    ),
   allowance_twice: ({ unguarded }) =>
     unguarded(
       `select hookledger.grant_credits('user:1', 'tokens', 100, n::text, 'welcome', 'app', null) from generate_series(1, 2) n`,

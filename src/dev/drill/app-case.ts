@@ -24,6 +24,7 @@ interface AppCase {
 
 const waitMs = 20_000
 const key = 'drill'
+const plays: Readonly<Record<string, typeof playAction>> = { hold: playHold, report: playReport }
 
 /** Plays a case of the kind `app`. The provider's own count of calls decides whether an action happened once. */
 export async function runAppCase(
@@ -69,7 +70,7 @@ export async function runAppCase(
     await deliver()
     if (!(await eventually(async () => (await ordersOf(it)).length === (recurs ? 2 : 1))))
       violations.push({ fault: 'stuck', promise: 'P5', detail: 'the purchase was not fulfilled' })
-    else violations.push(...(await (method === 'hold' ? playHold(it) : playAction(it))))
+    else violations.push(...(await (plays[method ?? ''] ?? playAction)(it)))
     await deliver()
     await eventually(() => ask((db) => isQuiet(db, schema)))
     await processes.stop()
@@ -120,9 +121,8 @@ async function restarted({ processes }: AppCase, kills: number): Promise<boolean
   return eventually(async () => processes.restarts >= kills)
 }
 
-/** The worker starts only after the kill, so that the app's own process makes the first call. */
 async function playAction(it: AppCase): Promise<Violation[]> {
-  const { purchase, account, processes, schema } = it
+  const { purchase, account } = it
   const method = it.detail.split('.')[0] as 'refund' | 'cancel' | 'change'
   const [order] = await ordersOf(it)
   const { subject } = purchase
@@ -132,6 +132,29 @@ async function playAction(it: AppCase): Promise<Violation[]> {
     cancel: { ...by, subject },
     change: { ...by, subject, quantity: 3 },
   }[method]
+  const status = await survive(it, method, request)
+  if (status === 'done' && account.writes === 1) return []
+  const detail = `billing.${method} is ${String(status)} after a crash, and the provider got ${account.writes} calls in place of 1`
+  return [{ fault: 'action_not_once', promise: 'P6', detail }]
+}
+
+/** A report is repeated around a cancellation, which sends its batch and is killed meanwhile. */
+async function playReport(it: AppCase): Promise<Violation[]> {
+  const { subject, meter } = it.purchase
+  const report = { subject, meter, amount: 7, key }
+  await call(it, 'report', report)
+  await call(it, 'report', report)
+  const cancel = { subject, key, when: 'now', reason: 'drill', actor: 'drill' }
+  const status = await survive(it, 'cancel', cancel)
+  const counted = await it.account.countedUnits()
+  if (status === 'done' && counted === report.amount) return []
+  const detail = `billing.cancel is ${String(status)} after a crash, and the provider counted ${counted} of ${report.amount} ${meter}`
+  return [{ fault: 'usage_not_once', promise: 'P6', detail }]
+}
+
+/** Returns an action's last status. The worker starts only after the kill, so that the app's own process makes the first call. */
+async function survive(it: AppCase, method: AppCall['method'], request: object): Promise<unknown> {
+  const { processes, schema } = it
   if ((await call(it, method, request)) === undefined) await restarted(it, 1)
   // The lease runs out, and so does the time in which the provider might still apply the call.
   await it.ask((db) =>
@@ -144,9 +167,7 @@ async function playAction(it: AppCase): Promise<Violation[]> {
     status = ((await call(it, method, request)) as { status?: unknown } | undefined)?.status
     return status !== 'pending'
   })
-  if (status === 'done' && account.writes === 1) return []
-  const detail = `billing.${method} is ${String(status)} after a crash, and the provider got ${account.writes} calls in place of 1`
-  return [{ fault: 'action_not_once', promise: 'P6', detail }]
+  return status
 }
 
 /** One hold is abandoned and expires. Another is reserved and settled, with a crash after each step. */

@@ -73,10 +73,12 @@ export async function catalogueHistories(
     for (const [name, price] of stocked) {
       const { credits, inTransaction, afterCommit } = products[name]!
       const kind = inTransaction || afterCommit ? name : `${price.type} ${credits !== undefined}`
-      const stories = kinds.has(kind)
+      // The first invoice of a metered price is for nothing, so it cannot be refunded or disputed.
+      const isMetered = price.recurring?.usage_type === 'metered'
+      const stories = kinds.has(kind) || isMetered
         ? [bought]
         : [bought, ...returns, ...(price.recurring ? recurring : [])]
-      kinds.add(kind)
+      if (!isMetered) kinds.add(kind)
       for (const story of stories) {
         const workflow = provider[story.of]
         const { events, present } = record(double, price, tag, story)
@@ -108,18 +110,21 @@ export async function catalogueHistories(
 export function appCalls(
   story: string,
   { billing, provider }: Source,
-  { credits = {} }: Product,
+  { credits = {}, meter }: Product,
   bought: Omit<Purchase, 'calls'>,
 ): Purchase | undefined {
   const [credit] = Object.keys(credits)
   const calls: Purchase['calls'][number][] = []
   if (story === 'bought' && credit !== undefined) calls.push('hold')
-  if (story === 'bought' && billing?.actions) calls.push('refund')
-  if (story === 'subscribed' && billing?.actions) calls.push('cancel')
+  if (story === 'bought' && meter !== undefined) calls.push('report')
+  // On Stripe, a metered product has no quantity to change and no first payment to refund.
+  const actions = meter !== undefined && provider === 'stripe' ? undefined : billing?.actions
+  if (story === 'bought' && actions) calls.push('refund')
+  if (story === 'subscribed' && actions) calls.push('cancel')
   // Lemon Squeezy cannot change a product with credits.
   if (calls.includes('cancel') && (provider !== 'lemonsqueezy' || credit === undefined))
     calls.push('change')
-  return calls.length === 0 ? undefined : { ...bought, calls, credit }
+  return calls.length === 0 ? undefined : { ...bought, calls, credit, meter }
 }
 
 function record(
@@ -129,7 +134,7 @@ function record(
   story: Story,
 ) {
   const { id } = double.createSession({
-    lines: [{ price: price.id, quantity: 2 }],
+    lines: [{ price: price.id, ...(price.recurring?.usage_type !== 'metered' && { quantity: 2 }) }],
     metadata: tag,
     subscriptionMetadata: tag,
   })

@@ -37,7 +37,7 @@ export const caseKinds: Readonly<Record<CaseKind, string>> = {
   provider: "the provider's API fails",
   destination: 'the destination fails',
   reconcile: 'lost events are recovered by reconciliation',
-  app: 'the app is killed around an action or a hold',
+  app: 'the app is killed around an action, a hold or a usage batch',
 }
 
 /** The promises that a kind of case puts to the test, besides P5, P8 and P9, which every case does. */
@@ -75,7 +75,7 @@ const detailsOfKind: Readonly<Record<CaseKind, RegExp>> = {
   provider: /^(error|limit|drop)$/,
   destination: /^(refuse|lose|silent|drop)$/,
   reconcile: new RegExp(`^(lost|C[0-7]${actions})$`),
-  app: /^(hold|(refund|cancel|change)\.D[056])$/,
+  app: /^(hold|(refund|cancel|change|report)\.D[056])$/,
 }
 
 /** One case. */

@@ -33,7 +33,7 @@ export interface AppActs {
 /** A call of `hookledger.billing`. */
 export interface AppCall {
   readonly method:
-    'refund' | 'cancel' | 'change' | 'reserve' | 'settle' | 'balance' | 'grantCredits'
+    'refund' | 'cancel' | 'change' | 'reserve' | 'settle' | 'balance' | 'grantCredits' | 'report'
   readonly args: readonly unknown[]
 }
 

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { meterProblems, sendingProblems } from '../../../src/app/billing/check-meters.ts'
 import { usageSealer } from '../../../src/app/billing/usage-sending.ts'
+import { syncBilling } from '../../../src/import/billing/sync.ts'
 import { explain } from '../../../src/operator/explain/explain.ts'
 import { exportCsv } from '../../../src/operator/ledger/export.ts'
 import { day, hour, minute, products, useUsageShop } from './shop.ts'
@@ -161,6 +162,22 @@ describe('reconciliation', () => {
     await shop.store.bench.rows(`update findings set state = 'dismissed', closed_at = now(),
       dismissed_until = 'infinity', dismissed_evidence = evidence`)
     expect(await sendingProblems(db)).toEqual([])
+  })
+
+  test('a meter that is added in mid-period opens by sync, and excuses the old job', async () => {
+    const unmetered = { ...products, events: { ids: products.events.ids }, minutes: { ids: products.minutes.ids } }
+    const shop = await open({ billing: { products: unmetered } })
+    const subscription = await shop.subscribe()
+    const payload = { stripe_customer_id: String(subscription.customer), units: '100' }
+    shop.stripe.createMeterEvent({ eventName: 'app_events', payload })
+    await shop.skip(10 * day)
+    await shop.store.deploy({ billing: { products } })
+    await syncBilling(shop.store.parts, { apply: by })
+    await shop.store.deliver()
+    expect(await shop.report(5)).toMatchObject({ billable: true })
+    await shop.closePeriod(subscription)
+    await shop.skip(3 * hour)
+    expect([await shop.reconciled(), shop.invoiced()]).toEqual([[], 105])
   })
 
   test('closes usage_late if the invoice waited for the batch', async () => {

@@ -3,13 +3,13 @@ import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { runDrillCommand } from './spawned-drill.ts'
 
-async function drill(flags: string[], env = {}) {
+async function drill(flags: string[], env = {}, config = 'catalogue') {
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const { stdout, stderr } = await runDrillCommand(
     [
       '--config',
-      'test/dev/drill/catalogue.config.ts',
+      `test/dev/drill/${config}.config.ts`,
       '--json',
       '--database-url',
       database.url,
@@ -48,5 +48,14 @@ test.each([
 ])('after %s, %j happen once although the app is killed', async (history, details) => {
   const cases = details.map((detail) => `app/${detail}/billing-stripe-${history}/0`)
   const report = await drill(['--case', cases.join(',')])
+  expect([report.faults, report.no_go]).toEqual([[], null])
+})
+
+test('usage is counted once although the app is killed while it sends a batch', async () => {
+  const cases = [
+    'app/report.D5/billing-stripe-sale/events-bought/0',
+    'app/change.D0/billing-stripe-subscription/pro-subscribed/0',
+  ]
+  const report = await drill(['--case', cases.join(',')], {}, 'usage')
   expect([report.faults, report.no_go]).toEqual([[], null])
 })

@@ -15,9 +15,11 @@ export interface Purchase {
   readonly recurs: boolean
   readonly subject: string
   readonly tag: { readonly hookledger: string }
-  readonly calls: readonly ('refund' | 'cancel' | 'change' | 'hold')[]
+  readonly calls: readonly ('refund' | 'cancel' | 'change' | 'hold' | 'report')[]
   /** The credit to hold. */
   readonly credit?: string | undefined
+  /** The meter to report. */
+  readonly meter?: string | undefined
 }
 
 /** The account. */
@@ -27,6 +29,8 @@ export interface LiveAccount {
   readonly writes: number
   /** Handles the requests that the drill's provider gets. */
   readonly serve: RequestListener
+  /** The units that the provider's meter has counted. */
+  countedUnits(): Promise<number | undefined>
   /** The webhooks since the last call, each with its `id` and `type`. */
   takeEvents(): Promise<object[]>
   close(): Promise<void>
@@ -55,6 +59,14 @@ export async function openLiveAccount(source: Source, purchase: Purchase): Promi
     ...rest,
     customer,
     writes: 0,
+    async countedUnits() {
+      const usage = standIn?.billing?.usage
+      const reader = standIn?.calls?.client(purchase.source, AbortSignal.timeout(60_000))
+      const meter = await usage?.meter(reader, purchase.id, purchase.meter ?? '')
+      const hourAt = (hours: number): string =>
+        new Date((Math.floor(Date.now() / 3_600_000) + hours) * 3_600_000).toISOString()
+      return meter ? usage?.summary(reader, meter, { customer, start: hourAt(-1), end: hourAt(2) }) : undefined
+    },
     serve: ((incoming, response) => {
       const { method, headers, url: path = '' } = incoming
       if (method !== 'GET') account.writes++
@@ -99,11 +111,11 @@ export async function namedEvents(
   return events
 }
 
-async function stripeAccount(source: Source, { id, recurs }: Purchase): Promise<Simulated> {
+async function stripeAccount(source: Source, { id, recurs, meter }: Purchase): Promise<Simulated> {
   const secret = 'whsec_drill_live_account'
   const double = createStripeDouble({ signingSecret: secret, seed: 'drill' })
   const prices = { bought: { interval: recurs ? 'month' : 'once' } } as const
-  stockCatalogue(double, { bought: { ids: { own: id } } }, 'own', prices)
+  stockCatalogue(double, { bought: { ids: { own: id }, meter } }, 'own', prices)
   const events: object[] = []
   double.onEvent((event) => events.push(event))
   const { url, close } = await serveStripeDouble(double)
