@@ -198,6 +198,8 @@ export interface Subscription extends SubscriptionTerms {
   readonly unbilled?: readonly Line[] | undefined
   /** True if the event reports the subscription's creation. It then grants `unbilled` however late it arrives. */
   readonly isCreation?: boolean | undefined
+  /** True if the event is newer than this response, as from a lagging replica. `hint` then fetches it again. */
+  readonly isBehind?: boolean | undefined
   /** Plain JSON for `SaleEvents.renewal`, by price. It is stored permanently, so keep it short and impersonal. */
   readonly prices?: Readonly<Record<string, unknown>> | undefined
   /** True if its latest invoice is known to be paid, although `bills` were not fetched. */

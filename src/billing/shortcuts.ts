@@ -78,8 +78,9 @@ export function saleShortcut(
 }
 
 /**
- * Queues a fetch of each subscription that a sale has changed or paid for the first time. The sale must not
- * restore access itself, because the subscription may have ended since.
+ * Queues a fetch of each subscription that a sale has changed or paid for the first time, or whose
+ * response was older than its event. A sale must not restore access itself, because the subscription
+ * may have ended since.
  */
 export function refetchProjection({ adapter }: BillingSetup): Projection {
   return async (sql, changes) => {
@@ -87,7 +88,9 @@ export function refetchProjection({ adapter }: BillingSetup): Projection {
       const id = evidence['refetches']
       const made = typeof id === 'string' ? adapter.subscriptions.hint?.(id) : undefined
       if (made === undefined) return []
-      const eventId = `object:subscription:paid-by:${order.id}`
+      const isSale = order.workflow.endsWith('-sale')
+      const cause = isSale ? `paid-by:${order.id}` : `behind:${event.eventId}`
+      const eventId = `object:subscription:${cause}`
       const body = { ...made.body, id: eventId }
       const hint = { ...made, eventId, body, occurredAt: event.occurredAt, apiVersion: null }
       return { sourceId: event.sourceId, event: hint }

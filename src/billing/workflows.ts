@@ -164,10 +164,6 @@ interface Shape {
 function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow {
   const { catalogue, schema, version } = setup
   const { entitling, others, final } = shape
-  const projections = [creditProjection(catalogue), refetchProjection(setup)]
-  const project: Projection = async (sql, changes) => {
-    for (const each of projections) await each(sql, changes)
-  }
   const later = [...entitling, ...others, ...final]
   const states = ['pending', ...later]
   const base = defineUntypedWorkflow(workflowName(setup.provider, kind), {
@@ -193,6 +189,11 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
     types.map((type) => [type, handler] as const),
   )
   const isMetered = kind === 'subscription' && meterNames(catalogue).length > 0
-  const generated = { schema, project, ...(isMetered && { projectEvery: usageProjection }) }
+  const refetch = refetchProjection(setup)
+  const projectEvery: Projection = async (sql, changes) => {
+    await refetch(sql, changes)
+    if (isMetered) await usageProjection(sql, changes)
+  }
+  const generated = { schema, project: creditProjection(catalogue), projectEvery }
   return Object.freeze({ ...base, handlers: new Map(handlers), generated })
 }

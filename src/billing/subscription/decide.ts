@@ -149,6 +149,7 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
         : milestones(setup, input, { ...followed, subject, items, graceUntil })),
       ...takeOverEffects(commandOf(event), [name('subscription', id)], true),
     ],
+    evidence: subscription.isBehind === true ? { refetches: id } : undefined,
     flag: isFlagged ? unknownPrice({ subscription: id }, unknown) : undefined,
     settles: values.length > 0 && standing !== undefined ? ['unknown_price'] : settles,
     reason: graceUntil

@@ -2,6 +2,7 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Action } from '../../app/billing/action-operations.ts'
+import type { CurrentSubscription } from '../../billing/actions.ts'
 import type { MockSeller, Shop } from './conformance-shop.ts'
 
 /** Does nothing for an adapter without actions, or a mock without a second monthly price. */
@@ -29,6 +30,8 @@ export async function checkActions(seller: MockSeller, shop: Shop): Promise<void
     await checkRefunds(seller, shop, act, isLost)
     await checkCommands(shop, act)
   }
+  await checkOptions(seller, shop)
+  await checkStates(seller, shop)
   await checkDeclinedCard(seller, shop)
 }
 
@@ -84,6 +87,60 @@ async function checkCommands(shop: Shop, act: Act): Promise<void> {
   ok(!(await shop.expect('a resumption keeps access', seats, tokens)), 'access has no end')
   if (await act('an immediate end', (key) => billing.cancel({ subject, key, when: 'now' })))
     await shop.expect('an immediate cancellation ends access', 0, tokens)
+}
+
+/** Only the options that the adapter lists. */
+async function checkOptions(seller: MockSeller, shop: Shop): Promise<void> {
+  const { supports = [] } = seller.source.billing?.actions ?? {}
+  if (supports.length === 0) return
+  const subject = await shop.subscribe()
+  const sales = await shop.countSales()
+  await shop.billing.cancel({ subject, key: randomUUID() })
+  const change = async (quantity: number, more: object): Promise<void> => {
+    const action = await shop.billing.change({ subject, key: randomUUID(), quantity, ...more })
+    equal(action.status, 'done', `${JSON.stringify(more)}: got ${JSON.stringify(action)}`)
+  }
+  await change(3, { resume: true })
+  ok(!(await shop.expect('a change can resume', 3, 0)), 'access has no end')
+  for (const [index, prorate] of (['none', 'next_invoice'] as const).entries()) {
+    if (!supports.includes(prorate)) continue
+    await change(4 + index, { prorate })
+    equal((await currentOf(seller, shop)).plan.quantity, 4 + index)
+    await shop.settle()
+    equal(await shop.countSales(), sales + 1, `prorate: '${prorate}' invoices nothing now`)
+  }
+}
+
+/** Only for an adapter that reports a status. */
+async function checkStates(seller: MockSeller, shop: Shop): Promise<void> {
+  const states = {
+    'past due': (id: string) => seller.renew(id, false),
+    paused: seller.pause?.bind(seller),
+    'set to pause': seller.schedulePause?.bind(seller),
+  }
+  for (const [state, enter] of Object.entries(states)) {
+    if (enter === undefined) continue
+    const subject = await shop.subscribe()
+    const { id, status } = await currentOf(seller, shop)
+    if (status === undefined) return
+    enter(id)
+    await shop.settle()
+    if (state === 'past due') {
+      const action = await shop.billing.change({ subject, key: randomUUID(), quantity: 1 })
+      equal(action.status === 'refused' && action.code, 'unpaid', 'unpaid time is not credited')
+    }
+    const action = await shop.billing.cancel({ subject, key: randomUUID() })
+    equal(action.status, 'done', `a buyer who is ${state} can cancel: got ${JSON.stringify(action)}`)
+    const { ends, hasScheduledPause } = await currentOf(seller, shop)
+    ok(ends !== 'never' && hasScheduledPause !== true, `a cancellation while ${state} holds`)
+  }
+}
+
+/** The latest subject's subscription, as the adapter reports it. */
+async function currentOf({ source }: MockSeller, shop: Shop): Promise<CurrentSubscription> {
+  const [{ id = '' } = {}] = (await shop.billing.overview(shop.subject)).subscriptions
+  const api = source.calls?.client('seller', AbortSignal.timeout(60_000))
+  return source.billing?.actions?.subscription(api, id) as Promise<CurrentSubscription>
 }
 
 async function checkDeclinedCard(seller: MockSeller, shop: Shop): Promise<void> {

@@ -65,13 +65,8 @@ export class Shop {
     return (await db.query({ text, values: [this.subject] })).length
   }
 
-  /** Returns when the access ends. A proration may miss the credits by `margin`. */
-  async expect(
-    rule: string,
-    seats: number,
-    tokens: number,
-    margin = 0,
-  ): Promise<Date | null | undefined> {
+  /** Delivers the waiting webhooks, newest first and each twice. */
+  async settle(): Promise<void> {
     for (const { headers, body } of this.#seller.takeDeliveries().reverse()) {
       const request = { source: 'seller', headers, rawBody: Buffer.from(body) }
       for (const each of [request, request])
@@ -79,6 +74,16 @@ export class Shop {
       await this.#hookledger.runOnce({ budgetMs: 30_000 })
     }
     await this.#hookledger.runOnce({ budgetMs: 30_000 })
+  }
+
+  /** Returns when the access ends. A proration may miss the credits by `margin`. */
+  async expect(
+    rule: string,
+    seats: number,
+    tokens: number,
+    margin = 0,
+  ): Promise<Date | null | undefined> {
+    await this.settle()
     const [access] = await this.#hookledger.entitlements(this.subject)
     const actual = await this.holdings()
     deepEqual(

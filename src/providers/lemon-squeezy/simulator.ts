@@ -1,7 +1,7 @@
 /** Lemon Squeezy in memory, with the fields that the adapter reads. */
 import type { SellerSimulator, SimulatedRequest, SimulatedSale } from '../../billing/simulator.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { partsOfRequest, Rejection, SimulatedAccount } from '../seller/simulated-account.ts'
+import { daysOf, partsOfRequest, Rejection, SimulatedAccount } from '../seller/simulated-account.ts'
 import type { Row, ScheduledWork } from '../seller/simulated-account.ts'
 
 interface Checkout {
@@ -93,6 +93,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
       ),
     )
     if (!item) changes['first_subscription_item'] = null
+    if (to && subscription['status'] === 'active') changes['renews_at'] = this.#periodEnds.get(id)
     if (!paid && subscription['status'] === 'active') this.#update(id, false, changes)
     else if (to) this.#emit('subscription_updated', 'subscriptions', id, changes)
     else Object.assign(subscription, changes)
@@ -156,7 +157,7 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
 
   renew(id: string, paid: boolean): void {
     const item = this.#item(id)
-    this.#periodEnds.set(id, this.now(30))
+    this.#periodEnds.set(id, this.now(this.#days(item)))
     this.#bill(id, { billing_reason: 'renewal', status: paid ? 'paid' : 'pending' })
     this.#update(id, paid, { first_subscription_item: item, trial_ends_at: null })
   }
@@ -189,8 +190,13 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     const changes = { ...plan, first_subscription_item: item }
     if (paid === undefined) return changes
     const end = this.#periodEnds.get(id) ?? this.now(30)
-    const left = this.shareLeft(new Date(Date.parse(end) - 30 * 86_400_000).toISOString(), end)
-    this.addUnbilled(id, [Math.round((this.#cost(item) - this.#cost(before)) * left)])
+    const start = new Date(Date.parse(end) - this.#days(before) * 86_400_000).toISOString()
+    const left = this.shareLeft(start, end)
+    // Another interval starts a new period.
+    const restarts = this.#days(item) !== this.#days(before)
+    if (restarts) this.#periodEnds.set(id, this.now(this.#days(item)))
+    const cost = this.#cost(item) * (restarts ? 1 : left)
+    this.addUnbilled(id, [Math.round(cost - this.#cost(before) * left)])
     if (!this.proratesLater)
       this.#bill(id, { billing_reason: 'updated', status: paid ? 'paid' : 'pending' })
     return changes
@@ -253,6 +259,10 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     const bought = this.get('orders', String(order_id))['first_order_item'] as Sold
     const plan = { variant_id, product_id: variant_id, price_id: variant_id }
     return { ...bought, ...plan }
+  }
+
+  #days({ price_id }: Sold): number {
+    return daysOf(this.get('prices', String(price_id))['renewal_interval_unit'])
   }
 
   #cost({ price_id, quantity }: Sold): number {

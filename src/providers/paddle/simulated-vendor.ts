@@ -2,7 +2,7 @@
 import type { SimulatedSale } from '../../billing/simulator.ts'
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { SimulatedAccount, type Row, type ScheduledWork } from '../seller/simulated-account.ts'
+import { daysOf, SimulatedAccount, type Row, type ScheduledWork } from '../seller/simulated-account.ts'
 
 /** A transaction or a subscription. */
 export interface Order {
@@ -204,7 +204,7 @@ export class SimulatedVendor extends SimulatedAccount {
 
   #daysOf([item]: Order['items']): number {
     const unit = fieldOf(this.find('prices', String(item?.price_id)), 'billing_cycle.interval')
-    return unit === 'year' ? 365 : 30
+    return daysOf(unit)
   }
 
   #isNewInterval(id: string, wanted: Order['items']): boolean {

@@ -262,6 +262,16 @@ function scheduledChange(
   return { at, items: [{ ids, quantity: next.seats ?? next.units ?? quantity }] }
 }
 
+/** The event that only causes a fetch. Polar has no such type. */
+const refresh = 'subscription.refresh'
+
+/** Polar serves reads from a replica, which can lag behind its webhooks. */
+function isBehind(object: unknown, event: AnyEvent): boolean {
+  const changedAt = (of: unknown): number =>
+    Date.parse(String(fieldOf(of, 'modified_at') ?? fieldOf(of, 'created_at')))
+  return changedAt(event['data']) > changedAt(object)
+}
+
 /** The events about subscriptions. */
 export const subscriptions: SubscriptionEvents<RestApi> = {
   types: [
@@ -275,8 +285,15 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
     'resumed',
     'cycled',
     'revoked',
-  ].map((each) => `subscription.${each}`),
-  route: (event) => opening('subscription', read(bought, event['data'])),
+  ]
+    .map((each) => `subscription.${each}`)
+    .concat(refresh),
+  route(event) {
+    if (event['type'] !== refresh) return opening('subscription', read(bought, event['data']))
+    const opens = read(id, fieldOf(event, 'data.id'))
+    return { opens, names: [name('subscription', opens)] }
+  },
+  hint: (id) => ({ eventType: refresh, body: { type: refresh, data: { id } } }),
   snapshot: (event) =>
     /^subscription\.(updated|active|cycled)$/.test(String(event['type']))
       ? event['data']
@@ -324,6 +341,7 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
         { ...item, id: product, recurring: true, trial: false, share: 1, period },
       ],
       isCreation: event['type'] === 'subscription.created',
+      isBehind: isBehind(object, event),
       isSummary: isStopped(status) && bills === undefined,
       unknown: words.unknown,
     }

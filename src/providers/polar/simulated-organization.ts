@@ -2,7 +2,7 @@
 import type { SimulatedSale } from '../../billing/simulator.ts'
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { SimulatedAccount, type Row, type ScheduledWork } from '../seller/simulated-account.ts'
+import { daysOf, SimulatedAccount, type Row, type ScheduledWork } from '../seller/simulated-account.ts'
 
 /** The days from a failed attempt to the next. The last failure revokes the subscription. */
 const retryDays = [2, 5, 7, 7]
@@ -40,12 +40,16 @@ export class SimulatedOrganization extends SimulatedAccount {
   /** The rest of the period is credited at the old price and billed at the new one. */
   changeProduct(id: string, product_id: string): void {
     const subscription = this.get('subscriptions', id)
-    const { prices, trial_interval_count: trialDays } = this.get('products', product_id)
+    const product = this.get('products', product_id)
+    const { prices, recurring_interval, trial_interval_count: trialDays } = product
     const before = Number(subscription['seats'] ?? 1)
     const seats = subscription['seats'] ?? fieldOf(prices, '0.seat_tiers.tiers.0.min_seats')
     this.#prorate(subscription, subscription['product_id'], -before, String(before))
+    const isNewInterval = recurring_interval !== subscription['recurring_interval']
+    if (isNewInterval && subscription['status'] !== 'trialing')
+      Object.assign(subscription, this.#period(product_id))
     this.#prorate(subscription, product_id, Number(seats ?? 1), String(seats ?? 1))
-    this.#change(subscription, { product_id, prices, seats, pending_update: null })
+    this.#change(subscription, { product_id, prices, seats, recurring_interval, pending_update: null })
     if (subscription['status'] !== 'trialing') return
     // The new product's own trial replaces the present one. Its interval is days here.
     const startMs = Date.parse(String(subscription['trial_start']))
@@ -95,14 +99,13 @@ export class SimulatedOrganization extends SimulatedAccount {
     const subscription = is_recurring
       ? this.add('subscriptions', {
           ...bought,
-          ...this.#period(),
+          ...this.#period(products[0]),
           seats: seats ?? (fieldOf(prices, '0.seat_tiers') ? 1 : null),
           status: trial_end ? 'trialing' : 'active',
           trial_start: trial_end && this.now(),
           trial_end,
           checkout_id,
           started_at: this.now(),
-          recurring_interval: 'month',
           prices,
         })
       : null
@@ -154,8 +157,9 @@ export class SimulatedOrganization extends SimulatedAccount {
     const usage = this.#takeUsage(subscription)
     const next = { ...(subscription['pending_update'] as Json), pending_update: null }
     const { product_id } = next as Json
+    const period = this.#period(product_id ?? subscription['product_id'])
     if (product_id) subscription['prices'] = this.get('products', String(product_id))['prices']
-    this.emit('subscription.updated', subscription, { ...this.#period(), ...status, ...next })
+    this.emit('subscription.updated', subscription, { ...period, ...status, ...next })
     const pending = !paid && {
       status: 'pending',
       paid: false,
@@ -262,8 +266,10 @@ export class SimulatedOrganization extends SimulatedAccount {
     return [{ ...item, amount, proration: false }]
   }
 
-  #period(): Json {
-    return { current_period_start: this.now(), current_period_end: this.now(30) }
+  #period(product: unknown): Json {
+    const { recurring_interval = 'month' } = this.get('products', String(product))
+    const current_period_end = this.now(daysOf(recurring_interval))
+    return { recurring_interval, current_period_start: this.now(), current_period_end }
   }
 
   /** Adds an order for what was bought. Only the order of a checkout has `seats`. */

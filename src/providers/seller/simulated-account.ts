@@ -19,6 +19,9 @@ const dayMs = 86_400_000
 /** A few seconds back, because reconciliation windows end on a whole second. */
 export const now = (days = 0): string => new Date(Date.now() - 5000 + days * dayMs).toISOString()
 
+/** The days of a period with this unit. A month always has 30. */
+export const daysOf = (unit: unknown): number => (unit === 'year' ? 365 : 30)
+
 /** A request that the provider rejects, with its response. */
 export class Rejection extends Error {
   readonly status: number

@@ -1,0 +1,112 @@
+/** Usage on the simulated Polar: each unit is billed once, and a meter that would miscount is refused. */
+import { createHookledger } from 'hookledger'
+import * as providers from 'hookledger/providers'
+import { expect, it } from 'vitest'
+import { partsOf } from '../../../src/hookledger.ts'
+import { later } from '../../billing/later.ts'
+import { actingShop, ids } from './acting-shop.ts'
+import { mockPolar } from './mocks.ts'
+
+const subject = 'ada'
+const minutes = 1 / 1440
+
+async function meteredShop() {
+  const shop = await actingShop('polar', (products) => ({
+    ...products,
+    pro: { ...products.pro, meter: 'events' },
+  }))
+  const { seller, billing } = shop
+  const { current } = await shop.subscribe(subject)
+  await shop.settle()
+  return {
+    ...shop,
+    current,
+    report: (amount, key = `${amount}`) => billing.report({ subject, meter: 'events', amount, key }),
+    /** Moves both clocks, and lets a worker run. */
+    async pass(days) {
+      seller.advance(days)
+      await shop.rows(`select advance_billing_clock(${Math.round(days * 86_400_000)})`)
+      await shop.settle()
+    },
+    /** The units on each order, oldest first. */
+    billed: () =>
+      seller
+        .all('orders')
+        .toReversed()
+        .flatMap(({ items }) => items.filter(({ label }) => label?.includes('consumed')))
+        .map(({ amount }) => amount),
+    async reconcile() {
+      const reconciler = await partsOf(shop.hookledger).reconciler({ decides: true })
+      await reconciler.run({ actor: 'test', how: 'deep' })
+      return shop.findings()
+    },
+  }
+}
+
+it('bills each unit once: after a lost response, late in a period and before a cancellation', async () => {
+  const shop = await meteredShop()
+  const { seller, billing, report, pass } = shop
+  seller.usageDelayMs = 15 * 60_000
+  await report(1200)
+  expect(await report(1200)).toMatchObject({ replayed: true, used: 1200, billable: true })
+  seller.loseResponse()
+  await pass(2)
+  await later(shop, 1)
+  expect(await shop.rows(`select state, attempts from outbox_operations`)).toEqual([
+    { state: 'sent', attempts: 2 },
+  ])
+  expect(await shop.reconcile()).toEqual([])
+
+  await pass(28 - 5 * minutes)
+  await report(30)
+  await pass(2 * minutes)
+  await pass(1)
+  expect(await billing.usage(subject, 'events')).toMatchObject({
+    used: 0,
+    periodStart: expect.toSatisfy((start) => +new Date(start) === Date.parse(shop.current.current_period_start)),
+  })
+  expect([shop.billed(), await shop.reconcile()]).toEqual([[1200], []])
+
+  seller.usageDelayMs = 0
+  await report(4)
+  expect(await billing.cancel({ subject, key: 'end', when: 'now' })).toMatchObject({ status: 'done' })
+  await pass(1)
+  expect([shop.billed(), await shop.reconcile()]).toEqual([[1200, 34], []])
+})
+
+it("reports another sender's units on the order", async () => {
+  const shop = await meteredShop()
+  await shop.report(10)
+  await shop.pass(1)
+  const event = { name: 'usage', customer_id: shop.current.customer_id, metadata: { units: 5 } }
+  const url = new URL('/v1/events/ingest', shop.seller.apiBase)
+  shop.seller.respond({ method: 'POST', url, body: { events: [event] } })
+  await shop.pass(30)
+  expect(await shop.reconcile()).toEqual(['usage_mismatch'])
+  expect(await shop.rows('select evidence from findings')).toMatchObject([
+    { evidence: { reported: '10', provider: '15', compared_with: 'invoice' } },
+  ])
+})
+
+it.each([
+  [{}, undefined],
+  [{ aggregation: { func: 'count' } }, 'aggregation sum'],
+  [{ aggregation: { func: 'max', property: 'units' } }, 'aggregation sum'],
+  [{ filter: { clauses: [{ property: 'model', operator: 'eq', value: 'a' }] } }, 'only filter'],
+])('reads the meter %j', async (fields, problem) => {
+  const seller = await mockPolar()
+  Object.assign(seller.get('meters', 'meter'), fields)
+  const { billing, calls } = seller.source
+  const api = calls.client('', new AbortController().signal)
+  const meter = await billing.usage.meter(api, seller.ids.monthly, 'events')
+  expect(meter.problem).toEqual(problem && expect.stringContaining(problem))
+})
+
+it.each(['paddle', 'lemonSqueezy'])('refuses a meter on %s at startup', async (name) => {
+  const start = async () =>
+    createHookledger({
+      sources: { shop: providers[name]({ signingSecrets: ['secret'], apiKey: 'key' }) },
+      billing: { products: { pro: { ids: { shop: ids.pro }, meter: 'events' } } },
+    }).start()
+  await expect(start()).rejects.toThrow('billing.products.pro.meter')
+})
