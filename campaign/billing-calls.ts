@@ -2,6 +2,8 @@
 import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { routes } from '../examples/shop/routes.ts'
+import type { Action } from '../src/app/billing/action-operations.ts'
+import { linkCustomer } from '../src/app/subjects/subjects.ts'
 import { partsOf, type Hookledger } from '../src/hookledger.ts'
 import { syncBilling } from '../src/import/billing/sync.ts'
 
@@ -11,6 +13,13 @@ interface Request {
   readonly subject: string
   readonly key: string
   readonly amount: number
+  readonly customer: string
+}
+
+async function final(acting: Promise<Action>): Promise<Action> {
+  const action = await acting
+  if (action.status === 'pending') throw new Error('the action is pending')
+  return action
 }
 
 /** Each call throws unless its result is final. */
@@ -27,10 +36,33 @@ function callsOf(product: Hookledger) {
           values: [subject],
         })
       if (sale === undefined) throw new Error('the sale is not recorded')
-      const action = await billing.refund({ order: sale.id, key, amount, ...by })
-      if (action.status === 'pending') throw new Error('the refund is pending')
-      return action
+      return final(billing.refund({ order: sale.id, key, amount, ...by }))
     },
+    async link({ subject, customer }: Request) {
+      const parts = partsOf(product)
+      const db = parts.database()
+      const link = { source: 'stripe', customer, subject, ...by }
+      await db.transaction((tx) => linkCustomer({ db, config: parts.config }, tx, link))
+      return link
+    },
+    spend: (request: Request) => billing.spend({ ...request, credit: 'renders', amount: 250 }),
+    /** A repeat would restart a stopped rule, so a request that arrives late must not make it. */
+    async setTopUp({ subject }: Request) {
+      const rule = { credit: 'renders', product: 'renders', below: 100, maxPerMonth: 5 }
+      const { topUps } = await billing.overview(subject)
+      if (topUps.length === 0) await billing.setTopUp({ subject, ...rule, ...by })
+      return rule
+    },
+    buy: (request: Request) => final(billing.buy({ ...request, product: 'renders' })),
+    /** Usage is billable only once the subscription is recorded. */
+    async meter({ subject }: Request) {
+      const usage = await billing.usage(subject, 'frames')
+      if (!usage.billable) throw new Error('the subscription is not recorded')
+      return usage
+    },
+    report: (request: Request) => billing.report({ ...request, meter: 'frames', max: 300 }),
+    change: (request: Request) => final(billing.change(request)),
+    cancel: (request: Request) => final(billing.cancel({ ...request, when: 'now' })),
     /** What `hookledger billing sync --apply` runs. It throws where the command exits 3. */
     async sync() {
       const report = await syncBilling(partsOf(product), { apply: by })
@@ -68,7 +100,7 @@ export interface Caller {
 export async function callBilling<Name extends keyof Calls>(
   { port, until }: Caller,
   name: Name,
-  request?: Request,
+  request?: Partial<Request>,
 ): Promise<Awaited<ReturnType<Calls[Name]>>> {
   for (;;) {
     try {

@@ -7,20 +7,22 @@ import { lifeOf, nextBuyers } from '../src/dev/demo/simulation/buyer-lives.ts'
 import { createHookledger, partsOf } from '../src/hookledger.ts'
 import { stockCatalogue } from '../src/dev/testing/stripe/catalogue-prices.ts'
 import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
-import { campaignBilling } from './catalogue.ts'
+import { campaignBilling, payerPrices } from './catalogue.ts'
 import { createMembers, type Member } from './members.ts'
+import { createPayers, type Payer } from './payers.ts'
 
 /** The buyers, and the keys of the jobs that the app has confirmed to them. */
 export interface Buyers {
   readonly subjects: readonly string[]
   readonly confirmed: string[]
   readonly members: readonly Member[]
+  readonly payers: readonly Payer[]
 }
 
 /** Creates the demo's prices and names the buyers. */
 export function prepareBuyers(double: StripeDouble, count: number): Buyers {
-  stockCatalogue(double, campaignBilling(partsOf(demo).options.billing!, true).products, 'stripe')
-  return { subjects: nextBuyers(double, count), confirmed: [], members: createMembers() }
+  stockCatalogue(double, campaignBilling(partsOf(demo).options.billing!, true).products, 'stripe', payerPrices)
+  return { subjects: nextBuyers(double, count), confirmed: [], members: createMembers(), payers: createPayers() }
 }
 
 /** Grants an opening balance, so that spends succeed during the faults even if those delay every sale. */

@@ -132,7 +132,7 @@ class Campaign {
     const until = performance.now() + faultsMs + restMs
     const [result] = await Promise.all([
       shop.live(orders, faultsMs),
-      runMembers(shop.judged.buyers?.members ?? [], {
+      runMembers(shop.judged.buyers?.members ?? [], shop.judged.buyers?.payers ?? [], {
         double: shop.world.double,
         sender: shop.sender,
         port: shop.frontPort,

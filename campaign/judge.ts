@@ -19,6 +19,7 @@ import type { Buyers } from './buyers.ts'
 import { eventBytes } from './event-bytes.ts'
 import { genuine } from './made-events.ts'
 import { memberDifferences } from './members.ts'
+import { payerDifferences } from './payers.ts'
 import type { World } from './world.ts'
 
 /** What is judged. */
@@ -54,6 +55,7 @@ export async function judge(judged: Judged, isQuiet: boolean): Promise<readonly 
     ...named('L3_credits_differ', await credits(judged)),
     ...named('L3_catalogue_differs', await catalogue(judged)),
     ...named('L3_members_differ', await members(judged)),
+    ...named('L3_payers_differ', await payers(judged)),
     ...named('I3_effect_unasked', await unasked(judged)),
     ...named('I3_entitled_unasked', await unpaid(judged)),
     ...named('L1_dead', await dead(judged)),
@@ -195,11 +197,16 @@ export function members({ pool, world, buyers }: Outcome): Promise<readonly stri
   return memberDifferences(buyers?.members ?? [], pool, world.double)
 }
 
-function subjectsOf(buyers: Buyers | undefined): string[] {
-  return buyers ? [...buyers.subjects, ...buyers.members.map(({ subject }) => subject)] : []
+/** Every payer was invoiced exactly what their life costs, and has what it bought. */
+export function payers({ pool, world, buyers }: Outcome): Promise<readonly string[]> {
+  return payerDifferences(buyers?.payers ?? [], pool, world.double)
 }
 
-/** Leaves out the orders that `catalogue` and `members` check. */
+function subjectsOf(buyers: Buyers | undefined): string[] {
+  return buyers ? [...buyers.subjects, ...[...buyers.members, ...buyers.payers].map(({ subject }) => subject)] : []
+}
+
+/** Leaves out the orders that `catalogue`, `members` and `payers` check. */
 const notOfBuyers = `order_id not in (select order_id from hookledger.orders where subject = any ($1::text[]))`
 
 /** Every effect is one that the provider's objects ask for, and no order has another. */

@@ -7,6 +7,7 @@ import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-doubl
 import type { WebhookSender } from '../src/dev/testing/stripe/double/webhook-sender.ts'
 import { callBilling, type Caller } from './billing-calls.ts'
 import { allowance } from './catalogue.ts'
+import { runPayers, type Payer } from './payers.ts'
 
 /** A purchase and its expected result, which is stated here rather than computed. */
 interface Life {
@@ -63,18 +64,19 @@ export interface MemberWorld extends Caller {
   readonly spreadMs: number
 }
 
-/** Resolves when every call has its final result and every webhook its response. */
-export async function runMembers(members: readonly Member[], world: MemberWorld): Promise<void> {
+/** Runs members and payers. Resolves when every call has its final result and every webhook its response. */
+export async function runMembers(members: readonly Member[], payers: readonly Payer[], world: MemberWorld): Promise<void> {
   const { double, sender, spreadMs } = world
   const random = createRandom(`members ${world.seed}`)
   const chance = random.fork('deliveries')
   const sent: Promise<unknown>[] = []
-  // The other traffic holds its events, so these are the members' and those of refund actions.
+  // The other traffic holds its events, so these are those of members, payers and their actions.
   const stopListening = double.onEvent((event) => {
     const drawn = chance.integer(1, 10)
     if (drawn === 1) return sender.lose(event)
     for (const copy of drawn > 8 ? [0, 1] : [0]) sent.push(sender.send(event, copy))
   })
+  const paying = runPayers(payers, world)
   await Promise.all(
     members.flatMap((member, index) => {
       const paysAtMs = index < lives.length ? 0 : (spreadMs * random.integer(20, 60)) / 100
@@ -84,6 +86,7 @@ export async function runMembers(members: readonly Member[], world: MemberWorld)
       )
     }),
   )
+  await paying
   stopListening()
   await Promise.all(sent)
 }

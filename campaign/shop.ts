@@ -20,7 +20,7 @@ import { notDoneSince, type Healed } from './after-healing.ts'
 import { grantOpeningBalances, prepareBuyers, spendDuring } from './buyers.ts'
 import { Fleet, type FleetOptions } from './fleet.ts'
 import { openFront } from './front.ts'
-import { catalogue, ledger, members, missing, teams, type Judged } from './judge.ts'
+import { catalogue, ledger, members, missing, payers, teams, type Judged } from './judge.ts'
 import type { Mutant } from './mutants.ts'
 import type { ProcessName } from './schedule.ts'
 import { openWorld, signingSecret, type World } from './world.ts'
@@ -209,7 +209,7 @@ async function isAtRest(judged: Resting, healed: Healed | undefined): Promise<bo
     if (healed !== undefined && (await notDoneSince(healed, judged)).length > 0) return false
     if ((await missing(judged)).length > 0 || (await ledger(judged)).length > 0) return false
     if ((await teams(judged)).length > 0 || (await catalogue(judged)).length > 0) return false
-    if ((await members(judged)).length > 0) return false
+    if ((await members(judged)).length > 0 || (await payers(judged)).length > 0) return false
     // what a pass repairs may still be on its way to the mail service
     await sleep(300)
     return (await isWorkedOff(judged.db)) && (await isMailSettled(judged.db))

@@ -95,6 +95,11 @@ describe('the judge of the campaigns', () => {
       'L3_members_differ',
     ],
     [
+      'a top-up that a decline did not stop',
+      `update top_up_rules set stop_reason = null`,
+      'L3_payers_differ',
+    ],
+    [
       'a lost update of the shared row',
       `update studio.receipt_counter set last = last - 1`,
       'L3_catalogue_differs',
