@@ -17,3 +17,16 @@ create table if not exists notices (
   subject text not null,
   text text not null
 );
+
+create table if not exists keyword_lists (
+  subject text not null,
+  request_id text not null,
+  keywords text not null,
+  created_at timestamptz not null default now(),
+  primary key (subject, request_id)
+);
+
+create table if not exists spending_caps (
+  subject text primary key,
+  dollars integer not null
+);

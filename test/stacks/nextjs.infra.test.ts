@@ -104,8 +104,11 @@ async function startBuild(cwd: string, command: string[]) {
   const products = {
     pack: { ids: { stripe: 'credit_pack' } },
     pro: { ids: { stripe: ['pro_monthly', 'pro_yearly'] } },
+    business: { ids: { stripe: 'business_monthly' } },
+    words: { ids: { stripe: 'business_words' }, meter: 'words' },
+    archive: { ids: { stripe: ['archive_monthly', 'archive_yearly'] } },
   }
-  stockCatalogue(double, products, 'stripe', { pro_yearly: { amount: 19_000 } })
+  stockCatalogue(double, products, 'stripe', { pro_yearly: { amount: 19_000 }, business: { amount: 15_000 }, words: { included: 1000 }, archive_monthly: { amount: 500 } })
   const events = []
   double.onEvent((event) => events.push(JSON.stringify(event)))
   const env = {
@@ -130,13 +133,14 @@ async function startBuild(cwd: string, command: string[]) {
   }
   const settle = () => deliver(events.splice(0))
   const advance = (days: number) => clock.advance({ stripe: double, db, settle }, days)
-  return { url, double, clock, events, deliver, settle, advance }
+  const cron = (headers: Record<string, string> = { authorization: `Bearer ${secret}` }) => fetch(`${url}/api/hookledger/cron`, { headers })
+  return { url, cron, double, clock, events, deliver, settle, advance }
 }
 
 type App = Awaited<ReturnType<typeof startBuild>>
 
 /** Buys a pack, spends and is refunded. Every event arrives at least twice. */
-async function expectPackToWork({ url, events, deliver, settle, clock, advance }: App) {
+async function expectPackToWork({ url, cron, events, deliver, settle, clock, advance }: App) {
   // The first of a month, so that no allowance ends during the test.
   const now = new Date(clock.now())
   await advance((Date.UTC(now.getUTCFullYear() + 1, 2, 1, 6) - now.getTime()) / 86_400_000)
@@ -166,9 +170,8 @@ async function expectPackToWork({ url, events, deliver, settle, clock, advance }
   await click('Summarize')
   await see('You need 50 credits')
 
-  const cron = (headers = {}) => fetch(`${url}/api/hookledger/cron`, { headers })
-  expect((await cron()).status).toBe(401)
-  expect(await (await cron({ authorization: `Bearer ${secret}` })).json()).toMatchObject({
+  expect((await cron({})).status).toBe(401)
+  expect(await (await cron()).json()).toMatchObject({
     reconciliation: { complete: true },
   })
   await page.goto(`${url}/ops/console/orders`)
@@ -246,6 +249,76 @@ async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
   expect(await page.locator('main').innerText()).not.toContain('trial')
 }
 
+/** Business with overage up to a cap, the add-on, and a downgrade. The invoices are the judge. */
+async function expectUsageToWork({ url, cron, double, settle, advance }: App) {
+  const { page, click, see, account, startCheckout } = await visit(url)
+  await startCheckout('$150.00 a month')
+  await click('Pay')
+  await see('Thank you')
+  await settle()
+  await account()
+  await click('Add the archive')
+  await see('Remove the archive')
+  await page.getByLabel('Spending cap').fill('3')
+  await click('Save cap')
+  await see('Your spending cap is saved')
+  const findKeywords = async (words: number) => {
+    await page.getByLabel('Document').fill('ledger '.repeat(words))
+    await click('Find keywords')
+  }
+  await findKeywords(1250)
+  await see('1,250 words this period, with 1,000 included. Overage so far: $2.50')
+  await findKeywords(51)
+  await see('would pass your spending cap')
+
+  await click('Switch to Pro when the period ends')
+  await see('Changes to Pro on')
+  await click('Keep Business')
+  await see('Renews on')
+  await click('Switch to Pro when the period ends')
+  await see('Changes to Pro on')
+  expect(await account()).toContain('Plan: Business')
+  await advance(1)
+  await expect.poll(async () => (await cron(), double.all('billing.meter_event')), patient).toHaveLength(1)
+  await advance(31)
+  expect(await account()).toMatch(/Plan: Pro.*Remove the archive/s)
+  const { customer } = double.all('subscription').at(-1)
+  const invoices = double.all('invoice').filter((each) => each.customer === customer)
+  // The renewal bills one seat of Pro, the archive and 250 words.
+  expect(invoices.map(({ total }) => total)).toEqual([15_000, 500, 2000 + 500 + 250])
+}
+
+/** One shortage buys one pack, and a decline stops the rule. */
+async function expectTopUpToWork({ url, cron, double, settle }: App) {
+  const { page, click, see, account, startCheckout } = await visit(url)
+  await click('Start for free')
+  await click('Turn on top-up')
+  await see('Buy a pack or subscribe first')
+  await page.goto(url)
+  await startCheckout('Buy for $49.00')
+  await click('Pay')
+  await see('Thank you')
+  await account()
+  await click('Turn on top-up')
+  await see('Top-up is on')
+  const spendDown = async (from: number) => {
+    for (let balance = from - 50; balance >= 50; balance -= 50) {
+      await page.getByLabel('Text').fill(`${'word '.repeat(50)}end.`)
+      await click('Summarize')
+      await see(`Balance: ${balance} credits`)
+    }
+  }
+  const afterCron = async () => (await cron(), await settle(), account())
+  await spendDown(600)
+  await expect.poll(afterCron, patient).toMatch(/Balance: 550 credits.*Top-up is on/s)
+  const { customer } = double.all('invoice').at(-1)
+  double.setCard(customer, 'declines')
+  await spendDown(550)
+  await expect.poll(afterCron, patient).toMatch(/Balance: 50 credits.*Top-up has stopped/s)
+  const invoices = double.all('invoice').filter((each) => each.customer === customer)
+  expect(invoices.map(({ status }) => status)).toEqual(['paid', 'void'])
+}
+
 it('works as a standalone Turbopack build, away from the project', async () => {
   project.write('next.config.js', `export default { output: 'standalone' }`)
   onTestFinished(() => rmSync(join(project.dir, 'next.config.js')))
@@ -257,6 +330,8 @@ it('works as a standalone Turbopack build, away from the project', async () => {
   const app = await startBuild(dir, ['node', 'server.js'])
   await expectPackToWork(app)
   await expectSubscriptionToWork(app)
+  await expectUsageToWork(app)
+  await expectTopUpToWork(app)
 }, 600_000)
 
 it('works as a webpack build', async () => {

@@ -6,9 +6,10 @@ import { headers } from 'next/headers'
 import { redirect } from 'next/navigation'
 import { hookledger } from '@/hookledger.config'
 import { db } from '@/lib/db'
+import { runKeywordJob } from '@/lib/keyword-job'
 import type { Message } from '@/lib/messages'
-import { chosenPlan } from '@/lib/plans'
-import { members } from '@/lib/schema'
+import { chosenPlan, highestCapDollars, topUpBelow, topUpsPerMonth } from '@/lib/plans'
+import { members, spendingCaps } from '@/lib/schema'
 import { ensureAccount, requireSubject } from '@/lib/session'
 import { runSummaryJob } from '@/lib/summary-job'
 
@@ -40,6 +41,7 @@ async function checkout(item: NonNullable<ReturnType<typeof chosenPlan>> | { pro
   const { url } = await billing
     .checkout({
       ...item,
+      saveCard: true,
       subject: await requireSubject(),
       successUrl: await urlOf('/success?id={CHECKOUT_SESSION_ID}'),
       cancelUrl: await urlOf('/'),
@@ -54,6 +56,25 @@ async function checkout(item: NonNullable<ReturnType<typeof chosenPlan>> | { pro
 export async function changePlan(form: FormData) {
   const plan = chosenPlan(form.get('price'), form.get('seats')) ?? showAccount()
   await act(form, (request) => billing.change({ ...request, ...plan }))
+}
+
+/** The customer keeps what they paid for until the period ends. */
+export async function downgrade(form: FormData) {
+  const plan = chosenPlan('pro_monthly', form.get('seats')) ?? showAccount()
+  await act(form, (request) => billing.change({ ...request, ...plan, when: 'period_end' }))
+}
+
+/** Asking for the present plan withdraws a scheduled change. */
+export async function keepBusiness(form: FormData) {
+  await act(form, (request) => billing.change({ ...request, product: 'business' }))
+}
+
+export async function addArchive(form: FormData) {
+  await act(form, (request) => billing.change({ ...request, addOns: { archive: 1 } }))
+}
+
+export async function removeArchive(form: FormData) {
+  await act(form, (request) => billing.change({ ...request, addOns: { archive: 0 } }))
 }
 
 export async function cancel(form: FormData) {
@@ -90,6 +111,40 @@ export async function createSummary(form: FormData) {
   if (!text) showAccount()
   const ok = await runSummaryJob(subject, String(form.get('requestId')), text)
   showAccount(ok ? undefined : 'credits')
+}
+
+export async function findKeywords(form: FormData) {
+  const subject = await requireSubject()
+  const text = String(form.get('text') ?? '').trim()
+  if (!text || !(await billing.has(subject, 'keywords'))) showAccount()
+  const ok = await runKeywordJob(subject, String(form.get('requestId')), text)
+  showAccount(ok ? undefined : 'cap')
+}
+
+export async function setSpendingCap(form: FormData) {
+  const subject = await requireSubject()
+  const dollars = Number(form.get('dollars'))
+  if (!Number.isInteger(dollars) || dollars < 0 || dollars > highestCapDollars) showAccount()
+  await db
+    .insert(spendingCaps)
+    .values({ subject, dollars })
+    .onConflictDoUpdate({ target: spendingCaps.subject, set: { dollars } })
+  showAccount('capSaved')
+}
+
+/** This click is the customer's consent, so nothing else calls `setTopUp`. */
+export async function turnOnTopUp() {
+  const rule = { credit: 'credits', product: 'pack', below: topUpBelow, maxPerMonth: topUpsPerMonth } as const
+  await billing.setTopUp({ ...rule, subject: await requireSubject(), actor: 'customer' }).catch((error) => {
+    if (error.code === 'HKL_BILLING_NO_CUSTOMER') showAccount('card')
+    throw error
+  })
+  showAccount()
+}
+
+export async function turnOffTopUp() {
+  await billing.removeTopUp({ subject: await requireSubject(), credit: 'credits', actor: 'customer' })
+  showAccount()
 }
 
 /** `limit` with `tx` locks the account, so two requests cannot both take the last seat. */

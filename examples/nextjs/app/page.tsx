@@ -9,6 +9,7 @@ export default async function Pricing() {
   await connection()
   const prices = await hookledger.billing.prices()
   const pro = prices.filter(({ product }) => product === 'pro')
+  const business = prices.find(({ product }) => product === 'business')
   const pack = prices.find(({ product }) => product === 'pack')
   return (
     <>
@@ -36,10 +37,25 @@ export default async function Pricing() {
           ))}
         </form>
       </section>
+      {business && (
+        <section>
+          <h2>Business</h2>
+          <p>
+            {plans.businessSeats} seats, {plans.businessCredits.toLocaleString('en')} credits a month, and
+            keywords for {plans.includedWords.toLocaleString('en')} words. Each further word costs{' '}
+            {formatMoney({ ...business, amount: plans.centsPerWord })}, up to a spending cap that you set.
+          </p>
+          <form action={subscribe}>
+            <button name="price" value={business.price}>
+              {formatMoney(business)} a month
+            </button>
+          </form>
+        </section>
+      )}
       {pack && (
         <section>
           <h2>Credit pack</h2>
-          <p>{plans.packCredits} credits that never expire.</p>
+          <p>{plans.packCredits} credits that never expire. We save your card for top-ups, which stay off until you turn them on.</p>
           <form action={buyPack}>
             <button>Buy for {formatMoney(pack)}</button>
           </form>

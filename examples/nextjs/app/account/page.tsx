@@ -6,22 +6,24 @@ import { notices, summaries } from '@/lib/schema'
 import { requireSubject } from '@/lib/session'
 import { createSummary } from '../actions'
 import { RequestId } from '../fields'
+import { Keywords } from './keywords'
 import { Plan } from './plan'
 import { Team } from './team'
+import { TopUp } from './top-up'
 import { Usage } from './usage'
 
 export default async function Account({ searchParams }: PageProps<'/account'>) {
   const subject = await requireSubject()
   const query = await searchParams
   const [, message] = Object.entries(messages).find(([name]) => name === query.message) ?? []
-  const [{ balances, entitlements }, results, inbox] = await Promise.all([
-    hookledger.billing.access(subject),
+  const { balances, entitlements } = await hookledger.billing.access(subject)
+  const [results, inbox] = await Promise.all([
     db
       .select()
       .from(summaries)
       .where(eq(summaries.subject, subject))
       .orderBy(desc(summaries.createdAt))
-      .limit(5),
+      .limit(entitlements.archive ? 100 : 5),
     db
       .select()
       .from(notices)
@@ -47,7 +49,9 @@ export default async function Account({ searchParams }: PageProps<'/account'>) {
           <blockquote key={requestId}>{summary}</blockquote>
         ))}
       </section>
+      {entitlements.keywords > 0 && <Keywords subject={subject} />}
       <Plan subject={subject} />
+      <TopUp subject={subject} />
       <Team subject={subject} seats={entitlements.seats} />
       <Usage subject={subject} cursor={query.cursor} />
       {inbox.length > 0 && (

@@ -1,7 +1,7 @@
 import { redirect } from 'next/navigation'
 import { hookledger } from '@/hookledger.config'
 import { formatMoney, formatSeats } from '@/lib/format'
-import { chosenPlan } from '@/lib/plans'
+import { businessSeats, chosenPlan, planNames } from '@/lib/plans'
 import { requireSubject } from '@/lib/session'
 import { changePlan } from '../../actions'
 import { RequestId } from '../../fields'
@@ -15,11 +15,12 @@ export default async function Change({ searchParams }: PageProps<'/account/chang
       if (error.code === 'HKL_BILLING_INVALID') redirect('/account?message=refused')
       throw error
     })
+  if (due.refusal) redirect('/account?message=refused')
   return (
     <>
       <h1>Due today: {formatMoney(due)}</h1>
       <p>
-        You get {formatSeats(plan.quantity)}, billed every{' '}
+        You get {planNames[plan.product]} with {formatSeats(plan.product === 'business' ? businessSeats : plan.quantity)}, billed every{' '}
         {plan.price === 'pro_yearly' ? 'year' : 'month'}. Time that you have paid for and not used
         counts toward it.
       </p>
