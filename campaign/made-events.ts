@@ -40,21 +40,26 @@ export async function genuine(
   const objects = new Map<string, StoredObject>(
     kinds.flatMap((kind) => double.all(kind).map((each) => [each.id, each] as const)),
   )
-  const { rows: bodies } = await pool.query<{ event_id: string; event_type: string; body: Buffer }>(
-    `select e.event_id, e.event_type, p.body from hookledger.inbox_events e
+  const { rows: bodies } = await pool.query<{ event_id: string; event_type: string; body: Buffer; changed: string | null }>(
+    `select e.event_id, e.event_type, p.body, (select order_id from hookledger.outbox_operations
+       where e.event_id = 'object:subscription:changed-by:' || operation_id) as changed
+     from hookledger.inbox_events e
      join hookledger.payloads p on p.event_key = e.event_key and sha256(p.body) = e.body_sha256
      where e.event_id = any ($1::text[])`,
     [rows.map((row) => row.event_id)],
   )
   const good = new Set(
     bodies
-      .filter(({ event_id: id, event_type: type, body }) => {
+      .filter(({ event_id: id, event_type: type, body, changed }) => {
         const told = JSON.parse(body.toString('utf8')) as {
           readonly type?: unknown
           readonly data?: { readonly object?: StoredObject }
         }
         const object = told.data?.object
         const known = objects.get(String(object?.id))
+        // An action has its subscription fetched with an event that holds only the id.
+        if (changed !== null)
+          return known?.object === 'subscription' && changed === `stripe:subscription:${String(known.id)}`
         return (
           known !== undefined &&
           id.startsWith('object:') &&
