@@ -134,6 +134,19 @@ begin
 end $$;
 revoke execute on function /* schema */move_credit_lots from public;
 
+-- Gives a subscription's meters to `target`. The running period goes too, because the provider bills it as one.
+-- The caller holds the locks of both accounts.
+create or replace function /* schema */move_usage(subscription text, target text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  account constant bigint := (/* schema */lock_credit_account(target, true)).account_id;
+begin
+  update /* schema */usage_items i set account_id = account where i.order_id = subscription;
+  update /* schema */usage_periods p set account_id = account
+  where p.order_id = subscription and p.ends_at > /* schema */billing_time(statement_timestamp());
+end $$;
+revoke execute on function /* schema */move_usage from public;
+
 -- For each {subject, credit, balance}: what the subject has, and what it should have. Credits that a dispute has frozen
 -- count, because they return if it is won. Credits that an open hold needs are never taken.
 create or replace function /* schema */import_balances(given jsonb)

@@ -128,3 +128,15 @@ begin
   end loop;
   perform /* schema */revoke_credit_lots(id), /* schema */settle_credit_debt(id) from unnest(accounts) id;
 end $$;
+
+-- Gives a subscription's meters to `target`. The running period goes too, because the provider bills it as one.
+-- The caller holds the locks of both accounts.
+create or replace function /* schema */move_usage(subscription text, target text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  account constant bigint := (/* schema */lock_credit_account(target, true)).account_id;
+begin
+  update /* schema */usage_items i set account_id = account where i.order_id = subscription;
+  update /* schema */usage_periods p set account_id = account
+  where p.order_id = subscription and p.ends_at > /* schema */billing_time(statement_timestamp());
+end $$;

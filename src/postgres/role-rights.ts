@@ -3,6 +3,7 @@
  * nobody but the owner reads a stored body, and time, transaction and role of a record are the
  * database's to write. A row lock needs the right to update something: then it is a column that decides nothing.
  */
+import { correctionFunctions } from './correction-functions.ts'
 
 /** A role that something runs as. */
 export type RuntimeRole = 'receiver' | 'worker' | 'console' | 'privacy'
@@ -201,13 +202,7 @@ const creditWrites = execute(
   'state_sale_credits(jsonb)',
   'lock_credit_accounts(jsonb)',
   'advance_billing_clock(bigint)',
-  'take_back_credits(text, text, bigint, text, text, text, boolean)',
-  'movable_credit_lots(text[], text)',
-  'move_credit_lots(text[], text, bigint)',
-  'import_balances(jsonb)',
-  'match_balances(jsonb, timestamptz, text, text)',
-  'subjects_sold_since(text[], timestamptz)',
-  'subjects_with_open_events(text[])',
+  ...correctionFunctions,
 )
 
 const decisionColumns =

@@ -121,23 +121,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     reader ??= groupedOver(parts.database(), parts.config.limits.statementTimeoutMs)
     return [parts.database().schema, q ?? reader]
   }
-  let credits: ReadonlyMap<string, AllowanceRule> | undefined
-  const allowanceOf = (credit: unknown): AllowanceRule => {
-    credits ??= allowanceRules(catalogue())
-    if (!credits.has(credit as string)) requireKnown('credit', String(credit), credits.keys())
-    return credits.get(credit as string)
-  }
-  let meters: ReadonlySet<unknown> | undefined
-  const checkedMeter = (meter: string): string => {
-    meters ??= new Set(meterNames(catalogue()))
-    if (!meters.has(meter))
-      requireKnown(
-        'meter',
-        typeof meter === 'string' ? meter : `(${typeof meter})`,
-        meterNames(catalogue()),
-      )
-    return meter
-  }
+  const { allowanceOf, checkedMeter } = nameChecks(catalogue)
   let writer: CreditWriter | undefined
   const locking = (subject: string, tx?: AppTransaction): [schema: string, Queryable] => {
     const db = parts.database()
@@ -203,6 +187,31 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     moveSubscription: (request) => moveSubscription(parts, request),
     previewMove: (terms) => previewMove(parts, terms),
   })
+}
+
+/** Both throw for a name that the catalogue lacks. They read it on first use. */
+function nameChecks(catalogue: () => Catalogue): {
+  readonly allowanceOf: (credit: unknown) => AllowanceRule
+  readonly checkedMeter: (meter: string) => string
+} {
+  let credits: ReadonlyMap<string, AllowanceRule> | undefined
+  const allowanceOf = (credit: unknown): AllowanceRule => {
+    credits ??= allowanceRules(catalogue())
+    if (!credits.has(credit as string)) requireKnown('credit', String(credit), credits.keys())
+    return credits.get(credit as string)
+  }
+  let meters: ReadonlySet<unknown> | undefined
+  const checkedMeter = (meter: string): string => {
+    meters ??= new Set(meterNames(catalogue()))
+    if (!meters.has(meter))
+      requireKnown(
+        'meter',
+        typeof meter === 'string' ? meter : `(${typeof meter})`,
+        meterNames(catalogue()),
+      )
+    return meter
+  }
+  return { allowanceOf, checkedMeter }
 }
 
 /** Every credit of the catalogue, with its rule in the free plan. */

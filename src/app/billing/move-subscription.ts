@@ -110,7 +110,7 @@ export async function moveSubscription(
     for (const each of orders) await moveOrder(s, tx, each, to, by)
     await tx.query({
       text: `with act as (${insertActions(s)} values ('subscription move', $1, $2, $3, $4::text::jsonb) returning act_id)
-        select 1 from act, ${s}move_credit_lots($5::text[], $6, act.act_id)`,
+        select 1 from act, ${s}move_credit_lots($5::text[], $6, act.act_id), ${s}move_usage(($5::text[])[1], $6)`,
       values: [
         ...[`order:${order}`, by.reason, by.actor],
         ...[JSON.stringify({ from, to, credits, customer }), orders, to],

@@ -8,12 +8,16 @@ export function isEmpty(value: unknown): boolean {
 
 const shown = (value: unknown): string => JSON.stringify(value).slice(0, 80)
 
+function refuseRounded(text: string): void {
+  if (/^-?\d(?:[.,]\d+)?E\+\d+$/i.test(text))
+    throw new Error(`a spreadsheet may have rounded it to ${text}: format the column as text`)
+}
+
 /** A subject, id or name. */
 export function nameCell(value: unknown): string {
   const text = Number.isSafeInteger(value) ? String(value) : value
   if (typeof text !== 'string') throw new Error(`${shown(value)} is not text: write it in quotes`)
-  if (/^\d(?:[.,]\d+)?E\+\d+$/i.test(text))
-    throw new Error(`a spreadsheet rounded it to ${text}: format the column as text`)
+  refuseRounded(text)
   if (/^[1-9]\d{0,2}(?:[.,' \u00a0\u202f]\d{3})+$|^\d+[.,]0+$/.test(text))
     throw new Error(`${shown(text)} is formatted as a number: format the column as text`)
   const name = keyText(text.trim(), 'value')
@@ -36,6 +40,7 @@ export function flagCell(value: unknown): boolean {
  */
 export function numberCell(value: unknown, delimiter: string | undefined): number {
   const text = typeof value === 'object' ? '' : String(value as string).trim()
+  refuseRounded(text)
   const [, minus, digits = ''] = /^(?:\+|([-\u2212]))?(.*)$/s.exec(text) ?? []
   const [, mark] = /^[1-9]\d{0,2}([.,])\d{3}$/.exec(digits) ?? []
   if (delimiter !== undefined && mark !== undefined && !(mark === ',' && delimiter === ','))
