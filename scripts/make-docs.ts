@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readRecords } from '../campaign/record.ts'
 import { documentRows } from '../campaign/summary.ts'
+import { apiReference } from './api-reference.ts'
 import { cliReference } from './cli-reference.ts'
 
 const root = join(import.meta.dirname, '..')
@@ -22,3 +23,4 @@ const results = documentRows(readRecords(join(root, 'campaign/results.jsonl')))
 const rows = results.map((row) => `| ${row.join(' | ')} |\n`).join('')
 update('docs/internals/fault-matrix.md', `| Measure | Result |\n|-|-|\n${rows}`)
 update('docs/reference/cli.md', await cliReference())
+update('docs/reference/api.md', apiReference())

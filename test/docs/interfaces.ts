@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import ts from 'typescript'
 import { root } from './pages.ts'
 
-/** The names of an interface's own members, in their order. */
+/** The names of an interface's own members, or of the fields or strings in a union, in their order. */
 export function membersOf(file: string, name: string): string[] {
   const source = ts.createSourceFile(
     file,
@@ -12,12 +12,19 @@ export function membersOf(file: string, name: string): string[] {
     ts.ScriptTarget.Latest,
   )
   const found = source.statements.find(
-    (each): each is ts.InterfaceDeclaration =>
-      ts.isInterfaceDeclaration(each) && each.name.text === name,
+    (each) =>
+      (ts.isInterfaceDeclaration(each) || ts.isTypeAliasDeclaration(each)) &&
+      each.name.text === name,
   )
-  if (found === undefined) throw new Error(`${file} declares no interface ${name}`)
-  return found.members.flatMap((member) => {
-    const { name: key } = member
-    return key !== undefined && (ts.isIdentifier(key) || ts.isStringLiteral(key)) ? [key.text] : []
-  })
+  if (found === undefined) throw new Error(`${file} declares no type ${name}`)
+  return namesIn(found)
+}
+
+function namesIn(node: ts.Node): string[] {
+  if (ts.isTypeAliasDeclaration(node)) return namesIn(node.type)
+  if (ts.isUnionTypeNode(node)) return node.types.flatMap(namesIn)
+  if (ts.isLiteralTypeNode(node)) return namesIn(node.literal)
+  if (ts.isInterfaceDeclaration(node) || ts.isTypeLiteralNode(node))
+    return node.members.flatMap(({ name }) => (name === undefined ? [] : namesIn(name)))
+  return ts.isIdentifier(node) || ts.isStringLiteral(node) ? [node.text] : []
 }

@@ -44,6 +44,7 @@ export interface SimulatedStripe extends Actions {
   now(): Date
   /** Delivers and processes all new events. Rejects with the error of an event that failed. */
   settle(): Promise<void>
+  /** Stops the simulated Stripe. */
   close(): Promise<void>
 }
 
