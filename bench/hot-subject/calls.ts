@@ -11,6 +11,7 @@ export const opening = 1_000_000_000
 export function openOn(pool: pg.Pool, schema: string): Hookledger {
   const products = {
     pro: { ids: { stripe: 'pro' }, entitlements: ['pro'], credits: { tokens: 1, images: 1 } },
+    events: { ids: { stripe: 'events' }, meter: 'events' },
   }
   const sources = { stripe: stripe({ signingSecrets: ['whsec_bench_0123456789abcdef'] }) }
   return createHookledger({ database: pool, schema, sources, billing: { products } })
@@ -38,7 +39,15 @@ export function callsOn(pool: pg.Pool, schema: string): Record<string, Call> {
     `with done as (update ${schema}.charges set settled = 1 where subject = $1 and key = $2 and settled is null returning amount - settled as back)
     update ${schema}.wallets set balance = balance + back from done where subject = $1 returning balance`,
   )
+  const count = prepared(
+    'count',
+    `with added as (insert into ${schema}.charges (subject, key, amount) values ($1, $2, 1) on conflict do nothing returning amount)
+    update ${schema}.wallets set used = used + amount from added where subject = $1 returning used`,
+  )
   return {
+    report: async (subject) =>
+      (await billing.report({ subject, meter: 'events', amount: 1, key: randomUUID() })).billable,
+    sql_report: (subject) => count(subject, randomUUID()),
     spend: async (subject) => (await billing.spend(job(subject))).ok,
     async hold(subject) {
       const request = job(subject)

@@ -14,7 +14,7 @@ export async function createSchema(pool: pg.Pool, s: string, version?: number): 
   }
   await pool.query(`
     insert into ${s}.workflow_states (workflow, state, entitles) values ('sale', 'paid', true);
-    create table ${s}.wallets (subject text collate "C" primary key, plan text default 'pro', balance bigint not null);
+    create table ${s}.wallets (subject text collate "C" primary key, plan text default 'pro', balance bigint not null, used bigint default 0);
     create table ${s}.charges (subject text collate "C", key text collate "C", amount bigint not null, settled bigint, primary key (subject, key))`)
 }
 
@@ -31,6 +31,16 @@ export async function addSubjects(pool: pg.Pool, s: string, subjects: string[]):
     select count(${s}.grant_credits(subject, 'tokens', ${opening}, 'opening', 'benchmark', 'bench', null)) from unnest($1::text[]) subject`,
     [subjects],
   )
+}
+
+/** Gives every subject a running subscription with a metered item, whose customer is linked. */
+export async function addMeters(pool: pg.Pool, s: string): Promise<void> {
+  await pool.query(`
+    insert into ${s}.orders (order_id, workflow, source_id, state, subject) select subject, 'subscription', 1, 'active', subject from ${s}.wallets;
+    insert into ${s}.customer_links (source_id, customer_id, subject) select 1, subject, subject from ${s}.wallets;
+    select count(${s}.state_usage(subject, subject, false, jsonb_build_object('source', 'stripe', 'customer', subject, 'items',
+      jsonb_build_array(jsonb_build_object('meter', 'events', 'price', 'events', 'start', now(), 'end', now() + interval '1 month')))))
+    from ${s}.wallets`)
 }
 
 /** Adds lots of ten tokens, one a day. Those of the past have expired, and those of the future are live. */

@@ -7,7 +7,7 @@ import { ask, onSite, type Site } from '../renewal-day/site.ts'
 import type { BenchContext, Report } from '../report.ts'
 import { dropSchemas, settle } from '../server.ts'
 import { opening } from './calls.ts'
-import { addHolds, addLots, addSpends, addSubjects, createSchema } from './data.ts'
+import { addHolds, addLots, addMeters, addSpends, addSubjects, createSchema } from './data.ts'
 import type { Done, Load } from './load-child.ts'
 import { erasureMs, playYear } from './storage.ts'
 
@@ -42,6 +42,7 @@ const parts: Readonly<Record<string, readonly Comparison[]>> = {
     ['spend', ...versusSql('spend', 'sql_spend'), 2],
     ['spend_four_processes', ...versusSql('spend', 'sql_spend', { processes: 4 }), 1.5],
     ['hold', ...versusSql('hold', 'sql_hold'), 1],
+    ['report', ...versusSql('report', 'sql_report'), 2],
   ],
   lone: ['spend', 'hold', 'access'].flatMap((call): Comparison[] => [
     [`lone_${call}`, alone(call, 'lone'), { ...alone(call, 'lone'), isReleased: true }, 1 / 1.1],
@@ -53,6 +54,7 @@ const parts: Readonly<Record<string, readonly Comparison[]>> = {
   ]),
   many: [
     ['many_spend', ...versusSql('spend', 'sql_spend', { subject: many }), 1],
+    ['many_report', ...versusSql('report', 'sql_report', { subject: many }), 1],
     ['many_has', ...versusSql('has', 'sql_read', { subject: many }), 1],
     ['many_access', ...versusSql('access', 'sql_read', { subject: many }), 0.8],
   ],
@@ -182,6 +184,7 @@ async function seed({ pool, schema }: Site, released: string): Promise<void> {
     ...['team', 'lone', 'lots', 'holds', 'young', 'old', 'busy'],
     ...Array.from({ length: many }, (_, n) => `user:${n}`),
   ])
+  await addMeters(pool, schema)
   await addLots(pool, schema, 'lots', [1000, 'future'])
   await addHolds(pool, schema, 'holds', 10_000)
   await addLots(pool, schema, 'young', [12, 'past'])
@@ -200,5 +203,6 @@ async function requireExact(site: Site, count: (call: string) => number): Promis
     count('spend') + count('hold'),
   )
   await site.reach(taken('@wallets'), count('sql_spend') + count('sql_hold'))
+  await site.reach('sum(billable) from @usage_periods', count('report'))
   for (const { sql } of creditChecks) await site.reach(`count(*) from (${sql('@')}) v`, 0)
 }
