@@ -73,7 +73,10 @@ begin
     from /* schema */credit_lots l
     where l.lot_id = any (candidates) and l.granted > l.refunded and not l.superseded and (minus.old_rules or not l.trial)
       and (not own_product_only or (l.aliases || l.product) && (minus.aliases || minus.product))
-    order by greatest(l.starts_at, l.period_start) desc, l.order_id desc, l.lot_key desc
+    -- With monthly credits, what this change and later ones sold goes last. Otherwise more seats in mid-year would
+    -- empty the last months of both sales, and leave the credits of both in the first.
+    order by case when bool_or(isfinite(l.starts_at)) over () then (greatest(l.period_start, minus.period_start), l.order_id = minus.order_id) end,
+      greatest(l.starts_at, l.period_start) desc, l.order_id desc, l.lot_key desc
   loop
     amount := least(lot.kept - lot.lost, round(need * lot.rate));
     taken := taken || jsonb_build_object(lot.id, lot.lost + amount);

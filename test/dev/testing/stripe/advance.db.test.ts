@@ -144,6 +144,23 @@ test('a yearly plan that becomes monthly starts a month, paid from the unused ti
   expect(simulated.double.all('charge').map(({ amount }) => amount)).toEqual([20_000])
 }, 60_000)
 
+test('more seats in mid-year raise every later month of a yearly plan alike', async () => {
+  const { simulated, to, checkout, portal, holdings } = await open()
+  await to('01-10')
+  await simulated.pay((await checkout({ price: 'pro_yearly' })).id)
+  // 174 of 365 days are left: five months, and 0.72 of one at the new number of seats.
+  await to('07-20')
+  await portal('change', 'pro_yearly', '2')
+  expect(await holdings()).toEqual([2, 1721])
+  await to('07-25')
+  await portal('change', 'pro_yearly', '3')
+  expect(await holdings()).toEqual([3, 2277])
+  for (const day of ['08-15', '12-15']) {
+    await to(day)
+    expect(await holdings()).toEqual([3, 3000])
+  }
+})
+
 test('holds and open checkouts expire, and an unpaid subscription ends after two weeks', async () => {
   const { simulated, billing, hooks, to, checkout, portal } = await open()
   await to('01-10')
