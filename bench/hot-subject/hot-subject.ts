@@ -204,5 +204,6 @@ async function requireExact(site: Site, count: (call: string) => number): Promis
   )
   await site.reach(taken('@wallets'), count('sql_spend') + count('sql_hold'))
   await site.reach('sum(billable) from @usage_periods', count('report'))
-  for (const { sql } of creditChecks) await site.reach(`count(*) from (${sql('@')}) v`, 0)
+  for (const { sql } of creditChecks)
+    await site.reach(`count(*) from (${sql('@', site.schema)}) v`, 0)
 }

@@ -58,6 +58,6 @@ export async function playYear(site: Site, daily: number): Promise<Record<string
       )
   }
   await site.reach(`balance from @credit_balances`, opening - 365 * 2 * daily)
-  for (const { sql } of creditChecks) await site.reach(`count(*) from (${sql(`${s}.`)}) v`, 0)
+  for (const { sql } of creditChecks) await site.reach(`count(*) from (${sql(`${s}.`, s)}) v`, 0)
   return { ...figures, longest_step_ms: rounded(longestStepMs) }
 }

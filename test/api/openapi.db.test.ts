@@ -89,6 +89,8 @@ describe('the document', () => {
 const exempt = [
   '/session/end',
   '/sessions/{session_id}/end',
+  '/credits/take-back/preview',
+  '/orders/{order_id}/move/preview',
   '/orders/{order_id}/refund/preview',
   '/grants/preview',
   '/subjects/{subject}/erase/plan',

@@ -29,8 +29,8 @@ const purchases = {
 
 async function buyAll(billing, pay) {
   for (const [subject, products] of Object.entries(purchases))
-    for (const product of products)
-      pay((await billing.checkout({ subject, product, successUrl })).id)
+    for (const [tab, product] of products.entries())
+      pay((await billing.checkout({ subject, product, successUrl: `${successUrl}/${tab}` })).id)
 }
 
 async function expectReported(bench) {
@@ -45,6 +45,11 @@ const stripeIds = ['solo', 'team', 'lifetime', 'bundle', 'pack']
 
 test('on Stripe, each double payment opens a finding', async () => {
   const store = await open({ billing: { products: catalogue('stripe', stripeIds) } })
+  // A second checkout sees that the first was paid, unless Stripe's list of sessions lags.
+  store.stripe.fault({
+    match: { method: 'GET', path: '/v1/checkout/sessions' },
+    respond: { status: 200, body: { object: 'list', data: [], has_more: false } },
+  })
   await buyAll(store.billing, (id) => store.stripe.completeSession(id))
   await store.deliver()
   await store.reconcile()

@@ -229,13 +229,14 @@ describe('every role', () => {
     const { rows } = await bench.admin.query(
       `select p.proname, p.prosecdef, coalesce(p.proconfig::text, '') like '%search_path=pg_catalog, pg_temp%' as fixed,
          has_function_privilege('public', p.oid, 'execute') as public, p.prosqlbody is not null as parsed
-       from pg_proc p where pronamespace = $1::regnamespace and proname <> 'refuse_change'`,
+       from pg_proc p where pronamespace = $1::regnamespace and proname <> 'refuse_change' order by 1`,
       [bench.schemaName],
     )
     expect(rows.length).toBeGreaterThan(8)
-    // The views call the clock. It reads nothing, and its names were resolved when it was created.
+    // The views call the clock. These two read nothing, and their names were resolved when they were created.
     expect(rows.filter((row) => !row.fixed || row.public)).toEqual([
       { proname: 'billing_time', prosecdef: false, fixed: false, public: true, parsed: true },
+      { proname: 'usage_due_at', prosecdef: false, fixed: false, public: false, parsed: true },
     ])
     const { rows: trigger } = await bench.admin.query(
       `select has_function_privilege('public', 'refuse_change()', 'execute') as public`,

@@ -29,7 +29,7 @@ const managers = [
 ]
 
 /** Each variable's other common names, the best match first. */
-const variables = {
+const variables: Record<'DATABASE_URL' | 'STRIPE_API_KEY' | 'STRIPE_WEBHOOK_SECRET', RegExp[]> = {
   DATABASE_URL: [
     /^POSTGRES(?:QL)?_UR[LI]$/,
     /^(?:\w+_)?(?:DATABASE|DB|PG|POSTGRES)_(?:UR[LI]|CONNECTION_STRING)$/,

@@ -32,7 +32,14 @@ const payment = resource(paid)
 const invoice = resource(paid.extend({ billing_reason: z.string(), subscription_id: id }))
 const portal = resource(z.object({ urls: z.object({ update_payment_method: z.string() }) }))
 
-type Invoice = z.infer<typeof invoice>
+interface Invoice {
+  readonly id: string
+  readonly subscription_id: string
+  readonly billing_reason: string
+  readonly status: string
+  readonly total: number
+  readonly refunded_amount: number | undefined
+}
 type Current = CurrentSubscription<{
   /** A subscription has no item during a trial. */
   readonly item: string | undefined

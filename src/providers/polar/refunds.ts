@@ -17,7 +17,14 @@ const refunds = z.array(
 )
 
 /** An order. `net` is what is left without tax after its pending refunds, which Polar does not count. */
-export type Sold = z.infer<typeof order> & { readonly id: string; readonly net: number }
+export interface Sold {
+  readonly id: string
+  readonly net: number
+  readonly net_amount: number
+  readonly tax_amount: number
+  readonly refundable_amount: number
+  readonly refundable_tax_amount: number
+}
 
 /** What the buyer gets for an amount without tax. The last of it brings all the tax that is left. */
 function withTax(sold: Sold, net: number): number {

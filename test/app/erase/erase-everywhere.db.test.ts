@@ -66,6 +66,7 @@ const planted: Readonly<Record<string, readonly string[]>> = {
   repairs: ['plan', 'reason', 'previous_state', 'new_state'],
   shadow_differences: ['subject', 'here', 'there'],
   subject_merges: ['from_subject', 'into_subject'],
+  usage_records: ['key'],
 }
 
 /** Columns by name, wherever they stand, that hold no free text: and why. */
@@ -76,6 +77,9 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
     'object_id',
     'payment_id',
     'customer_id',
+    'customer',
+    'price',
+    'prices',
     'subscription_id',
     'lot_key',
     'effect_reference',
@@ -114,6 +118,8 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
     'destination',
     'combine',
     'credit',
+    'meter',
+    'standing',
     'product',
     'aliases',
     'stop_reason',
@@ -196,6 +202,7 @@ const seeds: readonly string[] = [
   `insert into customer_links (source_id, customer_id, subject) select min(source_id), 'cus_9', 'user:4' from sources`,
   `select grant_credits('${ada}', 'tokens', 1, 'gift', 'x', 'ops', null)`,
   `select reserve_credits('${ada}', 'tokens', 1, 'job', 1000, null)`,
+  `select report_usage('${ada}', 'events', '{1}', '{job}', '{null}')`,
   `select request_erasure('user:4', 'x', 'app')`,
   `insert into fetch_budgets (budget, tokens) values ('probe', 1)`,
   `insert into fetches (order_id, source_id, kind, object_id, workflow, event_type, event_key, wanted) values ('o9', 1, 'plan', 'p9', 'probe', 'look', 1, 1)`,
