@@ -4,6 +4,7 @@ import ts from 'typescript'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { hookledger as example } from '../../examples/catalogue/hookledger.config.ts'
 import { findConfigFile, loadConfig } from '../../src/cli/config-file.ts'
+import { signStripe } from '../../src/dev/testing/sign.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { run } from './memory-world.ts'
 
@@ -71,10 +72,15 @@ describe('hookledger init', () => {
     vi.stubEnv('STRIPE_API_KEY', '')
     vi.stubEnv('POSTGRES_URL', 'postgres://127.0.0.1/app')
     vi.stubEnv('STRIPE_SECRET_KEY', 'sk_live_0123456789abcdef')
-    expect(partsOf((await loadConfig(file, directory)).hookledger).options).toMatchObject({
-      database: 'postgres://127.0.0.1/app',
-      environment: 'live',
-    })
+    vi.stubEnv('STRIPE_WEBHOOK_SECRET', 'whsec_old_0123456789abcdef')
+    vi.stubEnv('STRIPE_HOOKLEDGER_WEBHOOK_SECRET', 'whsec_new_0123456789abcdef')
+    const { options } = partsOf((await loadConfig(file, directory)).hookledger)
+    expect(options).toMatchObject({ database: 'postgres://127.0.0.1/app', environment: 'live' })
+    expect(stdout).toContain('secret in STRIPE_HOOKLEDGER_WEBHOOK_SECRET')
+    const body = '{"id":"evt_1","type":"coupon.created","livemode":true}'
+    const headers = new Headers(signStripe(body, 'whsec_new_0123456789abcdef'))
+    const request = { headers: (name) => headers.get(name), rawBody: Buffer.from(body) }
+    expect(options.sources.stripe.verify(request, Date.now())).toMatchObject({ ok: true })
   })
 
   it('never overwrites', async () => {

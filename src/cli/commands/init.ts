@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { HookledgerError } from '../../core/errors.ts'
 import { command } from '../command.ts'
-import { configFile } from './init-files.ts'
+import { configFile, secondSecret } from './init-files.ts'
 import {
   dependenciesOf,
   existingWebhooks,
@@ -46,9 +46,13 @@ export const initCommand: CommandDef = command(
     }
     const existing = existingWebhooks(world.cwd)
     const variables = variableNamesOf(world.cwd)
+    if (existing.length > 0) delete variables.STRIPE_WEBHOOK_SECRET
     const tools = toolsOf(world.cwd, world.program)
     const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing) ?? {}
-    const own = { path: posix.join(folder, 'hookledger.config.ts'), content: configFile(variables) }
+    const own = {
+      path: posix.join(folder, 'hookledger.config.ts'),
+      content: configFile(variables, existing.length > 0),
+    }
     const written: string[] = []
     const kept: string[] = []
     for (const { path, content } of [own, ...files])
@@ -109,7 +113,7 @@ function initText(report: InitReport, tools: Tools, style: Style): string {
       ? [`If you already have paying customers, read ${guide} before you deploy.`]
       : [
           style.warning(`This app already receives Stripe webhooks in ${existing.join(', ')}.`),
-          "Keep that route for now. Hookledger's needs its own URL, Stripe endpoint and signing secret.",
+          `Keep that route for now. In production, add a second Stripe endpoint for Hookledger, and put its signing secret in ${secondSecret}.`,
           `Existing customers have no access until you import them: read ${guide} before you deploy.`,
         ]),
   ].join('\n')
