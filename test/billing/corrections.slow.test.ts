@@ -83,6 +83,23 @@ test('renewals, refunds and actions follow a moved subscription, and nothing els
   await expectSound(store)
 })
 
+test('the old subject owes a refunded invoice whose credits stayed behind', async () => {
+  const store = await open()
+  const subscription = store.subscribe('solo')
+  const first = store.paymentOf(subscription)
+  await store.deliver()
+  await store.billing.spend(tokens('work', 1000))
+  store.stripe.refund({ ...first, amount: 500 })
+  await store.deliver()
+  await store.billing.moveSubscription({ subscription: subscription.id, to: 'bob', ...by })
+  store.stripe.refund({ ...first, amount: 500 })
+  store.stripe.renewSubscription(subscription.id)
+  await store.deliver()
+  const balances = ['ada', 'bob'].map((subject) => store.billing.balance(subject, 'tokens'))
+  expect(await Promise.all(balances)).toEqual([-500, 1000])
+  expect(await store.failedChecks()).toEqual([])
+})
+
 const states = {
   trialing: (store) => store.subscribe('solo', { trialDays: 7 }),
   yearly: (store) => store.subscribe('annual'),
