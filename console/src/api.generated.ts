@@ -280,6 +280,8 @@ interface Requests {
   'GET /export/refunds.csv': {
     params: Record<string, never>
     query: {
+      refunded_from?: string
+      refunded_to?: string
       from?: string
       to?: string
       customer?: string

@@ -1,6 +1,8 @@
 import { parse } from 'csv-parse/sync'
 import { expect, it } from 'vitest'
 import { day, useStore } from '../billing/store.ts'
+import { mockLemonSqueezy } from '../providers/seller/mocks.ts'
+import { sellerShop } from '../providers/seller/seller-shop.ts'
 import { startApi } from '../support/console-api.ts'
 
 const open = useStore()
@@ -154,6 +156,21 @@ it('sums the applied payments and the unreversed refunds of the exports', async 
   ).toHaveLength(3)
   expect((await api.get('/sales', { to: from })).days).toEqual([])
   expect((await api.ask('GET', '/sales', { query: { from: to, to } })).status).toBe(400)
+})
+
+it('counts each refund once, although Lemon Squeezy reports their running total', async () => {
+  const seller = await mockLemonSqueezy()
+  const shop = await sellerShop({ seller })
+  const checkout = await shop.checkout('seller', 'monthly', { customer_email: 'a@example.com' })
+  seller.renew(seller.pay(checkout.id, false).subscription, true)
+  await shop.settle()
+  const order = `lemonsqueezy:sale:invoice-${seller.all('subscription-invoices')[0].id}`
+  for (const amount of [600, 100])
+    await shop.billing.refund({ order, key: `k${amount}`, amount, reason: 'r', actor: 'a' })
+  const api = await startApi(shop.hookledger)
+  const { refunds } = await api.get('/subjects/user:42/summary')
+  expect(refunds.map(({ amount }) => amount)).toEqual(['100', '600'])
+  expect((await api.get('/sales')).days.at(-1)).toMatchObject({ refunds: '700' })
 })
 
 it('counts a subscriber once, under the plan that the last change chose', async () => {

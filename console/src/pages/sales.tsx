@@ -51,7 +51,11 @@ export function SalesPage(): ReactNode {
               query={{ paid_from: period.from, paid_to: period.to }}
               label="payments.csv"
             />
-            <ExportLink list="refunds" query={period} label="refunds.csv" />
+            <ExportLink
+              list="refunds"
+              query={{ refunded_from: period.from, refunded_to: period.to }}
+              label="refunds.csv"
+            />
           </>
         )}
       </FilterBar>

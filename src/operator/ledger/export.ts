@@ -26,9 +26,18 @@ export function ownerSql(s: string, orderId: string): string {
     (select subject from ${s}entitlements where order_id = ${orderId} order by stated desc, subject limit 1)) as subject offset 0) own)`
 }
 
-/** SQL for refunds: as in the engine, effects with an amount that counts against a payment. A compensation of billing's sale is none. */
+/**
+ * SQL for refunds: as in the engine, effects with an amount that counts against a payment. A compensation of billing's sale is none.
+ * Lemon Squeezy reports a running total, of which each row has the increase. A refund that came with an imported sale has
+ * no date of its own, so it takes that of the payment.
+ */
 export function refundsSql(s: string): string {
-  return `select f.effect_reference as refund_id, f.*,
+  return `select f.effect_reference as refund_id, f.effect_type, f.order_id, f.payment_id, f.currency, f.decision_id, f.recorded_at,
+      f.amount - coalesce((select max(e.amount) from ${s}fulfillment_effects e
+        where f.data -> 'cumulative' = 'true' and e.order_id = f.order_id and e.effect_type = 'refund'
+          and e.data -> 'payment' = f.data -> 'payment' and e.amount < f.amount), 0) as amount,
+      coalesce((select (e.data ->> 'paidAt')::timestamptz from ${s}fulfillment_effects e where e.order_id = f.order_id
+        and e.effect_type = 'sale' and e.decision_id = f.decision_id and e.data -> 'imported' = 'true' limit 1), f.recorded_at) as refunded_at,
       exists (select from ${s}fulfillment_effects r where r.order_id = f.order_id
         and r.effect_type = f.effect_type || ':reversed' and r.effect_reference = f.effect_reference offset 0) as reversed
     from ${s}fulfillment_effects f
@@ -49,7 +58,7 @@ function definitions(
     },
     refunds: {
       columns:
-        'effect_type,refund_id,payment_id,order_id,amount,currency,reversed,recorded_at,customer,amount_decimal',
+        'effect_type,refund_id,payment_id,order_id,amount,currency,reversed,recorded_at,customer,amount_decimal,refunded_at',
       rows: `select p.*, ${ownerSql(s, 'p.order_id')} as customer from (${refundsSql(s)}) p`,
       order: 'decision_id desc, refund_id',
     },
@@ -89,6 +98,8 @@ const conditions: Readonly<Record<string, string>> = {
   to: 'recorded_at < ?::timestamptz',
   paid_from: 'paid_at >= ?::timestamptz',
   paid_to: 'paid_at < ?::timestamptz',
+  refunded_from: 'refunded_at >= ?::timestamptz',
+  refunded_to: 'refunded_at < ?::timestamptz',
   customer: 'customer = ?',
   order_id: 'order_id = ?',
   applied: 'applied = ?::boolean',

@@ -31,6 +31,7 @@ const workflowsAnswer = z.strictObject({
 
 const exportFilters: Partial<Record<ExportName, z.ZodRawShape>> = {
   payments: { ...paymentFilters, paid_from: timeFilter, paid_to: timeFilter },
+  refunds: { refunded_from: timeFilter, refunded_to: timeFilter },
   entitlements: entitlementFilters,
 }
 

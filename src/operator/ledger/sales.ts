@@ -11,7 +11,7 @@ import { refundsSql } from './export.ts'
 import { isRunningSql, joinedSql, paidAtSql, planProductsSql, soldProductsSql } from './products.ts'
 
 const salesDay = z.strictObject({
-  /** In UTC. A payment counts on its payment date, and a refund on the day that it was recorded. */
+  /** In UTC. A payment counts on its payment date, and a refund on the day that it was recorded or, if imported, with its payment. */
   day: text,
   /** Null for an order of the app's own workflows, and for a price that is not in the catalogue. */
   product: text.nullable(),
@@ -35,10 +35,9 @@ const creditTotal = z.strictObject({
   outstanding: digits,
 })
 
-/** The period selects payments by their payment date, and refunds by the time that they were recorded. */
+/** The period selects payments by their payment date, and refunds by `refunded_at`. */
 function salesByDay(db: Database, from: string, to: string): Promise<View<typeof salesDay>[]> {
   const s = db.schema
-  const inPeriod = 'p.recorded_at >= $1::timestamptz and p.recorded_at < $2::timestamptz'
   // Nothing is recorded before it is paid, so this bound serves the index. It allows for clocks that differ.
   const mayBeInPeriod = `p.recorded_at >= $1::timestamptz - (${s}billing_time() - now()) - interval '1 day'`
   const products = `${soldProductsSql(s, 'p.order_id')} as products`
@@ -51,8 +50,9 @@ function salesByDay(db: Database, from: string, to: string): Promise<View<typeof
         from (select p.*, ${paidAtSql(s)} as paid_at from ${s}ledger_payments p where p.applied and ${mayBeInPeriod} offset 0) p
         where paid_at >= $1::timestamptz and paid_at < $2::timestamptz group by 1, 2, 3
         union all
-        select (recorded_at at time zone 'UTC')::date, ${products}, currency, 0, 0, sum(amount)
-        from (${refundsSql(s)}) p where not p.reversed and ${inPeriod} group by 1, 2, 3) t
+        select (refunded_at at time zone 'UTC')::date, ${products}, currency, 0, 0, sum(amount)
+        from (select * from (${refundsSql(s)}) p where ${mayBeInPeriod} offset 0) p
+        where not reversed and refunded_at >= $1::timestamptz and refunded_at < $2::timestamptz group by 1, 2, 3) t
       group by t.day, product, currency order by t.day, product, currency`,
     values: [from, to],
   })

@@ -6,6 +6,7 @@ import { importRows, isMatched } from '../../../src/import/rows/import-rows.ts'
 import { products, useStore } from '../../billing/store.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from '../../providers/seller/mocks.ts'
 import { sellerShop } from '../../providers/seller/seller-shop.ts'
+import { startApi } from '../../support/console-api.ts'
 import { writeTemporary } from '../../support/temporary-file.ts'
 
 const open = useStore()
@@ -200,6 +201,26 @@ test('a used trial stays used, and an unknown price is reported by every run', a
   await store.deliver()
   const { subscriptions } = await store.billing.overview('a')
   expect(subscriptions.map(({ state }) => state).sort()).toEqual(['active', 'ended'])
+})
+
+test('Sales counts an imported refund with its payment, and a later one today', async () => {
+  const store = await open()
+  store.clockMs -= 90 * dayMs
+  const customer = store.stripe.createCustomer().id
+  const sale = store.buy('pack', { customer, metadata: {} })
+  store.stripe.refund({ ...sale, amount: 300 })
+  store.take()
+  store.clockMs = Date.now()
+  await run(store.parts, [{ subject: 'a', customer }])
+  store.stripe.refund({ ...sale, amount: 50 })
+  await store.deliver()
+  const api = await startApi(store.hookledger)
+  const { from, to, days } = await api.get('/sales')
+  expect(days).toMatchObject([{ sales: '0', refunds: '50' }])
+  const earlier = { from: new Date(Date.now() - 100 * dayMs).toISOString(), to: from }
+  expect((await api.get('/sales', earlier)).days).toMatchObject([{ sales: '1000', refunds: '300' }])
+  const csv = await api.get('/export/refunds.csv', { refunded_from: from, refunded_to: to })
+  expect(csv.match(/,\d+,usd,/gi)).toEqual([expect.stringContaining(',50,')])
 })
 
 test('a query can only read, and invalid rows write nothing', async () => {
