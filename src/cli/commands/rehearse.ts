@@ -128,7 +128,7 @@ async function load({ args, world }: Input, sandbox: Sandbox | undefined): Promi
     return { catalogue: rehearsedCatalogue(hookledger), prices: simulatedPrices, sandbox }
   }
   try {
-    return { recording: parseRecording(readFileSync(resolve(world.cwd, args.replay), 'utf8')) }
+    return { recording: parseRecording(readFileSync(resolve(world.cwd, args.replay))) }
   } catch (error) {
     const { syscall, code } = error as NodeJS.ErrnoException
     throw syscall

@@ -2,10 +2,12 @@
 import { createHmac, randomUUID } from 'node:crypto'
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
+import { decoderFor } from '../../import/text-file.ts'
 import { lives } from './lives.ts'
 import type { Played } from './play-life.ts'
 import { failure, type Target } from './relay.ts'
 import type { Rehearsal, Shop } from './report.ts'
+import { refusal } from './sandbox.ts'
 
 /** One request. `operations` are the ids of outbox operations that it carried. */
 interface Exchange {
@@ -27,18 +29,22 @@ export interface Recording extends Pick<
   readonly lives: readonly { name: string; product: string; exchanges: readonly Exchange[] }[]
 }
 
-const anyObject = z.record(z.string(), z.looseObject({}))
 const exchangeShape = z.looseObject({
-  method: z.string(),
+  method: z.enum(['GET', 'POST', 'DELETE']),
   path: z.string(),
   operations: z.array(z.string()),
-  status: z.number(),
+  status: z.int().min(200).max(599),
+  body: z.union([z.looseObject({}), z.array(z.looseObject({}))]),
+})
+const shopShape = z.looseObject({
+  products: z.record(z.string(), z.looseObject({ with: z.array(z.string()).optional() })),
+  prices: z.record(z.string(), z.looseObject({ id: z.string() })),
 })
 const shape = z
   .looseObject({
     version: z.literal(1),
-    recordedAt: z.number(),
-    shop: z.looseObject({ products: anyObject, prices: anyObject }),
+    recordedAt: z.number().min(1e9).max(1e10, 'expected Unix seconds'),
+    shop: shopShape,
     lives: z.array(
       z.looseObject({
         name: z.enum(Object.keys(lives)),
@@ -47,14 +53,17 @@ const shape = z
       }),
     ),
   })
-  .refine(
-    ({ shop, lives: played }) =>
-      played.every(({ product }) => product in shop.prices && product in shop.products),
-    'a life names an unknown product',
-  )
+  .refine((recording) => {
+    const { shop, lives: played } = recording as unknown as Recording
+    const names = [...Object.keys({ ...shop.products, ...shop.prices }), ...played.map(({ product }) => product)]
+    return (
+      names.every((name) => Object.hasOwn(shop.products, name) && Object.hasOwn(shop.prices, name)) &&
+      played.every(({ name, product }) => lives[name]!.fit(shop, product) > 0)
+    )
+  }, 'its lives, products and prices do not match')
 
 const privateField =
-  /email|phone|address$|secret|fingerprint|last4|routing_number|statement_descriptor|^(?:account|customer|business|individual|bank)_name$|^(?:receipt_)?number$|^invoice_prefix$|^idempotency_key$|^footer$|^custom_(?:fields|text)$|^branding_settings$|shipping$|^(?:billing|customer)_details$|tax_ids$/
+  /email|phone|address$|secret|fingerprint|last4|routing_number|statement_descriptor|^(?:account|customer|business|individual|bank)_name$|^(?:receipt_)?number$|^invoice_prefix$|^idempotency_key$|^footer$|^custom_(?:fields|text)$|^branding_settings$|^use_stripe_sdk$|shipping$|^(?:billing|customer)_details$|tax_ids$/
 /** The names of test cards look like ids, and a replay must find them. */
 const stripeId = /\b(?!pm_card_)([a-z]+(?:_[a-z]+)*_)(?=[a-z]*[A-Z\d])([A-Za-z\d]{14,})\b/g
 const keyPattern = /\b(?:[rsp]k|rkcs)_(?:test|live|org)_\w|whsec_\w|_secret_\w*[A-Z\d]/
@@ -126,19 +135,21 @@ function scrubbed<T>(value: T): T {
  *
  * @throws HookledgerError HKL_CLI_USAGE if it is none
  */
-export function parseRecording(text: string): Recording {
+export function parseRecording(bytes: Uint8Array): Recording {
+  const refuse = (why: string): Error =>
+    refusal(
+      `--replay: the file is not a recording (${why}); name a file that "hookledger rehearse" wrote`,
+    )
+  let text: string
   let parsed: unknown
   try {
+    text = decoderFor(bytes).decode(bytes)
     parsed = JSON.parse(text)
   } catch {
-    // The check below reports it.
+    throw refuse('it is empty, cut short, or not plain JSON in UTF-8 or UTF-16')
   }
   const [issue] = shape.safeParse(parsed).error?.issues ?? []
-  if (issue)
-    throw new HookledgerError(
-      'HKL_CLI_USAGE',
-      `--replay: the file is not a recording (${issue.path.join('.') || 'its contents'}: ${issue.message}); name a file that "hookledger rehearse" wrote`,
-    )
+  if (issue) throw refuse(`${issue.path.join('.') || 'its contents'}: ${issue.message}`)
   const age = Date.now() / 1000 - (parsed as Recording).recordedAt
   const shift = Math.ceil((age + 86_400) / shiftSeconds) * shiftSeconds
   return JSON.parse(text, (field, value: unknown) => {

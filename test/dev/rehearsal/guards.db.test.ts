@@ -1,6 +1,8 @@
 /** What a rehearsal refuses, and what it removes. Every request goes to a local simulator. */
 import { stripe } from 'hookledger'
 import { expect, test } from 'vitest'
+import { catalogueProblems } from '../../../src/app/billing/check-ids.ts'
+import { resolveOptions } from '../../../src/config/options.ts'
 import { parseRecording } from '../../../src/dev/rehearsal/recording.ts'
 import { cleanSandbox } from '../../../src/dev/rehearsal/rehearse.ts'
 import { run } from '../../cli/memory-world.ts'
@@ -74,8 +76,49 @@ test.each([
   await expect(play({ catalogue }, options)).rejects.toThrow(message)
 })
 
-test.each(['', '{}', '{"version":2}'])('%j is no recording', (text) => {
-  expect(() => parseRecording(text)).toThrow('not a recording')
+const exchange = { method: 'GET', path: '/v1/prices', operations: [], status: 200, body: {} }
+const recorded = JSON.stringify({
+  version: 1,
+  recordedAt: 1_798_000_000,
+  shop: { ...catalogue, prices: { pack: { id: 'price_1', recurring: null } } },
+  lives: [{ name: 'purchase', product: 'pack', exchanges: [exchange] }],
+})
+
+test.each(['utf8', 'utf16le'] as const)('a recording in %s with a BOM is read', (encoding) => {
+  expect(parseRecording(Buffer.from(`\uFEFF${recorded}\r\n`, encoding))).toEqual(
+    parseRecording(Buffer.from(recorded)),
+  )
+})
+
+test.each([
+  [recorded, '', 'it is empty, cut short'],
+  [']}]}', '', 'it is empty, cut short'],
+  ['"version":1', '"version":2', 'version'],
+  ['1798000000', '1798000000000', 'recordedAt: expected Unix seconds'],
+  ['"GET"', '"get"', 'lives.0.exchanges.0.method'],
+  ['200', '0', 'lives.0.exchanges.0.status'],
+  [',"body":{}', '', 'lives.0.exchanges.0.body'],
+  ['"product":"pack"', '"product":"constructor"', 'its contents: its lives, products and prices'],
+  ['"purchase"', '"usage"', 'its contents: its lives, products and prices'],
+])('a damaged recording is refused, case %#', (good, bad, cause) => {
+  expect(() => parseRecording(Buffer.from(recorded.replace(good, bad)))).toThrow(
+    `not a recording (${cause}`,
+  )
+})
+
+test('doctor warns of credits that would lapse in the draft hour', async () => {
+  const credits = { tokens: { amount: 5, expires: 'period' } } as const
+  const products = { pro: { ids: { stripe: 'pro_monthly' }, credits } }
+  const { url: apiBase, sandbox } = await openSandbox({ products })
+  const source = stripe({ signingSecrets: ['whsec_0123456789abcdef'], apiKey: sandbox.key, apiBase })
+  const notesWith = async (days: number) => {
+    const notes: string[] = []
+    const billing = { products, grace: { days } }
+    await catalogueProblems(resolveOptions({ sources: { stripe: source }, billing }), notes)
+    return notes
+  }
+  expect(await notesWith(0)).toEqual([expect.stringMatching(/tokens.expires: .* use 'renewal'/)])
+  expect(await notesWith(1)).toEqual([])
 })
 
 test.each([

@@ -133,7 +133,7 @@ test('a sandbox with late and old events, rate limits and a stuck draft', async 
   ])
   expect(mismatches(traffic, double.all('event'))).toEqual([])
 
-  const text = recording()
+  const text = Buffer.from(recording())
   const ids = double.all('invoice').flatMap(({ id, customer }) => [id, customer as string])
   expect(
     [...ids, 'rk_test', '_secret_', 'ovelace', '127.0.0.1'].filter((each) => text.includes(each)),
@@ -177,7 +177,7 @@ const recordings = new URL('recordings/', import.meta.url)
 for (const name of existsSync(recordings) ? readdirSync(recordings) : [])
   test(`the recording ${name} holds`, async () => {
     const { report } = await play({
-      recording: parseRecording(readFileSync(new URL(name, recordings), 'utf8')),
+      recording: parseRecording(readFileSync(new URL(name, recordings))),
     })
     expect(report.ok, troubles(report).join('\n')).toBe(true)
   }, 600_000)
