@@ -48,8 +48,9 @@ export function shouldHave(
         usable({ shop, lines, line, rule, now, isTrial: line.end === expected.trialEnd }) *
         expected.kept
       // A share of a period is rounded. A share of a year is also spread over months of unequal length.
+      const isSpread = parts(wholeOf(lines, line), rule.every !== undefined).length > 1
       const slack =
-        line.prorates === 0 ? 0 : 1 + (rule.every ? 0.15 * rule.amount * line.quantity : 0)
+        line.prorates === 0 ? 0 : 1 + (isSpread ? 0.15 * rule.amount * line.quantity : 0)
       const sum = sums.get(credit) ?? { amount: -(expected.spent[credit] ?? 0), slack: 0 }
       sums.set(credit, {
         amount: sum.amount + amount,
@@ -120,7 +121,7 @@ function usable(of: {
 }): number {
   const { shop, lines, line, rule, now } = of
   const { trial = 0, expires } = rule
-  const whole = lines.find((each) => each.prorates === 0 && each.end === line.end) ?? line
+  const whole = wholeOf(lines, line)
   const grace = (shop.grace?.days ?? 3) * day
   const isRenewed = lines.some(
     (each) => each.prorates === 0 && each.end > line.end && each.end < Infinity,
@@ -145,6 +146,11 @@ function usable(of: {
       sum += of.isTrial ? trialAmount : rule.amount * line.quantity * share
   }
   return sum
+}
+
+/** The line that bills the whole period of which this one may be a share. */
+function wholeOf(lines: readonly Line[], line: Line): Line {
+  return lines.find((each) => each.prorates === 0 && each.end === line.end) ?? line
 }
 
 /** A period, or each of its calendar months. */

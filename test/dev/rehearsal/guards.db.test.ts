@@ -5,6 +5,7 @@ import { catalogueProblems } from '../../../src/app/billing/check-ids.ts'
 import { resolveOptions } from '../../../src/config/options.ts'
 import { parseRecording } from '../../../src/dev/rehearsal/recording.ts'
 import { cleanSandbox } from '../../../src/dev/rehearsal/rehearse.ts'
+import { shouldHave } from '../../../src/dev/rehearsal/should-have.ts'
 import { run } from '../../cli/memory-world.ts'
 import { openSandbox, play } from './sandbox.ts'
 
@@ -104,6 +105,24 @@ test.each([
   expect(() => parseRecording(Buffer.from(recorded.replace(good, bad)))).toThrow(
     `not a recording (${cause}`,
   )
+})
+
+test('a share of one month is exact but for rounding, also with monthly credits', () => {
+  const shop = {
+    products: { pro: { credits: { tokens: { amount: 2000, every: 'month' } } } },
+    prices: { pro: { id: 'price_1', recurring: { interval: 'month' } } },
+  }
+  const line = (day: number, proration: boolean) => ({
+    ...{ quantity: 1, amount: 1, period: { start: day * 86_400, end: 30 * 86_400 } },
+    pricing: { price_details: { price: 'price_1' } },
+    parent: { subscription_item_details: { proration } },
+  })
+  const lines = { data: [line(0, false), line(15, true)] }
+  const invoices = [{ status: 'paid', status_transitions: { paid_at: 0 }, lines }]
+  const expected = { items: {}, kept: 1, spent: {}, trialEnd: null }
+  expect(shouldHave(shop as never, invoices as never, expected, 16 * 86_400).credits).toEqual({
+    tokens: [2999, 3001],
+  })
 })
 
 test('doctor warns of credits that would lapse in the draft hour', async () => {
