@@ -55,10 +55,14 @@ const shape = z
   })
   .refine((recording) => {
     const { shop, lives: played } = recording as unknown as Recording
-    const names = [...Object.keys({ ...shop.products, ...shop.prices }), ...played.map(({ product }) => product)]
+    const names = [
+      ...Object.keys({ ...shop.products, ...shop.prices }),
+      ...played.map(({ product }) => product),
+    ]
     return (
-      names.every((name) => Object.hasOwn(shop.products, name) && Object.hasOwn(shop.prices, name)) &&
-      played.every(({ name, product }) => lives[name]!.fit(shop, product) > 0)
+      names.every(
+        (name) => Object.hasOwn(shop.products, name) && Object.hasOwn(shop.prices, name),
+      ) && played.every(({ name, product }) => lives[name]!.fit(shop, product) > 0)
     )
   }, 'its lives, products and prices do not match')
 

@@ -129,7 +129,11 @@ test('doctor warns of credits that would lapse in the draft hour', async () => {
   const credits = { tokens: { amount: 5, expires: 'period' } } as const
   const products = { pro: { ids: { stripe: 'pro_monthly' }, credits } }
   const { url: apiBase, sandbox } = await openSandbox({ products })
-  const source = stripe({ signingSecrets: ['whsec_0123456789abcdef'], apiKey: sandbox.key, apiBase })
+  const source = stripe({
+    signingSecrets: ['whsec_0123456789abcdef'],
+    apiKey: sandbox.key,
+    apiBase,
+  })
   const notesWith = async (days: number) => {
     const notes: string[] = []
     const billing = { products, grace: { days } }
