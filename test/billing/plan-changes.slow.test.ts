@@ -83,6 +83,17 @@ it.each([
   expect(totals()).toEqual(invoices)
 })
 
+it('counts prorations that wait for the next invoice as money kept or credited', async () => {
+  const { store, stripe, subscribe, change, current } = await shop()
+  await subscribe('pro', { quantity: 4 })
+  const prorate = 'next_invoice'
+  for (const quantity of [20, 4]) expect(await change({ quantity, prorate })).toMatchObject(done)
+  stripe.refund({ ...store.paymentOf(current()), amount: 8000 })
+  expect(await change({ quantity: 3, prorate })).toMatchObject(done)
+  for (const prorate of ['next_invoice', 'now'])
+    expect(await change({ quantity: 2, prorate })).toMatchObject({ code: 'unpaid' })
+})
+
 describe("a change at the period's end", () => {
   const when = 'period_end'
 

@@ -191,9 +191,17 @@ async function weigh(
   if (standing !== 'paid' || bills === undefined || !givesCredit) return lower
   const kept = Math.max(0, conditions.moneyKept(bills))
   const { least, most } = conditions.creditRange(costs, bills)
-  if (most <= kept) return lower
+  // Earlier credit that waits for the next invoice may be in no bill, and small steps would add up.
+  const mayAddUp = change.prorate !== undefined || bills.some(({ returned = 0 }) => returned > 0)
+  if (most <= kept && !mayAddUp) return lower
   const now = { ...change, prorate: undefined }
-  const { credit = least } = (await actions.preview?.(api, current, change.to, now)) ?? {}
+  const previewed = await actions
+    .preview?.(api, current, change.to, now)
+    .catch((cause: unknown) => {
+      if (most > kept || actions.failureOf(cause) !== 'refused') throw cause
+      return undefined
+    })
+  const { credit = least } = previewed ?? {}
   return credit > kept ? { ...lower, standing: 'underfunded' } : lower
 }
 

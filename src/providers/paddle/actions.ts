@@ -3,6 +3,7 @@ import * as z from 'zod'
 import type {
   BillingActions,
   Change,
+  CurrentBill,
   CurrentSubscription,
   Plan,
   When,
@@ -41,6 +42,21 @@ const preview = z.object({
   immediate_transaction: optional(z.object({ details: z.object({ totals }) })),
   update_summary: optional(z.object({ result: z.object({ action: z.string(), amount }) })),
 })
+const upcoming = z.object({
+  next_transaction: optional(
+    z.object({
+      billing_period: period,
+      details: z.object({
+        line_items: z.array(
+          z.object({
+            totals: z.object({ total: amount }),
+            proration: optional(z.object({ billing_period: period })),
+          }),
+        ),
+      }),
+    }),
+  ),
+})
 const transaction = z.object({
   id,
   details: z.object({ totals, line_items: z.array(z.object({ id })) }),
@@ -78,6 +94,20 @@ function changeTo(current: Current, to: Plan, change: Partial<Change> = {}): Jso
     proration_billing_mode: billingMode(current, change),
     on_payment_failure: 'prevent_change',
   }
+}
+
+/** The prorations of this period that wait for the renewal, as one bill. */
+async function accruedBills(api: RestApi, id: string): Promise<CurrentBill[]> {
+  const request = api.get(path`/subscriptions/${id}`, { include: 'next_transaction' })
+  const { billing_period: next, details } =
+    read(upcoming, await dataOf(request)).next_transaction ?? {}
+  const total = (details?.line_items ?? [])
+    .filter(
+      ({ proration }) =>
+        next && proration?.billing_period && proration.billing_period.start < next.start,
+    )
+    .reduce((sum, { totals }) => sum + totals.total, 0)
+  return total === 0 ? [] : [{ id: 'next_transaction', reason: 'change', status: 'pending', total }]
 }
 
 const unschedule = (api: RestApi, { id }: Current): Promise<unknown> =>
@@ -139,7 +169,7 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
     const listed = pages('adjustments', { subscription_id: id })
     const adjustments = await allPages(api, listed, ['subscription_id', id])
     const returned = returnsOf({ adjustments }, new Vocabulary())
-    return present.map((bill) => withReturns(bill, returned))
+    return [...(await accruedBills(api, id)), ...present.map((bill) => withReturns(bill, returned))]
   },
   prepare: unschedule,
   cannotUpdate({ ends, hasScheduledPause, status }, command) {

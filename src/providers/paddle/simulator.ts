@@ -3,6 +3,7 @@ import type { SellerSimulator, SimulatedRequest } from '../../billing/simulator.
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { pageSize, partsOfRequest, Rejection, type Row } from '../seller/simulated-account.ts'
+import { periodFrom } from '../seller/translate.ts'
 import { SimulatedVendor, type Billed, type Order } from './simulated-vendor.ts'
 
 const rejection = (code: string, status = 400): Rejection =>
@@ -20,6 +21,7 @@ export class PaddleSimulator extends SimulatedVendor implements SellerSimulator 
     if (this.find('customers', body?.customer_id ?? '')?.['status'] === 'archived')
       throw rejection('entity_archived')
     if (body) return { data: this.add(list, list === 'transactions' ? this.draft(body) : body) }
+    if (query['include'] === 'next_transaction') return { data: this.#withNextTransaction(id) }
     if (id) return this.find(list, id) && { data: this.find(list, id) }
     const { after, order_by: _, per_page: __, ...filters } = query
     const items = this.filter(list, filters)
@@ -27,6 +29,25 @@ export class PaddleSimulator extends SimulatedVendor implements SellerSimulator 
     const data = rest.slice(0, pageSize)
     const next = `/${list}?${new URLSearchParams({ ...query, after: data.at(-1)?.id ?? '' })}`
     return { data, meta: { pagination: { has_more: rest.length > pageSize, next } } }
+  }
+
+  #withNextTransaction(id: string): Json {
+    const subscription = this.get<Order>('subscriptions', id)
+    const starts_at = fieldOf(subscription, 'current_billing_period.ends_at')
+    if (!starts_at || subscription['scheduled_change'])
+      return { ...subscription, next_transaction: null }
+    const unbilled = this.takeUnbilled<Order['items'][number]>(id)
+    this.addUnbilled(id, unbilled)
+    const { details } = this.draft({ items: [...subscription.items, ...unbilled] })
+    const ends_at = periodFrom(String(starts_at), {
+      unit:
+        fieldOf(subscription.items[0], 'price.billing_cycle.interval') === 'year'
+          ? 'year'
+          : 'month',
+      count: 1,
+    }).end
+    const next_transaction = { billing_period: { starts_at, ends_at }, details, adjustments: [] }
+    return { ...subscription, next_transaction }
   }
 
   #update(id: string, verb: string, body: Partial<Order> & Json): Json {

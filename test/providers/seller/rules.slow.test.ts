@@ -4,7 +4,11 @@ import { partsOf } from '../../../src/hookledger.ts'
 import { actingShop, ids } from './acting-shop.ts'
 
 const done = { status: 'done' }
-const refused = (text) => ({ status: 'refused', code: 'provider', detail: expect.stringContaining(text) })
+const refused = (text) => ({
+  status: 'refused',
+  code: 'provider',
+  detail: expect.stringContaining(text),
+})
 const unsupported = { code: 'HKL_BILLING_UNSUPPORTED' }
 const by = { reason: 'asked for it', actor: 'grace' }
 const successUrl = 'https://app.example/paid'
@@ -19,9 +23,17 @@ describe('Paddle', () => {
     const { seller, billing, money } = shop
     const subject = 'ada'
     const { id, current } = await shop.subscribe(subject, { quantity: 1, addOns: { servers: 2 } })
-    seller.changeItems(id, [{ price_id: '1003', quantity: 1 }, ...current.items], 'do_not_bill', true)
+    seller.changeItems(
+      id,
+      [{ price_id: '1003', quantity: 1 }, ...current.items],
+      'do_not_bill',
+      true,
+    )
     await shop.settle()
-    expect([money(subject).paid, await shop.access(subject)]).toEqual([3000, { pro: 1, servers: 2 }])
+    expect([money(subject).paid, await shop.access(subject)]).toEqual([
+      3000,
+      { pro: 1, servers: 2 },
+    ])
 
     const request = { subject, product: 'max', addOns: { servers: 3 } }
     const { amount } = await billing.previewChange(request)
@@ -47,7 +59,8 @@ describe('Paddle', () => {
     const { id } = await shop.subscribe('invoiced')
     seller.bill(id, { origin: 'subscription_charge', status: 'billed', collection_mode: 'manual' })
     await shop.settle()
-    const change = (subject, more) => billing.change({ subject, key: subject, quantity: 3, ...more })
+    const change = (subject, more) =>
+      billing.change({ subject, key: subject, quantity: 3, ...more })
     expect(await change('later', { prorate: 'next_invoice' })).toMatchObject(done)
     expect(await change('paused')).toMatchObject(done)
     expect(await change('invoiced')).toMatchObject(refused('pay the open transaction'))
@@ -56,6 +69,18 @@ describe('Paddle', () => {
     seller.advance(31)
     expect(money('later').paid).toBeCloseTo(4000 + 2000 + 6000, -1)
     expect(money('paused')).toMatchObject({ paid: 4000, plan: { quantity: 3 } })
+  })
+
+  it('counts prorations that wait for the next invoice as money kept or credited', async () => {
+    const shop = await actingShop('paddle')
+    const { sale } = await shop.subscribe('ada', { quantity: 4 })
+    await shop.settle()
+    const sync = (quantity) =>
+      shop.billing.change({ subject: 'ada', key: `${quantity}`, quantity, prorate: 'next_invoice' })
+    for (const quantity of [20, 4]) expect(await sync(quantity)).toMatchObject(done)
+    shop.seller.refund(sale, 5000)
+    expect(await sync(3)).toMatchObject(done)
+    expect(await sync(2)).toMatchObject({ code: 'unpaid' })
   })
 })
 
@@ -68,23 +93,33 @@ describe('Polar', () => {
     basic.prices[0] = { ...price, amount_type: 'fixed', price_amount: 800 }
     const max = seller.get('products', ids.max)
     max.prices[0].seat_tiers.tiers[0].min_seats = 3
-    Object.assign(seller.get('products', ids.yearly), { trial_interval: 'day', trial_interval_count: 40 })
+    Object.assign(seller.get('products', ids.yearly), {
+      trial_interval: 'day',
+      trial_interval_count: 40,
+    })
     await shop.subscribe('flat', { product: 'basic', quantity: 1 })
     for (const subject of ['trial', 'longer']) await shop.subscribe(subject, { isTrial: true })
     await shop.settle()
     let keys = 0
-    const change = (subject, more) => billing.change({ subject, key: `${++keys}`, product: 'max', ...more })
+    const change = (subject, more) =>
+      billing.change({ subject, key: `${++keys}`, product: 'max', ...more })
 
     await expect(change('flat', { quantity: 1 })).rejects.toThrow('would set the quantity 3')
     expect(await change('flat', { when: 'period_end' })).toMatchObject(refused("when: 'now'"))
-    expect(await change('flat')).toEqual(expect.not.objectContaining({ applied: expect.anything() }))
+    expect(await change('flat')).toEqual(
+      expect.not.objectContaining({ applied: expect.anything() }),
+    )
     expect(money('flat').plan).toEqual({ product: 'max', quantity: 3 })
     expect(money('flat').paid).toBeCloseTo(9000, -1)
     expect(await change('flat', { product: 'basic' })).toMatchObject(refused('seats or units'))
-    await expect(change('flat', { product: 'pro', prorate: 'none' })).rejects.toMatchObject(unsupported)
+    await expect(change('flat', { product: 'pro', prorate: 'none' })).rejects.toMatchObject(
+      unsupported,
+    )
     await expect(change('flat', { addOns: { servers: 1 } })).rejects.toMatchObject(unsupported)
 
-    expect(await change('trial', { product: 'basic' })).toMatchObject(refused('would end the trial'))
+    expect(await change('trial', { product: 'basic' })).toMatchObject(
+      refused('would end the trial'),
+    )
     expect(await change('longer', { product: 'yearly' })).toMatchObject(done)
     expect([money('trial').paid, money('longer').paid]).toEqual([0, 0])
     expect(await change('trial', { product: 'pro', endTrial: true })).toMatchObject(done)
@@ -105,7 +140,10 @@ describe('Polar', () => {
     expect(await later('b', { product: 'basic' })).toMatchObject(done)
     expect(await scheduled()).toMatchObject({ items: [{ product: 'basic', quantity: 2 }] })
     shop.seller.advance(31)
-    expect(shop.money(subject)).toMatchObject({ paid: 6000, plan: { product: 'basic', quantity: 2 } })
+    expect(shop.money(subject)).toMatchObject({
+      paid: 6000,
+      plan: { product: 'basic', quantity: 2 },
+    })
   })
 
   it("refunds at the order's own tax rate if the balance paid part of it", async () => {
@@ -130,7 +168,12 @@ describe('Polar', () => {
     paid.current.amount = 3200
     await shop.settle()
     const checkout = (subject, { id }) =>
-      shop.billing.checkout({ subject, product: 'max', successUrl, params: { subscription_id: id } })
+      shop.billing.checkout({
+        subject,
+        product: 'max',
+        successUrl,
+        params: { subscription_id: id },
+      })
     const { id } = await checkout('free', free)
     expect(shop.seller.get('checkouts', id).subscription_id).toBe(free.id)
     await expect(checkout('paid', paid)).rejects.toThrow('use billing.change')
@@ -147,7 +190,8 @@ describe('Polar', () => {
     seller.end(id)
     const respond = seller.respond.bind(seller)
     vi.spyOn(seller, 'respond').mockImplementation(
-      (request) => (request.url.pathname.endsWith(`subscriptions/${id}`) && stale.pop()) || respond(request),
+      (request) =>
+        (request.url.pathname.endsWith(`subscriptions/${id}`) && stale.pop()) || respond(request),
     )
     const [revoked] = seller.takeEvents()
     seller.send(revoked)
@@ -163,7 +207,9 @@ describe('Lemon Squeezy', () => {
     const subject = 'ada'
     const { sale } = await shop.subscribe(subject, { quantity: 10 })
     await shop.settle()
-    expect(await billing.change({ subject, product: 'max', key: 'a' })).toMatchObject(refused('seats'))
+    expect(await billing.change({ subject, product: 'max', key: 'a' })).toMatchObject(
+      refused('seats'),
+    )
     expect(money(subject)).toMatchObject({ paid: 20_000, plan: { product: 'pro', quantity: 10 } })
     for (const [quantity, prorate] of [[12], [11, 'none'], [13, 'next_invoice']]) {
       const request = { subject, quantity, prorate, key: `${quantity}` }
@@ -173,11 +219,16 @@ describe('Lemon Squeezy', () => {
     }
     expect(money(subject).paid).toBeCloseTo(24_000, -1)
     expect(money(subject).accrued).toBeCloseTo(4000, -1)
-    await expect(billing.change({ subject, addOns: { servers: 1 }, key: 'b' })).rejects.toMatchObject(unsupported)
+    await expect(
+      billing.change({ subject, addOns: { servers: 1 }, key: 'b' }),
+    ).rejects.toMatchObject(unsupported)
 
     const order = `lemonsqueezy:sale:order-${sale}`
     expect(await billing.refund({ order, key: 'all', ...by })).toMatchObject(done)
-    expect(seller.get('orders', sale)).toMatchObject({ status: 'refunded', refunded_amount: 20_000 })
+    expect(seller.get('orders', sale)).toMatchObject({
+      status: 'refunded',
+      refunded_amount: 20_000,
+    })
   })
 
   it('finds seats that changed without any webhook or invoice in the daily check', async () => {
@@ -188,7 +239,9 @@ describe('Lemon Squeezy', () => {
     await shop.rows(
       `update looked_at set answered_at = answered_at - interval '2 days', checked_at = checked_at - interval '2 days'`,
     )
-    await (await partsOf(shop.hookledger).reconciler({ decides: true })).run({ actor: 'test', how: 'deep' })
+    await (
+      await partsOf(shop.hookledger).reconciler({ decides: true })
+    ).run({ actor: 'test', how: 'deep' })
     await shop.settle()
     expect(await shop.access('ada')).toEqual({ pro: 2 })
   })
