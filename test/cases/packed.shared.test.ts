@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { setup } from '../../examples/demo/hookledger.config.ts'
 import { isQuiet } from '../../src/dev/drill/oracle/judge.ts'
 import { installPacked, pinned, userEnvironment, type Project } from '../support/packed.ts'
 import { createTestDatabase } from '../support/test-database.ts'
@@ -81,7 +82,39 @@ describe('the catalogue example', () => {
   )
 })
 
-function configure({ billing, source = {} }) {
+test('the demo passes the cases of its shop', async () => {
+  for (const name of ['demo', 'shop', 'saas']) project.copy(`examples/${name}`, name)
+  project.write('hookledger.config.ts', `export * from './demo/hookledger.config.ts'`)
+  await using target = await start()
+  await setup(target.pool)
+  const cases = readCases().filter(({ on }) => on[0] === 'shop')
+  // The demo reconciles by itself, so the case that counts events comes before the others' objects.
+  for (const each of cases.toSorted(
+    (a, b) => (b.expected.handled ?? 0) - (a.expected.handled ?? 0),
+  ))
+    await playCase(each, target)
+})
+
+test('a handler gets the messages of other senders', async () => {
+  const cases = readCases().filter(({ on }) => on.includes('sender'))
+  const sources = cases.map(({ name, settings }) => [name, settings.source])
+  project.write(
+    'hookledger.config.ts',
+    `import { createHookledger, handle, standardWebhooks } from 'hookledger'
+    const sources = ${JSON.stringify(sources)}
+    export const hookledger = createHookledger({
+      environment: 'test',
+      sources: Object.fromEntries(sources.map(([name, options]) => [name, standardWebhooks(options)])),
+      handlers: sources.map(([name]) => handle(name, 'order.paid', async () => {})),
+    })`,
+  )
+  await using target = await start()
+  for (const each of cases)
+    await playCase(each, { ...target, webhookUrl: new URL(each.name, target.webhookUrl).href })
+})
+
+/** `subject` is the source text of that option. */
+function configure({ billing, source = {}, subject = 'undefined' }) {
   project.write(
     'hookledger.config.ts',
     `import { createHookledger, stripe } from 'hookledger'
@@ -90,7 +123,7 @@ function configure({ billing, source = {} }) {
     export const hookledger = createHookledger({
       environment: 'test',
       sources: { stripe: stripe({ ...source, ...${JSON.stringify(source)} }) },
-      billing: ${JSON.stringify(billing)},
+      billing: { ...${JSON.stringify(billing)}, subject: ${subject} },
       reconcile: { callsPerSecond: 500 },
       gather: { callsPerSecond: 500, callsPerSecondPerAccount: 500 },
     })`,
@@ -119,6 +152,25 @@ test.each([...readCases('cases-credits'), ...readCases('cases-4/stripe')])(
     configure(each.settings!)
     await using target = await start({ reconciles: each.folder !== 'cases-credits' })
     await playCase(each, target)
+  },
+)
+
+const subscriptionCases = readCases().filter(({ on }) => on.includes('subscription'))
+
+test.each([...new Set(subscriptionCases.map(({ settings = {} }) => JSON.stringify(settings)))])(
+  'a catalogue of plans passes the subscription cases with the settings %s',
+  async (text) => {
+    const { source, subscription } = JSON.parse(text)
+    const products = {
+      pro: { ids: { stripe: 'pro_monthly' }, entitlements: ['pro'] },
+      team: { ids: { stripe: 'team_monthly' }, entitlements: ['team'] },
+    }
+    const subject = `({ metadata }) => metadata.org && 'org:' + metadata.org`
+    configure({ billing: { products, ...subscription }, source, subject })
+    await using target = await start({ reconciles: true })
+    await target.pool.query(backdateSql)
+    for (const each of subscriptionCases)
+      if (JSON.stringify(each.settings ?? {}) === text) await playCase(each, target)
   },
 )
 
