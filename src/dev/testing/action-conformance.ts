@@ -130,7 +130,11 @@ async function checkStates(seller: MockSeller, shop: Shop): Promise<void> {
       equal(action.status === 'refused' && action.code, 'unpaid', 'unpaid time is not credited')
     }
     const action = await shop.billing.cancel({ subject, key: randomUUID() })
-    equal(action.status, 'done', `a buyer who is ${state} can cancel: got ${JSON.stringify(action)}`)
+    equal(
+      action.status,
+      'done',
+      `a buyer who is ${state} can cancel: got ${JSON.stringify(action)}`,
+    )
     const { ends, hasScheduledPause } = await currentOf(seller, shop)
     ok(ends !== 'never' && hasScheduledPause !== true, `a cancellation while ${state} holds`)
   }

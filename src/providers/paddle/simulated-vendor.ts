@@ -2,7 +2,12 @@
 import type { SimulatedSale } from '../../billing/simulator.ts'
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { daysOf, SimulatedAccount, type Row, type ScheduledWork } from '../seller/simulated-account.ts'
+import {
+  daysOf,
+  SimulatedAccount,
+  type Row,
+  type ScheduledWork,
+} from '../seller/simulated-account.ts'
 
 /** A transaction or a subscription. */
 export interface Order {

@@ -2,7 +2,12 @@
 import type { SimulatedSale } from '../../billing/simulator.ts'
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { daysOf, SimulatedAccount, type Row, type ScheduledWork } from '../seller/simulated-account.ts'
+import {
+  daysOf,
+  SimulatedAccount,
+  type Row,
+  type ScheduledWork,
+} from '../seller/simulated-account.ts'
 
 /** The days from a failed attempt to the next. The last failure revokes the subscription. */
 const retryDays = [2, 5, 7, 7]
@@ -49,7 +54,13 @@ export class SimulatedOrganization extends SimulatedAccount {
     if (isNewInterval && subscription['status'] !== 'trialing')
       Object.assign(subscription, this.#period(product_id))
     this.#prorate(subscription, product_id, Number(seats ?? 1), String(seats ?? 1))
-    this.#change(subscription, { product_id, prices, seats, recurring_interval, pending_update: null })
+    this.#change(subscription, {
+      product_id,
+      prices,
+      seats,
+      recurring_interval,
+      pending_update: null,
+    })
     if (subscription['status'] !== 'trialing') return
     // The new product's own trial replaces the present one. Its interval is days here.
     const startMs = Date.parse(String(subscription['trial_start']))

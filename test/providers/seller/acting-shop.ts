@@ -27,7 +27,9 @@ export const providers = {
         isPaid: sale.status === 'completed',
         isPeriod: sale.origin !== 'subscription_update',
         returned: sum(
-          seller.filter('adjustments', { transaction_id: sale.id }).map((each) => each.totals.total),
+          seller
+            .filter('adjustments', { transaction_id: sale.id })
+            .map((each) => each.totals.total),
         ),
       })),
     accrued: (seller, items) => Number(seller.draft({ items }).details.totals.total),
@@ -94,7 +96,9 @@ export function productsOf(name) {
       {
         ids: { shop: id },
         entitlements: { [product]: 1 },
-        ...(product === 'servers' ? { credits: { tokens: 1 } } : { group: 'plan', ...credits(amount / 10) }),
+        ...(product === 'servers'
+          ? { credits: { tokens: 1 } }
+          : { group: 'plan', ...credits(amount / 10) }),
       },
     ]),
   )

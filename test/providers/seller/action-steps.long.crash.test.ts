@@ -11,8 +11,12 @@ import { actingShop, ids, productsOf } from './acting-shop.ts'
 const states = {
   'set to pause': (seller, { id }) => seller.schedulePause(id),
   'set to cancel': (seller, { id }) => seller.cancel(id),
-  'set to cancel, with a failing card': (seller, { id }) => [seller.cancel(id), seller.declineCards()],
-  'with a scheduled product': (_, { current }) => (current.pending_update = { product_id: ids.basic }),
+  'set to cancel, with a failing card': (seller, { id }) => [
+    seller.cancel(id),
+    seller.declineCards(),
+  ],
+  'with a scheduled product': (_, { current }) =>
+    (current.pending_update = { product_id: ids.basic }),
 }
 const upgrade = { product: 'max', resume: true }
 const scenes = [
@@ -26,67 +30,79 @@ const scenes = [
   ['lemonSqueezy', 'set to cancel', 'change', upgrade],
 ]
 
-it.each(sampled(3, scenes))('%s ends as without a fault: %s, %s %j', async (provider, state, method, options) => {
-  const shop = await actingShop(provider)
-  const { seller, billing } = shop
-  const respond = seller.respond.bind(seller)
-  /** Counts the writes that the provider carries out from now on, and calls `fault` before it responds to one. */
-  function watch(at = 0, fault = undefined) {
-    const seen = { writes: 0 }
-    seller.respond = (request) => {
-      const body = respond(request)
-      if (request.method !== 'GET' && ++seen.writes === at) fault()
-      return body
+it.each(sampled(3, scenes))(
+  '%s ends as without a fault: %s, %s %j',
+  async (provider, state, method, options) => {
+    const shop = await actingShop(provider)
+    const { seller, billing } = shop
+    const respond = seller.respond.bind(seller)
+    /** Counts the writes that the provider carries out from now on, and calls `fault` before it responds to one. */
+    function watch(at = 0, fault = undefined) {
+      const seen = { writes: 0 }
+      seller.respond = (request) => {
+        const body = respond(request)
+        if (request.method !== 'GET' && ++seen.writes === at) fault()
+        return body
+      }
+      return seen
     }
-    return seen
-  }
-  async function enter(subject) {
-    watch()
-    states[state](seller, await shop.subscribe(subject))
-    await shop.settle()
-    return { subject, key: subject, ...options }
-  }
-  async function kill(at, request) {
-    const source = { signingSecrets: [simulatedSecret], apiKey: 'key', apiBase: seller.apiBase }
-    const call = { provider, source, billing: { products: productsOf(provider) }, method, request }
-    const child = spawn(
-      process.execPath,
-      [compiled('test/providers/seller/acting-process.ts'), JSON.stringify(call)],
-      { env: { ...process.env, DATABASE_URL: shop.database.url }, stdio: 'inherit' },
-    )
-    watch(at, () => child.kill('SIGKILL'))
-    expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
-  }
-  function drop(at, request) {
-    watch(at, seller.loseResponse)
-    return billing[method](request)
-  }
+    async function enter(subject) {
+      watch()
+      states[state](seller, await shop.subscribe(subject))
+      await shop.settle()
+      return { subject, key: subject, ...options }
+    }
+    async function kill(at, request) {
+      const source = { signingSecrets: [simulatedSecret], apiKey: 'key', apiBase: seller.apiBase }
+      const call = {
+        provider,
+        source,
+        billing: { products: productsOf(provider) },
+        method,
+        request,
+      }
+      const child = spawn(
+        process.execPath,
+        [compiled('test/providers/seller/acting-process.ts'), JSON.stringify(call)],
+        { env: { ...process.env, DATABASE_URL: shop.database.url }, stdio: 'inherit' },
+      )
+      watch(at, () => child.kill('SIGKILL'))
+      expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
+    }
+    function drop(at, request) {
+      watch(at, seller.loseResponse)
+      return billing[method](request)
+    }
 
-  const plain = await enter('plain')
-  const seen = watch()
-  const { status, code } = await billing[method](plain)
-  expect(code ?? status).toBe(seller.cardsWork ? 'done' : 'declined')
-  const writes = Array.from({ length: seen.writes }, (_, at) => at + 1)
-  expect(writes.length).toBeGreaterThan(1)
-  const faults = [...writes.map((at) => [drop, at]), ...sampled(1, writes).map((at) => [kill, at])]
-  for (const [fault, at] of faults) {
-    const request = await enter(`${fault.name}-${at}`)
-    await fault(at, request)
-    watch()
-    await shop.rows(`update outbox_operations set leased_until = now() where state = 'sending'`)
-    for (const minutes of [0, 11, 0]) await later(shop, minutes)
-    const result = await billing[method](request)
-    expect([result.status, result.code], request.key).toEqual([status, code])
-  }
+    const plain = await enter('plain')
+    const seen = watch()
+    const { status, code } = await billing[method](plain)
+    expect(code ?? status).toBe(seller.cardsWork ? 'done' : 'declined')
+    const writes = Array.from({ length: seen.writes }, (_, at) => at + 1)
+    expect(writes.length).toBeGreaterThan(1)
+    const faults = [
+      ...writes.map((at) => [drop, at]),
+      ...sampled(1, writes).map((at) => [kill, at]),
+    ]
+    for (const [fault, at] of faults) {
+      const request = await enter(`${fault.name}-${at}`)
+      await fault(at, request)
+      watch()
+      await shop.rows(`update outbox_operations set leased_until = now() where state = 'sending'`)
+      for (const minutes of [0, 11, 0]) await later(shop, minutes)
+      const result = await billing[method](request)
+      expect([result.status, result.code], request.key).toEqual([status, code])
+    }
 
-  seller.cardsWork = true
-  seller.advance(70)
-  const { paid, ...rest } = shop.money('plain')
-  for (const [{ name }, at] of faults)
-    expect(shop.money(`${name}-${at}`), `${name}-${at}`).toMatchObject({
-      ...rest,
-      kept: expect.closeTo(rest.kept, -1),
-      paid: expect.closeTo(paid, -1),
-    })
-  expect(await shop.findings()).toEqual([])
-})
+    seller.cardsWork = true
+    seller.advance(70)
+    const { paid, ...rest } = shop.money('plain')
+    for (const [{ name }, at] of faults)
+      expect(shop.money(`${name}-${at}`), `${name}-${at}`).toMatchObject({
+        ...rest,
+        kept: expect.closeTo(rest.kept, -1),
+        paid: expect.closeTo(paid, -1),
+      })
+    expect(await shop.findings()).toEqual([])
+  },
+)

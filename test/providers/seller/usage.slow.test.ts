@@ -21,7 +21,8 @@ async function meteredShop() {
   return {
     ...shop,
     current,
-    report: (amount, key = `${amount}`) => billing.report({ subject, meter: 'events', amount, key }),
+    report: (amount, key = `${amount}`) =>
+      billing.report({ subject, meter: 'events', amount, key }),
     /** Moves both clocks, and lets a worker run. */
     async pass(days) {
       seller.advance(days)
@@ -63,13 +64,17 @@ it('bills each unit once: after a lost response, late in a period and before a c
   await pass(1)
   expect(await billing.usage(subject, 'events')).toMatchObject({
     used: 0,
-    periodStart: expect.toSatisfy((start) => +new Date(start) === Date.parse(shop.current.current_period_start)),
+    periodStart: expect.toSatisfy(
+      (start) => +new Date(start) === Date.parse(shop.current.current_period_start),
+    ),
   })
   expect([shop.billed(), await shop.reconcile()]).toEqual([[1200], []])
 
   seller.usageDelayMs = 0
   await report(4)
-  expect(await billing.cancel({ subject, key: 'end', when: 'now' })).toMatchObject({ status: 'done' })
+  expect(await billing.cancel({ subject, key: 'end', when: 'now' })).toMatchObject({
+    status: 'done',
+  })
   await pass(1)
   expect([shop.billed(), await shop.reconcile()]).toEqual([[1200, 34], []])
 })
