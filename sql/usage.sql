@@ -15,7 +15,8 @@ begin
   -- Buyers can edit tags, so only a link lets a subject's usage go on a customer's bill.
   -- The order's state covers an end that a worker of an earlier version has decided.
   select i.*, count(*) over () > 1 or exists (select from /* schema */usage_items r
-      where r.customer = i.customer and r.source = i.source and r.meter = i.meter and r.order_id <> i.order_id and r.runs_until > moment) as has_rival,
+      where r.customer = i.customer and r.source = i.source and r.meter = i.meter and r.order_id <> i.order_id and r.runs_until > moment
+        and (select x.state from /* schema */orders x where x.order_id = r.order_id) <> 'ended') as has_rival,
     (select l.subject = account.subject or exists (select from /* schema */subject_merges m where m.from_subject = l.subject and m.into_subject = account.subject offset 0)
       from /* schema */customer_links l where l.source_id = o.source_id and l.customer_id = i.customer) as is_linked
   into item from /* schema */usage_items i
@@ -46,8 +47,8 @@ begin
     period.source := item.source;
     period.customer := item.customer;
     period.prices := array[item.price];
-    period.standing := case when item.is_trial and starts = item.starts_at then 'trial'
-      when item.has_rival then 'ambiguous' when item.is_linked then 'billable' else 'unlinked' end;
+    period.standing := case when item.has_rival then 'ambiguous'
+      when item.is_trial and starts = item.starts_at then 'trial' when item.is_linked then 'billable' else 'unlinked' end;
   end if;
   period.starts_at := starts;
   period.ends_at := ends;

@@ -35,6 +35,7 @@ import { moveSubscription, previewMove } from './move-subscription.ts'
 import { previewTakeBack, takeBackCredits } from './take-back-credits.ts'
 import { cachedPrices, type ListedPrice } from './prices.ts'
 import { createPurchases, type Purchases } from './purchases.ts'
+import { checkFields } from './request-fields.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
 
 /** The credit's name, and the app's transaction to join. */
@@ -110,6 +111,8 @@ export interface Billing<
   usage(subject: string, meter: Meter): Promise<Usage>
 }
 
+const reportFields = ['subject', 'meter', 'amount', 'key', 'max', 'tx']
+
 /** Creates the API. It reads the configuration on first use. */
 export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
   const catalogue = (): Catalogue => billingOf(parts.config).catalogue
@@ -174,6 +177,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     unspend: writing(unspend),
     grantCredits: writing(grantCredits),
     async report(request) {
+      checkFields(parts, 'report', request, reportFields)
       checkedMeter(request?.meter)
       // Otherwise all signed-out visitors would share one quota.
       refusePlaceholder(checkedName(request.subject, 'subject'))

@@ -80,6 +80,7 @@ describe('report', () => {
         ...['', undefined].map((subject) => ({ subject })),
       ],
       HKL_CONFIG_UNKNOWN_NAME: [{ meter: 'event' }, { meter: undefined }, { meter: ['events'] }],
+      HKL_BILLING_INVALID: [{ Max: 0 }, { trx: {} }],
       HKL_SUBJECT_INVALID: [{ subject: 'user:undefined' }],
     }
     for (const [code, requests] of Object.entries(bad))
@@ -142,6 +143,38 @@ describe('periods', () => {
     expect(await shop.report(5)).toMatchObject({ billable: true })
     await shop.skipToEnd(subscription, 1000)
     expect(await shop.report(2)).toMatchObject({ used: 2, billable: false })
+  })
+
+  test('a trial does not hide the usage of a second subscription', async () => {
+    const shop = await open()
+    await shop.subscribe('ada', { trialDays: 7 })
+    await shop.subscribe()
+    expect(await shop.report(5)).toMatchObject({ used: 5, billable: false })
+    expect(await shop.store.column('select sum(withheld)::integer from usage_totals')).toEqual([5])
+  })
+
+  test('a second subscription stops withholding usage at its scheduled end', async () => {
+    const shop = await open()
+    const first = await shop.subscribe()
+    shop.stripe.cancelAtPeriodEnd(first.id, true)
+    await shop.subscribe('ada', { customer: String(first.customer) })
+    expect(await shop.usage()).toMatchObject({ billable: false })
+    await shop.skipToEnd(first, 1000)
+    expect(await shop.report(5)).toMatchObject({ billable: true })
+  })
+
+  test('a subscription whose end an older worker decided withholds nothing', async () => {
+    const shop = await open()
+    const { id, customer } = await shop.subscribe()
+    const { bench } = shop.store
+    const [item] = await shop.store.column('select to_jsonb(i)::text from usage_items i')
+    shop.stripe.cancelSubscription(id)
+    await shop.store.deliver()
+    // Such a worker ends the order and leaves its item.
+    await bench.rows('insert into usage_items select * from jsonb_populate_record(null::usage_items, $1)', [item])
+    expect(await shop.usage()).toMatchObject({ billable: false })
+    await shop.subscribe('ada', { customer: String(customer) })
+    expect(await shop.report(5)).toMatchObject({ billable: true })
   })
 
   test('usage is billable while the provider goes on invoicing', async () => {
