@@ -185,6 +185,29 @@ describe('the rule stops', () => {
   })
 })
 
+it('stays on if it was set again and the dispute is then won', async () => {
+  const { store, spend, set, settle, payment, shown, reasons } = await withRule()
+  await spend(400)
+  await settle()
+  const { id } = store.stripe.openDispute(payment())
+  await settle()
+  await set({ below: 50 })
+  store.stripe.closeDispute(id, 'won')
+  await settle()
+  expect([(await shown()).state, reasons()]).toEqual(['on', ['refunded']])
+})
+
+it("grants a purchase that the customer's balance pays for", async () => {
+  const { store, customer, spend, settle, shown, invoices, balance } = await withRule()
+  await store.billing.buy({ subject, product: 'lifetime', key: 'k' })
+  store.stripe.createCreditNote({ invoice: invoices()[0].id, amount: 1000, balance: 1000 })
+  store.stripe.setCard(customer, 'declines')
+  await spend(400)
+  await settle()
+  expect(invoices()[1]).toMatchObject({ status: 'paid', total: 1000, amount_due: 0 })
+  expect([await balance(), (await shown()).state]).toEqual([600, 'on'])
+})
+
 it('is retried during an outage, and expires after an hour without an open invoice', async () => {
   const { store, spend, settle, shown, statuses, reasons } = await withRule()
   const outage = (match, phase) => store.stripe.fault({ match, phase, respond: failure(500) })

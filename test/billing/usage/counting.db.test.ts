@@ -171,7 +171,10 @@ describe('periods', () => {
     shop.stripe.cancelSubscription(id)
     await shop.store.deliver()
     // Such a worker ends the order and leaves its item.
-    await bench.rows('insert into usage_items select * from jsonb_populate_record(null::usage_items, $1)', [item])
+    await bench.rows(
+      'insert into usage_items select * from jsonb_populate_record(null::usage_items, $1)',
+      [item],
+    )
     expect(await shop.usage()).toMatchObject({ billable: false })
     await shop.subscribe('ada', { customer: String(customer) })
     expect(await shop.report(5)).toMatchObject({ billable: true })

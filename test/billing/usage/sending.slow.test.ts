@@ -4,6 +4,7 @@ import { usageSealer } from '../../../src/app/billing/usage-sending.ts'
 import { syncBilling } from '../../../src/import/billing/sync.ts'
 import { explain } from '../../../src/operator/explain/explain.ts'
 import { exportCsv } from '../../../src/operator/ledger/export.ts'
+import { gauges } from '../../../src/operator/status/gauges.ts'
 import { day, hour, minute, products, useUsageShop } from './shop.ts'
 
 const open = useUsageShop()
@@ -148,6 +149,11 @@ describe('reconciliation', () => {
       expect.stringContaining('call runOnce at least every'),
       expect.stringContaining('was not sent within an hour'),
     ])
+    const figures = (await gauges(db)).filter(({ name }) => name.startsWith('usage_'))
+    expect(figures.map(({ values }) => values[0]?.value)).toEqual([
+      1,
+      expect.toSatisfy((seconds) => seconds > 27 * 86_400),
+    ])
     shop.runStripe()
     await shop.store.deliver()
     await shop.work()
@@ -165,7 +171,11 @@ describe('reconciliation', () => {
   })
 
   test('a meter that is added in mid-period opens by sync, and excuses the old job', async () => {
-    const unmetered = { ...products, events: { ids: products.events.ids }, minutes: { ids: products.minutes.ids } }
+    const unmetered = {
+      ...products,
+      events: { ids: products.events.ids },
+      minutes: { ids: products.minutes.ids },
+    }
     const shop = await open({ billing: { products: unmetered } })
     const subscription = await shop.subscribe()
     const payload = { stripe_customer_id: String(subscription.customer), units: '100' }

@@ -131,6 +131,32 @@ it("sends what Polar's SDK sends", async () => {
   )
 })
 
+it("sends the usage requests that Polar's SDK sends", async () => {
+  const [start, end] = ['2020-01-01T00:01:00.000Z', '2020-01-02T00:00:00.000Z']
+  const ours = await requestsOf(mockPolar, async (seller) => {
+    const { usage } = seller.source.billing
+    const api = apiOf(seller)
+    const customer = seller.add('customers', { id: 'ada', email }).id
+    const meter = await usage.meter(api, seller.ids.monthly, 'events')
+    await usage.send(api, meter, { id: 'batch', customer, amount: 7, at: start })
+    await usage.summary(api, meter, { customer, start, end })
+    await usage.invoiced(api, { subscription: 'sub', since: start })
+  })
+  const theirs = await requestsOf(mockPolar, async (seller) => {
+    const sdk = polarSdk(seller)
+    const customer_id = seller.add('customers', { id: 'ada', email }).id
+    await sdk.products.get(seller.ids.monthly)
+    await sdk.meters.get('meter')
+    const event = { name: 'usage', customer_id, external_id: 'batch', timestamp: start }
+    await sdk.events.ingest({ events: [{ ...event, metadata: { units: 7 } }] })
+    const during = { start_timestamp: '2020-01-01T00:00:59.000Z', end_timestamp: end }
+    await sdk.events.list({ customer_id, meter_id: 'meter', source: 'user', ...during, limit: 100 })
+    await sdk.orders.list({ subscription_id: 'sub', limit: 100 })
+  })
+  // The SDK also spells out the default order of events.
+  expect(theirs).toMatchObject(ours)
+})
+
 it("Polar's SDK pages through the simulator and accepts its webhooks", async () => {
   const seller = await withSales(mockPolar)
   expect(await collect(polarSdk(seller).orders.iterList())).toHaveLength(8)
