@@ -7,7 +7,7 @@ import type { Database, Statement } from '../../../src/postgres/executor.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'
 import { createHookledgerDatabase } from '../../support/hookledger-database.ts'
 import type { TestDatabase } from '../../support/test-database.ts'
-import { account, advance, auditViolations, by } from './store.ts'
+import { account, advance, auditViolations, by, day, lot } from './store.ts'
 import { billingNow, Dice, make, type Call } from './world.ts'
 
 let database: TestDatabase
@@ -97,13 +97,23 @@ it('sends the calls that waited as one statement, for one subject or many', asyn
 
 it('serves the subjects that share a statement with a locked one', async () => {
   await times(9, (n) => account(db, `near${n}`).grant(10))
+  await db.transaction((tx) => writeMerge(db, tx, { from: 'near7', into: 'near8', ...by }))
   const { waiting } = await db.transaction(async (tx) => {
     await account(db, 'near8', tx).spend(4)
-    const calls = Array.from({ length: 9 }, (_, n) => grouped(`near${n}`, spending('next')))
-    expect(await Promise.all(calls.slice(0, 8))).toMatchObject(Array(8).fill({ balance: 9 }))
-    return { waiting: calls[8] }
+    const calls = Array.from({ length: 9 }, (_, n) => grouped(`near${n}`, spending(`job${n}`)))
+    expect(await Promise.all(calls.slice(0, 7))).toMatchObject(Array(7).fill({ balance: 9 }))
+    return { waiting: calls.slice(7) }
   })
-  expect(await waiting).toEqual({ ok: true, balance: 5, replayed: false })
+  // The locked account's old name waits too.
+  expect((await Promise.all(waiting)).map(({ balance }) => balance).sort()).toEqual([14, 15])
+})
+
+it('draws on no lot that has not started, even if it expires first', async () => {
+  const early = account(db, 'early')
+  await early.grant(10)
+  await early.sale('later', [lot(50, { startsAt: day(100), expiresAt: day(130) })])
+  await times(5, (n) => grouped('early', spending(`job${n}`)))
+  expect(await early.balance()).toBe(5)
 })
 
 it('fails only the call that the database rejects', async () => {

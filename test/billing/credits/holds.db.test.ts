@@ -185,8 +185,21 @@ describe('holds', () => {
     },
   )
 
+  it('take nothing from credits that were refunded before the hold', async () => {
+    const { ada, store, now, wait } = await scene()
+    const plan = [lot(1000, { expiresAt: new Date(+(await now()) + 86_400_000).toISOString() })]
+    const sales = account(store.bench.db, 'ada')
+    await sales.sale('plan', plan, { returned: 1000 })
+    await ada.grant(500)
+    await ada.reserve(100)
+    await ada.settle(100)
+    await sales.sale('plan', plan)
+    await wait(2)
+    expect(await ada.balance()).toBe(400)
+  })
+
   it('never take a balance or debt past the largest safe integer', async () => {
-    const { ada, of } = await scene()
+    const { ada, of, store } = await scene()
     const [most, invalid] = [Number.MAX_SAFE_INTEGER, { code: 'HKL_CREDIT_INVALID' }]
     await ada.grant(most)
     await ada.reserve(most)
@@ -194,6 +207,8 @@ describe('holds', () => {
     await ada.settle(most)
     await ada.grant(1, 'second')
     await expect(ada.unspend()).rejects.toMatchObject(invalid)
+    await account(store.bench.db, 'cy').sale('later', [lot(5, { startsAt: '2200-01-01T00:00Z' })])
+    await expect(of('cy').grant(most)).rejects.toMatchObject(invalid)
     const bob = of('bob')
     await bob.grant(2)
     for (const key of ['a', 'b']) await bob.reserve(1, key)

@@ -1,5 +1,6 @@
 /** Retention of spends and holds, and the history's pages. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { takeBackCredits } from '../../../src/app/billing/take-back-credits.ts'
 import { historyOf } from '../../../src/billing/credits/history.ts'
 import { creditBalances } from '../../../src/billing/credits/reads.ts'
 import { resolveOptions } from '../../../src/config/options.ts'
@@ -122,4 +123,21 @@ it('forgets the key of an old spend, but not that of a grant', async () => {
   await expect(dan.unspend()).rejects.toMatchObject({ code: 'HKL_CREDIT_KEY' })
   expect(await dan.grant(10)).toEqual({ balance: 7 })
   expect(await dan.spend(3)).toEqual({ ok: true, balance: 4, replayed: false })
+})
+
+it('keeps the key of a correction, and an old hold that was extended', async () => {
+  const eve = account(db, 'eve')
+  await eve.grant(10)
+  const mistake = { subject: 'eve', credit: 'tokens', amount: 2, key: 'mistake', ...by }
+  const hold = { kind: 'reserve', key: 'long', amount: 3, holdMs: 7 * 86_400_000 } as const
+  await takeBackCredits(db.schema, db, mistake, undefined)
+  for (let week = 0; week < 7; week++) {
+    await make(db, db, 'eve', hold)
+    await advance(db, 6)
+  }
+  await rollUp()
+  expect(await takeBackCredits(db.schema, db, mistake, undefined)).toEqual({
+    balance: 5,
+    replayed: true,
+  })
 })
