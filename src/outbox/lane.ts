@@ -3,7 +3,7 @@
  * while a round is under way and go into the next one; there is no timer between a result and its round. A
  * slow destination fills its own lane and no other.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { reach } from '../core/failpoints.ts'
 import { callDestination, CallsUnderWay, notCalled } from './call.ts'
 import type { DispatchContext, FinishedAttempt, LeasedOperation } from './dispatch-context.ts'
@@ -38,6 +38,8 @@ export class Lane {
   #sweptAt = Number.NEGATIVE_INFINITY
   #woken = true
   #ended = 0
+  /** Set if the last round had to wait for the rate limit. `drain` waits for that, but not for the breaker. */
+  #rateWaitMs: number | null = null
 
   /** `onEnded` is called when operations that belong to an order have ended. */
   constructor(ctx: DispatchContext, onEnded: () => void, poller?: Poller) {
@@ -74,9 +76,15 @@ export class Lane {
   }
 
   /** Works until nothing is due, or the time has come; what is in hand is finished. Resolves whether nothing was due. */
-  drain(until: number): Promise<boolean> {
-    this.#woken = true
-    return this.#loop.drain(until)
+  async drain(until: number): Promise<boolean> {
+    for (;;) {
+      this.#woken = true
+      const isIdle = await this.#loop.drain(until)
+      const waitMs = this.#rateWaitMs
+      if (!isIdle || waitMs === null || !(await isAnythingDue(this.#ctx))) return isIdle
+      if (performance.now() + waitMs >= until) return false
+      await sleep(waitMs)
+    }
   }
 
   /** Takes nothing more; resolves when what is in hand is finished and written. */
@@ -93,6 +101,7 @@ export class Lane {
   async #turn(stopping: boolean): Promise<number | null> {
     const isAwake = this.#woken && this.#ctx.destination.isOnDemand !== true
     this.#woken = false
+    this.#rateWaitMs = null
     // results of the same turn of the loop come together
     await nextTurn()
     const finished = this.#finished
@@ -126,6 +135,9 @@ export class Lane {
       this.#from = '-infinity' // what became due meanwhile may stand before where it looked
       return 0
     }
+    const { ratePerSecond: rate } = this.#ctx.destination.contract
+    if (rate !== null && Number(report.waitMs) <= Math.ceil(1000 / rate))
+      this.#rateWaitMs = report.waitMs
     return report.waitMs
   }
 

@@ -39,6 +39,12 @@ describe('concurrency', () => {
 })
 
 describe('rate', () => {
+  it('is waited for by runOnce, which is idle only when nothing is due', async () => {
+    for (let n = 0; n < 6; n++) await bench.add('rated', `o:${n}`)
+    const report = await bench.hookledger.runOnce({ budgetMs: 60_000, checks: false })
+    expect(report).toMatchObject({ operations: 6, idle: true })
+  })
+
   it('lets no more through than so many a second, over all dispatchers', async () => {
     for (let n = 0; n < 25; n++) await bench.add('rated', `r:${n}`)
     const others = [bench.another(destinations), bench.another(destinations)]
