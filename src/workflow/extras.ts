@@ -14,6 +14,8 @@ export interface Extras {
   readonly settles?: readonly string[]
   /** Stored in the decision's evidence, where a handler's `lookup` can read it later. */
   readonly memo?: object | undefined
+  /** Also stored in the evidence: the id of a subscription that must be fetched again. */
+  readonly refetches?: string | undefined
   /** On a skip or deferral: do not create the order if it does not exist. */
   readonly unopened?: boolean
 }
@@ -31,7 +33,7 @@ export function extrasOf(decision: AnyDecision): Extras | undefined {
 /** Adds the extras to the decision's outcome. */
 export function applyExtras(outcome: Outcome, extras: Extras): Outcome {
   if (outcome.kind === 'contradicted') return outcome
-  const { learn = [], flags = [], settles = [], memo } = extras
+  const { learn = [], flags = [], settles = [], memo, refetches } = extras
   const order = outcome.orderId
   const flagged = flags.map(({ kind, figures }) =>
     flaggedFinding(kind, `order:${order}`, { order, ...figures }),
@@ -42,6 +44,10 @@ export function applyExtras(outcome: Outcome, extras: Extras): Outcome {
     learned: [...outcome.learned, ...learn],
     findings: [...outcome.findings, ...flagged],
     settles: [...(outcome.settles ?? []), ...settles],
-    ...(memo !== undefined && { evidence: { ...outcome.evidence, memo } }),
+    evidence: {
+      ...outcome.evidence,
+      ...(memo !== undefined && { memo }),
+      ...(refetches !== undefined && { refetches }),
+    },
   }
 }

@@ -66,7 +66,9 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
     (isServed
       ? (commandOf(event)?.subject ?? subjectOf(catalogue, source, buyer, input.customer))
       : undefined)
-  const to = stateOf(catalogue, { ...subscription, status }, context)
+  const to =
+    hiddenState(subscription, order.state) ??
+    stateOf(catalogue, { ...subscription, status }, context)
   const { unknown = [] } = subscription
   const standing = standings[to]
   if (standing !== undefined && isServed) requireReadable(subscription, standing)
@@ -77,6 +79,15 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
     return withExtras(awaitSubject(source, input.customer?.id ?? order.id, [], orBySync), { learn })
   const at = receivedOnClock(event, context)
   return follow(setup, input, { subscription, source, subject, to, learn, at })
+}
+
+/** A list entry has no bills, so it cannot show what a scheduled end hides. The stored state stands. */
+function hiddenState(
+  { isSummary, hidesPause }: Subscription,
+  state: string,
+): SubscriptionStatus | undefined {
+  const isHidden = isSummary === true && hidesPause === true
+  return isHidden && (state === 'past_due' || state === 'paused') ? state : undefined
 }
 
 function stateOf(
@@ -149,7 +160,6 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
         : milestones(setup, input, { ...followed, subject, items, graceUntil })),
       ...takeOverEffects(commandOf(event), [name('subscription', id)], true),
     ],
-    evidence: subscription.isBehind === true ? { refetches: id } : undefined,
     flag: isFlagged ? unknownPrice({ subscription: id }, unknown) : undefined,
     settles: values.length > 0 && standing !== undefined ? ['unknown_price'] : settles,
     reason: graceUntil
@@ -162,6 +172,7 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
   const seen = { record: input.current, subscription }
   return withExtras(decision, {
     memo: { ...memo, ...meteredMemo(setup, source, seen, context?.memo) },
+    refetches: subscription.isBehind === true ? id : undefined,
     flags:
       values.length > 0 && standing !== undefined
         ? [unknownValues({ subscription: id }, values)]

@@ -21,8 +21,10 @@ async function mockStripe() {
     ids: { once: 'price_once', monthly: 'price_monthly', other: 'price_other' },
     loseResponse(isLost) {
       lost?.forEach((fault) => fault.remove())
+      // An empty schedule only prepares a change, so losing that response leaves the action pending.
+      const path = /^(?!\/v1\/subscription_schedules$)/
       lost = (isLost ? ['POST', 'DELETE'] : []).map((method) =>
-        double.fault({ match: { method }, phase: 'answer', reset: true, once: true }),
+        double.fault({ match: { method, path }, phase: 'answer', reset: true, once: true }),
       )
     },
     declineCards: () => double.all('customer').forEach(({ id }) => double.setCard(id, 'declines')),
