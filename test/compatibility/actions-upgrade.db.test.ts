@@ -8,7 +8,10 @@ import { remoteEnv, startRemoteApp } from './remote-app.ts'
 import { changedReads, readCopy } from './stopped-reads.ts'
 
 /** Results that were wrong in release 0.3.0. Each correction belongs in the changelog. */
-const corrected: RegExp[] = []
+const corrected: RegExp[] = [
+  // The overview did not name the customer who is not served.
+  /^GET \/api\/overview \S+\.text: "order .* became ".* \(customer \S+\)"$/,
+]
 
 const billing = {
   products: {

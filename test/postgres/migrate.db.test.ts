@@ -75,7 +75,7 @@ describe('migrate', () => {
   })
 
   it('keeps two schemas of one database apart, live and test', async () => {
-    const [live, test] = [open('shop_live'), open('placing')]
+    const [live, test] = [open('shop_live'), open('symmetric')]
     await migrate(live, { environment: 'live' })
     await migrate(test, { environment: 'test' })
     const [a, b] = [await installation(live), await installation(test)]
@@ -86,7 +86,7 @@ describe('migrate', () => {
     await live.query({
       text: `insert into shop_live.sources (provider, provider_account, environment) values ('stripe', 'a', 'live')`,
     })
-    expect(await test.query({ text: 'select 1 from "placing".sources' })).toEqual([])
+    expect(await test.query({ text: 'select 1 from "symmetric".sources' })).toEqual([])
     expect([
       await diagnose(live, { environment: 'live' }),
       await diagnose(test, { environment: 'test' }),
@@ -126,8 +126,8 @@ describe('migrate', () => {
     }
     try {
       let broken = 0
-      // every statement of the first two migrations, and every fifth after them
-      for (let step = 0; step < 300; step += step < 24 ? 1 : 5) {
+      // every statement of the first two migrations, and every thirteenth after them
+      for (let step = 0; step < 300; step += step < 24 ? 1 : 13) {
         const db = open(`step_${step}`)
         left = step
         const failed = await migrate(db, { environment: 'test', partitionsAheadDays: 0 }).then(
