@@ -21,8 +21,18 @@ export interface Buyers {
 
 /** Creates the demo's prices and names the buyers. */
 export function prepareBuyers(double: StripeDouble, count: number): Buyers {
-  stockCatalogue(double, campaignBilling(partsOf(demo).options.billing!, true).products, 'stripe', payerPrices)
-  return { subjects: nextBuyers(double, count), confirmed: [], members: createMembers(), payers: createPayers() }
+  stockCatalogue(
+    double,
+    campaignBilling(partsOf(demo).options.billing!, true).products,
+    'stripe',
+    payerPrices,
+  )
+  return {
+    subjects: nextBuyers(double, count),
+    confirmed: [],
+    members: createMembers(),
+    payers: createPayers(),
+  }
 }
 
 /** Grants an opening balance, so that spends succeed during the faults even if those delay every sale. */

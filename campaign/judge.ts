@@ -203,7 +203,9 @@ export function payers({ pool, world, buyers }: Outcome): Promise<readonly strin
 }
 
 function subjectsOf(buyers: Buyers | undefined): string[] {
-  return buyers ? [...buyers.subjects, ...[...buyers.members, ...buyers.payers].map(({ subject }) => subject)] : []
+  return buyers
+    ? [...buyers.subjects, ...[...buyers.members, ...buyers.payers].map(({ subject }) => subject)]
+    : []
 }
 
 /** Leaves out the orders that `catalogue`, `members` and `payers` check. */

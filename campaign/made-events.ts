@@ -40,7 +40,12 @@ export async function genuine(
   const objects = new Map<string, StoredObject>(
     kinds.flatMap((kind) => double.all(kind).map((each) => [each.id, each] as const)),
   )
-  const { rows: bodies } = await pool.query<{ event_id: string; event_type: string; body: Buffer; changed: string | null }>(
+  const { rows: bodies } = await pool.query<{
+    event_id: string
+    event_type: string
+    body: Buffer
+    changed: string | null
+  }>(
     `select e.event_id, e.event_type, p.body, (select order_id from hookledger.outbox_operations
        where e.event_id = 'object:subscription:changed-by:' || operation_id) as changed
      from hookledger.inbox_events e
@@ -59,7 +64,10 @@ export async function genuine(
         const known = objects.get(String(object?.id))
         // An action has its subscription fetched with an event that holds only the id.
         if (changed !== null)
-          return known?.object === 'subscription' && changed === `stripe:subscription:${String(known.id)}`
+          return (
+            known?.object === 'subscription' &&
+            changed === `stripe:subscription:${String(known.id)}`
+          )
         return (
           known !== undefined &&
           id.startsWith('object:') &&

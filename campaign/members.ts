@@ -65,7 +65,11 @@ export interface MemberWorld extends Caller {
 }
 
 /** Runs members and payers. Resolves when every call has its final result and every webhook its response. */
-export async function runMembers(members: readonly Member[], payers: readonly Payer[], world: MemberWorld): Promise<void> {
+export async function runMembers(
+  members: readonly Member[],
+  payers: readonly Payer[],
+  world: MemberWorld,
+): Promise<void> {
   const { double, sender, spreadMs } = world
   const random = createRandom(`members ${world.seed}`)
   const chance = random.fork('deliveries')

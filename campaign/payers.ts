@@ -175,7 +175,9 @@ export async function payerDifferences(
     const { access = '', renders = 0, rule = '' } = life
     for (const [what, must] of Object.entries({ invoices: life.invoices, access, renders, rule }))
       if (String(found[what]) !== String(must))
-        differences.push(`${subject} has ${what} "${String(found[what])}", expected "${String(must)}"`)
+        differences.push(
+          `${subject} has ${what} "${String(found[what])}", expected "${String(must)}"`,
+        )
     differences.push(...complaints.map((complaint) => `${subject}: ${complaint}`))
   }
   return differences

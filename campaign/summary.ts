@@ -141,7 +141,9 @@ export function documentRows(
           [
             'billing',
             `${of('synced')} purchases synced beside an old worker, ${of('holds_settled')} holds settled, ${of('allowances')} free allowances, ${of('refund_actions')} refund actions` +
-              ('usage_batches' in counts ? `, ${of('card_purchases')} purchases with a saved card, ${of('usage_batches')} usage batches` : ''),
+              ('usage_batches' in counts
+                ? `, ${of('card_purchases')} purchases with a saved card, ${of('usage_batches')} usage batches`
+                : ''),
           ],
         ] as const)
       : []),

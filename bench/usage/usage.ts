@@ -69,7 +69,9 @@ export async function benchUsage({ server, options, log }: BenchContext): Promis
     const worker = await site.fork('../usage/worker-child.js', [server.url, schema, apiBase])
     log(`sending the usage of ${subscribers} subscribers`)
     const from = performance.now()
-    await pool.query(`insert into ${schema}.usage_due select period_id, now() from ${schema}.usage_periods`)
+    await pool.query(
+      `insert into ${schema}.usage_due select period_id, now() from ${schema}.usage_periods`,
+    )
     await site.reach(`count(*) from @outbox_operations where state = 'sent'`, subscribers, 1000)
     const seconds = (performance.now() - from) / 1000
     const { memoryMb } = await ask<{ memoryMb: number }>(worker, 'report')

@@ -39,7 +39,10 @@ export const hookledger = createHookledger({
       },
       // Hookledger counts the words. The price's tiers decide what is included and what the rest costs.
       words: { ids: { stripe: 'business_words' }, meter: 'words' },
-      archive: { ids: { stripe: ['archive_monthly', 'archive_yearly'] }, entitlements: ['archive'] },
+      archive: {
+        ids: { stripe: ['archive_monthly', 'archive_yearly'] },
+        entitlements: ['archive'],
+      },
       pack: { ids: { stripe: 'credit_pack' }, credits: { credits: plans.packCredits } },
     },
     // A notice commits together with its cause, so it appears exactly once.

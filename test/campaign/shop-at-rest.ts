@@ -69,7 +69,11 @@ export async function liveToRest(): Promise<ShopAtRest> {
   })
   const [result] = await Promise.all([
     spendDuring(living, port, buyers, traffic.spreadMs),
-    runMembers(buyers.members, buyers.payers, { ...traffic, port, until: performance.now() + 60_000 }),
+    runMembers(buyers.members, buyers.payers, {
+      ...traffic,
+      port,
+      until: performance.now() + 60_000,
+    }),
   ])
   const healed: Healed = { at: Date.now(), fleet: { members, absent: [] } }
   for (const heart of hearts) heart.start()

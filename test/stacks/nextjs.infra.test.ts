@@ -108,7 +108,12 @@ async function startBuild(cwd: string, command: string[]) {
     words: { ids: { stripe: 'business_words' }, meter: 'words' },
     archive: { ids: { stripe: ['archive_monthly', 'archive_yearly'] } },
   }
-  stockCatalogue(double, products, 'stripe', { pro_yearly: { amount: 19_000 }, business: { amount: 15_000 }, words: { included: 1000 }, archive_monthly: { amount: 500 } })
+  stockCatalogue(double, products, 'stripe', {
+    pro_yearly: { amount: 19_000 },
+    business: { amount: 15_000 },
+    words: { included: 1000 },
+    archive_monthly: { amount: 500 },
+  })
   const events = []
   double.onEvent((event) => events.push(JSON.stringify(event)))
   const env = {
@@ -133,7 +138,8 @@ async function startBuild(cwd: string, command: string[]) {
   }
   const settle = () => deliver(events.splice(0))
   const advance = (days: number) => clock.advance({ stripe: double, db, settle }, days)
-  const cron = (headers: Record<string, string> = { authorization: `Bearer ${secret}` }) => fetch(`${url}/api/hookledger/cron`, { headers })
+  const cron = (headers: Record<string, string> = { authorization: `Bearer ${secret}` }) =>
+    fetch(`${url}/api/hookledger/cron`, { headers })
   return { url, cron, double, clock, events, deliver, settle, advance }
 }
 
@@ -279,7 +285,9 @@ async function expectUsageToWork({ url, cron, double, settle, advance }: App) {
   await see('Changes to Pro on')
   expect(await account()).toContain('Plan: Business')
   await advance(1)
-  await expect.poll(async () => (await cron(), double.all('billing.meter_event')), patient).toHaveLength(1)
+  await expect
+    .poll(async () => (await cron(), double.all('billing.meter_event')), patient)
+    .toHaveLength(1)
   await advance(31)
   expect(await account()).toMatch(/Plan: Pro.*Remove the archive/s)
   const { customer } = double.all('subscription').at(-1)

@@ -134,16 +134,27 @@ export async function setSpendingCap(form: FormData) {
 
 /** This click is the customer's consent, so nothing else calls `setTopUp`. */
 export async function turnOnTopUp() {
-  const rule = { credit: 'credits', product: 'pack', below: topUpBelow, maxPerMonth: topUpsPerMonth } as const
-  await billing.setTopUp({ ...rule, subject: await requireSubject(), actor: 'customer' }).catch((error) => {
-    if (error.code === 'HKL_BILLING_NO_CUSTOMER') showAccount('card')
-    throw error
-  })
+  const rule = {
+    credit: 'credits',
+    product: 'pack',
+    below: topUpBelow,
+    maxPerMonth: topUpsPerMonth,
+  } as const
+  await billing
+    .setTopUp({ ...rule, subject: await requireSubject(), actor: 'customer' })
+    .catch((error) => {
+      if (error.code === 'HKL_BILLING_NO_CUSTOMER') showAccount('card')
+      throw error
+    })
   showAccount()
 }
 
 export async function turnOffTopUp() {
-  await billing.removeTopUp({ subject: await requireSubject(), credit: 'credits', actor: 'customer' })
+  await billing.removeTopUp({
+    subject: await requireSubject(),
+    credit: 'credits',
+    actor: 'customer',
+  })
   showAccount()
 }
 

@@ -41,9 +41,10 @@ export default async function Pricing() {
         <section>
           <h2>Business</h2>
           <p>
-            {plans.businessSeats} seats, {plans.businessCredits.toLocaleString('en')} credits a month, and
-            keywords for {plans.includedWords.toLocaleString('en')} words. Each further word costs{' '}
-            {formatMoney({ ...business, amount: plans.centsPerWord })}, up to a spending cap that you set.
+            {plans.businessSeats} seats, {plans.businessCredits.toLocaleString('en')} credits a
+            month, and keywords for {plans.includedWords.toLocaleString('en')} words. Each further
+            word costs {formatMoney({ ...business, amount: plans.centsPerWord })}, up to a spending
+            cap that you set.
           </p>
           <form action={subscribe}>
             <button name="price" value={business.price}>
@@ -55,7 +56,10 @@ export default async function Pricing() {
       {pack && (
         <section>
           <h2>Credit pack</h2>
-          <p>{plans.packCredits} credits that never expire. We save your card for top-ups, which stay off until you turn them on.</p>
+          <p>
+            {plans.packCredits} credits that never expire. We save your card for top-ups, which stay
+            off until you turn them on.
+          </p>
           <form action={buyPack}>
             <button>Buy for {formatMoney(pack)}</button>
           </form>

@@ -17,7 +17,12 @@ export async function capOf(subject: string): Promise<number> {
  */
 export async function runKeywordJob(subject: string, requestId: string, text: string) {
   const max = includedWords + Math.floor(((await capOf(subject)) * 100) / centsPerWord)
-  const usage = { subject, meter: 'words', amount: text.split(/\s+/).length, key: requestId } as const
+  const usage = {
+    subject,
+    meter: 'words',
+    amount: text.split(/\s+/).length,
+    key: requestId,
+  } as const
   const keywords = keywordsOf(text).join(', ')
   return db.transaction(async (tx) => {
     const { ok, replayed } = await hookledger.billing.report({ ...usage, max, tx })

@@ -8,7 +8,10 @@ function countsOf(text: string): Map<string, number> {
 
 /** The text's five most frequent words. */
 export const keywordsOf = (text: string): string[] =>
-  [...countsOf(text)].sort(([, a], [, b]) => b - a).slice(0, 5).map(([word]) => word)
+  [...countsOf(text)]
+    .sort(([, a], [, b]) => b - a)
+    .slice(0, 5)
+    .map(([word]) => word)
 
 /** Picks the sentences that use the text's most frequent words, in their original order. */
 export function summarize(text: string, length: number): string {

@@ -75,9 +75,10 @@ export async function catalogueHistories(
       const kind = inTransaction || afterCommit ? name : `${price.type} ${credits !== undefined}`
       // The first invoice of a metered price is for nothing, so it cannot be refunded or disputed.
       const isMetered = price.recurring?.usage_type === 'metered'
-      const stories = kinds.has(kind) || isMetered
-        ? [bought]
-        : [bought, ...returns, ...(price.recurring ? recurring : [])]
+      const stories =
+        kinds.has(kind) || isMetered
+          ? [bought]
+          : [bought, ...returns, ...(price.recurring ? recurring : [])]
       if (!isMetered) kinds.add(kind)
       for (const story of stories) {
         const workflow = provider[story.of]

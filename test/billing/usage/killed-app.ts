@@ -15,7 +15,11 @@ globalThis.fetch = async (target, init) => {
 const hookledger = createHookledger({
   database,
   sources: {
-    stripe: stripe({ signingSecrets: ['whsec_killed_0123456789abcdef'], apiKey: 'sk_test_store', apiBase }),
+    stripe: stripe({
+      signingSecrets: ['whsec_killed_0123456789abcdef'],
+      apiKey: 'sk_test_store',
+      apiBase,
+    }),
   },
   billing: { products },
 })

@@ -39,7 +39,14 @@ export async function Keywords({ subject }: { subject: string }) {
       <form action={setSpendingCap} key={cap}>
         <label>
           Spending cap in dollars{' '}
-          <input name="dollars" type="number" min={0} max={highestCapDollars} defaultValue={cap} required />
+          <input
+            name="dollars"
+            type="number"
+            min={0}
+            max={highestCapDollars}
+            defaultValue={cap}
+            required
+          />
         </label>
         <button>Save cap</button>
       </form>

@@ -1,14 +1,23 @@
 import { hookledger } from '@/hookledger.config'
 import { formatDate, formatMoney, formatSeats } from '@/lib/format'
 import { businessSeats, planNames } from '@/lib/plans'
-import { addArchive, cancel, downgrade, keepBusiness, openPortal, removeArchive, resume } from '../actions'
+import {
+  addArchive,
+  cancel,
+  downgrade,
+  keepBusiness,
+  openPortal,
+  removeArchive,
+  resume,
+} from '../actions'
 import { RequestId, Seats } from '../fields'
 
 type Overview = Awaited<ReturnType<typeof hookledger.billing.overview>>
 type Subscription = Overview['subscriptions'][number]
 
 /** Beside the plan, a subscription can have the add-on and the metered price. */
-const planOf = ({ items }: Pick<Subscription, 'items'>) => items.find(({ product }) => planNames[product])
+const planOf = ({ items }: Pick<Subscription, 'items'>) =>
+  items.find(({ product }) => planNames[product])
 
 export async function Plan({ subject }: { subject: string }) {
   const { subscriptions, purchases } = await hookledger.billing.overview(subject)
@@ -87,7 +96,8 @@ function outlook({ state, endsAt, trialEnd, periodEnd, scheduled }: Subscription
   if (state !== 'active' && state !== 'trialing')
     return 'A payment is outstanding. Update your payment method to keep your plan.'
   if (endsAt) return `Ends on ${formatDate(endsAt)}.`
-  if (scheduled) return `Changes to ${planNames[planOf(scheduled)?.product ?? '']} on ${formatDate(scheduled.at)}.`
+  if (scheduled)
+    return `Changes to ${planNames[planOf(scheduled)?.product ?? '']} on ${formatDate(scheduled.at)}.`
   if (state === 'trialing' && trialEnd) return `Your trial ends on ${formatDate(trialEnd)}.`
   return periodEnd && `Renews on ${formatDate(periodEnd)}.`
 }

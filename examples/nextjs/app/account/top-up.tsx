@@ -16,7 +16,7 @@ export async function TopUp({ subject }: { subject: string }) {
   const { billing } = hookledger
   const [{ topUps }, prices] = await Promise.all([billing.overview(subject), billing.prices()])
   const pack = prices.find(({ product }) => product === 'pack')
-  const state = topUps[0]?.state ?? 'off'
+  const state = topUps.at(0)?.state ?? 'off'
   const isOff = state === 'off' || state === 'stopped'
   if (!pack) return null
   return (

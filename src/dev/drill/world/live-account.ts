@@ -65,7 +65,9 @@ export async function openLiveAccount(source: Source, purchase: Purchase): Promi
       const meter = await usage?.meter(reader, purchase.id, purchase.meter ?? '')
       const hourAt = (hours: number): string =>
         new Date((Math.floor(Date.now() / 3_600_000) + hours) * 3_600_000).toISOString()
-      return meter ? usage?.summary(reader, meter, { customer, start: hourAt(-1), end: hourAt(2) }) : undefined
+      return meter
+        ? usage?.summary(reader, meter, { customer, start: hourAt(-1), end: hourAt(2) })
+        : undefined
     },
     serve: ((incoming, response) => {
       const { method, headers, url: path = '' } = incoming

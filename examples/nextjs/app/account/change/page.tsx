@@ -20,7 +20,8 @@ export default async function Change({ searchParams }: PageProps<'/account/chang
     <>
       <h1>Due today: {formatMoney(due)}</h1>
       <p>
-        You get {planNames[plan.product]} with {formatSeats(plan.product === 'business' ? businessSeats : plan.quantity)}, billed every{' '}
+        You get {planNames[plan.product]} with{' '}
+        {formatSeats(plan.product === 'business' ? businessSeats : plan.quantity)}, billed every{' '}
         {plan.price === 'pro_yearly' ? 'year' : 'month'}. Time that you have paid for and not used
         counts toward it.
       </p>
