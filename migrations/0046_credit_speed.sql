@@ -2,7 +2,8 @@
 -- The indexes say "if not exists", so that a large installation can build them concurrently beforehand.
 create index if not exists credit_entries_page_idx on /* schema */credit_entries (account_id, credit, kind, recorded_at) where part = 1;
 create index if not exists credit_entries_lot_idx on /* schema */credit_entries (lot_id) where kind in ('grant', 'revoke', 'restore');
-create index if not exists credit_holds_age_idx on /* schema */credit_holds (held_at) where settled is null;
+-- The second condition always holds. It keeps a query that does not ask for an age from scanning every open hold here.
+create index if not exists credit_holds_age_idx on /* schema */credit_holds (held_at) where settled is null and held_at is not null;
 create index credit_lots_start_idx on /* schema */credit_lots (account_id, credit, starts_at) where starts_at > '-infinity';
 drop index /* schema */credit_entries_history_idx;
 

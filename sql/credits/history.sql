@@ -6,8 +6,10 @@ returns setof bigint language plpgsql stable set search_path = pg_catalog, pg_te
 begin
   return query with touched as materialized (
     select l.lot_id, l.credit, l.order_id, l.expires_at from /* schema */credit_lots l where l.lot_id = any (array(
-      select e.lot_id from /* schema */credit_entries e where e.account_id = any (account.merged_ids || account.account_id) and e.credit = any (credits)
-        and e.kind = any ('{grant,revoke,restore}') and e.part = 1 and e.recorded_at between since and until
+      -- One probe per credit and kind. With arrays in the condition, the scan would pass over all of the account's spends.
+      select e.lot_id from unnest(account.merged_ids || account.account_id) id, unnest(credits) c, unnest('{grant,revoke,restore}'::text[]) k, lateral (
+        select x.lot_id from /* schema */credit_entries x
+        where x.account_id = id and x.credit = c and x.kind = k and x.part = 1 and x.recorded_at between since and until offset 0) e
       union all select x.lot_id from /* schema */credit_lots x where x.account_id = account.account_id and x.credit = any (credits)
         and x.starts_at > '-infinity' and x.starts_at between since and until
       union all select x.lot_id from /* schema */credit_lots x where x.account_id = account.account_id and x.credit = any (credits)
