@@ -9,6 +9,7 @@ import { migrate, migrationSql } from '../src/postgres/migrate.ts'
 import { migrations } from '../src/postgres/migrations.generated.ts'
 import { createDatabase } from '../src/postgres/pool.ts'
 import { median, rounded } from './figures.ts'
+import { addMeters } from './hot-subject/data.ts'
 import type { BenchContext, Report } from './report.ts'
 import { createBenchPool, dropSchemas, settle } from './server.ts'
 
@@ -24,6 +25,7 @@ const targets = [
   ['has_vs_schema_28', 'has', 'has_28', 0.9],
   ['spend_vs_transaction', 'spend', 'transaction', 1],
   ['spend_vs_schema_28', 'spend', 'spend_28', 0.9],
+  ['report_vs_insert', 'report', 'keyed_insert', 1],
   ['access_vs_select', 'access', 'select', 0.5],
   ['hold_vs_two_transactions', 'hold', 'two_transactions', 0.8],
   ...['has', 'spend', 'access', 'hold'].map(
@@ -44,11 +46,22 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
     await seed(pool, schemas[1], options.events * 10)
     const released = await seed(pool, schemas[2], options.events, 28)
     await seedByHand(pool, db.schema)
+    await addMeters(pool, schemas[0])
     await settle(server.url)
     const byHand = spendByHand(pool, db.schema)
     const calls = Object.entries<Call>({
       select: selectByHand(pool, db.schema),
       transaction: byHand,
+      keyed_insert: countByHand(pool, db.schema),
+      report: async (n) =>
+        (
+          await small.report({
+            subject: `user:${n}`,
+            meter: 'events',
+            amount: 1,
+            key: randomUUID(),
+          })
+        ).billable,
       two_transactions: async (n) => (await byHand(n)) && byHand(n),
       has_28: callsOn(billingOn(pool, schemas[2]), '')['has'] as Call,
       spend_28: async (n) => (await spend(released.schema, released, charge(`user:${n}`))).ok,
@@ -103,6 +116,7 @@ async function rateOf(call: Call): Promise<number> {
 function billingOn(pool: pg.Pool, schema: string): Billing {
   const products = {
     pro: { ids: { stripe: 'pro' }, entitlements: ['pro'], credits: { tokens: 1 } },
+    events: { ids: { stripe: 'events' }, meter: 'events' },
   }
   const sources = { stripe: stripe({ signingSecrets: ['whsec_bench_0123456789abcdef'] }) }
   return createHookledger({ database: pool, schema, sources, billing: { products } }).billing
@@ -129,6 +143,12 @@ function callsOn(billing: Billing, suffix: string): Record<string, Call> {
 function selectByHand(pool: pg.Pool, s: string): Call {
   const text = `select balance from ${s}wallets where subject = $1`
   return async (n) => (await pool.query(text, [`user:${n}`])).rowCount === 1
+}
+
+function countByHand(pool: pg.Pool, s: string): Call {
+  const text = `with added as (insert into ${s}spends values ($1, $2, 1) on conflict do nothing returning amount)
+    update ${s}wallets set used = used + amount from added where subject = $1 returning used`
+  return async (n) => (await pool.query(text, [`user:${n}`, randomUUID()])).rowCount === 1
 }
 
 function spendByHand(pool: pg.Pool, s: string): Call {
@@ -190,7 +210,7 @@ async function seed(
 
 async function seedByHand(pool: pg.Pool, s: string): Promise<void> {
   await pool.query(`
-    create table ${s}wallets (subject text collate "C" primary key, balance bigint not null check (balance >= 0));
+    create table ${s}wallets (subject text collate "C" primary key, balance bigint not null check (balance >= 0), used bigint not null default 0);
     create table ${s}spends (subject text collate "C", key text collate "C", amount bigint not null, primary key (subject, key));
     insert into ${s}wallets select subject, balance from ${s}credit_balances;
     insert into ${s}spends select subject, key, amount from ${s}credit_history`)

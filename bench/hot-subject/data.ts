@@ -38,7 +38,7 @@ export async function addMeters(pool: pg.Pool, s: string): Promise<void> {
   await pool.query(`
     insert into ${s}.orders (order_id, workflow, source_id, state, subject) select subject, 'subscription', 1, 'active', subject from ${s}.wallets;
     insert into ${s}.customer_links (source_id, customer_id, subject) select 1, subject, subject from ${s}.wallets;
-    select count(${s}.state_usage(subject, subject, false, jsonb_build_object('source', 'stripe', 'customer', subject, 'items',
+    select count(${s}.state_usage(subject, subject, false, jsonb_build_object('source', 'stripe', 'standing', 'running', 'customer', subject, 'items',
       jsonb_build_array(jsonb_build_object('meter', 'events', 'price', 'events', 'start', now(), 'end', now() + interval '1 month')))))
     from ${s}.wallets`)
 }

@@ -14,6 +14,8 @@ export async function erasureMs({ pool, schema }: Site, others: number): Promise
   await addSubjects(pool, schema, ['other', ...subjects])
   await addSpends(pool, schema, 'other', [others, 'tokens'])
   for (const subject of subjects) await addSpends(pool, schema, subject, [200, 'tokens'])
+  await pool.query(`insert into ${schema}.orders (order_id, workflow, source_id, state, subject)
+    select subject, 'sale', 1, 'paid', subject from ${schema}.wallets`)
   await pool.query('vacuum (analyze)')
   const hookledger = openOn(pool, schema)
   const times: number[] = []

@@ -76,7 +76,7 @@ export class Site {
 
   /** The value of `select SELECTION`, in which `@` stands for the schema. */
   async number(selection: string): Promise<number> {
-    const text = `select (select ${selection.replaceAll('@', `${this.schema}.`)}) as n`
+    const text = `select (select ${selection.replaceAll(/(?<!<)@(?![>?])/g, `${this.schema}.`)}) as n`
     return Number((await this.pool.query<{ n: string }>(text)).rows[0]?.n)
   }
 

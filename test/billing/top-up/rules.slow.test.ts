@@ -49,7 +49,7 @@ describe('a purchase starts', () => {
     ]) {
       await tx.query('begin')
       await spend(301, { tx })
-      await tx.query(end)
+      await tx.query(String(end))
       expect(await started()).toBe(count)
     }
     tx.release()
