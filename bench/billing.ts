@@ -25,6 +25,7 @@ const targets = [
   ['has_vs_schema_28', 'has', 'has_28', 0.9],
   ['spend_vs_transaction', 'spend', 'transaction', 1],
   ['spend_vs_schema_28', 'spend', 'spend_28', 0.9],
+  ['report_vs_transaction', 'report', 'keyed_transaction', 1],
   ['report_vs_insert', 'report', 'keyed_insert', 1],
   ['access_vs_select', 'access', 'select', 0.5],
   ['hold_vs_two_transactions', 'hold', 'two_transactions', 0.8],
@@ -53,6 +54,7 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       select: selectByHand(pool, db.schema),
       transaction: byHand,
       keyed_insert: countByHand(pool, db.schema),
+      keyed_transaction: countInTransaction(pool, db.schema),
       report: async (n) =>
         (
           await small.report({
@@ -151,26 +153,46 @@ function countByHand(pool: pg.Pool, s: string): Call {
   return async (n) => (await pool.query(text, [`user:${n}`, randomUUID()])).rowCount === 1
 }
 
-function spendByHand(pool: pg.Pool, s: string): Call {
-  return async (n) => {
-    const subject = `user:${n}`
-    const client = await pool.connect()
-    try {
-      await client.query('begin')
-      await client.query(`select balance from ${s}wallets where subject = $1 for update`, [subject])
-      await client.query(`insert into ${s}spends values ($1, $2, 1) on conflict do nothing`, [
-        subject,
+function countInTransaction(pool: pg.Pool, s: string): Call {
+  return (n) =>
+    transact(pool, [
+      [
+        `insert into ${s}spends values ($1, $2, 1) on conflict do nothing`,
+        `user:${n}`,
         randomUUID(),
-      ])
-      const { rowCount } = await client.query(
-        `update ${s}wallets set balance = balance - 1 where subject = $1`,
-        [subject],
-      )
-      await client.query('commit')
-      return rowCount === 1
-    } finally {
-      client.release()
-    }
+      ],
+      [`update ${s}wallets set used = used + 1 where subject = $1 returning used`, `user:${n}`],
+    ])
+}
+
+function spendByHand(pool: pg.Pool, s: string): Call {
+  return (n) =>
+    transact(pool, [
+      [`select balance from ${s}wallets where subject = $1 for update`, `user:${n}`],
+      [
+        `insert into ${s}spends values ($1, $2, 1) on conflict do nothing`,
+        `user:${n}`,
+        randomUUID(),
+      ],
+      [`update ${s}wallets set balance = balance - 1 where subject = $1`, `user:${n}`],
+    ])
+}
+
+/** Returns whether each statement found one row. */
+async function transact(
+  pool: pg.Pool,
+  statements: [text: string, ...values: string[]][],
+): Promise<boolean> {
+  const client = await pool.connect()
+  try {
+    await client.query('begin')
+    const counts: (number | null)[] = []
+    for (const [text, ...values] of statements)
+      counts.push((await client.query(text, values)).rowCount)
+    await client.query('commit')
+    return counts.every((count) => count === 1)
+  } finally {
+    client.release()
   }
 }
 

@@ -102,9 +102,9 @@ export class CallQueues {
   }
 }
 
-/** Groups concurrent statements of any subjects. Three lanes keep the rest of the pool free for the app. */
-export function groupedOver(q: Queryable, timeoutMs: number): Queryable {
-  const queues = new CallQueues(3, timeoutMs, (statement) => q.query(statement))
+/** Groups concurrent statements of any subjects. Few lanes keep the rest of the pool free for the app. */
+export function groupedOver(q: Queryable, timeoutMs: number, lanes = 3): Queryable {
+  const queues = new CallQueues(lanes, timeoutMs, (statement) => q.query(statement))
   return {
     query: (statement) => (statement.grouping ? queues.add(statement) : q.query(statement)),
   }

@@ -26,7 +26,8 @@ export class CreditWriter {
     this.#db = db
     this.#timeoutMs = timeoutMs
     this.#bySubject = new CallQueues(1, timeoutMs, (...turn) => this.#takeTurn(...turn))
-    this.#acrossSubjects = groupedOver({ query: (each) => this.#execute(each) }, timeoutMs)
+    // Commits wait for the same disk, so a third lane would only make the groups smaller.
+    this.#acrossSubjects = groupedOver({ query: (each) => this.#execute(each) }, timeoutMs, 2)
   }
 
   /** Runs statements that lock this subject's account. */

@@ -70,6 +70,81 @@ describe('report', () => {
     expect(await Promise.all(calls.map((call) => run('together', call)))).toEqual(alone)
   })
 
+  test('a group of several subjects counts as its calls would alone, in every state', async () => {
+    const shop = await open()
+    const { bench, hookledger } = shop.store
+    const states = {
+      free: (subject) => shop.report(1, { subject, meter: 'minutes' }),
+      paying: (subject) => shop.subscribe(subject),
+      trial: (subject) => shop.subscribe(subject, { trialDays: 60 }),
+      unlinked: (subject) => shop.subscribe(subject, {}, false),
+      twice: async (subject) => [await shop.subscribe(subject), await shop.subscribe(subject)],
+      async rival(subject) {
+        const { customer } = await shop.subscribe(subject)
+        await shop.subscribe(`${subject}-rival`, { customer: String(customer) }, false)
+      },
+      async merged(subject) {
+        await shop.report(2, { subject: `${subject}-guest`, key: `${subject}-0-a` })
+        const merge = { from: `${subject}-guest`, into: subject, ...by }
+        await appTransaction(bench.pool, (tx) => hookledger.mergeSubjects(tx, merge))
+      },
+    }
+    for (const side of ['alone', 'group'])
+      for (const [name, enter] of Object.entries(states)) await enter(`${side} ${name}`)
+    const own = {
+      0: [
+        [2, 'a'],
+        [3, 'b'],
+      ],
+      1: [
+        [1, 'a'],
+        [2, 'b', 8],
+        [1, 'c', 8],
+        [4, 'd'],
+      ],
+      2: [
+        [1, 'a'],
+        [1, 'a'],
+        [5, 'b'],
+      ],
+      3: [
+        [1, 'a'],
+        [Number.MAX_SAFE_INTEGER, 'b'],
+      ],
+    }
+    const send = (calls) =>
+      bench.rows(
+        `select outcome, used, billable from run_usage_calls('events', $1, $2, $3, $4) order by place`,
+        [0, 1, 2, 3].map((column) => calls.map((call) => call[column] ?? null)),
+      )
+    const stored = (side) =>
+      bench.rows(
+        `select substr(subject, 7), total, billable, withheld, days::text, standing, last_at is null as quiet,
+          exists (select from usage_due d where d.period_id = p.period_id) as due
+        from usage_periods p join credit_accounts using (account_id) where subject like $1 order by 1, period_id`,
+        [`${side}%`],
+      )
+    // Round 2 is repeated, and the last round follows the period's end, before its renewal.
+    for (const round of [0, 1, 2, 2, 3, 4]) {
+      if (round === 4) await shop.skip(32 * day)
+      const callsOf = (side) =>
+        own[round % 4].flatMap(([amount, key, max]) =>
+          Object.keys(states).map((name) => [
+            `${side} ${name}`,
+            amount,
+            `${side} ${name}-${round}-${key}`,
+            max,
+          ]),
+        )
+      await bench.rows('delete from usage_due')
+      const alone = []
+      for (const call of callsOf('alone')) alone.push(...(await send([call])))
+      expect(await send(callsOf('group'))).toEqual(alone)
+      expect(await stored('group')).toEqual(await stored('alone'))
+    }
+    expect(await shop.store.failedChecks()).not.toContain('usage_total_differs')
+  })
+
   test('bad input throws and records nothing', async () => {
     const shop = await open()
     const bad = {
