@@ -232,6 +232,34 @@ tests:
       - eval_time: 14m
         alertname: HookledgerOutboxStuck
         exp_alerts: []
+  - name: HookledgerUsageUnsent fires
+    interval: 1m
+    input_series:
+      - series: 'hookledger_usage_oldest_due_seconds'
+        values: '0+120x20'
+      - series: 'hookledger_gauges_up'
+        values: '1x300'
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: HookledgerUsageUnsent
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+            exp_annotations:
+              summary: 'Usage is due and not sent'
+              description: 'The oldest usage has been due for 28m 0s.'
+              runbook: 'docs/runbooks/usage-unsent.md'
+  - name: HookledgerUsageUnsent is silent
+    interval: 1m
+    input_series:
+      - series: 'hookledger_usage_oldest_due_seconds'
+        values: '0 300 0 500 0 300 0 500 0 300'
+      - series: 'hookledger_gauges_up'
+        values: '1x300'
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: HookledgerUsageUnsent
+        exp_alerts: []
   - name: HookledgerOutboxNeedsPerson fires
     interval: 1m
     input_series:

@@ -82,6 +82,15 @@ groups:
           summary: 'Operations are due and not sent'
           description: 'The oldest operation has been due for {{ $value | humanizeDuration }}.'
           runbook: docs/runbooks/outbox-stuck.md
+      - alert: HookledgerUsageUnsent
+        expr: 'max(hookledger_usage_oldest_due_seconds) > 900'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Usage is due and not sent'
+          description: 'The oldest usage has been due for {{ $value | humanizeDuration }}.'
+          runbook: docs/runbooks/usage-unsent.md
       - alert: HookledgerOutboxNeedsPerson
         expr: 'sum by (state) (max by (state) (hookledger_outbox_backlog{state=~"dead|uncertain"})) > 0'
         for: 15m

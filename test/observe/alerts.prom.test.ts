@@ -116,6 +116,7 @@ const afterwards = [
   `insert into outbox_operations (operation_id, destination, name, request_sha256, request_bytes, promise, window_ms, state, next_attempt_at, uncertain_since)
    values (gen_random_uuid(), 'crm', 'a', sha256(''), 0, 'once', 1000, 'pending', now() - interval '1 hour', null),
      (gen_random_uuid(), 'crm', 'b', sha256(''), 0, 'once', 1000, 'uncertain', null, now())`,
+  `insert into usage_due (period_id, due_at) values (1, now() - interval '1 hour')`,
   `update outbox_destinations set closed_until = now() + interval '1 hour'`,
   `insert into reconciliation_runs (run_id, source, how, actor, state, started_at, finished_at)
    values (gen_random_uuid(), 'probe', 'scheduled', 'hookledger', 'complete', now() - interval '3 hours', now() - interval '3 hours')`,

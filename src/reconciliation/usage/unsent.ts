@@ -1,13 +1,12 @@
 /** Finds usage that may never be billed. Only an operator, or an invoice that is right, ends these findings. */
-import { meterNames } from '../../billing/usage/terms.ts'
 import { lateUsage, withheldUsage, type UsageTrouble } from '../../billing/usage/troubles.ts'
 import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
 import type { CheckDeps, CheckResult } from '../checks/check.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 
-/** Opens `usage_late` and `usage_withheld`. */
+/** Opens `usage_late` and `usage_withheld`, also for a meter that the catalogue no longer has. */
 export async function checkUnsentUsage({ db, billing }: CheckDeps): Promise<CheckResult> {
-  if (billing === null || meterNames(billing.catalogue).length === 0) return {}
+  if (billing === null) return {}
   const as =
     (kind: FindingKind) =>
     ({ period, order, meter, periodStart, units }: UsageTrouble): Discrepancy => {

@@ -190,6 +190,30 @@ describe('reconciliation', () => {
     expect([await shop.reconciled(), shop.invoiced()]).toEqual([[], 105])
   })
 
+  test('reports the usage of a removed meter, and sends it once the meter returns', async () => {
+    const shop = await open()
+    const subscription = await shop.subscribe()
+    await shop.report(30)
+    await shop.store.deploy({ billing: { products: { annual: products.annual } } })
+    await shop.skipToEnd(subscription, 3 * hour)
+    await shop.work()
+    expect(await shop.reconciled()).toMatchObject([
+      { kind: 'usage_late', evidence: { units: '30' } },
+    ])
+    shop.stripe.cancelSubscription(subscription.id)
+    await shop.store.deliver()
+
+    // Going back to the first catalogue would need `migrate --retire`, so this is a third one.
+    await shop.store.deploy({
+      billing: { products: { solo: products.solo, events: products.events } },
+    })
+    await shop.subscribe('ada', { customer: String(subscription.customer) })
+    expect(await shop.report(4)).toMatchObject({ used: 4, billable: true })
+    await shop.skip(hour)
+    await shop.work()
+    expect(shop.sent().sort()).toEqual([30, 4])
+  })
+
   test('closes usage_late if the invoice waited for the batch', async () => {
     const shop = await open()
     const subscription = await shop.subscribe()

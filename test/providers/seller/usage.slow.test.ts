@@ -1,20 +1,23 @@
 /** Usage on the simulated Polar: each unit is billed once, and a meter that would miscount is refused. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { createHookledger } from 'hookledger'
 import * as providers from 'hookledger/providers'
 import { expect, it } from 'vitest'
+import { simulatedSecret } from '../../../src/dev/testing/simulate-seller.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { later } from '../../billing/later.ts'
-import { actingShop, ids } from './acting-shop.ts'
+import { compiled } from '../../support/compiled.ts'
+import { actingShop, ids, productsOf } from './acting-shop.ts'
 import { mockPolar } from './mocks.ts'
 
 const subject = 'ada'
 const minutes = 1 / 1440
 
+const metered = (products) => ({ ...products, pro: { ...products.pro, meter: 'events' } })
+
 async function meteredShop() {
-  const shop = await actingShop('polar', (products) => ({
-    ...products,
-    pro: { ...products.pro, meter: 'events' },
-  }))
+  const shop = await actingShop('polar', metered)
   const { seller, billing } = shop
   const { current } = await shop.subscribe(subject)
   await shop.settle()
@@ -77,6 +80,49 @@ it('bills each unit once: after a lost response, late in a period and before a c
   })
   await pass(1)
   expect([shop.billed(), await shop.reconcile()]).toEqual([[1200, 34], []])
+})
+
+it('bills each unit once if the process is killed at any request of a cancellation', async () => {
+  const shop = await meteredShop()
+  const { seller, billing } = shop
+  const source = { signingSecrets: [simulatedSecret], apiKey: 'key', apiBase: seller.apiBase }
+  const respond = seller.respond.bind(seller)
+  const faults = [1, 2].flatMap((nth) => [
+    [nth, 'before'],
+    [nth, 'after'],
+  ])
+  for (const [nth, when] of faults) {
+    const request = { subject: `${when}-${nth}`, key: `${when}-${nth}`, when: 'now' }
+    await shop.subscribe(request.subject)
+    await shop.settle()
+    await billing.report({ subject: request.subject, meter: 'events', amount: 17, key: 'job' })
+    const call = {
+      provider: 'polar',
+      source,
+      billing: { products: metered(productsOf('polar')) },
+      method: 'cancel',
+      request,
+    }
+    const child = spawn(
+      process.execPath,
+      [compiled('test/providers/seller/acting-process.ts'), JSON.stringify(call)],
+      { env: { ...process.env, DATABASE_URL: shop.database.url }, stdio: 'inherit' },
+    )
+    // The first write sends the usage, and the second one cancels.
+    let writes = 0
+    seller.respond = (each) => {
+      if (each.method === 'GET' || ++writes !== nth) return respond(each)
+      child.kill('SIGKILL')
+      return when === 'after' ? respond(each) : {}
+    }
+    expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
+    seller.respond = respond
+    await shop.rows(`update outbox_operations set leased_until = now() where state = 'sending'`)
+    for (const wait of [0, 11, 0]) await later(shop, wait)
+    expect(await billing.cancel(request)).toMatchObject({ status: 'done' })
+  }
+  await shop.pass(1)
+  expect(shop.billed()).toEqual(faults.map(() => 17))
 })
 
 it("reports another sender's units on the order", async () => {
