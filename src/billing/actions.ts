@@ -189,7 +189,7 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
   price(api: Api, id: string, withName?: boolean): Promise<CurrentPrice | null>
   subscription(api: Api, id: string): Promise<CurrentSubscription<Subscribed>>
   /**
-   * The bills of the present period, and earlier ones that are still owed. Without it, `status` decides.
+   * The bills of the present period, and earlier ones that are still owed, newest first. Without it, `status` decides.
    * `returned` and `isDisputed` are needed only `withReturns`.
    */
   bills?(
@@ -269,6 +269,17 @@ export type RefusalCode =
 
 /** A refusal. Its `detail` names the next step. */
 export type Refusal = { readonly code: RefusalCode; readonly detail?: string }
+
+/** A change that made no bill. Billing keeps it in the receipt, because some providers report it nowhere. */
+export type UnbilledChange = {
+  /** The newest bill at that time. */
+  readonly afterBill: string
+  /** What one period cost before and after, by list prices. */
+  readonly listFrom: number
+  readonly listTo: number
+  /** The share of the difference that the next invoice settles. */
+  readonly share: number
+}
 
 /** How an action ended. It is the operation's receipt. */
 export type Ending =

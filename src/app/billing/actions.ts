@@ -122,11 +122,13 @@ function supported(found: Found, command: Command): Planned {
 }
 
 async function withReading(parts: BillingParts, planned: Planned): Promise<Required<Planned>> {
-  const { seller, current, request } = planned
+  const { seller, order, current, request } = planned
   const actions = actionsOf(seller)
-  const reading = await seller.call((api) => readCommand({ parts, actions, api }, request, current))
+  const reading = await seller.call((api) =>
+    readCommand({ parts, actions, api, order }, request, current),
+  )
   const bills = reading.bills?.map(({ id }) => id)
-  return { ...planned, request: { ...request, bills }, reading }
+  return { ...planned, request: { ...request, bills, unbilled: reading.unbilled }, reading }
 }
 
 async function planChange(parts: BillingParts, resolved: Resolved): Promise<Required<Planned>> {

@@ -239,7 +239,8 @@ class CommandAttempt {
     const { ends, periodEnd, endsAt = ends === 'period_end' ? periodEnd : undefined } = current
     // An earlier invoice may be from before billing was installed, and must not be fulfilled again.
     const isBilled = held.status === 'done' && current.latestSale?.id !== this.#request.latestSale
-    return { ...held, ...(isBilled && current.latestSale), ...(endsAt !== undefined && { endsAt }) }
+    const ending = { ...held, ...this.#request.unbilled, ...(isBilled && current.latestSale) }
+    return endsAt === undefined ? ending : { ...ending, endsAt }
   }
 
   /** The provider accepted the call, so it is done, with whatever the provider made of it. */

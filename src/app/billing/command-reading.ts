@@ -1,7 +1,7 @@
 /** Tests a command's postcondition and reads the table, with only the requests that its cell depends on. */
 import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
 import type { CurrentPrice, CurrentSubscription, Ending, Plan } from '../../billing/actions.ts'
-import type { Preparation, Refusal, Step } from '../../billing/actions.ts'
+import type { Preparation, Refusal, Step, UnbilledChange } from '../../billing/actions.ts'
 import { clockOffsetSql } from '../../billing/clock.ts'
 import * as conditions from '../../billing/commands/conditions.ts'
 import { isSameInterval, isSameItems, itemsOf, narrowed } from '../../billing/commands/items.ts'
@@ -23,6 +23,8 @@ export interface SubscriptionRequest {
   readonly latestSale: string | undefined
   /** The ids of its bills. */
   readonly bills?: readonly string[] | undefined
+  /** For its receipt. */
+  readonly unbilled?: UnbilledChange | undefined
   /** True if it was set to cancel at the period's end. */
   readonly wasEnding?: boolean | undefined
   readonly isBehindCancellation?: boolean | undefined
@@ -35,6 +37,7 @@ export interface Reader {
   readonly parts: Pick<BillingParts, 'config' | 'database'>
   readonly actions: BillingActions
   readonly api: unknown
+  readonly order: string
 }
 
 /** What a command needs in the subscription's present state. */
@@ -49,6 +52,7 @@ export interface Reading {
   readonly resumes: BillingActions['resumes']
   readonly refusal?: Refusal | undefined
   readonly bills?: readonly CurrentBill[] | undefined
+  readonly unbilled?: UnbilledChange | undefined
   readonly price?: CurrentPrice | undefined
   /** True if a worker of 0.3.0 would send something else. */
   readonly isNew: boolean
@@ -123,7 +127,7 @@ async function readChange(
   const isNewInterval = price !== undefined && !isSameInterval(price.interval, current.interval)
   const sent = { ...command, isNewInterval }
   const plain = isKeep ? 'keep' : when === 'period_end' ? 'later' : undefined
-  const { intent, standing, bills } = plain
+  const { intent, standing, bills, unbilled } = plain
     ? ({ intent: plain, standing: standingOf(reader, current, [], plain) } as Weighed)
     : await weigh(reader, current, sent, price)
   // Only a cancellation at the period's end can be restored if the change is then refused.
@@ -133,7 +137,7 @@ async function readChange(
   const step = steps.find((each) => each === 'noCredit' || each === 'noCharge')
   const harm = held ? undefined : actions.refuses?.(shown, { ...sent, step }, price)
   return {
-    ...{ ...reading, bills, price },
+    ...{ ...reading, bills, unbilled, price },
     command: { ...sent, step },
     preparations: steps.filter(isPreparation),
     refusal: refusal ?? (harm === undefined ? undefined : { code: 'provider', detail: harm }),
@@ -170,6 +174,7 @@ interface Weighed {
   readonly intent: Intent
   readonly standing: Standing
   readonly bills?: readonly CurrentBill[] | undefined
+  readonly unbilled?: UnbilledChange | undefined
 }
 
 /** Whether a change now raises or lowers, and whether the period's money covers its credit. */
@@ -185,24 +190,45 @@ async function weigh(
   if (change.endTrial === true || current.status === undefined)
     return { intent: 'raise', standing, bills }
   const costs = await costsOf(reader, current, change, price)
-  if (!conditions.lowers(costs)) return { intent: 'raise', standing, bills }
-  const lower = { intent: 'lower', standing, bills } as const
+  const { from: listFrom, to: listTo } = costs
+  const afterBill = bills?.[0]?.id
+  const isUnbilled = change.prorate !== undefined && actions.preview === undefined
+  const share = change.prorate === 'none' ? 0 : costs.unused
+  const unbilled =
+    isUnbilled && afterBill !== undefined && listFrom !== null && listTo !== null
+      ? { afterBill, listFrom, listTo, share }
+      : undefined
+  if (!conditions.lowers(costs)) return { intent: 'raise', standing, bills, unbilled }
+  const lower = { intent: 'lower', standing, bills, unbilled } as const
   const givesCredit = current.status !== 'trialing' && change.prorate !== 'none'
   if (standing !== 'paid' || bills === undefined || !givesCredit) return lower
   const kept = Math.max(0, conditions.moneyKept(bills))
+  const underfunded = { ...lower, standing: 'underfunded' } as const
+  if (actions.preview === undefined) {
+    const earlier = await unbilledSince(reader, afterBill)
+    return conditions.estimatedCredit(costs, bills, earlier) > kept ? underfunded : lower
+  }
   const { least, most } = conditions.creditRange(costs, bills)
   // Earlier credit that waits for the next invoice may be in no bill, and small steps would add up.
   const mayAddUp = change.prorate !== undefined || bills.some(({ returned = 0 }) => returned > 0)
   if (most <= kept && !mayAddUp) return lower
   const now = { ...change, prorate: undefined }
-  const previewed = await actions
-    .preview?.(api, current, change.to, now)
-    .catch((cause: unknown) => {
-      if (most > kept || actions.failureOf(cause) !== 'refused') throw cause
-      return undefined
-    })
+  const previewed = await actions.preview(api, current, change.to, now).catch((cause: unknown) => {
+    if (most > kept || actions.failureOf(cause) !== 'refused') throw cause
+    return undefined
+  })
   const { credit = least } = previewed ?? {}
-  return credit > kept ? { ...lower, standing: 'underfunded' } : lower
+  return credit > kept ? underfunded : lower
+}
+
+async function unbilledSince({ parts, order }: Reader, bill = ''): Promise<UnbilledChange[]> {
+  const db = parts.database()
+  const rows = await db.query<{ receipt: UnbilledChange }>({
+    text: `select receipt from ${db.schema}outbox_operations
+      where order_id = $1 and name = 'change' and receipt ->> 'afterBill' = $2 order by sequence`,
+    values: [order, bill],
+  })
+  return rows.map(({ receipt }) => receipt)
 }
 
 async function costsOf(

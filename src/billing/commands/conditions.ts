@@ -1,5 +1,5 @@
 /** The rows of the table that a subscription is in, and the money that a change would credit. Pure. */
-import type { CurrentBill, CurrentSubscription } from '../actions.ts'
+import type { CurrentBill, CurrentSubscription, UnbilledChange } from '../actions.ts'
 import type { Condition, Standing } from './table.ts'
 
 /** What the items cost for one period, by list prices. Null if a price has tiers. */
@@ -79,6 +79,30 @@ export function creditRange(
   if (listed === undefined || !from) return { least: Math.floor(billed * unused), most: Infinity }
   const estimates = [listed, (listed * billed) / from].map(Math.floor)
   return { least: Math.min(...estimates), most: Math.max(...estimates) }
+}
+
+/** No country's sales tax is higher. A bill that exceeds its list price by more includes something else, such as usage. */
+const mostWithTax = 1.27
+
+/**
+ * For a provider without a preview: what a change credits together with the earlier ones that no bill
+ * shows. The bills, against the list price that they were for, give the share of coupons and tax.
+ */
+export function estimatedCredit(
+  costs: Costs,
+  bills: readonly CurrentBill[],
+  earlier: readonly UnbilledChange[],
+): number {
+  const listed = listedCredit(costs)
+  const billedFor = earlier[0]?.listFrom ?? costs.from
+  if (listed === undefined || billedFor === null) return creditRange(costs, bills).least
+  const waiting = earlier.reduce(
+    (sum, { listTo, share }, at) => sum + ((earlier[at - 1]?.listTo ?? billedFor) - listTo) * share,
+    0,
+  )
+  const billed = countedBills(bills).reduce((sum, { total }) => sum + total, 0)
+  const scale = billedFor > 0 ? Math.min(billed / billedFor, mostWithTax) : 1
+  return Math.floor((waiting + listed) * scale)
 }
 
 function listedCredit({ from, to, isNewInterval, unused }: Costs): number | undefined {

@@ -70,17 +70,42 @@ describe('Paddle', () => {
     expect(money('later').paid).toBeCloseTo(4000 + 2000 + 6000, -1)
     expect(money('paused')).toMatchObject({ paid: 4000, plan: { quantity: 3 } })
   })
+})
 
-  it('counts prorations that wait for the next invoice as money kept or credited', async () => {
-    const shop = await actingShop('paddle')
-    const { sale } = await shop.subscribe('ada', { quantity: 4 })
+describe('changes that no bill shows', () => {
+  async function seats(provider, bought) {
+    const shop = await actingShop(provider)
+    const { sale } = await shop.subscribe('ada', { quantity: bought })
     await shop.settle()
-    const sync = (quantity) =>
-      shop.billing.change({ subject: 'ada', key: `${quantity}`, quantity, prorate: 'next_invoice' })
-    for (const quantity of [20, 4]) expect(await sync(quantity)).toMatchObject(done)
-    shop.seller.refund(sale, 5000)
-    expect(await sync(3)).toMatchObject(done)
-    expect(await sync(2)).toMatchObject({ code: 'unpaid' })
+    let keys = 0
+    const sync = (quantity, prorate = 'next_invoice') =>
+      shop.billing.change({ subject: 'ada', key: `${++keys}`, quantity, prorate })
+    return { ...shop, sale, sync }
+  }
+
+  it.each(['paddle', 'polar', 'lemonSqueezy'])(
+    'count as money kept or credited on %s',
+    async (provider) => {
+      const { seller, sale, sync, money, settle } = await seats(provider, 4)
+      for (const quantity of [20, 4]) expect(await sync(quantity)).toMatchObject(done)
+      seller.refund(sale, 4400)
+      expect(await sync(3)).toMatchObject(done)
+      for (const prorate of ['next_invoice', 'now'])
+        expect(await sync(2, prorate)).toMatchObject({ code: 'unpaid' })
+      expect(money('ada')).toMatchObject({ kept: 3600, accrued: expect.closeTo(-2000, -1) })
+
+      seller.advance(31)
+      await settle()
+      for (const quantity of [2, 1]) expect(await sync(quantity)).toMatchObject(done)
+    },
+  )
+
+  it.each(['paddle', 'lemonSqueezy'])('give no credit for free seats on %s', async (provider) => {
+    const { sync, money } = await seats(provider, 1)
+    expect(await sync(5, 'none')).toMatchObject(done)
+    await sync(1, 'now')
+    expect(money('ada').balance).toBeLessThanOrEqual(2000)
+    expect(await sync(1, 'none')).toMatchObject(done)
   })
 })
 
