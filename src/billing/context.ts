@@ -58,14 +58,17 @@ function cutoverSql(s: string, workflow: string): string {
     from ${s}workflow_versions where workflow = ${workflow})`
 }
 
-/** The setting tells the triggers of `command_events` whose transaction this is. */
+/**
+ * The setting tells the triggers of `command_events` whose transaction this is. `offset 0` keeps a
+ * lookup on its key: without statistics, PostgreSQL would search all of a source's subscriptions.
+ */
 function contextSql(s: string): string {
   return `select k.index, set_config('hookledger_worker.catalogue', $4, true) as catalogue,
       k.key in (select ${s}reserved_events($5::bigint[], $4)) as "isReserved",
       (select subject from ${s}orders where order_id = k.parent) as subject,
       ${memoSql(s, 'k.parent')} as memo,
-      case when k.own = k.parent then (select l.applied::text from ${s}looked_at l
-        where l.order_id = k.own and l.source_id = k.source and l.kind = 'subscription' and ${isSettledSql(s)}
+      case when k.own = k.parent then (select l.applied::text from (select * from ${s}looked_at where order_id = k.own offset 0) l
+        where l.source_id = k.source and l.kind = 'subscription' and ${isSettledSql(s)}
         limit 1) end as "settledFetch",
       (select coalesce(jsonb_agg(n), '[]') from jsonb_array_elements(k.names) n where not exists (
         select from ${s}order_names b where b.source_id = k.source and b.kind = n ->> 'kind'

@@ -66,6 +66,16 @@ export async function checkBillingOrders(
   ]
 }
 
+/** Joins a table's rows of one order. `offset 0` keeps the lookup on that key, also without statistics. */
+function ofOrder(table: string, order: string, alias: string): string {
+  return `cross join lateral (select * from ${table} where order_id = ${order} collate "C" offset 0) ${alias}`
+}
+
+/** The active entitlements of the subject of `e`, as `other`. */
+function othersSql(s: string): string {
+  return `(select * from ${s}entitlements where subject = any (${mergedSubjectsSql(s, 'e.subject')}) and active offset 0) other`
+}
+
 /**
  * Paid sales, each of whose entitlements an earlier sale already gives. A sale with credits adds something,
  * so it counts only as a double click: if the same products were paid for within the hour before.
@@ -76,21 +86,18 @@ function twiceSql(s: string): string {
   const products = (order: string): string =>
     `array(select i.data ->> 'product' ${items(order)} order by 1)`
   return `select o.order_id as "order", min(earlier.order_id) as earlier_order
-    from ${s}orders o
-    join ${s}fulfillment_effects sale on sale.order_id = o.order_id and sale.effect_type = 'sale'
-    join ${s}entitlements e on e.order_id = o.order_id and e.active
+    from unnest($1::text[]) k(id) ${ofOrder(`${s}orders`, 'k.id', 'o')}
+    ${ofOrder(`${s}fulfillment_effects`, 'o.order_id', 'sale')} ${ofOrder(`${s}entitlements`, 'sale.order_id', 'e')}
     left join lateral (
-      select other.order_id from ${s}entitlements other
-      join ${s}fulfillment_effects f on f.order_id = other.order_id and f.effect_type = 'sale'
-      where other.subject = any (${mergedSubjectsSql(s, 'e.subject')}) and other.entitlement = e.entitlement
-        and other.active and other.quantity >= e.quantity
+      select other.order_id from ${othersSql(s)} ${ofOrder(`${s}fulfillment_effects`, 'other.order_id', 'f')}
+      where f.effect_type = 'sale' and other.entitlement = e.entitlement and other.quantity >= e.quantity
         and (f.data ->> 'paidAt', f.decision_id) < (sale.data ->> 'paidAt', sale.decision_id)
         and (not exists (select ${items('o')} and i.data -> 'lots' <> '[]')
           or (f.data ->> 'paidAt')::timestamptz > (sale.data ->> 'paidAt')::timestamptz - interval '1 hour'
             and ${products('o')} = ${products('other')})
         and not exists (select from ${s}entitlement_rules r where r.entitlement = e.entitlement and r.combine = 'sum')
       order by 1 limit 1) earlier on true
-    where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and sale.amount > 0
+    where o.workflow = any ($2::text[]) and sale.effect_type = 'sale' and sale.amount > 0 and e.active
       and sale.data @> '{"reason": "purchase", "imported": false}'
       and jsonb_array_length(sale.data -> 'lines') = (
         select count(*) ${items('o')} and i.data -> 'entitlements' <> '{}')
@@ -100,16 +107,14 @@ function twiceSql(s: string): string {
 /** Renewing subscriptions without credits, each of whose entitlements an earlier one already gives. */
 function subscribedTwiceSql(s: string): string {
   return `select o.order_id, min(earlier.order_id)
-    from ${s}orders o
-    join ${s}entitlements e on e.order_id = o.order_id and e.active and e.valid_until is null
+    from unnest($1::text[]) k(id) ${ofOrder(`${s}orders`, 'k.id', 'o')} ${ofOrder(`${s}entitlements`, 'o.order_id', 'e')}
     left join lateral (
-      select other.order_id from ${s}entitlements other join ${s}orders p on p.order_id = other.order_id
-      where other.subject = any (${mergedSubjectsSql(s, 'e.subject')}) and other.entitlement = e.entitlement
-        and other.active and other.valid_until is null and other.quantity >= e.quantity
+      select other.order_id from ${othersSql(s)} ${ofOrder(`${s}orders`, 'other.order_id', 'p')}
+      where other.entitlement = e.entitlement and other.valid_until is null and other.quantity >= e.quantity
         and p.workflow = any ($2::text[]) and p.state = 'active' and (p.opened_at, p.order_id) < (o.opened_at, o.order_id)
         and not exists (select from ${s}entitlement_rules r where r.entitlement = e.entitlement and r.combine = 'sum')
       order by 1 limit 1) earlier on true
-    where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and o.state = 'active'
+    where o.workflow = any ($2::text[]) and o.state = 'active' and e.active and e.valid_until is null
       and ${memoSql(s, 'o.order_id')} -> 'givesOnlyAccess' = 'true'
     group by o.order_id having bool_and(earlier.order_id is not null)`
 }
@@ -139,10 +144,9 @@ function sameProductSql(s: string): string {
 /** Refunded or lost invoices whose subscription still runs. Imported past periods do not count. */
 function runningSql(s: string): string {
   return `select o.order_id as "order", parent.order_id as subscription
-    from ${s}orders o
-    join ${s}fulfillment_effects sale on sale.order_id = o.order_id and sale.effect_type = 'sale'
-    join ${s}orders parent on parent.order_id = split_part(o.order_id, ':', 1) || ':subscription:' || (sale.data ->> 'subscription')
-    where o.order_id = any ($1::text[]) and o.workflow = any ($2::text[]) and o.state in ('refunded', 'lost')
+    from unnest($1::text[]) k(id) ${ofOrder(`${s}orders`, 'k.id', 'o')} ${ofOrder(`${s}fulfillment_effects`, 'o.order_id', 'sale')}
+    ${ofOrder(`${s}orders`, "(split_part(o.order_id, ':', 1) || ':subscription:' || (sale.data ->> 'subscription'))", 'parent')}
+    where sale.effect_type = 'sale' and o.workflow = any ($2::text[]) and o.state in ('refunded', 'lost')
       and parent.state in ('trialing', 'active', 'past_due') and parent.subject is not null
       and (sale.data -> 'imported' = 'false' or exists (
         select from jsonb_array_elements(sale.data -> 'lines') line where (line #>> '{period,end}')::timestamptz > ${s}billing_time()))`
