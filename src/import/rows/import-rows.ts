@@ -126,7 +126,7 @@ async function takeSnapshot(
   return { rows, plan, since: new Date(readAt.getTime() - settleMs) }
 }
 
-/** `kept` is the snapshot, unless a newer one can be taken. */
+/** `kept` is the snapshot, unless a newer one is worth its time and memory. */
 async function linkAndImport(
   parts: BillingParts,
   seller: Seller,
@@ -139,6 +139,7 @@ async function linkAndImport(
 }> {
   const { apply: by, onProgress } = options
   const db = parts.database()
+  const startedAt = performance.now()
   const snapshot = await takeSnapshot(parts, seller, options)
   const plan = isFinished ? { ...snapshot.plan, grants: [] } : snapshot.plan
   if (by !== undefined) {
@@ -156,10 +157,11 @@ async function linkAndImport(
   const report = await importBilling(parts, { ...options, source: seller.name, scope })
   scope.forgetRows()
   const links = plan.links.map((link) => ({ source: seller.name, ...link }))
+  const isCurrent = links.length === 0 && performance.now() - startedAt < options.settleMs
   return {
     scope,
     imported: { ...report, links, manual_grants: plan.grants.length },
-    kept: isQuery(options.file) && !isFinished ? undefined : snapshot,
+    kept: isQuery(options.file) && !isFinished && !isCurrent ? undefined : snapshot,
   }
 }
 

@@ -73,13 +73,13 @@ async function runQuery(
         })
         await tx.execute({ ...own, text: `declare app_rows no scroll cursor for ${query}` })
         for (let line = 0, isFull = true; isFull;) {
-          const page = await tx.execute<unknown[]>({ ...own, text: 'fetch 5000 from app_rows' })
+          const page = await tx.execute<unknown[]>({ ...own, text: 'fetch 1000 from app_rows' })
           const names = (page.fields as { name: string }[]).map(({ name }) => name)
           const twice = names.find((name, index) => names.indexOf(name) < index)
           if (twice !== undefined) throw new UnreadableRows(`the query has two columns "${twice}"`)
           for (const row of page.rows)
             add({ line: ++line, read: () => Object.fromEntries(names.map((n, i) => [n, row[i]])) })
-          isFull = page.rows.length === 5000
+          isFull = page.rows.length === 1000
         }
         await tx.execute({ text: 'rollback to app_query' })
         return new Date(Number(now?.ms))
