@@ -183,6 +183,7 @@ test('a renewal that is being decided goes to the new subject', async () => {
 test('the commands preview, need a reason, and are safe twice', async () => {
   const store = await open()
   const { id } = store.subscribe('solo')
+  store.subscribe('solo', { metadata: { hookledger: 'app:eve' } })
   await store.deliver()
   vi.stubEnv('BILLING_TEST_API_BASE', store.url)
   onTestFinished(() => void vi.unstubAllEnvs())
@@ -200,6 +201,7 @@ test('the commands preview, need a reason, and are safe twice', async () => {
     ['credits take-back ada tokens 300 --apply --reason typo --key k', /^0 Key k was used/],
     ['credits take-back ada tokens 701', /^1 .*only 700/],
     [`billing move ${id} bob`, /^0 Would move .* with 700 tokens[^]*"bob" is new/],
+    [`billing move ${id} eve`, /^0 Would move [^]*eve also has this plan in sub_/],
     [`billing move ${id} bob --apply`, /^2 .*--reason is missing/],
     [`billing move ${id} user:undefined`, /^2 .*missing value/],
     ['billing move sub_none bob', /^1 .*no such subscription/],

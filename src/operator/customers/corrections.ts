@@ -1,6 +1,7 @@
 /** Takes credits back and moves subscriptions, for the console, the API and the CLI. */
 import { z } from 'zod'
 import { allowanceRules } from '../../app/billing/billing-api.ts'
+import { planOf } from '../../app/billing/eligibility.ts'
 import {
   moveSubscription,
   previewMove,
@@ -10,6 +11,8 @@ import { billingOf, checkedSubject, type BillingParts } from '../../app/billing/
 import { previewTakeBack, takeBackCredits } from '../../app/billing/take-back-credits.ts'
 import type { TakeBack, TakeBackTerms } from '../../app/billing/take-back-credits.ts'
 import { grantWarnings } from '../../app/subjects/suggestions.ts'
+import { subscriptionsOf } from '../../billing/overview.ts'
+import { standings } from '../../billing/subscription/decide.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import type { SubjectActor } from '../../workflow/subject-acts.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
@@ -55,12 +58,36 @@ export async function move(
   terms: MoveTerms,
   applied?: SubjectActor,
 ): Promise<View<typeof movedView>> {
-  const warnings = await grantWarnings(parts.database(), checkedSubject(terms.to), [])
+  const unknown = await grantWarnings(parts.database(), checkedSubject(terms.to), [])
   const { order, credits, ...moved } = await (applied === undefined
     ? previewMove(parts, terms)
     : moveSubscription(parts, { ...terms, ...applied }))
   const amounts = credits.map(({ credit, amount }) => ({ credit, amount: String(amount) }))
+  const warnings = [...unknown, ...(await samePlanWarnings(parts, order, moved))]
   return { order_id: order, ...moved, credits: amounts, warnings }
+}
+
+/** The order belongs to `from` in a preview, and to `to` after a move. */
+async function samePlanWarnings(
+  parts: BillingParts,
+  order: string,
+  { from, to }: Record<'from' | 'to', string>,
+): Promise<string[]> {
+  const { catalogue } = billingOf(parts.config)
+  const db = parts.database()
+  const present = await subscriptionsOf(db.schema, db, to, catalogue)
+  const all = [...present, ...(await subscriptionsOf(db.schema, db, from, catalogue))]
+  const plansOf = (id: string): string[] =>
+    (all.find((each) => each.order === id)?.items ?? []).map(({ product }) => {
+      const listed = catalogue.products.get(product)
+      return listed === undefined ? product : planOf(listed)
+    })
+  return present
+    .filter((each) => each.order !== order && standings[each.state] !== undefined)
+    .filter((each) => plansOf(each.order).some((plan) => plansOf(order).includes(plan)))
+    .map(
+      (each) => `${to} also has this plan in ${each.id}, and both are billed until you cancel one`,
+    )
 }
 
 const takeTerms = z.strictObject({
