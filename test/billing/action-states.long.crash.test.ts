@@ -16,6 +16,8 @@ const known = {
   'mostly refunded: downgrade': 'unpaid',
   'mostly refunded: a downgrade without proration': 'done',
   'free: downgrade': 'done',
+  'free: a new interval': 'done',
+  'set to cancel: a new interval': 'done',
   'disputed: upgrade': 'unpaid',
   'a debit under way: upgrade': 'unpaid',
   'paid, with a bank account: upgrade': 'done',

@@ -248,5 +248,6 @@ function moneyOf({ stripe }: Store, id: string) {
     ended: status === 'canceled',
     isEnding: subscription.cancel_at !== null,
     isPaused: status === 'paused',
+    isFree: invoices.every(({ total }) => total === 0) && subscription.discounts.length > 0,
   }
 }

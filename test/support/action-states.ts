@@ -17,6 +17,8 @@ export interface Money {
   ended: boolean
   isEnding: boolean
   isPaused: boolean
+  /** True if a coupon takes off the whole price. Its invoices grant credits like paid ones. */
+  isFree?: boolean
 }
 
 /** The catalogue has `basic`, `pro`, `max` and `yearly` in one group, rising in price. Credits are `tokens`. */
@@ -117,7 +119,7 @@ function* faultsOf(
   if (status === 'pending') yield 'it did not end'
   const promised = credited + Math.max(0, -(after.accrued ?? 0))
   if (promised > Math.max(0, before.kept)) yield `${promised} of balance for ${before.kept} kept`
-  if (charged <= 0 && credited >= 0 && after.tokens > before.tokens)
+  if (charged <= 0 && credited >= 0 && after.tokens > before.tokens && !before.isFree)
     yield 'credits without a payment'
   if (status === 'refused' || status === 'throws') {
     if (!detail) yield 'it names no next step'
@@ -137,7 +139,9 @@ function* faultsOf(
     return
   }
   const stays = method === 'resume' || options.resume || !before.isEnding
-  if (end.ended === stays) yield stays ? 'it ended' : 'the cancellation was lost'
+  // A new yearly period outlasts the 70 days.
+  const ends = end.ended || (end.isEnding && end.plan.product === 'yearly')
+  if (ends === stays) yield stays ? 'it ended' : 'the cancellation was lost'
   if (method === 'resume') {
     if (after.isPaused) yield 'it is still paused'
     return
