@@ -4,7 +4,7 @@
  * comparison with null.
  */
 
-/** Every step: receiver R0–R10, worker W0–W7, dispatcher D0–D6, reconciler C0–C7, repair P0–P6, gatherer G0–G7, bulk acts B0–B3. */
+/** A point at which a test can interrupt the receiver (R), worker (W), dispatcher (D), reconciler (C), a repair (P), a fetch (G) or a bulk action (B). */
 export type Step =
   | `R${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10}`
   | `W${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7}`

@@ -28,7 +28,7 @@ export interface FetchInput<Api = unknown> {
   readonly signal: AbortSignal
 }
 
-/** What `gather` is given. The order is as it stood before the request: what is decided later reads it anew. */
+/** The input of `gather`. `order` is its state before the request, and the decision reads it again. */
 export interface GatherInput<
   Event,
   State extends string = string,
