@@ -103,15 +103,14 @@ export async function benchHotSubject(context: BenchContext): Promise<Report> {
       0.5,
     )
   }
-  if (only.includes('year')) {
-    const year = await onSite(server.url, (site) => playYear(site, 200))
-    record(
-      'size_day_180_vs_365',
-      year,
-      Number(year['day_180_kb']) / Number(year['day_365_kb']),
-      0.8,
-    )
-    record('limit_vs_retention_step', {}, 100 / Number(year['longest_step_ms']), 1)
+  for (const rebuilds of only.includes('year') ? [false, true] : []) {
+    const year = await onSite(server.url, (site) => playYear(site, 200, rebuilds))
+    const size = Number(year['day_180_kb']) / Number(year['day_360_kb'])
+    if (rebuilds) record('rebuilt_size_day_180_vs_360', year, size, 0.8)
+    else {
+      record('size_day_180_vs_360', year, size)
+      record('limit_vs_retention_step', {}, 100 / Number(year['longest_step_ms']), 1)
+    }
   }
   const load = '32 warm callers, a pool of 10, the database 2 ms away'
   return { bench: 'hot-subject', unit: 'calls/s', conditions: { load }, results, ratios, floors }

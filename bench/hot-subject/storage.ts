@@ -28,8 +28,12 @@ export async function erasureMs({ pool, schema }: Site, others: number): Promise
   return median(times)
 }
 
-/** Plays a year of `daily` spends and as many settled holds, with a retention of 35 days. */
-export async function playYear(site: Site, daily: number): Promise<Record<string, number>> {
+/** Plays a year of `daily` spends and as many settled holds, with a retention of 35 days. `rebuilds` follows the guide's advice. */
+export async function playYear(
+  site: Site,
+  daily: number,
+  rebuilds: boolean,
+): Promise<Record<string, number>> {
   const { pool, schema: s } = site
   await createSchema(pool, s)
   await addSubjects(pool, s, ['team'])
@@ -54,7 +58,9 @@ export async function playYear(site: Site, daily: number): Promise<Record<string
     }
     // Autovacuum would do this during a real day.
     await pool.query(`vacuum ${s}.credit_entries, ${s}.credit_holds`)
-    if ([35, 90, 180, 365].includes(day))
+    if (rebuilds && day % 90 === 0)
+      await pool.query(`reindex table concurrently ${s}.credit_entries`)
+    if ([35, 90, 180, 360].includes(day))
       figures[`day_${day}_kb`] = await site.number(
         `(pg_total_relation_size('@credit_entries') + pg_total_relation_size('@credit_holds')) / 1024`,
       )
