@@ -42,7 +42,7 @@ export interface SimulatedStripe extends Actions {
   advance(by: { readonly days: number }): Promise<void>
   /** The simulated time. */
   now(): Date
-  /** Delivers and processes all new events. Rejects with the error of an event that failed. */
+  /** Delivers and processes all new events, and completes the top-ups that are due. Rejects with the error of an event that failed. */
   settle(): Promise<void>
   /** Stops the simulated Stripe. */
   close(): Promise<void>
@@ -78,7 +78,10 @@ export async function simulateStripe(behavior: StripeBehavior = {}): Promise<Sim
   // An earlier simulation may have moved this schema's clock. Delivery reports a schema that is not migrated.
   const readClock = async (): Promise<unknown> => target && clock.read(database()).catch(() => {})
   const enqueue = (): Promise<void> =>
-    (queue = queue.then(() => deliver(connected(target), events.splice(0))))
+    (queue = queue.then(async () => {
+      do await deliver(connected(target), events.splice(0))
+      while (events.some(paysPurchase))
+    }))
   const settle = (): Promise<void> =>
     enqueue().catch((error: unknown) => {
       queue = Promise.resolve()
@@ -130,6 +133,11 @@ export async function simulateStripe(behavior: StripeBehavior = {}): Promise<Sim
       double.close()
     },
   }
+}
+
+/** A top-up is bought while events are processed, and its credits come with this event. */
+function paysPurchase(event: Stripe.Event): boolean {
+  return event.type === 'invoice.paid' && event.data.object.billing_reason === 'manual'
 }
 
 /** The name of the Stripe source that calls the API at this address. */

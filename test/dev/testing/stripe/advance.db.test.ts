@@ -7,7 +7,7 @@ import { createBench } from '../../../support/hookledger-database.ts'
 const subject = 'user:ada'
 const dayMs = 86_400_000
 
-async function open(options = {}) {
+async function open(options = {}, others = {}) {
   const simulated = await simulateStripe()
   const hooks: string[] = []
   const record = ({ hook, fact }) =>
@@ -24,6 +24,7 @@ async function open(options = {}) {
           credits: { tokens: { amount: 1000, every: 'month', expires: 'period', trial: 200 } },
           ...options,
         },
+        ...others,
       },
       afterCommit: { paid: record, trialEnding: record, pastDue: record, ended: record },
     },
@@ -190,4 +191,15 @@ test('bad input and a live schema move nothing', async () => {
     message: expect.stringContaining('only a test schema'),
   })
   expect(simulated.now().getTime()).toBeLessThanOrEqual(Date.now())
+})
+
+test('one settle completes a top-up', async () => {
+  const pack = { ids: { stripe: 'pack' }, credits: { images: 1000 } }
+  const { simulated, billing, checkout } = await open({}, { pack })
+  await simulated.pay((await checkout({ product: 'pack', saveCard: true })).id)
+  const rule = { subject, credit: 'images', product: 'pack', below: 200, maxPerMonth: 2 }
+  await billing.setTopUp({ ...rule, actor: 'ada' })
+  await billing.spend({ subject, credit: 'images', key: 'job', amount: 950 })
+  await simulated.settle()
+  expect(await billing.balance(subject, 'images')).toBe(1050)
 })
