@@ -5,6 +5,7 @@ import type { BillingParts } from './sellers.ts'
 
 /** Words that are near a field's name, but that a larger object has in their own right. */
 const otherWords = ['account', 'action', 'count', 'owner', 'place', 'private', 'result', 'season']
+const synonyms: Readonly<Record<string, readonly string[]>> = { max: ['cap', 'limit', 'maximum'] }
 const warned = new WeakMap<object, Set<string>>()
 
 /**
@@ -27,7 +28,9 @@ export function checkFields(
   for (const field of unknown.filter((each) => !otherWords.includes(each))) {
     const meant =
       nearest(field, missing, field.length > 4 ? 2 : 1) ??
-      missing.find((name) => lettersOf(name) === lettersOf(field))
+      missing.find(
+        (name) => lettersOf(name) === lettersOf(field) || synonyms[name]?.includes(field),
+      )
     if (meant !== undefined)
       throw new HookledgerError(
         'HKL_BILLING_INVALID',
@@ -39,9 +42,9 @@ export function checkFields(
   if (fresh.length === 0 || seen.size > 1000) return
   for (const field of fresh) warned.set(config, seen.add(`${call} ${field}`))
   const fields = fresh.map((field) => JSON.stringify(field)).join(', ')
-  signals.emit('config.warned', {
-    message: `billing.${call} ignores ${fields}: its fields are ${known.join(', ')}`,
-  })
+  const message = `billing.${call} ignores ${fields}: its fields are ${known.join(', ')}`
+  if (signals.has('config.warned')) signals.emit('config.warned', { message })
+  else process.emitWarning(message, { type: 'HookledgerWarning' })
 }
 
 function lettersOf(name: string): string {

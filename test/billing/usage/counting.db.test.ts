@@ -155,7 +155,7 @@ describe('report', () => {
         ...['', undefined].map((subject) => ({ subject })),
       ],
       HKL_CONFIG_UNKNOWN_NAME: [{ meter: 'event' }, { meter: undefined }, { meter: ['events'] }],
-      HKL_BILLING_INVALID: [{ Max: 0 }, { trx: {} }],
+      HKL_BILLING_INVALID: [{ Max: 0 }, { limit: 0 }, { cap: 0 }, { trx: {} }],
       HKL_SUBJECT_INVALID: [{ subject: 'user:undefined' }],
     }
     for (const [code, requests] of Object.entries(bad))
