@@ -92,7 +92,7 @@ it('sends the calls that waited as one statement, for one subject or many', asyn
   expect(sent).toHaveLength(2)
   sent.length = 0
   await times(40, (n) => grouped(`team${n}`, spending('each')))
-  expect(sent).toHaveLength(4)
+  expect(sent).toHaveLength(3)
 })
 
 it('serves the subjects that share a statement with a locked one', async () => {
