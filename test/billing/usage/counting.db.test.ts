@@ -83,6 +83,13 @@ describe('report', () => {
         const { customer } = await shop.subscribe(subject)
         await shop.subscribe(`${subject}-rival`, { customer: String(customer) }, false)
       },
+      async former(subject) {
+        const into = `${subject}-new`
+        for (const each of [subject, into]) await shop.report(2, { subject: each })
+        await appTransaction(bench.pool, (tx) =>
+          hookledger.mergeSubjects(tx, { from: subject, into, ...by }),
+        )
+      },
       async merged(subject) {
         await shop.report(2, { subject: `${subject}-guest`, key: `${subject}-0-a` })
         const merge = { from: `${subject}-guest`, into: subject, ...by }
@@ -112,11 +119,19 @@ describe('report', () => {
         [Number.MAX_SAFE_INTEGER, 'b'],
       ],
     }
-    const send = (calls) =>
-      bench.rows(
-        `select outcome, used, billable from run_usage_calls('events', $1, $2, $3, $4) order by place`,
+    /** Like the library, it repeats alone a call that got no row. */
+    async function send(calls) {
+      const rows = await bench.rows(
+        `select * from run_usage_calls('events', $1, $2, $3, $4)`,
         [0, 1, 2, 3].map((column) => calls.map((call) => call[column] ?? null)),
       )
+      const results = []
+      for (const [at, call] of calls.entries()) {
+        const row = rows.find(({ place }) => place === at + 1) ?? (await send([call]))[0]
+        results.push({ ...row, place: undefined })
+      }
+      return results
+    }
     const stored = (side) =>
       bench.rows(
         `select substr(subject, 7), total, billable, withheld, days::text, standing, last_at is null as quiet,
