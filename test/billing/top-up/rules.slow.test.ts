@@ -208,6 +208,18 @@ it("grants a purchase that the customer's balance pays for", async () => {
   expect([await balance(), (await shown()).state]).toEqual([600, 'on'])
 })
 
+it('is retried if a list loses its cursor, and its rule stays on', async () => {
+  const { store, spend, settle, shown, statuses } = await withRule()
+  await spend(400)
+  const fault = store.stripe.fault({ match: { method: 'GET' }, list: 'cursor_lost' })
+  await store.work()
+  expect([statuses(), (await shown()).state]).toEqual([[], 'buying'])
+  fault.remove()
+  await later(store)
+  await settle()
+  expect([statuses(), (await shown()).state]).toEqual([['paid'], 'on'])
+})
+
 it('is retried during an outage, and expires after an hour without an open invoice', async () => {
   const { store, spend, settle, shown, statuses, reasons } = await withRule()
   const outage = (match, phase) => store.stripe.fault({ match, phase, respond: failure(500) })

@@ -124,9 +124,11 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
     if (error instanceof HookledgerError && error.code === 'HKL_BILLING_UNSUPPORTED')
       return 'refused'
     const { statusCode: status = 0 } = (error ?? {}) as { statusCode?: number }
-    const { type, code } = fieldsOf(error)
+    const { type, code, param } = fieldsOf(error)
     // A key that is being replaced must not end the operations that wait.
     if (status === 429 || status === 401 || code === 'rate_limit') return 'retry'
+    // The last record of a page was deleted before the next page was read.
+    if (param === 'starting_after') return 'retry'
     if (type === 'StripeCardError') return 'declined'
     const isDefinite = [400, 402, 403, 404].includes(status) && type !== 'StripeIdempotencyError'
     return isDefinite ? 'refused' : 'uncertain'
