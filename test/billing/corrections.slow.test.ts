@@ -214,4 +214,12 @@ test('the commands preview, need a reason, and are safe twice', async () => {
   ])
     expect(await cli(line)).toMatch(expected)
   expect(await both(store)).toEqual([{}, { pro: 1, tokens: 700 }])
+  // Only the check for a second subscription reads this column.
+  await store.bench.rows('alter table orders rename opened_at to hidden')
+  expect(await cli(`billing move ${id} ada`)).not.toMatch(/^0 /)
+  expect(await cli(`billing move ${id} ada --apply --reason undo`)).toMatch(
+    /^0 Moved[^]*the check for a second subscription/,
+  )
+  await store.bench.rows('alter table orders rename hidden to opened_at')
+  expect(await both(store)).toEqual([{ pro: 1, tokens: 700 }, {}])
 })

@@ -63,8 +63,12 @@ export async function move(
     ? previewMove(parts, terms)
     : moveSubscription(parts, { ...terms, ...applied }))
   const amounts = credits.map(({ credit, amount }) => ({ credit, amount: String(amount) }))
-  const warnings = [...unknown, ...(await samePlanWarnings(parts, order, moved))]
-  return { order_id: order, ...moved, credits: amounts, warnings }
+  const samePlan = await samePlanWarnings(parts, order, moved).catch((error: unknown) => {
+    if (applied === undefined) throw error
+    // The move is committed, so it must not be reported as failed.
+    return [`the check for a second subscription to this plan failed: look at ${moved.to}`]
+  })
+  return { order_id: order, ...moved, credits: amounts, warnings: [...unknown, ...samePlan] }
 }
 
 /** The order belongs to `from` in a preview, and to `to` after a move. */
