@@ -54,11 +54,11 @@ function callsOf(product: Hookledger) {
       return rule
     },
     buy: (request: Request) => final(billing.buy({ ...request, product: 'renders' })),
-    /** Usage is billable only once the subscription is recorded. */
-    async meter({ subject }: Request) {
+    /** A pack gives renders, and a subscription makes usage billable. */
+    async bought({ subject }: Request) {
       const usage = await billing.usage(subject, 'frames')
-      if (!usage.billable) throw new Error('the subscription is not recorded')
-      return usage
+      if (usage.billable || (await billing.balance(subject, 'renders')) > 0) return usage
+      throw new Error('the purchase is not recorded')
     },
     report: (request: Request) => billing.report({ ...request, meter: 'frames', max: 300 }),
     change: (request: Request) => final(billing.change(request)),

@@ -10,10 +10,12 @@ import type { Violation } from '../test/support/oracle.ts'
 import { Coverage } from './coverage.ts'
 import { notDoneSince, type Healed } from './after-healing.ts'
 import { deploy } from './deploy.ts'
+import { skipInFlightWaits } from './in-flight.ts'
 import { judge } from './judge.ts'
 import { keepSessions, keepTables } from './keep-tables.ts'
 import { runMembers } from './members.ts'
 import type { Mutant } from './mutants.ts'
+import { enrollPayers } from './payers.ts'
 import { startCampaignPostgres, type Template } from './postgres.ts'
 import { emptyRecord, notRun, vacuous, type CampaignRecord } from './record.ts'
 import { deployAtMs, scheduleOf, type Fault } from './schedule.ts'
@@ -116,6 +118,9 @@ class Campaign {
   async run(): Promise<CampaignRecord> {
     const { seed, faultsMs, restMs, only } = this.#options
     const schedule = scheduleOf(seed, faultsMs).filter((fault) => only?.has(fault.id) ?? true)
+    const { world, sender, frontPort: port, judged } = this.#stage.shop
+    const caller = { double: world.double, sender, port, until: performance.now() + 120_000 }
+    await enrollPayers(judged.buyers?.payers ?? [], caller)
     const living = this.#live()
     try {
       return await this.#judged(schedule, living)
@@ -175,13 +180,17 @@ class Campaign {
     const healedAt = performance.now()
     await this.#heal()
     const healed: Healed = { at: Date.now(), fleet: this.#stage.fleet }
+    const resting = new AbortController()
+    const skipping = skipInFlightWaits(shop.judged.pool, resting.signal)
+    const rested = await living
+      .then(() => shop.rest(Math.max(1, restMs - (performance.now() - healedAt)), healed))
+      .finally(() => resting.abort())
     const result = await living
-    const rested = await shop.rest(Math.max(1, restMs - (performance.now() - healedAt)), healed)
     const rest = Math.round(performance.now() - healedAt)
     if (rested === null) await keepSessions(shop.judged.pool, this.#options.directory)
     const after = await judge({ ...shop.judged, result }, true)
     const undone = await notDoneSince(healed, shop.judged)
-    await coverage.read(shop, result)
+    await coverage.read(shop, result, healed.at)
     const tooLittle = mutant === null && only === null ? coverage.vacuous(faultsMs) : []
     const late = rested === null ? [`not at rest ${restMs} ms after the last fault`] : []
     return {
@@ -191,7 +200,7 @@ class Campaign {
       restMs: rest,
       deliveries: shop.sender.counts().attempts,
       perSecond: Math.round(result.counts.deliveries / (result.elapsedMs / 1000)),
-      counts: coverage.counts,
+      counts: { ...coverage.counts, waits_skipped: await skipping },
       steps: coverage.steps,
       violations: [
         ...during,

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type pg from 'pg'
 import type { Action } from '../src/app/billing/action-operations.ts'
 import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
+import type { WebhookSender } from '../src/dev/testing/stripe/double/webhook-sender.ts'
 import { callBilling, type Caller } from './billing-calls.ts'
 
 /** A payer, and the responses that were wrong or never came. */
@@ -10,6 +11,7 @@ export interface Payer {
   readonly subject: string
   readonly life: Life
   customer?: string
+  subscription?: string
   readonly complaints: string[]
 }
 
@@ -79,7 +81,6 @@ const lives: readonly Life[] = [
   {
     prices: ['price_farm', 'price_frames'],
     async run({ subject, world, pause, act }) {
-      await callBilling(world, 'meter', { subject })
       for (const [step, amount] of [70, 20, 45, 200, 15].entries()) {
         await pause()
         const report = () => callBilling(world, 'report', { subject, key: `${step}`, amount })
@@ -95,7 +96,6 @@ const lives: readonly Life[] = [
     async run({ subject, subscription, world, act }) {
       const change = (key: string, change: object): Promise<void> =>
         act(() => callBilling(world, 'change', { subject, key: `${subject}/${key}`, ...change }))
-      await callBilling(world, 'meter', { subject })
       await change('nodes', { addOns: { nodes: 2 }, prorate: 'none' })
       await change('downgrade', { product: 'desk', when: 'period_end' })
       world.double.renewSubscription(subscription)
@@ -110,7 +110,42 @@ export function createPayers(): Payer[] {
   return [...lives, ...lives].map((life, n) => ({ subject: `payer:${n}`, life, complaints: [] }))
 }
 
-/** Resolves when every call has its final result. */
+/**
+ * Makes each payer's first purchase, and waits until it is recorded. This precedes the faults,
+ * because a payer who first had to wait for a webhook would make most calls after they end.
+ */
+export async function enrollPayers(
+  payers: readonly Payer[],
+  world: Caller & { readonly double: StripeDouble; readonly sender: WebhookSender },
+): Promise<void> {
+  const { double, sender } = world
+  const sent: Promise<unknown>[] = []
+  const stopListening = double.onEvent((event) => void sent.push(sender.send(event, 0)))
+  for (const payer of payers) {
+    const { subject, life } = payer
+    const customer = (payer.customer = double.createCustomer({}).id)
+    // A default card is found without lists, which some faults empty.
+    const card = double.attachMethod('pm_card_visa', customer).id
+    double.updateCustomer(customer, { defaultMethod: card })
+    const metadata = { hookledger: `app:${subject}` }
+    const lines = (life.prices ?? ['price_renders']).map((price) => ({ price }))
+    const { id } = double.createSession({
+      lines,
+      customer,
+      metadata,
+      subscriptionMetadata: metadata,
+    })
+    await callBilling(world, 'link', { subject, customer })
+    payer.subscription = double.completeSession(id).subscription as string
+  }
+  stopListening()
+  await Promise.all([
+    ...sent,
+    ...payers.map(({ subject }) => callBilling(world, 'bought', { subject })),
+  ])
+}
+
+/** Runs enrolled payers. Resolves when every call has its final result. */
 export async function runPayers(payers: readonly Payer[], world: PayerWorld): Promise<void> {
   await Promise.all(
     payers.map((payer, index) =>
@@ -122,17 +157,7 @@ export async function runPayers(payers: readonly Payer[], world: PayerWorld): Pr
 }
 
 async function live(payer: Payer, world: PayerWorld, pauseMs: number): Promise<void> {
-  const { subject, life, complaints } = payer
-  const { double } = world
-  const customer = (payer.customer = double.createCustomer({}).id)
-  // A default card is found without lists, which some faults empty.
-  const card = double.attachMethod('pm_card_visa', customer).id
-  double.updateCustomer(customer, { defaultMethod: card })
-  const tag = { hookledger: `app:${subject}` }
-  const lines = (life.prices ?? ['price_renders']).map((price) => ({ price }))
-  const { id } = double.createSession({ lines, customer, metadata: tag, subscriptionMetadata: tag })
-  await callBilling(world, 'link', { subject, customer })
-  const subscription = double.completeSession(id).subscription as string
+  const { subject, life, complaints, customer = '', subscription = '' } = payer
   const pause = (): Promise<void> => sleep(pauseMs)
   await life.run({
     ...{ subject, customer, subscription, world, pause },

@@ -33,6 +33,7 @@ export async function liveToRest(): Promise<ShopAtRest> {
   const { hookledger: configured, setup } = await import('../../examples/demo/hookledger.config.ts')
   const { prepareBuyers, spendDuring } = await import('../../campaign/buyers.ts')
   const { runMembers } = await import('../../campaign/members.ts')
+  const { enrollPayers } = await import('../../campaign/payers.ts')
   const { campaignOptions } = await import('../../campaign/shop-options.ts')
   const { startRole } = await import('../../campaign/role.ts')
   const { roleOf } = await import('../../campaign/schedule.ts')
@@ -61,6 +62,7 @@ export async function liveToRest(): Promise<ShopAtRest> {
     seed: 'judge',
     spreadMs: 3000,
   }
+  await enrollPayers(buyers.payers, { ...traffic, port, until: performance.now() + 60_000 })
   const living = runSimulation({
     ...traffic,
     orders: 30,
