@@ -70,7 +70,7 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       ...callsOn(small, ''),
       ...callsOn(large, '_10x'),
     })
-    for (const [, call] of calls) await rateOf(call)
+    await warmUp(pool, calls)
     const rates: Record<string, number[]> = {}
     for (let round = 1; round <= options.rounds; round++) {
       log(`round ${round} of ${options.rounds}`)
@@ -102,6 +102,18 @@ function report(rates: Record<string, number[]>, entries: number): Report {
     ),
     floors: Object.fromEntries(targets.map(([name, , , floor]) => [name, floor])),
   }
+}
+
+/** PostgreSQL compiles and plans a function once per connection, so every contestant runs on each of them. */
+async function warmUp(pool: pg.Pool, calls: readonly [string, Call][]): Promise<void> {
+  const clients = await Promise.all(Array.from({ length: callers }, () => pool.connect()))
+  // Only the released connection is free, and it is taken again afterwards.
+  for (const client of clients) {
+    client.release()
+    for (const [, call] of calls) await rateOf(call)
+    await pool.connect()
+  }
+  for (const client of clients) client.release()
 }
 
 async function rateOf(call: Call): Promise<number> {
