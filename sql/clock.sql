@@ -19,8 +19,9 @@ begin
     raise exception 'the billing clock only moves forward: pass a number of milliseconds from 0' using errcode = '55000';
   end if;
   lock table /* schema */installation in share row exclusive mode;
-  ahead := extract(epoch from /* schema */billing_time('epoch')) * 1000 + ms;
+  ahead := round(extract(epoch from /* schema */billing_time('epoch')) * 1000 + ms);
+  -- PostgreSQL 14 reads each unit of an interval as a 32-bit number, which in milliseconds is under 25 days.
   execute $ddl$create or replace function /* schema */billing_time(moment timestamptz default now()) returns timestamptz
-    language sql stable parallel safe return moment + interval $ddl$ || quote_literal(round(ahead) || ' milliseconds');
+    language sql stable parallel safe return moment + interval $ddl$ || quote_literal(div(ahead, 3600000) || ' hours ' || ahead % 3600000 || ' milliseconds');
   return /* schema */billing_time(clock_timestamp());
 end $$;

@@ -137,73 +137,69 @@ begin
   end if;
 end $$;
 
--- Counts the ordinary reports with one write per table, and returns their results. A report is ordinary if its key is
--- new, it stays within its cap, and its period has a row and is free or plainly billable. An account's counting stops
--- before its first other report. The caller holds the locks.
-create or replace function /* schema */count_ordinary_reports(meter_name text, ids bigint[], amounts bigint[], keys text[], caps bigint[])
-returns table (place bigint, used bigint, billable boolean)
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  moment constant timestamptz := /* schema */billing_time(clock_timestamp());
-  today constant integer := (moment at time zone 'UTC')::date - date '1970-01-01';
-begin
-  return query with calls as (
-    select c.*, p.period_id, i.order_id is not null as is_billable, least(i.ends_at, i.runs_until) as ends_at,
-      p.total + sum(c.amount) over (partition by c.account_id order by c.n) as total,
-      array_position(keys, c.key) = c.n and not exists (select from /* schema */usage_records r
-        where r.account_id = c.account_id and r.meter = meter_name and r.key = c.key offset 0) as is_new
-    from unnest(ids, amounts, keys, caps) with ordinality c(account_id, amount, key, cap, n)
-    cross join lateral (select x.subject from /* schema */credit_accounts x where x.account_id = c.account_id and x.merged_ids = '{}' offset 0) a
-    left join lateral (select x.*, count(*) over () as running from /* schema */running_usage_items x
-      where x.account_id = c.account_id and x.meter = meter_name and x.runs_until > moment) i on true
-    cross join lateral (select x.period_id, x.total from /* schema */usage_periods x
-      where x.account_id = c.account_id and x.meter = meter_name and x.order_id is not distinct from i.order_id
-        and x.starts_at = coalesce(i.starts_at, date_trunc('month', moment, 'UTC')) offset 0) p
-    where i.order_id is null or (i.running = 1 and (i.rival_until > moment) is not true and i.linked_subject = a.subject
-      and not i.is_trial and i.ends_at > moment)),
-  ordinary as materialized (
-    select * from (
-      select c.*, bool_and(c.is_new and c.total <= least(c.cap, 9007199254740991)) over (partition by c.account_id order by c.n) as is_ordinary
-      from calls c) c
-    where c.is_ordinary),
-  recorded as (
-    insert into /* schema */usage_records (account_id, meter, key, amount, period_id, is_billable, recorded_at)
-    select o.account_id, meter_name, o.key, o.amount, o.period_id, o.is_billable, moment from ordinary o),
-  counted as (
-    update /* schema */usage_periods p set total = p.total + o.added, days[today] = coalesce(p.days[today], 0) + o.added,
-      standing = case when o.is_billable then 'billable' else 'free' end,
-      billable = p.billable + case when o.is_billable then o.added else 0 end,
-      last_at = case when o.is_billable then greatest(moment, p.starts_at) else p.last_at end
-    from (select x.period_id, x.is_billable, x.ends_at, sum(x.amount)::bigint as added from ordinary x group by 1, 2, 3) o
-    where p.period_id = o.period_id returning o.*),
-  -- It reads the updated rows, so it follows their locks, as in report_usage.
-  due as (
-    insert into /* schema */usage_due (period_id, due_at)
-    select c.period_id, /* schema */usage_due_at(moment, c.ends_at) from counted c where c.is_billable on conflict (period_id) do nothing)
-  select o.n, o.total::bigint, o.is_billable from ordinary o;
-end $$;
-
--- Concurrent reports, under the rules of run_credit_calls: among several subjects, one whose account is locked gets no rows.
+-- One or more reports, under the rules of run_credit_calls: among several subjects, one whose account is locked gets no rows.
+-- One statement counts the ordinary ones. A report is ordinary if it is its subject's first in the group, its key is new,
+-- it stays within its cap, and its period has a row and is free or plainly billable.
 create or replace function /* schema */run_usage_calls(meter_name text, subjects text[], amounts bigint[], keys text[], caps bigint[])
 returns table (place integer, outcome text, used bigint, billable boolean)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
+  moment constant timestamptz := /* schema */billing_time(clock_timestamp());
+  this_month constant timestamptz := date_trunc('month', moment, 'UTC');
+  today constant integer := (moment at time zone 'UTC')::date - date '1970-01-01';
+  is_lone constant boolean := cardinality(subjects) = 1;
+  others text[] := subjects;
   ids bigint[];
 begin
-  if subjects[1] = all (subjects) then
+  if not is_lone and subjects[1] = all (subjects) then
     return query select r.ordinality::integer, r.outcome, r.used, r.billable
     from /* schema */report_usage(subjects[1], meter_name, amounts, keys, caps) with ordinality r;
     return;
   end if;
-  ids := /* schema */lock_free_credit_accounts(subjects);
   outcome := 'done';
-  for place, used, billable in select * from /* schema */count_ordinary_reports(meter_name, ids, amounts, keys, caps) loop
-    ids[place] := null;
+  -- Every holder of an account's lock updates its row. If one committed after this statement began, the statement
+  -- cannot see the locked `ctid`, so it leaves that account out instead of deciding from an old snapshot.
+  for place, used, billable in with locked as (
+    update /* schema */credit_accounts a set merged_ids = a.merged_ids
+    where a.ctid = any (array(select f.ctid from /* schema */credit_accounts f where f.subject = any (subjects) and f.merged_ids = '{}'
+      and not exists (select from /* schema */subject_merges m where m.from_subject = f.subject offset 0) for no key update skip locked))
+    returning a.account_id, a.subject, array_position(subjects, a.subject collate "default") as n),
+  ordinary as (
+    select a.n, a.account_id, amounts[a.n] as amount, i.order_id, i.order_id is not null as is_billable,
+      coalesce(i.starts_at, this_month) as starts_at, least(i.ends_at, i.runs_until) as ends_at
+    from locked a left join lateral (select x.order_id, x.account_id, x.customer, x.starts_at, x.ends_at, x.runs_until, x.is_trial, x.linked_subject
+      from /* schema */running_usage_items x where x.account_id = a.account_id and x.meter = meter_name and x.runs_until > moment offset 0) i on true
+    where not exists (select from /* schema */usage_records r where r.account_id = a.account_id and r.meter = meter_name and r.key = keys[a.n] offset 0)
+      and (i.order_id is null or (i.ends_at > moment and not i.is_trial and i.linked_subject = a.subject
+        and not exists (select from /* schema */usage_items x where x.account_id = i.account_id and x.meter = meter_name and x.order_id <> i.order_id)
+        and not exists (select from /* schema */usage_items x where x.customer = i.customer and x.meter = meter_name and x.order_id <> i.order_id)))
+    offset 0),
+  counted as (
+    update /* schema */usage_periods p set total = p.total + o.amount, days[today] = coalesce(p.days[today], 0) + o.amount,
+      standing = case when o.is_billable then 'billable' else 'free' end,
+      billable = p.billable + case when o.is_billable then o.amount else 0 end,
+      last_at = case when o.is_billable then greatest(moment, p.starts_at) else p.last_at end
+    from ordinary o
+    where p.account_id = o.account_id and p.meter = meter_name and p.starts_at = o.starts_at and p.order_id is not distinct from o.order_id
+      and p.total + o.amount <= least(caps[o.n], 9007199254740991)
+    returning o.n, o.amount, o.is_billable, o.ends_at, p.account_id, p.period_id, p.total),
+  recorded as (
+    insert into /* schema */usage_records (account_id, meter, key, amount, period_id, is_billable, recorded_at)
+    select c.account_id, meter_name, keys[c.n], c.amount, c.period_id, c.is_billable, moment from counted c),
+  -- It reads the updated rows, so it follows their locks, as in report_usage.
+  due as (
+    insert into /* schema */usage_due (period_id, due_at)
+    select c.period_id, /* schema */usage_due_at(moment, c.ends_at) from counted c where c.is_billable on conflict (period_id) do nothing)
+  select c.n, c.total, c.is_billable from counted c
+  loop
+    others[place] := null;
     return next;
   end loop;
-  for n in 1..cardinality(ids) loop
-    continue when ids[n] is null;
+  if array_remove(others, null) = '{}' then return; end if;
+  if not is_lone then ids := /* schema */lock_free_credit_accounts(others); end if;
+  for n in 1..cardinality(subjects) loop
+    continue when ids[n] is null and not is_lone;
     return query select n, r.* from /* schema */report_usage(subjects[n], meter_name, amounts[n:n], keys[n:n], caps[n:n]) r;
   end loop;
 end $$;

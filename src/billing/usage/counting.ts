@@ -54,7 +54,7 @@ export async function reportUsage(
   ]
   const columns = 'outcome, used::text, billable::text'
   const [row] = await callLocking<Record<'outcome' | 'used' | 'billable', string>>(q, {
-    text: `select ${columns} from ${schema}report_usage($2::text, $1::text, array[$3::text::bigint], array[$4::text], array[$5::text::bigint])`,
+    text: `select ${columns} from ${schema}run_usage_calls($1::text, array[$2::text], array[$3::text::bigint], array[$4::text], array[$5::text::bigint])`,
     values: [request.meter, ...own],
     grouping: {
       text: `select place, ${columns} from ${schema}run_usage_calls($1::text, $2::text[], $3::bigint[], $4::text[], $5::bigint[])`,

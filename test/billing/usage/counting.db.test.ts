@@ -153,11 +153,50 @@ describe('report', () => {
         )
       await bench.rows('delete from usage_due')
       const alone = []
-      for (const call of callsOf('alone')) alone.push(...(await send([call])))
+      for (const [subject, amount, key, max = null] of callsOf('alone')) {
+        const general = `select * from report_usage($1, 'events', $2, $3, $4)`
+        alone.push(...(await bench.rows(general, [subject, [amount], [key], [max]])))
+      }
       expect(await send(callsOf('group'))).toEqual(alone)
       expect(await stored('group')).toEqual(await stored('alone'))
     }
     expect(await shop.store.failedChecks()).not.toContain('usage_total_differs')
+  })
+
+  test('a group sees a report or merge that commits between its start and its locks', async () => {
+    const shop = await open()
+    const { bench, hookledger } = shop.store
+    const subjects = ['same key', 'at cap', 'merged', 'untouched']
+    for (const subject of [...subjects, 'heir']) await shop.report(1, { subject })
+    await bench.rows(`
+      create function pause() returns trigger language plpgsql as
+        $$ begin perform pg_advisory_xact_lock(1) where current_setting('test.pauses', true) = 'on'; return null; end $$;
+      create trigger pause before update on credit_accounts execute function pause()`)
+    const gate = await bench.pool.connect()
+    await gate.query('select pg_advisory_lock(1)')
+    const group = bench.rows(
+      `select place, outcome, used::int from run_usage_calls('events', $1, '{2,2,2,2}', '{k,k,k,k}', '{9,9,9,9}')
+      where (select set_config('test.pauses', 'on', true)) is not null order by 1`,
+      [subjects],
+    )
+    await expect
+      .poll(() =>
+        bench.rows(
+          `select from pg_stat_activity where datname = current_database() and wait_event = 'advisory'`,
+        ),
+      )
+      .toHaveLength(1)
+    await shop.report(2, { subject: 'same key', key: 'k' })
+    await shop.report(8, { subject: 'at cap' })
+    await appTransaction(bench.pool, (tx) =>
+      hookledger.mergeSubjects(tx, { from: 'merged', into: 'heir', ...by }),
+    )
+    gate.release(true)
+    expect(await group).toEqual([
+      { place: 1, outcome: 'replayed', used: 3 },
+      { place: 2, outcome: 'refused', used: 9 },
+      { place: 4, outcome: 'done', used: 3 },
+    ])
   })
 
   test('bad input throws and records nothing', async () => {
