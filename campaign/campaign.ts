@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createCommitProxy } from '../src/dev/drill/proxy/commit-proxy.ts'
 import type { SimulationResult } from '../src/dev/demo/simulation/simulation-report.ts'
 import type { Violation } from '../test/support/oracle.ts'
+import { breakBillingWrites } from './billing-writes.ts'
 import { Coverage } from './coverage.ts'
 import { notDoneSince, type Healed } from './after-healing.ts'
 import { deploy } from './deploy.ts'
@@ -70,6 +71,7 @@ async function onStage(options: CampaignOptions): Promise<CampaignRecord> {
 /** Everything that stands before the first fault. */
 interface Stage extends Struck {
   readonly shop: Shop
+  readonly brokenWrites: () => number
   close(): Promise<void>
 }
 
@@ -95,6 +97,7 @@ async function openStage({ seed, directory, template, mutant }: CampaignOptions)
     proxy,
     coverage,
     shop,
+    brokenWrites: breakBillingWrites(shop.world.double, seed),
     world: shop.world,
     fleet: shop.fleet,
     async close() {
@@ -190,7 +193,10 @@ class Campaign {
     if (rested === null) await keepSessions(shop.judged.pool, this.#options.directory)
     const after = await judge({ ...shop.judged, result }, true)
     const undone = await notDoneSince(healed, shop.judged)
-    await coverage.read(shop, result, healed.at)
+    await coverage.read(shop, result, {
+      writes_broken: this.#stage.brokenWrites(),
+      waits_skipped: await skipping,
+    })
     const tooLittle = mutant === null && only === null ? coverage.vacuous(faultsMs) : []
     const late = rested === null ? [`not at rest ${restMs} ms after the last fault`] : []
     return {
@@ -200,7 +206,7 @@ class Campaign {
       restMs: rest,
       deliveries: shop.sender.counts().attempts,
       perSecond: Math.round(result.counts.deliveries / (result.elapsedMs / 1000)),
-      counts: { ...coverage.counts, waits_skipped: await skipping },
+      counts: coverage.counts,
       steps: coverage.steps,
       violations: [
         ...during,

@@ -38,13 +38,18 @@ export class Coverage {
   }
 
   /** Reads the situations off the tables and the logs of the world. */
-  async read({ judged, fleet }: Read, result: SimulationResult, healedAt: number): Promise<void> {
+  async read(
+    { judged, fleet }: Read,
+    result: SimulationResult,
+    others: Readonly<Record<string, number>>,
+  ): Promise<void> {
     const { pool, world } = judged
-    const { rows } = await pool.query<Record<string, number>>(situations, [new Date(healedAt)])
+    const { rows } = await pool.query<Record<string, number>>(situations)
     const mail = world.mail.log.counts()
     const deliveries = world.double.log.entries('delivery')
     this.#counts = {
       ...rows[0],
+      ...others,
       events: result.counts.events,
       duplicates: result.counts.duplicates,
       reordered: result.counts.reordered,
@@ -82,6 +87,7 @@ export class Coverage {
       refund_actions: 5,
       card_purchases: 10,
       usage_batches: 2,
+      writes_broken: 10,
       emails: 10,
       duplicates: 10,
       duplicates_known: 1,
@@ -122,8 +128,6 @@ const situations = `select
   (select count(*)::int from hookledger.operator_acts where act = 'billing refund') as refund_actions,
   (select count(*)::int from hookledger.card_purchases) as card_purchases,
   (select count(*)::int from hookledger.usage_batches) as usage_batches,
-  (select count(*)::int from hookledger.outbox_operations where destination like 'billing:%:%') as billing_operations,
-  (select count(*)::int from hookledger.outbox_operations where destination like 'billing:%:%' and created_at < $1) as billing_under_faults,
   (select count(*)::int from hookledger.inbox_events where via = 'reconciliation' and event_id not like 'object:sync:%') as by_reconciliation,
   (select count(*)::int from hookledger.deliveries) as deliveries_kept,
   (select count(*)::int from (select from hookledger.deliveries group by source_id, event_id having count(*) > 1) d) as duplicates_known,

@@ -142,7 +142,7 @@ export function documentRows(
             'billing',
             `${of('synced')} purchases synced beside an old worker, ${of('holds_settled')} holds settled, ${of('allowances')} free allowances, ${of('refund_actions')} refund actions` +
               ('usage_batches' in counts
-                ? `, ${of('card_purchases')} purchases with a saved card, ${of('usage_batches')} usage batches; ${of('billing_under_faults')} of ${of('billing_operations')} operations began during the faults, and ${of('waits_skipped')} waits of ten minutes were skipped`
+                ? `, ${of('card_purchases')} purchases with a saved card, ${of('usage_batches')} usage batches; ${of('writes_broken')} of their requests broken, ${of('waits_skipped')} waits of ten minutes skipped`
                 : ''),
           ],
         ] as const)
