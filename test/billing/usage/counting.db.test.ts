@@ -77,6 +77,12 @@ describe('report', () => {
       free: (subject) => shop.report(1, { subject, meter: 'minutes' }),
       paying: (subject) => shop.subscribe(subject),
       trial: (subject) => shop.subscribe(subject, { trialDays: 60 }),
+      full: (subject) => shop.report(8, { subject }),
+      async lapsed(subject) {
+        const { id } = await shop.subscribe(subject)
+        const lapse = `update usage_items set runs_until = now() where order_id like $1`
+        await bench.rows(lapse, [`%${id}`])
+      },
       unlinked: (subject) => shop.subscribe(subject, {}, false),
       twice: async (subject) => [await shop.subscribe(subject), await shop.subscribe(subject)],
       async rival(subject) {
@@ -104,7 +110,7 @@ describe('report', () => {
         [3, 'b'],
       ],
       1: [
-        [1, 'a'],
+        [1, 'a', 8],
         [2, 'b', 8],
         [1, 'c', 8],
         [4, 'd'],
