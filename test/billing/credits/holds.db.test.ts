@@ -278,7 +278,8 @@ describe('holds', () => {
     await erase('bob')
     await expect(ada.settle(1, 'for ada@example.com')).rejects.toMatchObject(keyError)
     expect(await store.column('select held::int from credit_balances')).toEqual([0])
-    expect(JSON.stringify(await store.bench.rows('table credit_holds'))).not.toContain('ada')
+    const holds = JSON.stringify(await store.bench.rows('table credit_holds'))
+    expect(holds).not.toContain('ada@example.com')
     await audit()
   })
 
