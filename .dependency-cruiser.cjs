@@ -5,7 +5,7 @@ const layers = [
   // Storage
   ['inbox', 'ledger', 'outbox'],
   // Processing
-  ['billing', 'providers', 'config', 'maintenance', 'engine'],
+  ['billing', 'orders', 'providers', 'config', 'maintenance', 'engine'],
   // Library
   ['reconciliation', 'repair', 'app', 'import', 'parts.ts', 'hookledger.ts'],
   // Interfaces
@@ -21,6 +21,8 @@ const rules = layers.map((layer, index) => ({
 }))
 // It has types only, and extends those of pg.
 const clientType = '^src/workflow/transaction-client\\.ts$'
+// The engine's only import from billing recognizes a busy credit account.
+const creditLockReader = '^src/engine/batch-failure\\.ts$'
 module.exports = {
   forbidden: [
     ...rules,
@@ -46,6 +48,25 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/providers/stripe/' },
       to: { path: '^src/providers/seller/' },
+    },
+    {
+      name: 'engine-without-domains',
+      comment: 'what billing or orders need from the engine becomes a feature of every workflow',
+      severity: 'error',
+      from: { path: '^src/engine/', pathNot: [creditLockReader] },
+      to: { path: '^src/(billing|orders)/' },
+    },
+    {
+      name: 'engine-credit-lock-only',
+      severity: 'error',
+      from: { path: creditLockReader },
+      to: { path: '^src/(billing|orders)/', pathNot: ['^src/billing/credits/call\\.ts$'] },
+    },
+    {
+      name: 'orders-without-billing',
+      severity: 'error',
+      from: { path: '^src/orders/' },
+      to: { path: '^src/billing/' },
     },
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {
