@@ -73,7 +73,7 @@ export type {
   CheckoutConfirmation,
   CheckoutRequest,
   PortalRequest,
-} from './app/billing/checkout.ts'
+} from './app/billing/checkout/checkout.ts'
 export type { SubjectAccess } from './billing/credits/access.ts'
 export type { HistoryPage, HistoryRequest } from './billing/credits/history.ts'
 export type {
@@ -84,7 +84,11 @@ export type {
   Hooks,
   Product,
 } from './billing/options.ts'
-export type { BuyRequest, RemoveTopUpRequest, SetTopUpRequest } from './app/billing/purchases.ts'
+export type {
+  BuyRequest,
+  RemoveTopUpRequest,
+  SetTopUpRequest,
+} from './app/billing/purchases/purchases.ts'
 export type { TopUp, TopUpStopped } from './billing/top-ups.ts'
 export type { BillingOverview } from './billing/overview.ts'
 export type { BillingAdapter } from './billing/adapter.ts'

@@ -6,7 +6,7 @@ import type { Destinations } from '../../outbox/outbox-port.ts'
 import { failureOf, historyOf } from './action-attempt.ts'
 import type { Attempt, AttemptParts, Attempts } from './action-attempt.ts'
 import { commandAttempts } from './command-attempt.ts'
-import { purchaseDestinations } from './purchase-destination.ts'
+import { purchaseDestinations } from './purchases/purchase-destination.ts'
 import { refundAttempts } from './refund-attempt.ts'
 import { usageDestinations } from './usage-sending.ts'
 

@@ -5,7 +5,7 @@ import { isSameInterval } from '../../billing/commands/items.ts'
 import type { Interval } from '../../billing/facts.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { actionsOf, invalid, unsupported } from './action-operations.ts'
-import { planOf } from './eligibility.ts'
+import { planOf } from './checkout/eligibility.ts'
 import type { Seller } from './sellers.ts'
 
 /** Quantities by product. */

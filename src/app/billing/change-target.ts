@@ -14,7 +14,7 @@ import { invalid, refuseUnsupported, unsupported } from './action-operations.ts'
 import { addOnsOf, companionsOf, idsOf, meteredQuantity, newItem } from './add-ons.ts'
 import { pricesUpTo, requireFeature } from './add-ons.ts'
 import type { ChangeOptions, PlanChange } from './change-request.ts'
-import { planOf } from './eligibility.ts'
+import { planOf } from './checkout/eligibility.ts'
 import { billingOf, type BillingParts, type Seller } from './sellers.ts'
 import { findSubscription, requireChargeable, type Found } from './subscription-commands.ts'
 

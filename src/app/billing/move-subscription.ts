@@ -14,7 +14,7 @@ import { retry } from '../../runtime/retry.ts'
 import { RecordsError } from '../../workflow/records.ts'
 import { checkedActor } from '../../workflow/subject-acts.ts'
 import { linkCustomer } from '../subjects/subjects.ts'
-import { refusePlaceholder } from './checkout.ts'
+import { refusePlaceholder } from './checkout/checkout.ts'
 import { checkedSubject, sellersOf, type BillingParts, type Seller } from './sellers.ts'
 
 /** The argument of `billing.previewMove`. */

@@ -6,7 +6,7 @@ import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
 import { standings } from '../../billing/subscription/decide.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { actionsOf, invalid, objectId, sellerOfOrder } from './action-operations.ts'
-import { planOf } from './eligibility.ts'
+import { planOf } from './checkout/eligibility.ts'
 import { billingOf, checkedSubject, type BillingParts, type Seller } from './sellers.ts'
 
 /** Names a subscription. */

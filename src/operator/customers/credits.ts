@@ -1,7 +1,7 @@
 /** Gives credits without a sale, for the console, the API and `credits grant`. */
 import { z } from 'zod'
 import { allowanceRules } from '../../app/billing/billing-api.ts'
-import { refusePlaceholder } from '../../app/billing/checkout.ts'
+import { refusePlaceholder } from '../../app/billing/checkout/checkout.ts'
 import { billingOf, checkedSubject } from '../../app/billing/sellers.ts'
 import { grantWarnings } from '../../app/subjects/suggestions.ts'
 import { grantCreditsOnce, type CreditGrant } from '../../billing/credits/spending.ts'

@@ -1,10 +1,10 @@
 /** Whether a subject may buy a product now, and whether it gets the trial. */
-import { presentName, type Catalogue, type CatalogueProduct } from '../../billing/catalogue.ts'
-import { mergedSubjectsSql } from '../../billing/overview.ts'
-import { standings } from '../../billing/subscription/decide.ts'
-import { memoSql, type Memo } from '../../billing/subscription/memo.ts'
-import { HookledgerError } from '../../core/errors.ts'
-import type { Database } from '../../postgres/executor.ts'
+import { presentName, type Catalogue, type CatalogueProduct } from '../../../billing/catalogue.ts'
+import { mergedSubjectsSql } from '../../../billing/overview.ts'
+import { standings } from '../../../billing/subscription/decide.ts'
+import { memoSql, type Memo } from '../../../billing/subscription/memo.ts'
+import { HookledgerError } from '../../../core/errors.ts'
+import type { Database } from '../../../postgres/executor.ts'
 
 /** What a checkout depends on. */
 export interface Eligibility {

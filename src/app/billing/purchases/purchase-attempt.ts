@@ -1,14 +1,14 @@
 /** One attempt at a purchase with a saved card. It continues from what the earlier attempts left. */
-import type { BillingActions, Ending, RefusalCode } from '../../billing/actions.ts'
-import type { Catalogue } from '../../billing/catalogue.ts'
-import { mergedSubjectsSql } from '../../billing/overview.ts'
-import type { CardInvoice, CardPurchase, PurchaseAdapter } from '../../billing/purchases.ts'
-import { billingOrderId } from '../../billing/routing.ts'
-import { HookledgerError } from '../../core/errors.ts'
-import { isPseudonym } from '../../core/recorded-text.ts'
-import type { CallOutcome } from '../../outbox/destination.ts'
-import type { Database } from '../../postgres/executor.ts'
-import { presentSubject } from '../../postgres/present-subject.ts'
+import type { BillingActions, Ending, RefusalCode } from '../../../billing/actions.ts'
+import type { Catalogue } from '../../../billing/catalogue.ts'
+import { mergedSubjectsSql } from '../../../billing/overview.ts'
+import type { CardInvoice, CardPurchase, PurchaseAdapter } from '../../../billing/purchases.ts'
+import { billingOrderId } from '../../../billing/routing.ts'
+import { HookledgerError } from '../../../core/errors.ts'
+import { isPseudonym } from '../../../core/recorded-text.ts'
+import type { CallOutcome } from '../../../outbox/destination.ts'
+import type { Database } from '../../../postgres/executor.ts'
+import { presentSubject } from '../../../postgres/present-subject.ts'
 
 /** What an attempt works with. */
 export interface PurchaseAttempt {

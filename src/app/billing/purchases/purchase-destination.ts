@@ -1,15 +1,15 @@
 /** The outbox destination of purchases. The SQL of top-up also queues a stopped rule's hook there. */
-import { hookDestinationName } from '../../billing/hooks.ts'
-import type { TopUpStopped } from '../../billing/top-ups.ts'
-import { isPseudonym } from '../../core/recorded-text.ts'
-import { operationAdder } from '../../outbox/add.ts'
-import { defaultContract } from '../../outbox/destination.ts'
-import type { CallOutcome, Destination, DestinationContract } from '../../outbox/destination.ts'
-import { presentSubject } from '../../postgres/present-subject.ts'
-import { finding } from '../../workflow/finding-kinds.ts'
-import { failureOf, openFinding, type AttemptParts } from './action-attempt.ts'
+import { hookDestinationName } from '../../../billing/hooks.ts'
+import type { TopUpStopped } from '../../../billing/top-ups.ts'
+import { isPseudonym } from '../../../core/recorded-text.ts'
+import { operationAdder } from '../../../outbox/add.ts'
+import { defaultContract } from '../../../outbox/destination.ts'
+import type { CallOutcome, Destination, DestinationContract } from '../../../outbox/destination.ts'
+import { presentSubject } from '../../../postgres/present-subject.ts'
+import { finding } from '../../../workflow/finding-kinds.ts'
+import { failureOf, openFinding, type AttemptParts } from '../action-attempt.ts'
 import { attemptPurchase, type PurchaseAttempt } from './purchase-attempt.ts'
-import { billingOf } from './sellers.ts'
+import { billingOf } from '../sellers.ts'
 
 type Stopped = Pick<TopUpStopped, 'credit' | 'reason'> & { readonly account: string }
 
