@@ -187,8 +187,13 @@ export interface BillingAdapter<Api = unknown> {
       readonly customer: string
       readonly returnUrl: string
       readonly configuration?: string | undefined
+      /** An adapter without a page for the card ignores it. */
+      readonly flow?: 'payment_method' | undefined
+      readonly params?: Readonly<Record<string, unknown>> | undefined
     },
   ): Promise<{ readonly url: string }>
+  /** The names of the `params` that `portal` passes on. Default: none. */
+  readonly portalParams?: readonly string[] | undefined
   /** Whether the provider knows a catalogue id. */
   knows(api: Api, id: string): Promise<boolean>
   /** For `doctor`: true if the id is a price that is paid only once. */

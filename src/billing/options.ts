@@ -123,6 +123,8 @@ export interface BillingOptions<
       })
     | undefined
   readonly free?: (F & Pick<FreePlan<NoInfer<UnlessNames<P>>>, 'unless'>) | undefined
+  /** Makes every billing call throw for a field that it does not know. Default: false, which warns. */
+  readonly strict?: boolean | undefined
   /** Distinguishes apps that share a provider account. No colon. Default: `app`. */
   readonly app?: string | undefined
   /** Names the subject of a sale that has no tag and no linked customer. Must be pure. */

@@ -29,6 +29,7 @@ const hookNames: readonly Hook[] = [
 const optionNames: readonly (keyof BillingOptions)[] = [
   'products',
   'free',
+  'strict',
   'app',
   'subject',
   'grace',
@@ -71,6 +72,7 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
     `billing.openDispute must be 'suspend' or 'keep'`,
   )
   check(typeof sharedAccount === 'boolean', 'billing.sharedAccount must be true or false')
+  check([undefined, true, false].includes(options.strict), 'billing.strict must be true or false')
   check(Array.isArray(pausedBy), 'billing.pausedBy must be a list')
   check(Array.isArray(operatorActions), 'billing.operatorActions must be a list')
   for (const each of operatorActions)

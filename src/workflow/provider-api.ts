@@ -37,5 +37,11 @@ export interface ProviderApi {
   /** For a provider that removes old API versions. Undefined until it has responded. */
   readonly version?: (() => VersionInUse | undefined) | undefined
   /** What a failure of a call through `client` means; never throws. The text is without payload and key. */
-  failureOf(error: unknown): FetchFailure & { readonly text: string }
+  failureOf(error: unknown): FetchFailure & {
+    readonly text: string
+    /** The provider's own words for a rejection, without secrets. Only billing calls show them. */
+    readonly reason?: string | undefined
+    /** True if the request was rejected because the customer has no payment method. */
+    readonly needsPaymentMethod?: boolean | undefined
+  }
 }

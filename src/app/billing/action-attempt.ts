@@ -5,7 +5,7 @@ import type { CallOutcome, LookupOutcome } from '../../outbox/destination.ts'
 import { runParts } from '../../postgres/write-parts.ts'
 import type { FindingDraft } from '../../workflow/outcome.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
-import type { BillingParts } from './sellers.ts'
+import { explained, type BillingParts } from './sellers.ts'
 
 /** What the destinations of actions need. */
 export type AttemptParts = Pick<BillingParts, 'config' | 'database' | 'installation' | 'signals'>
@@ -68,7 +68,7 @@ export function failureOf(
 ): { readonly error: string; readonly retryAfterMs?: number } {
   const found = calls.failureOf(cause)
   const retryAfterMs = found.kind === 'later' ? found.retryAfterMs : null
-  return { error: found.text, ...(retryAfterMs !== null && { retryAfterMs }) }
+  return { error: explained(found), ...(retryAfterMs !== null && { retryAfterMs }) }
 }
 
 /** What the error of a write means for its operation. */
@@ -76,6 +76,10 @@ export function afterFailure({ actions, calls }: Attempt, cause: unknown): CallO
   const kind = actions.failureOf(cause)
   const failure = failureOf(calls, cause)
   if (kind === 'retry' || kind === 'uncertain') return { kind, ...failure }
+  if (calls.failureOf(cause).needsPaymentMethod === true) {
+    const detail = `the customer has no payment method: send the buyer to billing.portal with flow: 'payment_method' (${failure.error})`
+    return { kind: 'sent', receipt: { status: 'refused', code: 'no_payment_method', detail } }
+  }
   const refusal =
     kind === 'declined'
       ? {

@@ -111,32 +111,45 @@ export interface Billing<
   usage(subject: string, meter: Meter): Promise<Usage>
 }
 
-const reportFields = ['subject', 'meter', 'amount', 'key', 'max', 'tx']
+const creditFields = ['subject', 'credit', 'key', 'tx']
+const takeBackFields = [...creditFields, 'amount', 'reason', 'actor']
+const moveFields = ['subscription', 'to', 'keepCustomer', 'reason', 'actor']
+/** A preview accepts the request of its call. Actions, purchases and checkout list their own fields. */
+const fields = {
+  confirm: ['id', 'subject', 'source'],
+  limit: ['tx'],
+  history: ['subject', 'credit', 'limit', 'cursor'],
+  spend: [...creditFields, 'amount'],
+  reserve: [...creditFields, 'amount', 'holdMs'],
+  settle: [...creditFields, 'amount'],
+  unspend: creditFields,
+  grantCredits: [...takeBackFields, 'expiresAt'],
+  report: ['subject', 'meter', 'amount', 'key', 'max', 'tx'],
+  takeBackCredits: takeBackFields,
+  previewTakeBack: takeBackFields,
+  moveSubscription: moveFields,
+  previewMove: moveFields,
+}
+
+type Call = keyof typeof fields
+
+function checked<Request>(parts: BillingParts, call: Call, request: Request): Request {
+  checkFields(parts, call, request, fields[call])
+  return request
+}
 
 /** Creates the API. It reads the configuration on first use. */
 export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
   const catalogue = (): Catalogue => billingOf(parts.config).catalogue
-  const transaction = (tx?: AppTransaction): Queryable | undefined =>
-    tx === undefined ? joinedTransaction(billingOf(parts.config).options) : appExecutor(tx)
-  let reader: Queryable | undefined
-  const connection = (tx?: AppTransaction): [schema: string, Queryable] => {
-    const q = transaction(tx)
-    reader ??= groupedOver(parts.database(), parts.config.limits.statementTimeoutMs)
-    return [parts.database().schema, q ?? reader]
-  }
+  const { connection, locking } = connections(parts)
   const { allowanceOf, checkedMeter } = nameChecks(catalogue)
-  let writer: CreditWriter | undefined
-  const locking = (subject: string, tx?: AppTransaction): [schema: string, Queryable] => {
-    const db = parts.database()
-    writer ??= new CreditWriter(db, parts.config.limits.statementTimeoutMs)
-    return [db.schema, transaction(tx) ?? writer.of(subject)]
-  }
   const writing =
     <Request extends UnspendRequest, Result>(
+      call: Call,
       write: (s: string, q: Queryable, request: Request, rule: AllowanceRule) => Promise<Result>,
     ) =>
     async (request: Request & CreditCall<string>): Promise<Result> => {
-      const allowance = allowanceOf(request?.credit)
+      const allowance = allowanceOf(checked(parts, call, request)?.credit)
       // Otherwise all signed-out visitors would share one free allowance.
       if (allowance !== undefined) refusePlaceholder(checkedName(request.subject, 'subject'))
       return write(...locking(request.subject, request.tx), request, allowance)
@@ -147,7 +160,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     prices: cachedPrices(parts),
     isProduct: (value): value is string => catalogue().products.has(value as string),
     checkout: (request) => checkout(parts, request),
-    confirm: (request) => confirmCheckout(parts, confirm, request),
+    confirm: async (request) => confirmCheckout(parts, confirm, checked(parts, 'confirm', request)),
     tag: (subject) => tagOf(parts, subject),
     portal: (request) => portal(parts, request),
     overview: async (subject) => overviewOf(catalogue(), ...connection(), checkedSubject(subject)),
@@ -158,7 +171,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
       return true
     },
     limit: async (subject, entitlement, options) =>
-      limitOf(catalogue(), ...connection(options?.tx), {
+      limitOf(catalogue(), ...connection(checked(parts, 'limit', options)?.tx), {
         subject: checkedSubject(subject),
         entitlement: checkedName(entitlement, 'entitlement', 'HKL_CONFIG_UNKNOWN_NAME'),
         locks: options?.tx !== undefined,
@@ -166,18 +179,19 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     access: async (subject) =>
       accessOfSubject(catalogue(), ...connection(), checkedSubject(subject)),
     async history(request) {
+      checked(parts, 'history', request)
       if (request?.credit !== undefined) allowanceOf(request.credit)
       return historyOf(...connection(), { ...request })
     },
     balance: async (subject, credit) =>
       creditBalance(...connection(), subject, credit, allowanceOf(credit)),
-    spend: writing(spend),
-    reserve: writing(reserve),
-    settle: writing(settle),
-    unspend: writing(unspend),
-    grantCredits: writing(grantCredits),
+    spend: writing('spend', spend),
+    reserve: writing('reserve', reserve),
+    settle: writing('settle', settle),
+    unspend: writing('unspend', unspend),
+    grantCredits: writing('grantCredits', grantCredits),
     async report(request) {
-      checkFields(parts, 'report', request, reportFields)
+      checked(parts, 'report', request)
       checkedMeter(request?.meter)
       // Otherwise all signed-out visitors would share one quota.
       refusePlaceholder(checkedName(request.subject, 'subject'))
@@ -185,12 +199,42 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
     },
     usage: async (subject, meter) =>
       readUsage(...connection(), checkedSubject(subject), checkedMeter(meter)),
-    takeBackCredits: writing(takeBackCredits),
+    takeBackCredits: writing('takeBackCredits', takeBackCredits),
     previewTakeBack: async (terms) =>
-      previewTakeBack(...connection(), terms, allowanceOf(terms?.credit)),
-    moveSubscription: (request) => moveSubscription(parts, request),
-    previewMove: (terms) => previewMove(parts, terms),
+      previewTakeBack(
+        ...connection(),
+        checked(parts, 'previewTakeBack', terms),
+        allowanceOf(terms?.credit),
+      ),
+    moveSubscription: async (request) =>
+      moveSubscription(parts, checked(parts, 'moveSubscription', request)),
+    previewMove: async (terms) => previewMove(parts, checked(parts, 'previewMove', terms)),
   })
+}
+
+type Connection = [schema: string, Queryable]
+
+/** Where reads and locking writes run: in the app's transaction if there is one. */
+function connections(parts: BillingParts): {
+  readonly connection: (tx?: AppTransaction) => Connection
+  readonly locking: (subject: string, tx?: AppTransaction) => Connection
+} {
+  const transaction = (tx?: AppTransaction): Queryable | undefined =>
+    tx === undefined ? joinedTransaction(billingOf(parts.config).options) : appExecutor(tx)
+  let reader: Queryable | undefined
+  let writer: CreditWriter | undefined
+  return {
+    connection(tx) {
+      const q = transaction(tx)
+      reader ??= groupedOver(parts.database(), parts.config.limits.statementTimeoutMs)
+      return [parts.database().schema, q ?? reader]
+    },
+    locking(subject, tx) {
+      const db = parts.database()
+      writer ??= new CreditWriter(db, parts.config.limits.statementTimeoutMs)
+      return [db.schema, transaction(tx) ?? writer.of(subject)]
+    },
+  }
 }
 
 /** Both throw for a name that the catalogue lacks. They read it on first use. */

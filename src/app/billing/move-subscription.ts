@@ -66,6 +66,8 @@ export async function previewMove(
   parts: BillingParts,
   terms: MoveTerms,
 ): Promise<SubscriptionMove> {
+  if (terms?.keepCustomer !== undefined && typeof terms.keepCustomer !== 'boolean')
+    throw invalid('keepCustomer must be true or false')
   const db = parts.database()
   const found = await findSubscription(parts, db, terms)
   const { order, from, to } = found

@@ -14,7 +14,7 @@ import {
 } from './action-operations.ts'
 import type { Action, Prepared } from './action-operations.ts'
 import type { RefundOperation } from './refund-attempt.ts'
-import { checkFields } from './request-fields.ts'
+import { checkFields, refuseSmallerRefund } from './request-fields.ts'
 import { billingOf, type BillingParts } from './sellers.ts'
 
 /** The argument of `billing.refund`. */
@@ -51,7 +51,7 @@ export async function refund(parts: BillingParts, request: RefundRequest): Promi
     key,
     arguments: [order, amount],
     by: { reason, actor },
-    prepare: () => prepare(parts, order, amount),
+    prepare: () => prepare(parts, order, request),
   })
 }
 
@@ -72,7 +72,11 @@ export async function refundableOf(
   return { amount: Math.max(0, rest - sum(unrecorded)), currency: record.currency }
 }
 
-async function prepare(parts: BillingParts, order: string, wanted?: number): Promise<Prepared> {
+async function prepare(
+  parts: BillingParts,
+  order: string,
+  asked: RefundRequest,
+): Promise<Prepared> {
   const db = parts.database()
   const { id, record } = (await recordedSale(parts, db, order)).record.sale
   const sale = { id, record }
@@ -96,7 +100,8 @@ async function prepare(parts: BillingParts, order: string, wanted?: number): Pro
       const rest = Math.min(recordedRest, current.rest - underWay)
       if (rest <= 0)
         throw invalid('nothing of the sale is left to refund, counting refunds in progress')
-      const amount = wanted ?? rest
+      if (asked.amount === undefined) refuseSmallerRefund(asked, rest)
+      const amount = asked.amount ?? rest
       if (amount > rest)
         throw invalid(
           `only ${rest} minor units of ${currency} are left to refund, counting refunds in progress: lower amount`,

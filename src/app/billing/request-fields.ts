@@ -6,45 +6,111 @@ import type { BillingParts } from './sellers.ts'
 /** Words that are near a field's name, but that a larger object has in their own right. */
 const otherWords = ['account', 'action', 'count', 'owner', 'place', 'private', 'result', 'season']
 const synonyms: Readonly<Record<string, readonly string[]>> = { max: ['cap', 'limit', 'maximum'] }
+/** Released programs may pass a near spelling of these newer fields, such as `session`. */
+const newerFields = ['version', 'allowLoss', 'feedback']
+/** These calls refuse a near spelling even without `strict`. */
+const spellChecked = /^(?:change|previewChange|cancel|resume|refund|checkout|buy|setTopUp|report)$/
+const changesNothing = /^(?:preview|history|limit|portal|quote|invoices|upcoming)/
 const warned = new WeakMap<object, Set<string>>()
 
+type Parts = Pick<BillingParts, 'config' | 'signals'>
+type Given = Readonly<Record<string, unknown>>
+
 /**
- * Warns once of any other unknown field, because released programs may pass larger objects.
+ * Without `strict`, it warns once of most unknown fields, because released programs may pass larger objects.
  *
- * @throws HookledgerError HKL_BILLING_INVALID for a near spelling of a field that was not given
+ * @throws HookledgerError HKL_BILLING_INVALID
  */
 export function checkFields(
-  { config, signals }: Pick<BillingParts, 'config' | 'signals'>,
+  parts: Parts,
   call: string,
   request: unknown,
   known: readonly string[],
 ): void {
   if (typeof request !== 'object' || request === null) return
-  const given = request as Readonly<Record<string, unknown>>
-  const missing = known.filter((name) => given[name] === undefined)
-  const unknown = Object.keys(given)
-    .filter((field) => given[field] !== undefined && !known.includes(field))
-    .map((field) => field.slice(0, 80))
-  for (const field of unknown.filter((each) => !otherWords.includes(each))) {
-    const meant =
-      nearest(field, missing, field.length > 4 ? 2 : 1) ??
-      missing.find(
-        (name) => lettersOf(name) === lettersOf(field) || synonyms[name]?.includes(field),
-      )
-    if (meant !== undefined)
-      throw new HookledgerError(
-        'HKL_BILLING_INVALID',
-        `billing.${call} has no field ${JSON.stringify(field)}: did you mean "${meant}"?`,
-      )
+  const given = request as Given
+  let unknown: string[] | undefined
+  // Every spend passes here, so a request without unknown fields allocates nothing.
+  for (const field in given)
+    if (!known.includes(field) && Object.hasOwn(given, field) && given[field] !== undefined)
+      (unknown ??= []).push(field.slice(0, 80))
+  if (unknown === undefined) return
+  const isStrict = parts.config.billing?.options.strict === true
+  for (const field of unknown) {
+    const fix =
+      contradiction(call, field, given) ??
+      (isStrict || spellChecked.test(call) ? misspelling(field, given, known) : undefined) ??
+      (isStrict ? listOf(known) : undefined)
+    if (fix !== undefined) throw unknownField(call, field, fix)
   }
+  warn(parts, call, unknown, known)
+}
+
+/** @throws HookledgerError HKL_BILLING_INVALID if a refund without `amount` names less than `rest` in another field */
+export function refuseSmallerRefund(request: object, rest: number): void {
+  for (const field of ['cents', 'amountCents'])
+    if (Number.parseFloat(String((request as Given)[field])) < rest)
+      throw unknownField('refund', field, 'pass amount, or everything would be refunded')
+}
+
+/** The fix, if ignoring the field would do the opposite of what it says. */
+function contradiction(call: string, field: string, given: Given): string | undefined {
+  const value = given[field]
+  switch (field) {
+    case 'dryRun':
+    case 'preview':
+      if (value !== true || changesNothing.test(call)) return undefined
+      return 'the call would take effect; only previewChange, previewMove and previewTakeBack do not'
+    case 'enabled':
+      return value === false && call === 'setTopUp' ? 'call removeTopUp instead' : undefined
+    case 'atPeriodEnd': {
+      if (value !== true) return undefined
+      if (call === 'moveSubscription') return 'a move takes effect at once, so call it then'
+      const when = given['when'] ?? (/change$/i.test(call) ? 'now' : undefined)
+      return when === 'now' ? "pass when: 'period_end'" : undefined
+    }
+    case 'keep_customer': {
+      const isMove = call === 'moveSubscription' || call === 'previewMove'
+      const differs = value !== (given['keepCustomer'] ?? false)
+      return isMove && differs ? 'did you mean "keepCustomer"?' : undefined
+    }
+    default:
+      return undefined
+  }
+}
+
+function misspelling(field: string, given: Given, known: readonly string[]): string | undefined {
+  if (otherWords.includes(field)) return undefined
+  const missing = known.filter((name) => given[name] === undefined && !newerFields.includes(name))
+  const meant =
+    nearest(field, missing, field.length > 4 ? 2 : 1) ??
+    missing.find((name) => lettersOf(name) === lettersOf(field) || synonyms[name]?.includes(field))
+  return meant && `did you mean "${meant}"?`
+}
+
+function warn(
+  { config, signals }: Parts,
+  call: string,
+  unknown: readonly string[],
+  known: readonly string[],
+): void {
   const seen = warned.get(config) ?? new Set()
   const fresh = unknown.filter((field) => !seen.has(`${call} ${field}`))
   if (fresh.length === 0 || seen.size > 1000) return
   for (const field of fresh) warned.set(config, seen.add(`${call} ${field}`))
   const fields = fresh.map((field) => JSON.stringify(field)).join(', ')
-  const message = `billing.${call} ignores ${fields}: its fields are ${known.join(', ')}`
+  const message = `billing.${call} ignores ${fields}: ${listOf(known)}`
   if (signals.has('config.warned')) signals.emit('config.warned', { message })
   else process.emitWarning(message, { type: 'HookledgerWarning' })
+}
+
+function unknownField(call: string, field: string, fix: string): HookledgerError {
+  const message = `billing.${call} has no field ${JSON.stringify(field)}: ${fix}`
+  return new HookledgerError('HKL_BILLING_INVALID', message)
+}
+
+function listOf(known: readonly string[]): string {
+  return known.length === 0 ? 'this provider takes none' : `its fields are ${known.join(', ')}`
 }
 
 function lettersOf(name: string): string {

@@ -9,6 +9,7 @@ import type { Tracing } from '../../core/tracing.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { Installation } from '../../postgres/migrate.ts'
 import type { ConfirmParts } from '../confirm/create-confirm.ts'
+import type { ProviderApi } from '../../workflow/provider-api.ts'
 import type { Records } from '../../workflow/records.ts'
 
 /** What billing needs of the composition root. */
@@ -64,12 +65,17 @@ function sellerOf(configured: ConfiguredSource): Seller {
         return await run(calls.client(account, signal), signal)
       } catch (cause) {
         if (cause instanceof HookledgerError) throw cause
-        const { kind, text } = calls.failureOf(cause)
-        const code = kind === 'later' ? 'HKL_BILLING_UNAVAILABLE' : 'HKL_BILLING_REFUSED'
-        throw new HookledgerError(code, `source "${name}": ${text}`, { cause })
+        const failure = calls.failureOf(cause)
+        const code = failure.kind === 'later' ? 'HKL_BILLING_UNAVAILABLE' : 'HKL_BILLING_REFUSED'
+        throw new HookledgerError(code, `source "${name}": ${explained(failure)}`, { cause })
       }
     },
   }
+}
+
+/** A failure's text, followed by the provider's own words. */
+export function explained({ text, reason }: ReturnType<ProviderApi['failureOf']>): string {
+  return reason === undefined ? text : `${text}: ${reason}`
 }
 
 /** @throws HookledgerError HKL_SUBJECT_INVALID */

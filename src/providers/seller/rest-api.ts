@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { priority, type Priority } from '../../core/priority.ts'
 import type { ProviderApi, VersionInUse } from '../../workflow/provider-api.ts'
 import { fieldOf, parseJson } from '../define-source.ts'
+import { cleanReason } from '../provider-reason.ts'
 import { ApiVersion, type VersionHeader } from './api-version.ts'
 
 /** A list of values repeats its parameter. */
@@ -37,6 +38,8 @@ export class RestError extends Error {
   readonly retryAfterMs: number | null
   /** The provider's error code or the rejected field, or empty. */
   readonly reason: string
+  /** The provider's own words. They stay out of `message`, which is logged. */
+  readonly detail: string | undefined
 
   constructor(request: string, response?: Response, text = '', fixes: RestSettings['fixes'] = {}) {
     const status = response?.status ?? 0
@@ -49,6 +52,7 @@ export class RestError extends Error {
       `${request} ${response ? `returned ${status}${reason && ` (${reason})`}` : 'got no response'}${fix}`,
     )
     this.reason = reason
+    this.detail = detailOf(text)
     this.status = status
     this.retryAfterMs = Number(response?.headers.get('retry-after')) * 1000 || null
   }
@@ -61,6 +65,13 @@ function reasonOf(text: string): string {
     .map((path) => [fieldOf(body, path)].flat().join('.'))
     .find((each) => /^[\w./-]{1,100}$/.test(each))
   return reason ?? ''
+}
+
+function detailOf(text: string): string | undefined {
+  const body = parseJson(Buffer.from(text))
+  return ['error.errors.0.message', 'error.detail', 'errors.0.detail', 'detail.0.msg', 'detail']
+    .map((path) => cleanReason(fieldOf(body, path)))
+    .find(Boolean)
 }
 
 /** Null if the provider has no such object, or rejects the id's format. */
@@ -166,5 +177,6 @@ function failureOf(error: unknown): ReturnType<ProviderApi['failureOf']> {
   if (status === 0 || status === 429 || status >= 500)
     return { kind: 'later', retryAfterMs, isRateLimit: status === 429, text }
   // Sales and subscriptions are never deleted, so a 404 means a wrong key and must not end access.
-  return { kind: 'refused', isObjectMissing: status === 404, text }
+  const reason = status === 401 ? undefined : error.detail
+  return { kind: 'refused', isObjectMissing: status === 404, text, reason }
 }

@@ -7,6 +7,7 @@ import type { Priority } from '../../core/priority.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import { RecordsError, type RecordsTrouble } from '../../workflow/records.ts'
+import { cleanReason } from '../provider-reason.ts'
 import { headerAccount, type ConnectOptions } from './records/connected.ts'
 import { StripeApi } from './records/stripe-api.ts'
 import { KeyAccount } from './records/stripe-key.ts'
@@ -47,7 +48,7 @@ export function stripeCallsApi(options: StripeCallsApiOptions): ProviderApi {
   })
 }
 
-/** What a failed call means; never throws, and says nothing of any body, header or key. */
+/** What a failed call means; never throws, and its `text` says nothing of any body, header or key. */
 export function stripeFailure(error: unknown, isKeyVerified = false): Failure {
   if (error instanceof RecordsError) return ofTrouble(error)
   const given = (typeof error === 'object' && error !== null ? error : {}) as StripeErrorLike
@@ -93,7 +94,14 @@ function ofStatus(error: StripeErrorLike, status: number, isKeyVerified: boolean
   if (status === 403)
     return { kind: 'refused', text: `${text}: ${permissionFix(error, 'this object')}` }
   if (status === 404 && code === 'resource_missing') return ofMissing(error, text, isKeyVerified)
-  return { kind: 'unknown', text: `${text}: Stripe rejected the request as invalid` }
+  const reason = cleanReason(error.message)
+  return {
+    kind: 'unknown',
+    text: `${text}: Stripe rejected the request as invalid`,
+    reason,
+    // Its code is `resource_missing`, as for any unknown id, so only the message tells them apart.
+    ...(/no attached payment source/i.test(reason ?? '') && { needsPaymentMethod: true }),
+  }
 }
 
 /** A 404 that names an object which sellers can delete. */

@@ -56,11 +56,16 @@ export interface PortalRequest {
   readonly returnUrl: string
   /** The id of a Stripe portal configuration, `bpc_…`. Default: the account's default. */
   readonly configuration?: string | undefined
+  /** Opens Stripe's page for the card, and then returns. Other providers open their portal. */
+  readonly flow?: 'payment_method' | undefined
+  /** Stripe's `flow_data`, `locale` and `on_behalf_of`. */
+  readonly params?: Readonly<Record<string, unknown>> | undefined
   /** Default: the first source with a linked customer. */
   readonly source?: string | undefined
 }
 
 const confirmMs = 5000
+const portalFields = ['subject', 'returnUrl', 'configuration', 'flow', 'params', 'source']
 const checkoutFields = [
   'subject',
   'product',
@@ -188,8 +193,11 @@ export async function portal(
   parts: BillingParts,
   request: PortalRequest,
 ): Promise<{ readonly url: string }> {
+  checkFields(parts, 'portal', request, portalFields)
   const subject = checkedSubject(request?.subject)
-  const { returnUrl, configuration } = request
+  const { returnUrl, configuration, flow, params: given } = request
+  if (flow !== undefined && flow !== 'payment_method')
+    throw invalid("flow must be 'payment_method': pass any other as params.flow_data")
   requireUrl('returnUrl', returnUrl)
   for (const seller of sellersOf(parts.config, request.source)) {
     const customer = await linkedCustomer(parts.database(), seller, subject)
@@ -199,7 +207,11 @@ export async function portal(
         'HKL_BILLING_UNSUPPORTED',
         `source "${seller.name}": only Stripe has portal configurations`,
       )
-    return seller.call((api) => seller.adapter.portal(api, { customer, returnUrl, configuration }))
+    const { portalParams = [] } = seller.adapter
+    checkFields(parts, 'portal.params', given, portalParams)
+    const params = Object.fromEntries(portalParams.map((name) => [name, given?.[name]]))
+    const input = { customer, returnUrl, configuration, flow, params }
+    return seller.call((api) => seller.adapter.portal(api, input))
   }
   throw new HookledgerError(
     'HKL_BILLING_NO_CUSTOMER',

@@ -105,7 +105,10 @@ export function createPurchases(
       const call = 'set_top_up($1, $2, $3::text::jsonb, $4::text::jsonb, $5, $6)'
       await write(parts, call, [item.subject, credit, rule, allowance, ...by])
     },
-    removeTopUp: (request) => removeTopUp(parts, request),
+    async removeTopUp(request) {
+      checkFields(parts, 'removeTopUp', request, ['subject', 'credit', 'reason', 'actor'])
+      return removeTopUp(parts, request)
+    },
   }
 }
 

@@ -3,13 +3,7 @@ import type Stripe from 'stripe'
 import type { BillingAdapter } from '../../../billing/adapter.ts'
 import { readInBulk } from './bulk.ts'
 import { stripeActions } from './actions.ts'
-import {
-  checkSetup,
-  createCheckout,
-  explainRefusal,
-  findCheckout,
-  findPriceOrProduct,
-} from './checkout.ts'
+import { checkSetup, createCheckout, findCheckout, findPriceOrProduct } from './checkout.ts'
 import { stripePurchases } from './card-invoices.ts'
 import { creditNoteEvents } from './credit-notes.ts'
 import { stripeEventKind } from './event-kind.ts'
@@ -32,16 +26,23 @@ export const stripeBilling: BillingAdapter<Stripe> = {
     read: ['Customers', 'Prices', 'Products', 'Credit notes'],
     write: ['Checkout Sessions', 'Customers', 'Customer portal'],
   },
-  checkout: (api, input) => createCheckout(api, input).catch(explainRefusal),
+  checkout: createCheckout,
   findCheckout,
-  async portal(api, { customer, returnUrl, configuration }) {
-    const { url } = await api.billingPortal.sessions
-      .create({
-        customer,
-        return_url: returnUrl,
-        ...(configuration !== undefined && { configuration }),
-      })
-      .catch(explainRefusal)
+  portalParams: ['flow_data', 'locale', 'on_behalf_of'],
+  async portal(api, { customer, returnUrl, configuration, flow, params }) {
+    const { url } = await api.billingPortal.sessions.create({
+      ...params,
+      customer,
+      return_url: returnUrl,
+      ...(configuration !== undefined && { configuration }),
+      ...(flow === 'payment_method' && {
+        flow_data: {
+          after_completion: { type: 'redirect', redirect: { return_url: returnUrl } },
+          ...(params?.['flow_data'] as object | undefined),
+          type: 'payment_method_update',
+        },
+      }),
+    })
     return { url }
   },
   knows: async (api, id) => (await findPriceOrProduct(api, id)) !== null,

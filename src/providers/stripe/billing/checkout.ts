@@ -5,7 +5,6 @@ import type { CheckoutInput, CheckoutResult, SetupRemark } from '../../../billin
 import { HookledgerError } from '../../../core/errors.ts'
 import { fingerprint } from '../../../core/fingerprint.ts'
 import { idOf } from '../../../workflow/resolution.ts'
-import { stripeFailure } from '../stripe-calls.ts'
 import { unlessMissing } from '../subscription/pages.ts'
 import { priceIds } from '../subscription/prices.ts'
 import { itemParams, timeIn } from './fields.ts'
@@ -106,17 +105,6 @@ function customerUpdate(params: Params): Pick<Params, 'customer_update'> {
       ...params.customer_update,
     },
   }
-}
-
-/** Adds Stripe's reason to a 400. Only the caller sees it, so it may quote the caller's parameters. */
-export function explainRefusal(error: Stripe.errors.StripeError): never {
-  const { kind, text } = stripeFailure(error)
-  if (error.statusCode !== 400 || kind !== 'unknown') throw error
-  const reason = String(error.message)
-    .replaceAll(/\b[rs]k_\S+/g, '[key]')
-    .replaceAll(/\p{Cc}+/gu, ' ')
-    .slice(0, 600)
-  throw new HookledgerError('HKL_BILLING_REFUSED', `${text}: ${reason}`, { cause: error })
 }
 
 async function createCustomer(
