@@ -9,7 +9,12 @@ import { databaseUrl } from '../support/test-database.ts'
 
 const root = join(import.meta.dirname, '../..')
 
-export const releases = { '0.1.0': '229b97c', '0.2.0': '80b85a2', '0.3.0': '5a176c1' }
+export const releases = {
+  '0.1.0': '229b97c',
+  '0.2.0': '80b85a2',
+  '0.3.0': '5a176c1',
+  '0.4.0': 'a4dffc5',
+}
 
 /** The compiled checkout, in which `hookledger` means the current source. */
 export const current = join(root, '.build')
