@@ -66,6 +66,9 @@ async function bundleSource(root) {
   })
 }
 
+/** Drivers share helper files with the tests. They never call Vitest, so they need not load it. */
+const withoutVitest = (code) => code.replace(/^import (\{[^}]*\}) from "vitest"/m, 'const $1 = {}')
+
 /** Compiles src/ and these other folders of the checkout at `root` into its .build/. */
 export async function compile(root, folders) {
   await bundleSource(root)
@@ -77,7 +80,7 @@ export async function compile(root, folders) {
       typescript: { rewriteImportExtensions: 'rewrite' },
     })
     fs.mkdirSync(dirname(target), { recursive: true })
-    fs.writeFileSync(target, code)
+    fs.writeFileSync(target, withoutVitest(code))
   }
   const manifest = fs.readFileSync(join(root, 'package.json'), 'utf8')
   // Another process may be reading it, so it is replaced in one step.

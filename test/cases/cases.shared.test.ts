@@ -13,11 +13,13 @@ import { subscription } from '../../examples/saas/plans.ts'
 import { hookledger as shop, setup } from '../../examples/demo/hookledger.config.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createNodeHandler } from '../../src/http/node.ts'
-import { createBench } from '../support/hookledger-database.ts'
+import { useReusedBench } from '../support/reused-database.ts'
 import { shopOptions } from '../support/shop.ts'
 import { listen, startCaseStripe } from './case-stripe.ts'
 import { playCase, readCases, signingSecret, type Case } from './play-case.ts'
 import { variations } from './variations.ts'
+
+const createBench = useReusedBench()
 
 const orgOf = ({ metadata }: { metadata: Record<string, string | undefined> }) =>
   metadata['org'] && `org:${metadata['org']}`

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { setup } from '../../examples/demo/hookledger.config.ts'
 import { isQuiet } from '../../src/dev/drill/oracle/judge.ts'
 import { installPacked, pinned, userEnvironment, type Project } from '../support/packed.ts'
+import { sampled } from '../support/size.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { listen, startCaseStripe } from './case-stripe.ts'
 import { playCase, readCases, signingSecret } from './play-case.ts'
@@ -146,7 +147,7 @@ function configure({ billing, source = {}, subject = 'undefined' }) {
   )
 }
 
-test.each([...readCases('cases-credits'), ...readCases('cases-4/stripe')])(
+test.each(sampled(1, [...readCases('cases-credits'), ...readCases('cases-4/stripe')]))(
   'its own catalogue passes $name',
   async (each) => {
     configure(each.settings!)
@@ -157,7 +158,9 @@ test.each([...readCases('cases-credits'), ...readCases('cases-4/stripe')])(
 
 const subscriptionCases = readCases().filter(({ on }) => on.includes('subscription'))
 
-test.each([...new Set(subscriptionCases.map(({ settings = {} }) => JSON.stringify(settings)))])(
+const allSettings = new Set(subscriptionCases.map(({ settings = {} }) => JSON.stringify(settings)))
+
+test.each(sampled(1, [...allSettings]))(
   'a catalogue of plans passes the subscription cases with the settings %s',
   async (text) => {
     const { source, subscription } = JSON.parse(text)
@@ -174,10 +177,13 @@ test.each([...new Set(subscriptionCases.map(({ settings = {} }) => JSON.stringif
   },
 )
 
-test.each(deliveries)('every recorded life ends right, with its webhooks %s', async (delivery) => {
-  configure({ billing: livesBilling })
-  await using target = await start({ reconciles: true })
-  await target.run('link.js', livesLinks)
-  await target.pool.query(backdateSql)
-  await playLives(target, delivery)
-})
+test.each(sampled(1, deliveries))(
+  'every recorded life ends right, with its webhooks %s',
+  async (delivery) => {
+    configure({ billing: livesBilling })
+    await using target = await start({ reconciles: true })
+    await target.run('link.js', livesLinks)
+    await target.pool.query(backdateSql)
+    await playLives(target, delivery)
+  },
+)

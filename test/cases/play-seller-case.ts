@@ -47,8 +47,8 @@ const envelopes = {
 }
 
 /** The sources in this process, behind a real HTTP server. */
-export async function inProcess({ billing }, seller) {
-  const bench = await createBench({
+export async function inProcess({ billing }, seller, open = createBench) {
+  const bench = await open({
     sources: { shop: seller.source },
     billing,
     reconcile: { lagMs: 0, callsPerSecond: 500 },

@@ -6,7 +6,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { simulatedSecret } from '../../src/dev/testing/simulate-seller.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, pinned, userEnvironment } from '../support/packed.ts'
-import { playSellerCase } from './play-seller-case.ts'
+import { useReusedBench } from '../support/reused-database.ts'
+import { sized } from '../support/size.ts'
+import { inProcess, playSellerCase } from './play-seller-case.ts'
 
 const cases = ['cases-sellers', 'cases-4/sellers'].flatMap((name) => {
   const folder = new URL(`../../../shared/${name}/`, import.meta.url)
@@ -17,7 +19,11 @@ const cases = ['cases-sellers', 'cases-4/sellers'].flatMap((name) => {
 
 test('finds the cases', () => expect(cases.length).toBeGreaterThanOrEqual(20))
 
-test.each(cases)('%s in process', async (_, each) => void (await playSellerCase(each)))
+const open = useReusedBench()
+
+test.each(cases)('%s in process', async (_, each) => {
+  await playSellerCase(each, (played, seller) => inProcess(played, seller, open))
+})
 
 const config = `
 import { createHookledger } from 'hookledger'
@@ -109,5 +115,9 @@ describe('the packed package', () => {
     }
   }
 
-  test.each(cases)('passes %s', async (_, each) => void (await playSellerCase(each, start)))
+  const onePerProvider = [...new Map(cases.map((each) => [each[1].provider, each])).values()]
+  test.each(sized({ small: onePerProvider, full: cases }))(
+    'passes %s',
+    async (_, each) => void (await playSellerCase(each, start)),
+  )
 })

@@ -57,7 +57,8 @@ export async function startScript(
 ): Promise<Driver> {
   const child = spawn(
     process.execPath,
-    [...nodeOptions, compiled(file), JSON.stringify(settings)],
+    // A driver lives too briefly to gain from the optimizing compilers.
+    ['--no-opt', '--liftoff-only', ...nodeOptions, compiled(file), JSON.stringify(settings)],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, HOOKLEDGER_FAULT_PLAN: plan },

@@ -1,4 +1,4 @@
-/** A reporter that records how long each test file took, and prints the slowest. */
+/** A reporter that records how long each test file took, and prints the slowest and each project's time. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import type { Reporter, TestModule } from 'vitest/node'
@@ -21,6 +21,12 @@ export const fileTimes: Reporter = {
     writeFileSync(join(root, file), `${lines.join('\n')}\n`)
     const slowest = lines.slice(0, shown).join('\n')
     process.stdout.write(`\nSlowest files, in seconds (all are in ${file}):\n${slowest}\n`)
+    process.stdout.write('\nProjects, in seconds summed over their files:\n')
+    for (const name of projects) {
+      const own = modules.filter(({ project }) => project.name === name)
+      const seconds = own.reduce((sum, each) => sum + secondsOf(each), 0)
+      process.stdout.write(`${seconds.toFixed(0)}\t${name}\n`)
+    }
   },
 }
 

@@ -45,6 +45,15 @@ export interface Bench {
 export async function createBench(options: Omit<HookledgerOptions, 'database'>): Promise<Bench> {
   const database = await createHookledgerDatabase()
   const pool = database.pool({ max: 20, options: '-c search_path=hookledger,public' })
+  return benchOver(database, pool, options)
+}
+
+/** A Hookledger of these options over an existing database. */
+export function benchOver(
+  database: TestDatabase,
+  pool: pg.Pool,
+  options: Omit<HookledgerOptions, 'database'>,
+): Bench {
   // As in the template: a month of partitions would take longer to create than most tests run.
   const limits = { partitionsAheadDays: 3, ...options.limits }
   const hookledger = createHookledger({ ...options, limits, database: pool })

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createProviderClient } from '../../../src/reconciliation/provider/client.ts'
 import { BudgetSpent } from '../../../src/reconciliation/provider/client.ts'
 import type { ProviderClient } from '../../../src/reconciliation/provider/client.ts'
@@ -45,6 +45,9 @@ describe('createProviderClient', () => {
   })
 
   it('gives up in the end, with what the provider said', async () => {
+    // This selects the shortest backoff.
+    const random = vi.spyOn(Math, 'random').mockReturnValue(0)
+    onTestFinished(() => random.mockRestore())
     const records = scriptedRecords()
     records.faults.push(...unavailable(100))
     const asker = ask(records)
