@@ -33,7 +33,7 @@ const isolated = [
   'test/providers/stripe/billing/oldest-sdk.db.test.ts',
 ]
 
-/** Exhaustive checks of features that quicker tests also cover. They run in `npm run test:full`. */
+/** Exhaustive or slow checks of features that quicker tests also cover. CI always runs them. */
 const exhaustive = [
   'test/{proofs,campaign,compatibility}/*.db.test.ts',
   'test/**/*plans.db.test.ts',
@@ -47,6 +47,19 @@ const exhaustive = [
   'test/postgres/{migrate,upkeep}.db.test.ts',
   'test/reconciliation/{garbage-objects,reconcilers}.db.test.ts',
   'test/server/receive-fuzz.db.test.ts',
+  'test/api/{customer-billing,handler}.db.test.ts',
+  'test/app/erase/erase.db.test.ts',
+  'test/billing/{action-roles,paid-twice,priority}.db.test.ts',
+  'test/dev/testing/{crash-at,stripe/advance,stripe/sdk-types}.db.test.ts',
+  'test/examples/disputes.db.test.ts',
+  'test/import/adopt/adopt.db.test.ts',
+  'test/ledger/{merge-subjects,versions}.db.test.ts',
+  'test/operator/audit.db.test.ts',
+  'test/postgres/pool.db.test.ts',
+  'test/providers/seller/{actions,lemon-squeezy,missing-subject}.db.test.ts',
+  'test/providers/stripe/billing/lives.db.test.ts',
+  'test/reconciliation/{checks/billing,mirror}.db.test.ts',
+  'test/repair/{findings/repair-billing,shadow/shadow}.db.test.ts',
 ]
 
 /** Tests that start many processes run after the others, whose short deadlines they would starve. */

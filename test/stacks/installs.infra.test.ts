@@ -168,7 +168,7 @@ describe('with the newest pg and stripe', () => {
     }
     expect(project.read('hookledger.config.ts')).not.toMatch(/from '.*\.ts'/)
     project.write('tsconfig.json', { compilerOptions, exclude: ['nest', 'node_modules'] })
-    for (const tsc of ['node_modules/.bin/tsc', tool('tsc')])
+    for (const tsc of ['node_modules/.bin/tsc', join(root, 'node_modules/typescript/bin/tsc')])
       expect(await project.run([tsc])).toBe('')
   })
 })

@@ -69,6 +69,8 @@ describe.each([
 
   it('type-checks without casts', async () => {
     const flags = '--noEmit --strict --skipLibCheck --module nodenext'.split(' ')
-    expect(await project.run([join(root, 'node_modules/.bin/tsc'), ...flags, 'types.ts'])).toBe('')
+    expect(
+      await project.run([join(root, 'node_modules/typescript/bin/tsc'), ...flags, 'types.ts']),
+    ).toBe('')
   })
 })
