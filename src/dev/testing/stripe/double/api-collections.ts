@@ -73,6 +73,16 @@ serve('/v1/billing/meters', byFields('billing.meter', ['status']))
 serve('/v1/test_helpers/test_clocks', byFields('test_helpers.test_clock', []))
 serve('/v1/products', byFields('product', ['active']))
 
+serve('/v1/promotion_codes', {
+  kind: 'promotion_code',
+  filters: ['active', 'code'],
+  filter: (parameters) => {
+    const wanted = text(parameters, 'code')?.toLowerCase()
+    const isActive = flag(parameters, 'active') ?? true
+    return ({ code }) => isActive && (wanted === undefined || code.toLowerCase() === wanted)
+  },
+})
+
 serve('/v1/checkout/sessions', {
   kind: 'checkout.session',
   filters: ['customer', 'customer_details', 'payment_intent', 'status', 'subscription'],

@@ -16,6 +16,8 @@ export interface StripeBehavior {
   readonly billingMode?: 'classic' | 'flexible'
   /** The status in `customer.subscription.created` if the first payment succeeds. Default: `incomplete`. */
   readonly firstStatus?: 'incomplete' | 'active'
+  /** Checkouts use Managed Payments unless they turn it off, and their products then need a tax code. Default: false. */
+  readonly managedPayments?: boolean
 }
 
 /** The customers of a test clock always get all of it. */

@@ -15,11 +15,13 @@ import {
   requiredText,
   text,
 } from './parameter-readers.ts'
+import { promotionCodeEndpoint } from './promotion-codes.ts'
 import { advanceTestClock, createTestClock, deleteTestClock } from './test-clocks.ts'
 import { endpoint, type WriteEndpoint } from './write-parameters.ts'
 
 /** All of them. */
 export const billingEndpoints: readonly WriteEndpoint[] = [
+  promotionCodeEndpoint,
   endpoint(
     'POST /v1/coupons',
     'amount_off currency duration duration_in_months id percent_off',
@@ -74,8 +76,8 @@ export const billingEndpoints: readonly WriteEndpoint[] = [
     const fields = defined({ active: flag(given, 'active') })
     return (tx) => updatePrice(tx, id, fields)
   }),
-  endpoint('POST /v1/products/:id', 'active', (given, id) => {
-    const fields = defined({ active: flag(given, 'active') })
+  endpoint('POST /v1/products/:id', 'active tax_code', (given, id) => {
+    const fields = defined({ active: flag(given, 'active'), tax_code: text(given, 'tax_code') })
     return (tx) => tx.change(tx.get('product', id), fields)
   }),
   // As in a sandbox, the evidence's text decides the dispute.

@@ -6,6 +6,7 @@ import type Stripe from 'stripe'
 import { invalidRequest, refused } from './api-error.ts'
 import { buildSubscription } from './billing-objects.ts'
 import { after, changesInterval, inPeriods, periodOf } from './billing-period.ts'
+import { lacksMethod } from './cards.ts'
 import { redeem, type DiscountInput } from './discounts.ts'
 import { wholePeriod } from './invoice-objects.ts'
 import { bill, voidInvoice } from './invoice-verbs.ts'
@@ -40,7 +41,7 @@ export interface CreateSubscriptionInput extends NewItem {
   /** When its first period began, in seconds since 1970; now when absent, else as a test clock would have it. */
   start?: number
   /** How the first payment goes; `failed` leaves the subscription `incomplete`. With `processing` it is `active`, until `settleDebit`. */
-  outcome?: 'paid' | 'failed' | 'processing'
+  outcome?: 'paid' | 'failed' | 'processing' | 'unconfirmed'
 }
 
 /** How the billing of a period goes. */
@@ -132,6 +133,16 @@ export function renewSubscription(
   const endsAt = subscription.cancel_at ?? Infinity
   if (subscription.cancel_at_period_end || endsAt <= end)
     return endWithInvoice(tx, subscription, Math.min(start, endsAt))
+  if (status === 'trialing' && lacksMethod(tx, subscription)) {
+    const behavior = subscription.trial_settings?.end_behavior.missing_payment_method
+    if (behavior === 'cancel') return cancelSubscription(tx, id)
+    if (behavior === 'pause') {
+      const paused = tx.change(subscription, { status: 'paused' })
+      tx.emit('customer.subscription.updated', paused)
+      tx.emit('customer.subscription.paused', paused)
+      return paused
+    }
+  }
   const phased = enterPhase(tx, subscription, end)
   const isRestarted = input.early || status === 'trialing' || changesInterval(subscription, phased)
   const anchor = isRestarted ? start : subscription.billing_cycle_anchor

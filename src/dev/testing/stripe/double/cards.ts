@@ -34,6 +34,7 @@ export function setCard(tx: Transaction, customer: string, state: CardState): vo
 export function cardState(store: Store, customer: string, method?: string | null): CardState {
   const card =
     store.find('saved_card', `card_${method}`) ?? store.find('saved_card', `card_${customer}`)
+  if (card?.isMissing && !method) return 'declines'
   return card?.state ?? (card?.declines ? 'declines' : 'works')
 }
 
@@ -49,6 +50,34 @@ export function defaultMethod(
 ): string | null {
   const { invoice_settings: settings } = tx.get('customer', customer as string)
   return (own ?? settings.default_payment_method) as string | null
+}
+
+/** Whether its checkout asked for no payment method, and none was added since. Any other customer has an implied card. */
+export function lacksMethod(tx: Transaction, subscription: Stripe.Subscription): boolean {
+  const card = tx.find('saved_card', `card_${subscription.customer as string}`)
+  return card?.isMissing === true && defaultMethod(tx, subscription) === null
+}
+
+/** Attaches a payment's method to its customer, not as their default. iDEAL cannot be reused, so it leaves a SEPA debit. */
+export function savePaymentMethod(
+  tx: Transaction,
+  intent: Stripe.PaymentIntent,
+  isIdeal: boolean,
+): void {
+  const customer = intent.customer as string
+  let method = saveMethod(tx, customer, intent.id, intent.status === 'processing')
+  tx.change(intent, { payment_method: method.id, setup_future_usage: 'off_session' })
+  if (isIdeal) {
+    tx.change(method, { type: 'ideal', customer: null })
+    method = tx.change(saveMethod(tx, customer, method.id, true), {
+      type: 'sepa_debit',
+      sepa_debit: {
+        ...{ bank_code: null, branch_code: null, country: 'NL', fingerprint: null, last4: null },
+        generated_from: { charge: intent.latest_charge, setup_attempt: null },
+      },
+    })
+  }
+  tx.emit('payment_method.attached', method)
 }
 
 /** @throws StripeApiError 400 unless the payment method is attached to this customer. */

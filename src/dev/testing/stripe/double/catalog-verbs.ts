@@ -143,7 +143,7 @@ export function createPrice(tx: Transaction, input: CreatePriceInput): Stripe.Pr
 export function updatePrice(
   tx: Transaction,
   id: string,
-  fields: Partial<Pick<Stripe.Price, 'active' | 'lookup_key'>>,
+  fields: Partial<Pick<Stripe.Price, 'active' | 'lookup_key' | 'currency_options'>>,
 ): Stripe.Price {
   const price = tx.change<Stripe.Price>(tx.get('price', id), fields)
   for (const subscription of tx.list('subscription')) {

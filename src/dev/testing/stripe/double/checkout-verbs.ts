@@ -5,7 +5,7 @@
 import type Stripe from 'stripe'
 import { invalidRequest, refused } from './api-error.ts'
 import { createSubscription } from './billing-verbs.ts'
-import { saveMethod } from './cards.ts'
+import { saveMethod, savePaymentMethod } from './cards.ts'
 import { createCustomer, updateCustomer } from './catalog-verbs.ts'
 import { buildSession, customerDetails } from './checkout-objects.ts'
 import { createPaidInvoice } from './invoice-verbs.ts'
@@ -64,6 +64,12 @@ export interface CreateSessionInput {
   savesCard?: boolean
   /** `automatic_tax.enabled`, which a subscription inherits. No tax is added. */
   automaticTax?: boolean
+  /** `managed_payments.enabled`, which a subscription inherits. */
+  isManaged?: boolean
+  /** `payment_method_collection: 'if_required'`. */
+  skipsCard?: boolean
+  /** What happens if the trial ends without a payment method. Default: `create_invoice`. */
+  withoutCard?: 'cancel' | 'pause' | 'create_invoice'
   /** An embedded session has no URL. */
   isEmbedded?: boolean
   /** The id of the Payment Link that opened the session. */
@@ -97,6 +103,7 @@ export function createSession(
     ...(input.automaticTax && {
       automatic_tax: { enabled: true, liability: null, provider: null, status: null },
     }),
+    ...(input.isManaged && { managed_payments: { enabled: true } }),
     ...(input.isEmbedded && { ui_mode: 'embedded_page', url: null }),
     ...defined({
       cancel_url: input.cancelUrl,
@@ -117,6 +124,8 @@ export function createSession(
       invoiceCreation: input.invoiceCreation,
       manualCapture: input.manualCapture,
       savesCard: input.savesCard,
+      skipsCard: input.skipsCard,
+      withoutCard: input.withoutCard,
     }),
     ...(coupon && (coupon.duration ?? 'once') !== 'once' && { coupon: coupon.id }),
     ...(mode === 'subscription' && {
@@ -169,6 +178,8 @@ export interface CompleteSessionInput {
   /** What the customer typed; else the session's or customer's own address. */
   email?: string
   name?: string
+  /** How a purchase is paid. Default: `card`. */
+  method?: 'card' | 'ideal'
 }
 
 /**
@@ -196,7 +207,7 @@ export function completeSession(
   const buying = withCustomer(tx, session, email)
   const intent = free || subscribes ? null : paySession(tx, buying, attempt, email, input.name)
   if (intent && buying.customer && tx.get('session_plan', planId(id)).savesCard)
-    saveCard(tx, intent)
+    savePaymentMethod(tx, intent, input.method === 'ideal')
   const done = tx.change(session, {
     ...(subscribes && subscribe(tx, buying, attempt === 'processing')),
     ...(attempt === 'succeeded' && invoicePurchase(tx, buying, intent?.id ?? null)),
@@ -209,18 +220,6 @@ export function completeSession(
   tx.emit('checkout.session.completed', done)
   if (intent && attempt === 'succeeded') bookCharge(tx, latestCharge(intent))
   return done
-}
-
-/** Attaches a payment's method to its customer. It does not become their default. */
-function saveCard(tx: Transaction, intent: Stripe.PaymentIntent): void {
-  const method = saveMethod(
-    tx,
-    intent.customer as string,
-    intent.id,
-    intent.status === 'processing',
-  )
-  tx.change(intent, { payment_method: method.id, setup_future_usage: 'off_session' })
-  tx.emit('payment_method.attached', method)
 }
 
 /** The card is declined and the session stays open: `charge.failed`, `payment_intent.payment_failed`. */
@@ -267,7 +266,11 @@ export function invoicePurchase(
 }
 
 function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed: boolean) {
-  const { lines = [], subscription: settings, coupon } = tx.get('session_plan', planId(session.id))
+  const plan = tx.get('session_plan', planId(session.id))
+  const { lines = [], subscription: settings, coupon, withoutCard } = plan
+  const customer = session.customer as string
+  const skipsCard = plan.skipsCard === true && session.amount_total === 0
+  if (skipsCard) tx.create({ id: `card_${customer}`, object: 'saved_card', isMissing: true })
   const recurs = (line: NewItem): boolean => tx.get('price', line.price).recurring !== null
   const [first, ...more] = lines.filter(recurs)
   const subscription = createSubscription(tx, {
@@ -276,12 +279,18 @@ function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed:
     ...(isDelayed && { outcome: 'processing' }),
     more,
     oneTime: lines.filter((line) => !recurs(line)),
-    customer: session.customer as string,
+    customer,
     ...(coupon
       ? { discounts: [{ coupon }] }
       : { discount: session.total_details?.amount_discount ?? 0 }),
     settings: {
-      default_payment_method: saveMethod(tx, session.customer as string, session.id, isDelayed).id,
+      default_payment_method: skipsCard ? null : saveMethod(tx, customer, session.id, isDelayed).id,
+      managed_payments: session.managed_payments,
+      ...(withoutCard && {
+        trial_settings: {
+          end_behavior: { billing_cycle_anchor: null, missing_payment_method: withoutCard },
+        },
+      }),
       automatic_tax: {
         disabled_reason: null,
         enabled: session.automatic_tax.enabled,

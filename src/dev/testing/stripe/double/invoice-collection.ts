@@ -7,8 +7,8 @@ import { createPaymentIntent, payPaymentIntent } from './payment-verbs.ts'
 import { resolveUpdate } from './pending-updates.ts'
 import type { Transaction } from './transaction.ts'
 
-/** How a payment goes. `processing` is a bank debit under way, and `action` a demand for 3-D Secure. */
-export type Outcome = 'paid' | 'failed' | 'processing' | 'action' | 'disputed'
+/** How a payment goes. `processing` is a bank debit under way, `action` a demand for 3-D Secure, and `unconfirmed` waits for the buyer. */
+export type Outcome = 'paid' | 'failed' | 'processing' | 'action' | 'disputed' | 'unconfirmed'
 
 const outcomes = {
   works: 'paid',
@@ -49,8 +49,7 @@ export function settleInvoice(
   outcome: Outcome,
 ): Stripe.Invoice {
   const attempted = tx.change(invoice, {
-    attempted: true,
-    attempt_count: invoice.attempt_count + 1,
+    ...(outcome !== 'unconfirmed' && { attempted: true, attempt_count: invoice.attempt_count + 1 }),
     next_payment_attempt: null,
   })
   const settled =
@@ -132,6 +131,12 @@ function charge(tx: Transaction, invoice: Stripe.Invoice, outcome: Outcome): Str
   const known = tx.list('invoice_payment').find((payment) => payment.invoice === invoice.id)
   const intent = (known?.payment.payment_intent as string | undefined) ?? intentFor(tx, invoice).id
   const payment = known ?? tx.create(buildInvoicePayment(tx, invoice, intent))
+  if (outcome === 'unconfirmed') {
+    const secret = tx.get('payment_intent', intent).client_secret ?? ''
+    return tx.change(invoice, {
+      confirmation_secret: { client_secret: secret, type: 'payment_intent' },
+    })
+  }
   if (outcome === 'action') {
     const waiting = tx.change(tx.get('payment_intent', intent), { status: 'requires_action' })
     tx.emit('payment_intent.requires_action', waiting)

@@ -61,11 +61,21 @@ export function createDraft(
 /** Adds a one-time price to a draft: `invoiceitem.created`. */
 export function addInvoiceItem(
   tx: Transaction,
-  input: { customer: string; invoice: string; price: string; quantity: number; metadata: Metadata },
+  input: {
+    customer: string
+    invoice: string
+    price: string
+    quantity: number
+    metadata: Metadata
+    currency?: string | undefined
+  },
 ): Stripe.InvoiceItem {
   const draft = editable(tx, input.invoice, 'invoice')
   const param = 'pricing[price]'
-  const price = tx.get('price', input.price, param)
+  const listed = tx.get('price', input.price, param)
+  const { currency = listed.currency } = input
+  const option = listed.currency_options?.[currency]
+  const price = option ? { ...listed, currency, unit_amount: option.unit_amount } : listed
   if (draft.customer !== input.customer)
     throw invalidRequest('The invoice belongs to another customer.')
   if (!price.active)
@@ -210,7 +220,13 @@ function editable(tx: Transaction, id: string, param = 'id'): Stripe.Invoice {
 }
 
 function finalize(tx: Transaction, id: string): Stripe.Invoice {
-  const invoice = rebuild(tx, editable(tx, id), false)
+  let invoice = rebuild(tx, editable(tx, id), false)
+  const { amount_due: due, parent, currency } = invoice
+  // Stripe cannot charge less than 0.50 USD, so the customer owes it with the next invoice.
+  if (parent === null && currency === 'usd' && due > 0 && due < 50) {
+    tx.change(tx.get('customer', invoice.customer as string), { balance: due })
+    invoice = tx.change(invoice, { amount_due: 0, amount_remaining: 0, ending_balance: due })
+  }
   tx.emit('invoice.finalized', invoice)
   return invoice
 }

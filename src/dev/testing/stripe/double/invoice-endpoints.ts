@@ -85,6 +85,7 @@ export const invoiceEndpoints: readonly WriteEndpoint[] = [
         customer: requiredText(given, 'customer'),
         invoice: requiredText(given, 'invoice'),
         price: requiredText(nested(given, 'pricing'), 'price'),
+        currency: text(given, 'currency'),
         quantity: integer(given, 'quantity') ?? 1,
         metadata: newMetadata(given),
       }

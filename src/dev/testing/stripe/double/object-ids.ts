@@ -24,6 +24,7 @@ export type IdKind =
   | 'portal_session'
   | 'price'
   | 'product'
+  | 'promotion_code'
   | 'refund'
   | 'request'
   | 'schedule'
@@ -51,6 +52,7 @@ const shapes: Readonly<Record<IdKind, readonly [prefix: string, length: number]>
   portal_session: ['bps_1', 23],
   price: ['price_1', 23],
   product: ['prod_', 14],
+  promotion_code: ['promo_1', 23],
   refund: ['re_3', 23],
   request: ['req_', 14],
   schedule: ['sub_sched_1', 23],

@@ -22,6 +22,7 @@ export interface ObjectKinds {
   'billing_portal.session': Stripe.BillingPortal.Session
   coupon: Stripe.Coupon
   discount: Stripe.Discount
+  promotion_code: Stripe.PromotionCode
   invoiceitem: Stripe.InvoiceItem
   payment_method: Stripe.PaymentMethod
   subscription_schedule: Stripe.SubscriptionSchedule
@@ -31,7 +32,13 @@ export interface ObjectKinds {
   session_plan: SessionPlan
   invoice_plan: InvoicePlan
   /** The id is `card_<customer or payment method>`. Older data directories have `declines` instead of `state`. */
-  saved_card: { id: string; object: 'saved_card'; state?: CardState; declines?: boolean }
+  saved_card: {
+    id: string
+    object: 'saved_card'
+    state?: CardState
+    declines?: boolean
+    isMissing?: boolean
+  }
   /** When a metered item got its price. The id is `usage_<item>_<price>`. */
   usage_start: { id: string; object: 'usage_start'; at: number }
   /** All lines of an invoice that has more than it embeds. The id is `lines_<invoice>`. */
@@ -89,6 +96,9 @@ export interface SessionPlan {
   manualCapture?: boolean
   /** Whether a purchase saves its payment method, as `setup_future_usage` asks. */
   savesCard?: boolean
+  /** Whether a free checkout asks for no payment method. */
+  skipsCard?: boolean
+  withoutCard?: 'cancel' | 'pause' | 'create_invoice'
   /** A coupon that outlasts a subscription's first invoice. */
   coupon?: string
   /** The session's `subscription_data`. */

@@ -2,7 +2,7 @@
 import type Stripe from 'stripe'
 import { invalidRequest, type StripeApiError } from './api-error.ts'
 import type { Parameters } from './form-parameters.ts'
-import { requiredText, text } from './parameter-readers.ts'
+import { nested, requiredText, text } from './parameter-readers.ts'
 import type { Work } from './write-parameters.ts'
 
 /** `POST /v1/billing_portal/sessions`. */
@@ -18,13 +18,29 @@ export function preparePortalSession(parameters: Parameters): Work {
       created: tx.now,
       customer,
       customer_account: null,
-      flow: null,
+      flow: 'flow_data' in parameters ? readFlow(nested(parameters, 'flow_data')) : null,
       livemode: tx.livemode,
-      locale: null,
+      locale: text(parameters, 'locale') ?? null,
       on_behalf_of: null,
       return_url: text(parameters, 'return_url') ?? null,
       url: `${tx.origin ?? 'https://billing.stripe.com'}/p/session/${id}`,
     })
+  }
+}
+
+/** The page shows the whole portal for every flow. */
+function readFlow(given: Parameters): Stripe.BillingPortal.Session.Flow {
+  const after = nested(given, 'after_completion')
+  const url = text(nested(after, 'redirect'), 'return_url')
+  return {
+    type: requiredText(given, 'type'),
+    after_completion: {
+      type: text(after, 'type') ?? 'hosted_confirmation',
+      redirect: url === undefined ? null : { return_url: url },
+      hosted_confirmation: null,
+    },
+    ...{ customer_update: null, subscription_cancel: null, subscription_pause: null },
+    ...{ subscription_update: null, subscription_update_confirm: null },
   }
 }
 

@@ -4,6 +4,7 @@
 import { invalidRequest } from './api-error.ts'
 import { buildPrice, buildProduct } from './catalog-objects.ts'
 import type { CreateSessionInput } from './checkout-verbs.ts'
+import { promotedCoupon } from './promotion-codes.ts'
 import type { Parameters } from './form-parameters.ts'
 import {
   defined,
@@ -51,6 +52,8 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
   const subscription = nested(parameters, 'subscription_data')
   const trialEnd = integer(subscription, 'trial_end')
   const expiresAt = integer(parameters, 'expires_at')
+  const [discount = {}] = nestedList(parameters, 'discounts')
+  const atTrialEnd = nested(nested(subscription, 'trial_settings'), 'end_behavior')
   return {
     mode,
     lines,
@@ -63,7 +66,14 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
         trialEnd === undefined
           ? integer(subscription, 'trial_period_days')
           : (trialEnd - tx.now) / 86_400,
-      coupon: text(nestedList(parameters, 'discounts')[0] ?? {}, 'coupon'),
+      coupon: text(discount, 'coupon') ?? promotedCoupon(tx, text(discount, 'promotion_code')),
+      isManaged: isManaged(tx, parameters, lines),
+      skipsCard: text(parameters, 'payment_method_collection') === 'if_required' || undefined,
+      withoutCard: oneOf(atTrialEnd, 'missing_payment_method', [
+        'cancel',
+        'pause',
+        'create_invoice',
+      ]),
       customerCreation: oneOf(parameters, 'customer_creation', ['always', 'if_required']),
       invoiceCreation: flag(nested(parameters, 'invoice_creation'), 'enabled'),
       manualCapture: text(intent, 'capture_method') === 'manual' || undefined,
@@ -78,6 +88,30 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
       successUrl: text(parameters, 'success_url'),
     }),
   }
+}
+
+/** @throws StripeApiError 400 for what Managed Payments excludes */
+function isManaged(
+  tx: Transaction,
+  given: Parameters,
+  lines: readonly { price: string }[],
+): boolean {
+  const isDefault = tx.behavior.managedPayments === true
+  if (!(flag(nested(given, 'managed_payments'), 'enabled') ?? isDefault)) return false
+  const all = { ...given, ...nested(given, 'payment_intent_data') }
+  const param = ['setup_future_usage', 'automatic_tax', 'invoice_creation'].find(
+    (name) => name in all,
+  )
+  if (param !== undefined)
+    throw invalidRequest(`You can not pass ${param} with Managed Payments.`, { param })
+  const products = lines.map(({ price }) =>
+    tx.get('product', tx.get('price', price).product as string),
+  )
+  if (isDefault && products.some(({ tax_code }) => !tax_code))
+    throw invalidRequest('Managed Payments needs a tax code on each product.', {
+      param: 'line_items',
+    })
+  return true
 }
 
 function isEmbedded(parameters: Parameters): boolean {

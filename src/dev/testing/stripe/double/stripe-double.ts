@@ -103,7 +103,10 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
   completeLog(state, log)
   const faults = new Faults()
   let lag: ListLag = options.listLagMs ?? 0
-  let endpoints = options.webhookEndpoints ?? [{ url: 'https://shop.example/webhooks/stripe' }]
+  // It pins no API version, so it fits whichever SDK the app has.
+  let endpoints = options.webhookEndpoints ?? [
+    { url: 'https://shop.example/webhooks/stripe', apiVersion: null },
+  ]
   const listeners = new Set<(event: Stripe.Event) => void>()
   let held: Stripe.Event[] | undefined
 

@@ -57,7 +57,7 @@ export interface ChangeInput {
   /** Further fields, such as `automatic_tax` or `default_payment_method`. */
   settings?: Partial<Stripe.Subscription>
   /** How the invoice's payment goes. */
-  outcome?: 'paid' | 'failed'
+  outcome?: 'paid' | 'failed' | 'unconfirmed'
 }
 
 /**

@@ -3,7 +3,7 @@ import type Stripe from 'stripe'
 import { invalidRequest, refused } from './api-error.ts'
 import { periodOf } from './billing-period.ts'
 import { cancelSubscription, createSubscription } from './billing-verbs.ts'
-import { cardState, defaultMethod, requireOwnMethod } from './cards.ts'
+import { cardState, defaultMethod, lacksMethod, requireOwnMethod } from './cards.ts'
 import type { Parameters } from './form-parameters.ts'
 import { outcomeByCard } from './invoice-collection.ts'
 import { cardError } from './invoice-drafts.ts'
@@ -111,12 +111,16 @@ function prepareSubscription(given: Parameters): Work {
       daysUntilDue: requiredAmount(given, 'days_until_due'),
     }),
   }
-  const payment = oneOf(given, 'payment_behavior', ['allow_incomplete', 'error_if_incomplete'])
+  const payment = oneOf(given, 'payment_behavior', [
+    'allow_incomplete',
+    'default_incomplete',
+    'error_if_incomplete',
+  ])
   return (tx) => {
     checkItems(tx, [], [first, ...more])
     if (settings.default_payment_method)
       requireOwnMethod(tx, input.customer, settings.default_payment_method as string)
-    const subscription = createSubscription(tx, input)
+    const subscription = createSubscription(tx, { ...input, ...firstAttempt(payment) })
     if (payment === 'error_if_incomplete' && subscription.status === 'incomplete')
       throw cardError(
         outcomeByCard(tx, tx.get('invoice', subscription.latest_invoice as string)),
@@ -130,6 +134,7 @@ function prepareSubscription(given: Parameters): Work {
 export function prepareSubscriptionChange(given: Parameters, id: string): Work {
   const payment = oneOf(given, 'payment_behavior', [
     'allow_incomplete',
+    'default_incomplete',
     'error_if_incomplete',
     'pending_if_incomplete',
   ])
@@ -155,11 +160,15 @@ export function prepareSubscriptionChange(given: Parameters, id: string): Work {
     const before = tx.get('subscription', id)
     const items = checkItems(tx, before.items.data, input.items)
     const { latest_invoice: latest } = isChanged
-      ? changeSubscription(tx, id, { ...input, items })
+      ? changeSubscription(tx, id, { ...input, items, ...firstAttempt(payment) })
       : before
     const invoice =
       latest === before.latest_invoice ? undefined : tx.get('invoice', latest as string)
     if (invoice?.status === 'open' && invoice.collection_method === 'charge_automatically') {
+      if (payment !== 'default_incomplete' && lacksMethod(tx, tx.get('subscription', id)))
+        throw refused('This customer has no attached payment source or default payment method.', {
+          code: 'resource_missing',
+        })
       const outcome = outcomeByCard(tx, invoice)
       if (payment === 'error_if_incomplete' && outcome !== 'processing')
         throw cardError(outcome, 'subscription')
@@ -168,6 +177,10 @@ export function prepareSubscriptionChange(given: Parameters, id: string): Work {
     setEnd(tx, id, given)
     return tx.get('subscription', id)
   }
+}
+
+function firstAttempt(payment: string | undefined): { outcome?: 'unconfirmed' } {
+  return payment === 'default_incomplete' ? { outcome: 'unconfirmed' } : {}
 }
 
 /** `POST /v1/subscription_schedules/:id`. */
