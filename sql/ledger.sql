@@ -73,7 +73,8 @@ language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off 
 declare
   tables constant oid[] := array[
     '/* schema */orders', '/* schema */order_names', '/* schema */ledger_decisions', '/* schema */ledger_payments',
-    '/* schema */fulfillment_effects', '/* schema */entitlements', '/* schema */findings', '/* schema */outbox_operations',
+    '/* schema */fulfillment_effects', '/* schema */entitlements', '/* schema */findings',
+    case when current_setting('hookledger_watch.outbox', true) is distinct from 'off' then '/* schema */outbox_operations' end,
     '/* schema */inbox_ready', '/* schema */credit_accounts', '/* schema */credit_lots', '/* schema */credit_entries']::regclass[];
   scans constant text := (
     select sum(pg_stat_get_xact_numscans(relation))
@@ -98,4 +99,14 @@ begin
   perform setval('/* schema */outbox_lease_seq', nextval('/* schema */outbox_lease_seq') + far);
   perform setval('/* schema */outbox_attempts_attempt_id_seq', nextval('/* schema */outbox_attempts_attempt_id_seq') + far);
   perform setval('/* schema */entitlement_telling_seq', nextval('/* schema */entitlement_telling_seq') + far);
+end $$;
+
+-- A batch reads all its rows of the app's table before any hook runs. This stops `fulfill` if an earlier hook of the
+-- same batch has changed the row since, as when the sale of the last ticket cancels the other carts.
+create or replace function /* schema */require_same_row(is_same boolean) returns setof boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if is_same is not true then
+    raise exception 'another hook changed the row of the order, so it is decided again' using errcode = '40001';
+  end if;
 end $$;

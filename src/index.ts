@@ -50,7 +50,14 @@ export type { Resolution } from './workflow/resolution.ts'
 export type { Effect, Entitlement, Name, Order, Payment } from './workflow/order.ts'
 export type { Operation, OperationState } from './workflow/order.ts'
 export type { ReceivedEvent, UntypedBody, Environment } from './workflow/event.ts'
-export type { ApplyInput, DecideInput, MirrorInput, UserExecutor } from './workflow/workflow.ts'
+export type {
+  AppliedEffect,
+  ApplyInput,
+  StateChange,
+  DecideInput,
+  MirrorInput,
+  UserExecutor,
+} from './workflow/workflow.ts'
 export type { FetchInput, GatherInput, LinkedCustomer } from './workflow/gathering.ts'
 export type { History, Workflow } from './workflow/workflow.ts'
 export { handle } from './config/handle.ts'

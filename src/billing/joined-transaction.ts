@@ -37,5 +37,6 @@ export function joinableWorkflow(owner: object, workflow: Workflow): Workflow {
     }
     return [type, { renamedFrom, ...wrapped }] as const
   })
-  return Object.freeze({ ...workflow, effects: new Map(effects) })
+  const changed = workflow.changed && joinable(owner, workflow.changed)
+  return Object.freeze({ ...workflow, effects: new Map(effects), changed })
 }

@@ -10,6 +10,7 @@ import { HookledgerError } from '../core/errors.ts'
 import { parseJson } from '../providers/define-source.ts'
 import { hasBilling, lookedForTypes } from '../workflow/registry.ts'
 import type { Registry } from '../workflow/registry.ts'
+import { isBuiltIn } from '../workflow/workflow.ts'
 import type { SourceIdentity } from '../workflow/event.ts'
 
 /** The sources as the receiver takes them. With billing in the registry, events get a priority. */
@@ -53,7 +54,7 @@ export function versionedSources(
       const otherVersion: VersionedSource['otherVersion'] = (body, type) => {
         const readers = registry.candidates(name, type)
         const isBillingOnly =
-          readers?.plain === null && readers.workflows.every(({ workflow }) => workflow.generated)
+          readers?.plain === null && readers.workflows.every(({ workflow }) => isBuiltIn(workflow))
         return source.otherVersion?.(body, isBillingOnly) ?? null
       }
       const text = `${source.provider}:${account}:${environment}`

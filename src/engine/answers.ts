@@ -10,6 +10,7 @@ import type { FoldFailure } from '../workflow/fold.ts'
 import { gatheredEvent, type Answered, type ClaimInputs } from '../workflow/gathering.ts'
 import { lookedObject } from '../workflow/looked-object.ts'
 import type { Claim } from '../workflow/resolve-event.ts'
+import type { LookupPurpose } from '../workflow/built-in.ts'
 import { withLookups } from './built-in-sql.ts'
 import { readCustomerLinks } from './customer-links.ts'
 import type { EventReading } from './read-claimed.ts'
@@ -129,14 +130,16 @@ export async function withCustomers(
   db: Database,
   tx: Executor,
   claims: readonly Claim[],
+  purpose: LookupPurpose = 'preview',
 ): Promise<readonly Claim[]> {
-  if (claims.every(({ candidate }) => candidate.handler.customer === undefined)) return claims
+  if (claims.every(({ candidate: { handler } }) => !(handler.customer ?? handler.lookup)))
+    return claims
   const customers = await readCustomerLinks(db, tx, claims)
   const linked = claims.map((claim) => {
     const customer = customers.get(claim)
     return customer === undefined ? claim : { ...claim, inputs: { ...claim.inputs, customer } }
   })
-  return withLookups(db.schema, tx, linked)
+  return withLookups(db.schema, tx, linked, purpose)
 }
 
 /** Whether this answer may be decided from: asked for after the event came, kept, and young enough. */

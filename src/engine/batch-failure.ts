@@ -5,6 +5,7 @@ import { isCreditAccountBusy } from '../billing/credits/call.ts'
 import { HookledgerError, isPermanent, RetryAfter } from '../core/errors.ts'
 import { backoffMs } from '../core/backoff.ts'
 import { classify, describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
+import { NotYet } from '../workflow/built-in.ts'
 
 /** The SQL or the function of one known event failed: the others can go on without it. */
 export class EventFailure extends Error {
@@ -57,7 +58,12 @@ export function remedyOf(error: unknown): BatchRemedy {
 export type EventVerdict =
   /** `poison`: only an operator may try it again; a redelivery brings the same input. */
   | { readonly dead: true; readonly reason: string; readonly poison?: true }
-  | { readonly dead: false; readonly delayMs: number; readonly error: string }
+  | {
+      readonly dead: false
+      readonly delayMs: number
+      readonly error: string
+      readonly isWait?: true
+    }
 
 /** Judges the failure of one event, given how often it failed before. */
 export function judgeEventFailure(
@@ -70,6 +76,8 @@ export function judgeEventFailure(
   },
 ): EventVerdict {
   const { error, message } = readable(thrown)
+  if (error instanceof NotYet)
+    return { dead: false, delayMs: error.delayMs, error: message, isWait: true }
   if (isPermanent(error)) return { dead: true, reason: message }
   if (isHopeless(error)) return { dead: true, reason: message, poison: true }
   if (error instanceof HookledgerError && !error.retryable) return { dead: true, reason: message }

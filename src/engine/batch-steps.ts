@@ -102,7 +102,9 @@ export class BatchSteps {
       const done = await this.#step({ row: each.row, event, decisionId }, async (step) => {
         const tx = await write.open(step)
         const after = new Map(orders.map((one) => [one.id, one]))
-        await this.#timed(() => applyEffects(tx, [each], registry, after, limits.watchdogMs))
+        await this.#timed(() =>
+          applyEffects(tx, [each], registry, after, limits.watchdogMs, addOperation),
+        )
         if (companion !== undefined)
           await this.#timed(() => runPlainHandler(tx, companion, limits.watchdogMs, addOperation))
       })

@@ -1,6 +1,6 @@
 /** Runs the lookups and projections of built-in workflows, each once for all its events. */
 import type { Executor, Statement } from '../postgres/executor.ts'
-import type { BuiltInSql } from '../workflow/built-in.ts'
+import type { BuiltInSql, LookupPurpose } from '../workflow/built-in.ts'
 import type { OrderLedger } from '../workflow/order.ts'
 import type { Outcome } from '../workflow/outcome.ts'
 import type { Registry } from '../workflow/registry.ts'
@@ -11,6 +11,7 @@ export async function withLookups(
   schema: string,
   tx: Executor,
   claims: readonly Claim[],
+  purpose: LookupPurpose,
 ): Promise<readonly Claim[]> {
   const contexts = new Map<Claim, unknown>()
   for (const lookup of new Set(claims.map(({ candidate }) => candidate.handler.lookup))) {
@@ -26,6 +27,7 @@ export async function withLookups(
         orderId,
         fetched: inputs?.mirror === undefined ? inputs?.gather?.evidence : inputs.mirror.current,
       })),
+      purpose,
     )
     ready.forEach((claim, index) => contexts.set(claim, results[index]))
   }

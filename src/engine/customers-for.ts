@@ -2,6 +2,7 @@
 import { withCustomers } from './answers.ts'
 import { EventFailure } from './batch-failure.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
+import type { LookupPurpose } from '../workflow/built-in.ts'
 import type { FoldFailure } from '../workflow/fold.ts'
 import type { Claim } from '../workflow/resolve-event.ts'
 
@@ -10,11 +11,12 @@ export async function customersFor(
   db: Database,
   tx: Executor,
   claims: readonly Claim[],
+  purpose?: LookupPurpose,
 ): Promise<{ readonly claims: readonly Claim[]; readonly failures: readonly FoldFailure[] }> {
   const failures: FoldFailure[] = []
   for (let left = claims; ;) {
     try {
-      return { claims: await withCustomers(db, tx, left), failures }
+      return { claims: await withCustomers(db, tx, left, purpose), failures }
     } catch (error) {
       const failed =
         error instanceof EventFailure

@@ -131,7 +131,7 @@ function endedFindings(each: Settled, ledger: Ledger): string[] {
   return [
     ...resolvedKinds(each).map((kind) => ledger.findingId(kind, source, `event:${row.key}`)),
     ...(outcome.settles ?? []).map((kind) =>
-      ledger.findingId(kind, source, `order:${outcome.orderId}`),
+      ledger.findingId(kind, outcome.settlesUnder ?? source, `order:${outcome.orderId}`),
     ),
   ]
 }

@@ -33,6 +33,8 @@ export interface Retried {
   readonly row: ClaimedRow
   readonly delayMs: number
   readonly error: string
+  /** Nothing failed, so no attempt is counted. */
+  readonly isWait?: true
 }
 
 /** What the inbox writes for one batch. */
@@ -198,7 +200,7 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
     values: [
       retried.map((each) => each.row.key.toString()),
       retried.map((each) => each.row.receivedOn),
-      retried.map((each) => each.row.attempts + 1),
+      retried.map((each) => each.row.attempts + (each.isWait ? 0 : 1)),
       retried.map((each) => Math.round(each.delayMs)),
       retried.map((each) => each.error),
       retried.map((each) => each.row.deadlineAt?.toISOString() ?? null),

@@ -3,7 +3,7 @@
  * A failure names its event, so that the rest of the batch goes on without it.
  */
 import type { AddOperation } from '../outbox/add.ts'
-import type { Executor } from '../postgres/executor.ts'
+import { executorFrom, type Executor } from '../postgres/executor.ts'
 import { withTimeout } from '../runtime/timeout.ts'
 import type { Outcome } from '../workflow/outcome.ts'
 import { printable } from '../workflow/checked-text.ts'
@@ -12,7 +12,7 @@ import { reversedSuffix, type LedgerEffect, type OrderLedger } from '../workflow
 import type { AppOperation, HandlerOutbox } from '../workflow/outbox-port.ts'
 import type { Registry } from '../workflow/registry.ts'
 import type { Resolved } from '../workflow/resolve-event.ts'
-import type { ApplyInput, BuiltInApplyInput } from '../workflow/workflow.ts'
+import type { ApplyInput, BuiltInApplyInput, Workflow } from '../workflow/workflow.ts'
 import { EventFailure } from './batch-failure.ts'
 import { runProjections } from './built-in-sql.ts'
 import { userPlannerSetup } from './claim.ts'
@@ -83,24 +83,42 @@ export async function applyEffects(
   registry: Registry,
   orders: ReadonlyMap<string, OrderLedger>,
   withinMs: number,
+  addOperation: AddOperation,
 ): Promise<void> {
-  const runs = settled
-    .flatMap(({ outcome }) => outcome.effects.map((effect) => ({ outcome, effect })))
-    .flatMap(({ outcome, effect }) => {
+  const ahead: string[] = []
+  const sending = executorFrom((statement) =>
+    tx.execute(ahead.length === 0 ? statement : { ...statement, before: ahead.splice(0) }),
+  )
+  for (const { outcome } of settled) {
+    const ledger = orders.get(outcome.orderId ?? '')
+    const state = ledger?.state ?? ''
+    const order = { id: outcome.orderId ?? '', subject: ledger?.subject ?? null, state }
+    for (const effect of outcome.effects) {
       const run = functionOf(registry, outcome.workflow, effect)
-      return run === undefined ? [] : [{ outcome, effect, run }]
-    })
-  for (const { outcome, effect, run } of runs) {
-    const order = orders.get(outcome.orderId ?? '')
+      if (run === undefined) continue
+      await runOne(sending, outcome.event.key, withinMs, async (db) => {
+        await run({
+          db: db.client,
+          order: { ...order },
+          effect: viewOf(effect, ledger),
+          state,
+          send: (operation, whileStates) =>
+            db.guarded((on) => addOperation(on, operation, whileStates)),
+          ahead: (text) => void ahead.push(text),
+        })
+        if (ahead.length > 0) await db.client.query('select')
+      })
+    }
+    const changed = stateFunction(registry, outcome)
+    if (changed === undefined) continue
     await runOne(tx, outcome.event.key, withinMs, async (db) =>
-      run({
-        db: db.client,
-        order: { id: outcome.orderId ?? '', subject: order?.subject ?? null },
-        effect: viewOf(effect, order),
-        state: order?.state ?? '',
-      }),
+      changed({ db: db.client, order, from: outcome.from ?? '' }),
     )
   }
+}
+
+function stateFunction(registry: Registry, { workflow, from, to }: Outcome): Workflow['changed'] {
+  return from === to ? undefined : registry.workflows.get(workflow ?? '')?.changed
 }
 
 /** Restores the default planner settings, then calls {@link applyEffects}. */
@@ -112,8 +130,10 @@ export async function runEffectSql(...input: Parameters<typeof applyEffects>): P
   await applyEffects(...input)
 }
 
-/** Whether any effect of the outcome has a function to run. */
-export function hasEffectSql(registry: Registry, { workflow, effects }: Outcome): boolean {
+/** Whether the outcome has a function to run. */
+export function hasEffectSql(registry: Registry, outcome: Outcome): boolean {
+  const { workflow, effects } = outcome
+  if (stateFunction(registry, outcome) !== undefined) return true
   return effects.some((effect) => functionOf(registry, workflow, effect) !== undefined)
 }
 
@@ -121,6 +141,7 @@ export function hasEffectSql(registry: Registry, { workflow, effects }: Outcome)
 export function hasUserSql(registry: Registry): boolean {
   const effects = [...registry.workflows.values()].flatMap((each) => [...each.effects.values()])
   return (
+    [...registry.workflows.values()].some(({ changed }) => changed !== undefined) ||
     effects.some((effect) => (effect.apply ?? effect.reverse) !== undefined) ||
     [...registry.types].some(([source, types]) =>
       [...types].some((type) => registry.candidates(source, type)?.plain != null),

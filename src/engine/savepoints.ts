@@ -95,7 +95,8 @@ export class Savepoints {
     before.unshift(...this.#ahead.splice(0))
     if (settings !== this.#settings) before.push(settingsStatement(isUser, timeoutMs))
     this.#settings = settings
-    return this.#tx.execute<R>(before.length === 0 ? statement : { before, ...statement })
+    before.push(...(statement.before ?? []))
+    return this.#tx.execute<R>(before.length === 0 ? statement : { ...statement, before })
   }
 }
 

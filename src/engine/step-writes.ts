@@ -64,6 +64,8 @@ export class StepWrites {
   /** The orders as written so far. */
   readonly #orders: Map<string, OrderLedger>
   #isHolding = false
+  /** True if no decision sends anything, so that holding hides nothing in the outbox. */
+  #isOutboxComplete = false
   #held: Piece[] = []
   #failure: { readonly error: unknown } | undefined
 
@@ -81,7 +83,12 @@ export class StepWrites {
     const unheld = unheldFunctions.get(registry) ?? 0
     if (unheld > 0) unheldFunctions.set(registry, unheld - functions)
     this.#isHolding = functions > 1 && unheld <= 0
-    if (this.#isHolding) this.#savepoints.ahead(`select from ${db.schema}watch_ledger(false)`)
+    if (!this.#isHolding) return
+    this.#isOutboxComplete = this.#plan.settled.every(
+      ({ outcome }) => outcome.operations.length === 0,
+    )
+    if (this.#isOutboxComplete) this.#savepoints.ahead('set local hookledger_watch.outbox = off')
+    this.#savepoints.ahead(`select from ${db.schema}watch_ledger(false)`)
   }
 
   step(piece: Piece): StepWrite {
@@ -92,7 +99,9 @@ export class StepWrites {
       open: async (step) => {
         if (!this.#isHolding) return write(step).then(() => step.user)
         return executorFrom(<R extends object>(statement: Statement) =>
-          this.#isHolding && mayNotice(statement.text, this.#ctx.db.schemaName)
+          this.#isHolding &&
+          !(this.#isOutboxComplete && statement.isOutboxOnly === true) &&
+          mayNotice(statement.text, this.#ctx.db.schemaName)
             ? write(step).then(() => step.user.execute<R>(statement))
             : step.user.execute<R>(statement),
         )

@@ -164,7 +164,7 @@ class Batch {
     return {
       claimed: rows.map((row) => row.key),
       settled: this.tracer?.traced(settled) ?? settled,
-      retried: written.flatMap((part) => part.retried),
+      retried: written.flatMap((part) => part.retried).filter(({ isWait }) => !isWait),
       asked: written.flatMap((part) => part.asking).map((each) => each.row.key),
       left: [...isOpen].map((row) => row.key),
       unopened: decided.unopened,
@@ -250,7 +250,7 @@ class Batch {
       if (found === undefined) continue
       const verdict = judgeEventFailure(error, found.row.attempts, limits)
       if (verdict.dead) outcomes.push(deadOutcome(event, found.decisionId, verdict.reason))
-      else retried.push({ row: found.row, delayMs: verdict.delayMs, error: verdict.error })
+      else retried.push({ row: found.row, ...verdict })
     }
     const taken = await this.#boundNames(tx, outcomes, bound)
     const isBound = (name: SourceName): boolean => taken.has(nameKey(name))
@@ -286,7 +286,7 @@ class Batch {
       ? await readAnswers(db, tx, claims, reading, limits.evidenceMs)
       : { claims, failures: [], looks: new Map<bigint, Look>() }
     if (answers.looks.size > 0) await reach('G6')
-    return { ...answers, claims: await withCustomers(db, tx, answers.claims) }
+    return { ...answers, claims: await withCustomers(db, tx, answers.claims, 'batch') }
   }
 
   /**

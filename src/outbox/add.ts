@@ -22,7 +22,11 @@ interface AddContext {
 }
 
 /** Records an operation in the transaction of `tx`. */
-export type AddOperation = (tx: Executor, operation: AppOperation) => Promise<'added' | 'existed'>
+export type AddOperation = (
+  tx: Executor,
+  operation: AppOperation,
+  whileStates?: readonly string[],
+) => Promise<'added' | 'existed'>
 
 /** Binds {@link addToOutbox} to an installation. */
 export function operationAdder(
@@ -31,8 +35,8 @@ export function operationAdder(
   destinations: Destinations,
   tracing: Tracing | null = null,
 ): AddOperation {
-  return (tx, operation) =>
-    addToOutbox({ schema, installationId, destinations, tracing }, tx, operation)
+  return (tx, operation, whileStates) =>
+    addToOutbox({ schema, installationId, destinations, tracing }, tx, operation, whileStates)
 }
 
 /**
@@ -46,6 +50,7 @@ async function addToOutbox(
   context: AddContext,
   tx: Executor,
   operation: AppOperation,
+  whileStates: readonly string[] | undefined,
 ): Promise<'added' | 'existed'> {
   if (typeof operation !== 'object' || operation === null)
     throw new HookledgerError('HKL_CONFIG_INVALID', 'outbox.add: pass { to, key, body }')
@@ -70,6 +75,7 @@ async function addToOutbox(
     destination: to,
     name: key,
     orderId: order,
+    whileStates,
     request: destination.encode({ operationId, orderId: order, body }),
     promise: promiseOf(destination),
     windowMs: windowMsOf(destination.contract),

@@ -106,6 +106,7 @@ export interface AppDraft {
   readonly destination: string
   readonly name: string
   readonly orderId: string | null
+  readonly whileStates?: readonly string[] | undefined
   readonly request: Uint8Array
   readonly promise: OperationPromise
   readonly windowMs: number
@@ -123,11 +124,15 @@ export async function addOperation(
   draft: AppDraft,
 ): Promise<'added' | 'existed' | 'changed'> {
   const sha256 = requestHash(draft.request)
-  const isTraced = draft.trace !== null
+  // The app's role may not write `while_states`, so a column is named only if it has a value.
+  const optional = Object.entries({
+    trace: draft.trace,
+    while_states: draft.whileStates ?? null,
+  }).filter(([, value]) => value !== null)
   const [row] = await tx.query<{ added: boolean }>({
     text: `with added as (
-        insert into ${schema}outbox_operations (operation_id, destination, name, order_id, request_sha256, request_bytes, promise, window_ms${isTraced ? ', trace' : ''})
-        values ($1::uuid, $2, $3, $4, decode($5, 'hex'), $6::integer, $7, $8::bigint${isTraced ? ', $10' : ''})
+        insert into ${schema}outbox_operations (operation_id, destination, name, order_id, request_sha256, request_bytes, promise, window_ms${optional.map(([column]) => `, ${column}`).join('')})
+        values ($1::uuid, $2, $3, $4, decode($5, 'hex'), $6::integer, $7, $8::bigint${optional.map((_, index) => `, $${10 + index}`).join('')})
         on conflict (operation_id) do nothing returning operation_id),
       requests as (
         insert into ${schema}outbox_requests (operation_id, request)
@@ -143,13 +148,15 @@ export async function addOperation(
       draft.promise,
       String(draft.windowMs),
       Buffer.from(draft.request).toString('hex'),
-      ...(isTraced ? [draft.trace] : []),
+      ...optional.map(([, value]) => value),
     ],
+    isOutboxOnly: true,
   })
   if (row?.added === true) return 'added'
   const [known] = await tx.query<{ same: boolean }>({
     text: `select encode(request_sha256, 'hex') = $2 as same from ${schema}outbox_operations where operation_id = $1::uuid`,
     values: [draft.operationId, sha256],
+    isOutboxOnly: true,
   })
   return known?.same === true ? 'existed' : 'changed'
 }

@@ -30,6 +30,8 @@ export interface Statement {
   readonly withinMs?: number
   /** Statements without values or result rows that run first, in the same round trip where possible. */
   readonly before?: readonly string[]
+  /** It uses no table but the outbox's. */
+  readonly isOutboxOnly?: boolean
 }
 
 /** Rows as the driver returns them: snake_case columns. */

@@ -99,6 +99,7 @@ const records = select(
   'ledger_decisions',
   'orders',
   'order_names',
+  'earlier_paid_rows',
   'ledger_payments',
   'fulfillment_effects',
   'entitlements',
@@ -290,6 +291,8 @@ const worker: readonly Right[] = [
     'orders',
   ],
   ['insert, update (order_id)', 'table', 'order_names'],
+  ['insert (bucket, hashes)', 'table', 'earlier_paid_rows'],
+  ...execute('require_same_row(boolean)'),
   [
     'insert, update (quantity, valid_until, active, stated, granted_by, changed_by, version)',
     'table',

@@ -31,7 +31,21 @@ export interface LookupInput<Event> {
 export type Lookup<Event = unknown> = (
   sql: BuiltInSql,
   inputs: readonly LookupInput<Event>[],
+  purpose: LookupPurpose,
 ) => Promise<readonly unknown[]>
+
+/** A `batch` skips locked rows, a `repair` waits for them, and a `preview` is read-only. */
+export type LookupPurpose = 'batch' | 'repair' | 'preview'
+
+/** Thrown by `decide` to wait for something that no write to the ledger reports. It costs no attempt. */
+export class NotYet extends Error {
+  readonly delayMs: number
+
+  constructor(message: string, delayMs: number) {
+    super(message)
+    this.delayMs = delayMs
+  }
+}
 
 /** Updates other tables from decisions with new effects, right after the ledger's write. */
 export type Projection = (

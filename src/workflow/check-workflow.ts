@@ -9,7 +9,7 @@ import { isUnsaid } from './history-provider.ts'
 import { HistoryRun } from './history-run.ts'
 import type { OutboxPort } from './outbox-port.ts'
 import type { PlayRun } from './play.ts'
-import { entitles, isReachable, type History, type Workflow } from './workflow.ts'
+import { entitles, isBuiltIn, isReachable, type History, type Workflow } from './workflow.ts'
 
 /** What a warning is about. */
 export type WarningKind =
@@ -45,7 +45,7 @@ export function checkWorkflow(
   sends: SentTypes,
   outbox?: OutboxPort,
 ): Warning[] {
-  if (workflow.generated !== undefined) return []
+  if (isBuiltIn(workflow)) return []
   return [
     ...checkStates(workflow),
     ...checkTypes(workflow, sends),

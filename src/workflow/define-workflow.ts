@@ -26,6 +26,7 @@ import type {
   History,
   MirrorHandler,
   MirrorLook,
+  StateChange,
   StateOptions,
   Workflow,
 } from './workflow.ts'
@@ -87,6 +88,8 @@ export interface WorkflowOptions<
   readonly version?: string | undefined
   readonly compare?: Compare<EventOf<Events, EventNameOf<Events>>> | undefined
   readonly accepts?: Accepts<EventOf<Events, EventNameOf<Events>>> | undefined
+  /** Runs after the effects in each transaction that changes an order's state, including a repair's. */
+  readonly changed?: ((input: StateChange) => Promise<void>) | undefined
   readonly histories?: readonly History[] | undefined
 }
 
@@ -235,6 +238,7 @@ const optionNames = [
   'version',
   'compare',
   'accepts',
+  'changed',
   'histories',
 ] as const satisfies readonly (keyof UntypedOptions)[]
 
@@ -254,7 +258,8 @@ function baseOf(name: string, options: UntypedOptions): Base {
   for (const source of options.sources) checkName('source', source)
   const opens = options.opens ?? 'app'
   if (opens !== 'app' && opens !== 'event') invalid(`${where}: opens must be 'app' or 'event'`)
-  for (const part of ['compare', 'accepts'] as const) checkFunction(where, part, options[part])
+  for (const part of ['compare', 'accepts', 'changed'] as const)
+    checkFunction(where, part, options[part])
   if (
     options.version !== undefined &&
     (typeof options.version !== 'string' || options.version === '')
@@ -273,6 +278,7 @@ function baseOf(name: string, options: UntypedOptions): Base {
     destinations: destinationsOf(where, options.destinations),
     compare: options.compare as Compare | undefined,
     accepts: options.accepts as Accepts | undefined,
+    changed: options.changed,
     histories: historiesOf(where, options.histories),
   }
 }

@@ -12,6 +12,8 @@ export interface Extras {
   readonly flags?: readonly Flag[]
   /** Kinds of findings about the order to close. */
   readonly settles?: readonly string[]
+  /** Keeps `flags` and `settles` under this source, for an order that events of several sources share. */
+  readonly source?: string
   /** Stored in the decision's evidence, where a handler's `lookup` can read it later. */
   readonly memo?: object | undefined
   /** Also stored in the evidence: the id of a subscription that must be fetched again. */
@@ -33,17 +35,19 @@ export function extrasOf(decision: AnyDecision): Extras | undefined {
 /** Adds the extras to the decision's outcome. */
 export function applyExtras(outcome: Outcome, extras: Extras): Outcome {
   if (outcome.kind === 'contradicted') return outcome
-  const { learn = [], flags = [], settles = [], memo, refetches } = extras
+  const { learn = [], flags = [], settles = [], memo, refetches, source } = extras
   const order = outcome.orderId
-  const flagged = flags.map(({ kind, figures }) =>
-    flaggedFinding(kind, `order:${order}`, { order, ...figures }),
-  )
+  const flagged = flags.map(({ kind, figures }) => ({
+    ...flaggedFinding(kind, `order:${order}`, { order, ...figures }),
+    ...(source !== undefined && { source }),
+  }))
   return {
     ...outcome,
     unopened: extras.unopened,
     learned: [...outcome.learned, ...learn],
     findings: [...outcome.findings, ...flagged],
     settles: [...(outcome.settles ?? []), ...settles],
+    ...(source !== undefined && { settlesUnder: source }),
     evidence: {
       ...outcome.evidence,
       ...(memo !== undefined && { memo }),

@@ -206,7 +206,8 @@ function open(ledger: OrderLedger, claim: Claim): void {
 
 function foreignAccount(ledger: OrderLedger, claim: Claim): string | null {
   const { event } = claim
-  if (ledger.provider === event.source.provider) {
+  // A built-in workflow admits its accounts itself, and may take an order's payments from several.
+  if (ledger.provider === event.source.provider && claim.candidate.workflow.isBuiltIn !== true) {
     return ledger.providerAccount === event.source.account
       ? null
       : `order ${ledger.id} belongs to account ${ledger.providerAccount}, the event to ${event.source.account}`

@@ -42,6 +42,8 @@ export interface FindingDraft {
   /** What is compared: with kind and source it makes the finding's permanent id. */
   readonly about: string
   readonly figures: Figures
+  /** Replaces the event's source in the finding's id. */
+  readonly source?: string
 }
 
 /** A payment as a decision names it. */
@@ -96,6 +98,8 @@ export interface Outcome {
   readonly wait: Wait | null
   /** Kinds of findings about the order (`order:<id>`) that end with this decision. */
   readonly settles?: readonly string[] | undefined
+  /** Replaces the event's source in the ids of those findings. */
+  readonly settlesUnder?: string
   /** Whether the decision leaves a new order unopened. */
   readonly unopened?: boolean | undefined
 }

@@ -59,13 +59,14 @@ export function createRegistry(
   const entry = (
     source: string,
     type: string,
+    isInternal = false,
   ): { workflows: Candidate[]; plain: PlainHandler | null } => {
     const key = `${source}\n${type}`
     const found = byType.get(key) ?? { workflows: [], plain: null }
     byType.set(key, found)
     const known = types.get(source) ?? new Set()
     types.set(source, known)
-    known.add(type)
+    if (!isInternal) known.add(type)
     return found
   }
   for (const workflow of workflows) {
@@ -84,7 +85,8 @@ export function createRegistry(
     byName.set(workflow.name, workflow)
     for (const source of workflow.sources) {
       for (const [type, handler] of workflow.handlers)
-        entry(source, type).workflows.push({ workflow, handler })
+        if (handler.sources?.includes(source) ?? true)
+          entry(source, type, handler.isInternal).workflows.push({ workflow, handler })
     }
   }
   for (const handler of handlers) {

@@ -9,7 +9,7 @@ import type { Name } from './order.ts'
 import { standingOf, type Precedence } from './precedence.ts'
 import type { Candidate, PlainHandler, Registry } from './registry.ts'
 import { checkedNames, checkedResolution, present } from './resolution.ts'
-import type { AnyEvent } from './workflow.ts'
+import { isBuiltIn, type AnyEvent } from './workflow.ts'
 
 /** What is known of an event before anything is read of its order. */
 export type Resolved =
@@ -128,11 +128,11 @@ function claimOf(
       else ranked.unshift({ ...resolution, candidate, learned })
     } catch (error) {
       // What billing cannot read may still be fine for the app's workflow that claims it.
-      if (workflow.generated === undefined || bids.claims.length === 0) bids.errors.push(error)
+      if (!isBuiltIn(workflow) || bids.claims.length === 0) bids.errors.push(error)
     }
   }
   if (ranked.length === 0) return winnerOf(event, body, bids, plain)
-  const isBilled = ranked[0]?.candidate.workflow.generated !== undefined
+  const isBilled = isBuiltIn(ranked[0]?.candidate.workflow)
   const otherwise = winnerOf(event, body, bids, isBilled ? null : plain)
   // An event made from an object repeats one of the provider's own, for which the handler runs.
   const isRepeat = event.synthetic && event.eventId.startsWith('object:')

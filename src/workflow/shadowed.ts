@@ -10,5 +10,10 @@ export function shadowed(workflow: Workflow): Workflow {
   const effects = [...workflow.effects].map(
     ([type, { renamedFrom }]) => [type, Object.freeze({ renamedFrom })] as const,
   )
-  return Object.freeze({ ...workflow, effects: new Map(effects), shadowOf: workflow })
+  return Object.freeze({
+    ...workflow,
+    effects: new Map(effects),
+    changed: undefined,
+    shadowOf: workflow,
+  })
 }

@@ -8,6 +8,7 @@ import type { AnyDecision, Decision, MirrorDecision } from './decision.ts'
 import type { EventMeta } from './event.ts'
 import type { FetchInput, GatherInput, LinkedCustomer } from './gathering.ts'
 import type { Effect, Entitlement, Name, Operation, Order, Payment } from './order.ts'
+import type { AppOperation } from './outbox-port.ts'
 import type { Resolution } from './resolution.ts'
 import type { TransactionClient } from './transaction-client.ts'
 
@@ -134,8 +135,29 @@ export interface ApplyInput {
   readonly effect: Effect
 }
 
-/** What `apply` receives at run time. `state` is the order's state after the event. */
-export type BuiltInApplyInput = ApplyInput & { readonly state: string }
+/** What `apply` and `reverse` receive. */
+export interface AppliedEffect extends ApplyInput {
+  /** `state` is the order's state after the event. */
+  readonly order: ApplyInput['order'] & { readonly state: string }
+}
+
+/** What a workflow's `changed` receives. */
+export interface StateChange extends Omit<AppliedEffect, 'effect'> {
+  /** The order's previous state. */
+  readonly from: string
+}
+
+/** What built-in workflows use besides. */
+export interface BuiltInApplyInput extends AppliedEffect {
+  readonly state: string
+  /** Records an operation, which is canceled if it is unsent when the order leaves `whileStates`. */
+  readonly send: (
+    operation: AppOperation,
+    whileStates?: readonly string[],
+  ) => Promise<'added' | 'existed'>
+  /** Sends a statement without values or rows in the round trip of the function's next one. */
+  readonly ahead: (text: string) => void
+}
 
 /** What a user's SQL runs on. */
 export interface UserExecutor {
@@ -148,9 +170,9 @@ export interface UserExecutor {
 /** A declared effect. */
 export interface EffectOptions {
   /** Runs after the effect's insert, once per effect that this transaction newly inserted. */
-  readonly apply?: ((input: ApplyInput) => Promise<void>) | undefined
+  readonly apply?: ((input: AppliedEffect) => Promise<void>) | undefined
   /** Runs when the reversal of an effect is recorded, once. */
-  readonly reverse?: ((input: ApplyInput) => Promise<void>) | undefined
+  readonly reverse?: ((input: AppliedEffect) => Promise<void>) | undefined
   /** The name this effect had in earlier versions. */
   readonly renamedFrom?: string | undefined
 }
@@ -215,6 +237,10 @@ export interface AnyHandler {
   readonly shortcut?: Shortcut | undefined
   /** Built-in workflows only: states of the order in which a webhook's fetch can restore access. */
   readonly urgentStates?: readonly string[] | undefined
+  /** Built-in workflows only: those of the workflow's sources that send the type. Default: all. */
+  readonly sources?: readonly string[] | undefined
+  /** Built-in workflows only: Hookledger makes these events itself, so no endpoint must deliver them. */
+  readonly isInternal?: boolean | undefined
   readonly mirror?: MirrorLook | undefined
   readonly customer?:
     | ((input: {
@@ -263,6 +289,9 @@ export interface Workflow {
    * nor sends, nor runs its effects' SQL.
    */
   readonly shadowOf?: Workflow | undefined
+  readonly changed?: ((input: StateChange) => Promise<void>) | undefined
+  /** Set on a built-in workflow that is not billing's. */
+  readonly isBuiltIn?: boolean | undefined
   /** Set on the workflows that `billing` generates. */
   readonly generated?:
     | {
@@ -272,6 +301,11 @@ export interface Workflow {
         readonly projectEvery?: Projection
       }
     | undefined
+}
+
+/** Whether Hookledger, and not the app, defines the workflow. */
+export function isBuiltIn(workflow: Workflow | undefined): boolean {
+  return workflow?.generated !== undefined || workflow?.isBuiltIn === true
 }
 
 /** Whether a state is declared to entitle. */

@@ -17,8 +17,8 @@ export interface SubscriptionContext extends BillingContext {
 /** Adds `bills` to the context. A subscription without paid bills costs no statement. */
 export function withRecordedBills(setup: BillingSetup, lookup: Lookup<AnyEvent>): Lookup<AnyEvent> {
   const orderOf = ({ id }: Bill): string => billingOrderId(setup.provider, 'sale', id)
-  return async (sql, inputs) => {
-    const contexts = await lookup(sql, inputs)
+  return async (sql, inputs, purpose) => {
+    const contexts = await lookup(sql, inputs, purpose)
     const fetched = await withUnlistedChanges(
       sql,
       inputs.map(({ event, fetched, orderId }) => [orderId, billsIn(setup, fetched, event)]),

@@ -65,7 +65,8 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
     }),
     payer: (tx, sourceId, id) => payerOf(ledger, tx, sourceId, id),
     addOperation: operationAdder(db.schema, installed.id, config.destinations),
-    runEffects: (tx, outcome, orders) => runEffects(parts, tx, outcome, orders),
+    runEffects: (tx, outcome, orders) =>
+      runEffects(parts, tx, outcome, orders, context.addOperation),
     told: (outcome, destinations) => {
       tell(signals, outcome, destinations)
     },
@@ -107,10 +108,11 @@ async function runEffects(
   tx: Executor,
   outcome: Outcome,
   orders: ReadonlyMap<string, OrderLedger>,
+  addOperation: RepairContext['addOperation'],
 ): Promise<void> {
   try {
     const settled = [{ row: heldRow(outcome), outcome, waits: [] }]
-    await runEffectSql(tx, settled, config.registry, orders, config.limits.watchdogMs)
+    await runEffectSql(tx, settled, config.registry, orders, config.limits.watchdogMs, addOperation)
   } catch (error) {
     if (!(error instanceof EventFailure)) throw error
     const { cause } = error

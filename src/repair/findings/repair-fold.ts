@@ -114,7 +114,7 @@ async function fold(
 async function foldable(
   { db }: RepairFoldParts,
   tx: Executor,
-  { source, records, fromNothing }: FoldInput,
+  { source, records, fromNothing, writes }: FoldInput,
   claims: readonly Claim[],
 ): Promise<{ readonly claims: readonly Claim[] } & Pick<Folded, 'ignored' | 'failures'>> {
   const kept: Claim[] = []
@@ -141,7 +141,7 @@ async function foldable(
       }
     }
   }
-  const given = await customersFor(db, tx, kept)
+  const given = await customersFor(db, tx, kept, writes ? 'repair' : 'preview')
   for (const { claim, error } of given.failures)
     failures.push(`${claim.event.eventType}: ${messageOf(error)}`)
   return { claims: given.claims, ignored, failures }

@@ -99,7 +99,7 @@ export async function withInputs(
   const [failure] = answers.failures
   if (failure !== undefined) return { error: failure.error }
   try {
-    const [ready = claim] = await withCustomers(db, tx, answers.claims)
+    const [ready = claim] = await withCustomers(db, tx, answers.claims, 'repair')
     return { ready, looks: answers.looks }
   } catch (error) {
     if (error instanceof EventFailure) return { error: error.cause }

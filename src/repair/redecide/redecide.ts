@@ -164,7 +164,14 @@ async function write(
       decision: settled.outcome.decisionId.toString(),
     },
   })
-  await runEffectSql(tx, [settled], ctx.registry, decided.after, ctx.limits.watchdogMs)
+  await runEffectSql(
+    tx,
+    [settled],
+    ctx.registry,
+    decided.after,
+    ctx.limits.watchdogMs,
+    ctx.addOperation,
+  )
   return {
     kind: 'redecided',
     decisionId: settled.outcome.decisionId.toString(),
