@@ -41,6 +41,8 @@ export type { CustomKind, CustomRecords, CustomRecordsOptions } from './provider
 export type { CustomEvent, CustomPage, CustomRecord } from './providers/custom-record-checks.ts'
 export { RecordsError, type Fact, type ProviderRecord } from './workflow/records.ts'
 export type { RecordQuery, RecordReference, Records } from './workflow/records.ts'
+export type { PaymentPage, PaymentQuery, Payments, RefundRequest } from './orders/payments.ts'
+export type { ProviderDispute, ProviderPayment, ProviderRefund } from './orders/payments.ts'
 export type { Source, EventNames, EventBody } from './providers/provider.ts'
 export { contradict, defer, effect, fulfill, move } from './workflow/decision.ts'
 export { linkedCustomer, mirrored, operation, reverse, skip, state } from './workflow/decision.ts'

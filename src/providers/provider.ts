@@ -5,6 +5,7 @@
  */
 import type { BillingAdapter } from '../billing/adapter.ts'
 import type { HookledgerError } from '../core/errors.ts'
+import type { Payments } from '../orders/payments.ts'
 import type { Environment, UntypedBody } from '../workflow/event.ts'
 import type { ProviderApi } from '../workflow/provider-api.ts'
 import type { Records } from '../workflow/records.ts'
@@ -109,8 +110,11 @@ export interface Source<Name extends string = string, Events = unknown> {
   readonly calls?: ProviderApi | undefined
   /** Translates the provider's sales and subscriptions for `billing`, which also needs `records` and `calls`. */
   readonly billing?: BillingAdapter | undefined
-  /** `calls` and `records` for the schema's environment, if the provider has a host for each. */
-  readonly apiIn?: ((environment: Environment) => Pick<Source, 'calls' | 'records'>) | undefined
+  /** Translates the provider's payments for `orders`. */
+  readonly payments?: Payments | undefined
+  /** `calls`, `records` and `payments` for the schema's environment, if the provider has a host for each. */
+  readonly apiIn?:
+    ((environment: Environment) => Pick<Source, 'calls' | 'records' | 'payments'>) | undefined
   /** The same source in the test environment, with a drill's secret and API. It works despite a `problem`. */
   readonly standIn?: ((options: StandInOptions) => Source) | undefined
   /** Only a type: event type → body. Never set. */
