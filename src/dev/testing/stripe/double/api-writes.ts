@@ -5,6 +5,7 @@
 import { billingEndpoints } from './billing-endpoints.ts'
 import { createCustomer, createProduct, updateCustomer } from './catalog-verbs.ts'
 import { createSession, expireSession } from './checkout-verbs.ts'
+import { capturePayment } from './delayed-payments.ts'
 import { closeDispute } from './dispute-verbs.ts'
 import type { Parameters } from './form-parameters.ts'
 import { invoiceEndpoints } from './invoice-endpoints.ts'
@@ -13,6 +14,7 @@ import {
   defined,
   metadata,
   newMetadata,
+  requiredAmount,
   requiredText,
   text,
 } from './parameter-readers.ts'
@@ -88,6 +90,7 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
       'allowed_payment_method_types',
       'amount',
       'automatic_payment_methods',
+      'capture_method',
       'currency',
       'customer',
       'description',
@@ -100,11 +103,21 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
   {
     method: 'POST',
     path: '/v1/payment_intents/:id',
-    parameters: ['description', 'metadata'],
+    parameters: ['amount', 'description', 'metadata'],
     prepare: (parameters, id) => {
       const update = metadata(parameters)
-      const fields = defined({ metadata: update, description: text(parameters, 'description') })
+      const amount = optionalAmount(parameters, 'amount')
+      const fields = defined({ amount, metadata: update, description: text(parameters, 'description') })
       return (tx) => updatePaymentIntent(tx, id, fields)
+    },
+  },
+  {
+    method: 'POST',
+    path: '/v1/payment_intents/:id/capture',
+    parameters: ['amount_to_capture'],
+    prepare: (parameters, id) => {
+      const amount = optionalAmount(parameters, 'amount_to_capture')
+      return (tx) => capturePayment(tx, id, amount)
     },
   },
   {
@@ -191,6 +204,10 @@ export function prepareWrite(
     return endpoint.prepare(parameters, id)
   }
   return undefined
+}
+
+function optionalAmount(parameters: Parameters, name: string): number | undefined {
+  return name in parameters ? requiredAmount(parameters, name) : undefined
 }
 
 /** The id in the path, empty when the template has none; undefined when it does not match. */

@@ -31,6 +31,14 @@ export function captureSession(
   return markPaid(tx, session)
 }
 
+/** Captures an authorized intent, and marks its session as paid if it has one. */
+export function capturePayment(tx: Transaction, id: string, amount?: number): Stripe.PaymentIntent {
+  const paid = capturePaymentIntent(tx, id, amount)
+  const session = tx.list('checkout.session').find(({ payment_intent }) => payment_intent === id)
+  if (session) markPaid(tx, session)
+  return paid
+}
+
 function settle(
   tx: Transaction,
   id: string,

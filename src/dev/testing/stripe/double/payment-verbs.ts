@@ -25,6 +25,8 @@ export interface CreatePaymentIntentInput {
   description?: string
   receiptEmail?: string
   paymentMethodType?: PaymentMethodType
+  /** With `manual`, paying only authorizes the amount, until `capturePaymentIntent`. */
+  captureMethod?: 'automatic' | 'automatic_async' | 'manual'
   /** The invoice that the intent pays. */
   orderReference?: string
 }
@@ -35,8 +37,8 @@ export function createPaymentIntent(
   input: CreatePaymentIntentInput,
 ): Stripe.PaymentIntent {
   if (input.customer !== undefined) tx.get('customer', input.customer, 'customer')
-  const intent = tx.create(
-    buildPaymentIntent(tx, {
+  const intent = tx.create({
+    ...buildPaymentIntent(tx, {
       amount: input.amount,
       currency: input.currency ?? 'usd',
       metadata: input.metadata ?? {},
@@ -46,14 +48,15 @@ export function createPaymentIntent(
       paymentMethodType: input.paymentMethodType ?? 'card',
       ...(input.orderReference !== undefined && { orderReference: input.orderReference }),
     }),
-  )
+    ...(input.captureMethod && { capture_method: input.captureMethod }),
+  })
   tx.emit('payment_intent.created', intent)
   return intent
 }
 
 /** How a customer's attempt to pay an intent goes. */
 export interface PayInput {
-  /** `processing` is a bank debit under way, and `authorized` awaits its capture; `succeeded` when absent. */
+  /** `processing` is a bank debit under way, and `authorized` awaits its capture. Default: by `capture_method`. */
   outcome?: 'succeeded' | 'processing' | 'authorized' | 'failed'
   email?: string
   name?: string
@@ -72,7 +75,7 @@ export function payPaymentIntent(
   if (intent.status !== 'requires_payment_method' && intent.status !== 'requires_action')
     throw unexpectedState(intent)
   const payer: Payer = { email: input.email ?? null, name: input.name ?? null }
-  const outcome = input.outcome ?? 'succeeded'
+  const outcome = input.outcome ?? (intent.capture_method === 'manual' ? 'authorized' : 'succeeded')
   const status = outcome === 'processing' ? 'pending' : outcome === 'failed' ? outcome : 'succeeded'
   const charge = tx.create({
     ...buildCharge(tx, intent, payer, status),
@@ -154,23 +157,25 @@ export function bookCharge(tx: Transaction, id: string): Stripe.Charge {
   return charge
 }
 
-/** Gives up an intent that was not paid: `payment_intent.canceled`. */
+/** Gives up an intent that was not paid, or releases its authorization: `payment_intent.canceled`. */
 export function cancelPaymentIntent(tx: Transaction, id: string): Stripe.PaymentIntent {
   const intent = tx.get('payment_intent', id)
-  if (intent.status !== 'requires_payment_method') throw unexpectedState(intent)
-  const canceled = tx.change(intent, { status: 'canceled', canceled_at: tx.now })
+  if (!intent.status.startsWith('requires_')) throw unexpectedState(intent)
+  const canceled = tx.change(intent, { status: 'canceled', canceled_at: tx.now, amount_capturable: 0 })
   tx.emit('payment_intent.canceled', canceled)
   return canceled
 }
 
-/** Writes metadata or a description onto an intent; Stripe makes no event of that. */
+/** Changes an intent's metadata, description or unpaid amount; Stripe makes no event of that. */
 export function updatePaymentIntent(
   tx: Transaction,
   id: string,
-  fields: { metadata?: Metadata | ''; description?: string },
+  fields: { metadata?: Metadata | ''; description?: string; amount?: number },
 ): Stripe.PaymentIntent {
   const intent = tx.get('payment_intent', id)
+  if (fields.amount !== undefined && intent.status !== 'requires_payment_method') throw unexpectedState(intent)
   return tx.change(intent, {
+    ...(fields.amount !== undefined && { amount: fields.amount }),
     ...(fields.metadata !== undefined && {
       metadata: mergeMetadata(intent.metadata, fields.metadata),
     }),

@@ -52,6 +52,7 @@ export interface StripeVerbs {
   createPaymentIntent: Bound<typeof payments.createPaymentIntent>
   payPaymentIntent: Bound<typeof payments.payPaymentIntent>
   settlePaymentIntent: Bound<typeof payments.settlePaymentIntent>
+  capturePaymentIntent: Bound<typeof delayed.capturePayment>
   cancelPaymentIntent: Bound<typeof payments.cancelPaymentIntent>
   updatePaymentIntent: Bound<typeof payments.updatePaymentIntent>
   refund: Bound<typeof refunds.refund>
@@ -120,6 +121,7 @@ const verbs: { [Name in Exclude<keyof StripeVerbs, 'account' | 'find' | 'all'>]:
   createPaymentIntent: payments.createPaymentIntent,
   payPaymentIntent: payments.payPaymentIntent,
   settlePaymentIntent: payments.settlePaymentIntent,
+  capturePaymentIntent: delayed.capturePayment,
   cancelPaymentIntent: payments.cancelPaymentIntent,
   updatePaymentIntent: payments.updatePaymentIntent,
   refund: refunds.refund,
