@@ -34,6 +34,8 @@ export function refundDestination(
   source: AskedSource | null,
 ): string | null {
   if (source?.records?.refundCall === undefined) return null
+  if (destinations.has(source.name) && source.provider !== 'stripe') return source.name
+  // Only `stripeCalls` can make Stripe's call. Another destination would report a refund that never happened.
   const fitting = [...destinations]
     .filter(([, { kind }]) => kind === source.provider)
     .map(([name]) => name)
