@@ -73,7 +73,7 @@ export interface CustomRecords extends Records {
 const maker = 'customRecords()'
 
 /**
- * Records of a sender that Hookledger does not know, for `standardWebhooks({ records })`.
+ * Records of a sender that Hookledger does not know, for the `records` option of any source.
  * @example
  * customRecords({
  *   kinds: [{ kind: 'event', holds: 'events' }],

@@ -9,7 +9,7 @@ import type { Source } from './provider.ts'
 export function withDeferredProblem<S extends Source>(
   provider: S['provider'],
   make: () => S,
-  kept: Pick<Source, 'billing' | 'standIn'> = {},
+  kept: Pick<Source, 'billing' | 'standIn' | 'payments' | 'records'> = {},
 ): S {
   try {
     return make()

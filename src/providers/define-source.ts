@@ -11,6 +11,7 @@ import {
 import type { NamedEvent, RawRequest, Source, StandInOptions } from './provider.ts'
 import {
   badSecret,
+  givenMembers,
   requireSecrets,
   resolveSourceOptions,
   type SourceOptions,
@@ -74,9 +75,15 @@ export function defineSource<const Name extends string>(
   define: (settings: SourceSettings) => SourceDefinition,
   billing?: Source['billing'],
 ): Source<Name> {
+  const given = givenMembers(options)
   const standIn = ({ secret, ...api }: StandInOptions): Source => {
     const test = { signingSecrets: [secret], environment: 'test', callsPerMinute: 1e6 } as const
-    const source = defineSource(provider, { ...options, ...test, ...api }, define, billing)
+    const source = defineSource(
+      provider,
+      { ...options, ...test, ...api, records: undefined },
+      define,
+      billing,
+    )
     // Only a simulator can serve the provider's lists.
     return billing?.simulate ? source : { ...source, records: undefined }
   }
@@ -85,7 +92,7 @@ export function defineSource<const Name extends string>(
     const { apiKey, apiBase, callsPerMinute } = options
     const secrets = secretsOf(provider, options)
     const settings = { secrets, toleranceSeconds, environment, apiKey, apiBase, callsPerMinute }
-    const { describe, ...rest } = define(settings)
+    const { describe, apiIn, ...rest } = define(settings)
     return Object.freeze({
       provider,
       account,
@@ -96,9 +103,11 @@ export function defineSource<const Name extends string>(
       billing,
       standIn,
       ...rest,
+      ...given,
+      ...(apiIn && { apiIn: (other: Environment) => ({ ...apiIn(other), ...given }) }),
     })
   }
-  return withDeferredProblem(provider, make, { billing, standIn })
+  return withDeferredProblem(provider, make, { billing, standIn, ...given })
 }
 
 /** Why an event without a type cannot be processed. */

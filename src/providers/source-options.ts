@@ -3,7 +3,9 @@
  * function and the option, says what to do, and shows nothing of a secret.
  */
 import { HookledgerError } from '../core/errors.ts'
+import type { Payments } from '../orders/payments.ts'
 import type { Environment } from '../workflow/event.ts'
+import type { CustomRecords } from './custom-records.ts'
 import { defaultToleranceSeconds } from './signature.ts'
 
 /** The options that every source has. */
@@ -14,6 +16,10 @@ export interface SourceOptions {
   readonly environment?: Environment | undefined
   /** Seconds that a delivery may be older or newer than this clock; 300. */
   readonly toleranceSeconds?: number | undefined
+  /** Translates the provider's payments for `orders`. It replaces the source's own translation. */
+  readonly payments?: Payments | undefined
+  /** The provider's records, from `customRecords`, for reconciliation. They replace the source's own. */
+  readonly records?: CustomRecords | undefined
 }
 
 /** The common options, checked. */
@@ -44,7 +50,36 @@ export function resolveSourceOptions(maker: string, options: SourceOptions): Res
       `must be a whole number of seconds from 1 to ${longestToleranceSeconds}; the age check cannot be switched off`,
     )
   }
+  const { payments, records } = options
+  if (records?.problem) throw records.problem
+  if (records && typeof records.eventsOf !== 'function')
+    throw invalid(maker, 'records', 'must be the result of customRecords(…)')
+  if (payments) checkPayments(maker, payments)
   return { account, environment, toleranceSeconds }
+}
+
+/** The members of a source that its options replace. */
+export function givenMembers({ payments, records }: SourceOptions = {}): Pick<
+  SourceOptions,
+  'payments' | 'records'
+> {
+  return { ...(payments && { payments }), ...(records && { records }) }
+}
+
+function checkPayments(maker: string, payments: Payments): void {
+  const { types, read, fetch, list, refund } = payments
+  if (!Array.isArray(types) || types.length === 0 || types.some((type) => typeof type !== 'string'))
+    throw invalid(maker, 'payments.types', 'must be an array of event types')
+  if (list && !fetch)
+    throw invalid(maker, 'payments.list', 'needs payments.fetch, which verifies each difference')
+  const functions = {
+    read,
+    ...(fetch && { fetch }),
+    ...(list && { list }),
+    ...(refund && { 'refund.call': refund.call }),
+  }
+  for (const [name, value] of Object.entries(functions))
+    if (typeof value !== 'function') throw invalid(maker, `payments.${name}`, 'must be a function')
 }
 
 /** @throws HookledgerError HKL_CONFIG_INVALID unless the value can be an account's id. */

@@ -11,7 +11,6 @@ import {
   keepableName,
   unknownType,
 } from './event-naming.ts'
-import type { CustomRecords } from './custom-records.ts'
 import { withDeferredProblem } from './deferred-problem.ts'
 import type { NamedEvent, RawRequest, Source, Verdict } from './provider.ts'
 import type { SigningKey } from './signature.ts'
@@ -26,7 +25,13 @@ import {
   parseTimestamp,
 } from './signature.ts'
 import type { SourceOptions } from './source-options.ts'
-import { badSecret, invalid, requireSecrets, resolveSourceOptions } from './source-options.ts'
+import {
+  badSecret,
+  givenMembers,
+  invalid,
+  requireSecrets,
+  resolveSourceOptions,
+} from './source-options.ts'
 import { readTopLevel } from './top-level.ts'
 
 /** Options of `standardWebhooks()`. */
@@ -44,8 +49,6 @@ export interface StandardWebhooksOptions extends SourceOptions {
   readonly typeField?: string | undefined
   /** Accept a secret of any length as text, for senders that let users choose it. */
   readonly textSecrets?: boolean | undefined
-  /** How to ask the sender for its own records; reconciliation leaves the source out where absent. */
-  readonly records?: CustomRecords | undefined
 }
 
 /** A sender of Standard Webhooks. */
@@ -73,8 +76,10 @@ const usualTypeFields = ['type', 'event_type', 'eventType', 'event', 'event_name
 export function standardWebhooks<Events = Readonly<Record<string, UntypedBody>>>(
   options: StandardWebhooksOptions,
 ): StandardWebhooksSource<Events> {
-  return withDeferredProblem<StandardWebhooksSource<Events>>('standard-webhooks', () =>
-    makeStandardWebhooks(options),
+  return withDeferredProblem<StandardWebhooksSource<Events>>(
+    'standard-webhooks',
+    () => makeStandardWebhooks(options),
+    givenMembers(options),
   )
 }
 
@@ -86,7 +91,6 @@ function makeStandardWebhooks<Events>(
   const secrets = requireSecrets(maker, 'secrets', options.secrets)
   const keys = secrets.map((secret, index) => toKey(secret, index, options.textSecrets === true))
   const shared = secrets.find((secret) => !secret.startsWith('whpk_'))
-  const { records } = options
   const nameMessage = messageNamer(options.typeField)
   return Object.freeze({
     provider: 'standard-webhooks',
@@ -97,13 +101,8 @@ function makeStandardWebhooks<Events>(
       verifyMessage(keys, request, nowMs, toleranceSeconds),
     name: (request: RawRequest) => [nameMessage(request)],
     ...(shared !== undefined && { sign: signer(shared) }),
-    ...(records !== undefined && { records: checkedRecords(records) }),
+    ...givenMembers(options),
   })
-}
-
-function checkedRecords(records: CustomRecords): CustomRecords {
-  if (records.problem !== undefined) throw records.problem
-  return records
 }
 
 function toKey(secret: string, index: number, isText: boolean): SigningKey {

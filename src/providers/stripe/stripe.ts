@@ -28,6 +28,7 @@ import {
 import type { SourceOptions } from '../source-options.ts'
 import {
   badSecret,
+  givenMembers,
   invalid,
   requireAccount,
   requireSecret,
@@ -36,6 +37,7 @@ import {
 } from '../source-options.ts'
 import type { StripeEvents } from './stripe-event-types.ts'
 import { stripeBilling } from './billing/adapter.ts'
+import { stripePaymentEvents, stripePayments } from './payments.ts'
 import { RequestLimits } from './request-limits.ts'
 import { stripeCallsApi } from './stripe-calls.ts'
 import { stripeEventTypes } from './stripe-event-types.ts'
@@ -92,7 +94,12 @@ const shortestSecret = 16
  * @example stripe({ account: 'acct_1', signingSecrets: [process.env.STRIPE_WEBHOOK_SECRET] })
  */
 export function stripe(options: StripeOptions): StripeSource {
-  const kept = { billing: stripeBilling, standIn: standInOf(options) }
+  const kept = {
+    billing: stripeBilling,
+    standIn: standInOf(options),
+    payments: stripePaymentEvents,
+    ...givenMembers(options),
+  }
   return withDeferredProblem<StripeSource>('stripe', () => makeStripe(options), kept)
 }
 
@@ -133,6 +140,8 @@ function makeStripe(options: StripeOptions): StripeSource {
       acceptsAny === true && apiVersion === undefined ? null : otherVersion(body, apiVersion),
     ...(records !== undefined && { records }),
     ...(calls !== undefined && { calls }),
+    payments: records && calls ? stripePayments(records, calls) : stripePaymentEvents,
+    ...givenMembers(options),
   }
   return Object.freeze(Object.defineProperty(source, 'api', { value: api })) as StripeSource
 }

@@ -86,7 +86,11 @@ function sessionEvents(session: Json): readonly Making[] {
   const standing = textIn(session, 'payment_status')
   const intent = recordIn(session, 'payment_intent') ?? {}
   const at = chargeOf(intent)?.['created'] ?? intent['created']
-  const completed = { type: 'checkout.session.completed', object, fact: standing, at }
+  // After a partial capture, the session is paid but its total was not received.
+  const received = intent['amount_received'] ?? session['amount_total']
+  const isPartial = intent['capture_method'] === 'manual' && received !== session['amount_total']
+  const paid = isPartial && standing === 'paid' ? { ...object, amount_received: received } : object
+  const completed = { type: 'checkout.session.completed', object: paid, fact: standing, at }
   // a debit under way ends on its intent: the session itself stays unpaid
   const ended = textIn(intent, 'status')
   const hasFailed =

@@ -1,7 +1,9 @@
 /** Our requests, and the simulated Stripe's responses and events, have the types of the SDK. */
+import type Stripe from 'stripe'
 import { expect, test } from 'vitest'
 import { catalogueProblems } from '../../../../src/app/billing/check-ids.ts'
 import { sellersOf } from '../../../../src/app/billing/sellers.ts'
+import { money } from '../../../../src/core/money.ts'
 import { removedIn, writeEndpoints } from '../../../../src/dev/testing/stripe/double/api-writes.ts'
 import { findLostPayment } from '../../../../src/engine/lost-payments.ts'
 import { importBilling } from '../../../../src/import/billing/import.ts'
@@ -105,6 +107,31 @@ const scenes: Record<string, (store: Store) => unknown> = {
     const [seller] = sellersOf(store.parts.config)
     const call = { key: 'lost', since: new Date() }
     await seller.call((api) => seller.adapter.actions.wasAccepted(api, undefined, call))
+  },
+  async "a shop's intents, and the fetch and refund of a payment"({ stripe, parts }) {
+    const { calls, payments } = parts.config.sources.get('stripe').source
+    const signal = AbortSignal.timeout(60_000)
+    const intents = (calls.client('', signal) as Stripe).paymentIntents
+    const authorize = async () => {
+      const { id } = await intents.create({
+        amount: 900,
+        currency: 'eur',
+        capture_method: 'manual',
+      })
+      await intents.update(id, { amount: 700 })
+      expect(stripe.payPaymentIntent(id).amount_capturable).toBe(700)
+      return id
+    }
+    expect((await intents.cancel(await authorize())).amount_capturable).toBe(0)
+    const { id } = await intents.capture(await authorize(), { amount_to_capture: 500 })
+    await expect(intents.update(id, { amount: 800 })).rejects.toThrow('status of succeeded')
+    await payments.refund.call({ id, amount: money(200, 'eur'), key: 'part', signal })
+    stripe.openDispute({ paymentIntent: id })
+    expect(await payments.fetch(id, signal)).toMatchObject({
+      amount: money(500, 'eur'),
+      refunds: [{ amount: money(200, 'eur'), status: 'succeeded' }],
+      disputes: [{ status: 'open' }],
+    })
   },
   async 'doctor, import, sync and reconciliation'(store) {
     await catalogueProblems(store.parts.config)

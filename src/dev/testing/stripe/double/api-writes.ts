@@ -107,7 +107,11 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
     prepare: (parameters, id) => {
       const update = metadata(parameters)
       const amount = optionalAmount(parameters, 'amount')
-      const fields = defined({ amount, metadata: update, description: text(parameters, 'description') })
+      const fields = defined({
+        amount,
+        metadata: update,
+        description: text(parameters, 'description'),
+      })
       return (tx) => updatePaymentIntent(tx, id, fields)
     },
   },

@@ -161,7 +161,11 @@ export function bookCharge(tx: Transaction, id: string): Stripe.Charge {
 export function cancelPaymentIntent(tx: Transaction, id: string): Stripe.PaymentIntent {
   const intent = tx.get('payment_intent', id)
   if (!intent.status.startsWith('requires_')) throw unexpectedState(intent)
-  const canceled = tx.change(intent, { status: 'canceled', canceled_at: tx.now, amount_capturable: 0 })
+  const canceled = tx.change(intent, {
+    status: 'canceled',
+    canceled_at: tx.now,
+    amount_capturable: 0,
+  })
   tx.emit('payment_intent.canceled', canceled)
   return canceled
 }
@@ -173,7 +177,8 @@ export function updatePaymentIntent(
   fields: { metadata?: Metadata | ''; description?: string; amount?: number },
 ): Stripe.PaymentIntent {
   const intent = tx.get('payment_intent', id)
-  if (fields.amount !== undefined && intent.status !== 'requires_payment_method') throw unexpectedState(intent)
+  if (fields.amount !== undefined && intent.status !== 'requires_payment_method')
+    throw unexpectedState(intent)
   return tx.change(intent, {
     ...(fields.amount !== undefined && { amount: fields.amount }),
     ...(fields.metadata !== undefined && {

@@ -75,7 +75,11 @@ export function preparePaymentIntent(parameters: Parameters): Work {
     ...defined({
       customer: text(parameters, 'customer'),
       description: text(parameters, 'description'),
-      captureMethod: oneOf(parameters, 'capture_method', ['automatic', 'automatic_async', 'manual']),
+      captureMethod: oneOf(parameters, 'capture_method', [
+        'automatic',
+        'automatic_async',
+        'manual',
+      ]),
       receiptEmail: text(parameters, 'receipt_email'),
     }),
   }

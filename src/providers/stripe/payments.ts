@@ -1,0 +1,181 @@
+/**
+ * Stripe's payments for `orders`. A payment has the id of its PaymentIntent. The events hold every fact, so a
+ * sale needs no request, and reconciliation uses the source's records.
+ */
+import type Stripe from 'stripe'
+import { priority } from '../../core/priority.ts'
+import type { Payments, ProviderPayment } from '../../orders/payments.ts'
+import type { ProviderApi } from '../../workflow/provider-api.ts'
+import type { Records } from '../../workflow/records.ts'
+import type { AnyEvent } from '../../workflow/workflow.ts'
+import { meaningOf, readFailure, refundFailure } from '../payment-calls.ts'
+import { dateOfSeconds } from '../event-naming.ts'
+import { metadataIn, moneyIn, objectOf, required, unexpected } from './billing/fields.ts'
+import { fetchReturns, returnFacts, type Returns } from './billing/returns.ts'
+import { idIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
+import { chargeOf } from './records/stripe-facts.ts'
+import { kindOfId } from './records/stripe-kinds.ts'
+
+/** The part that needs no API key. */
+export const stripePaymentEvents: Payments = {
+  types: [
+    'payment_intent.succeeded',
+    'payment_intent.processing',
+    'payment_intent.amount_capturable_updated',
+    'payment_intent.payment_failed',
+    'payment_intent.canceled',
+    'checkout.session.completed',
+    'checkout.session.async_payment_succeeded',
+    'checkout.session.async_payment_failed',
+    'refund.created',
+    'refund.updated',
+    'refund.failed',
+    'charge.dispute.created',
+    'charge.dispute.updated',
+    'charge.dispute.funds_withdrawn',
+    'charge.dispute.closed',
+  ],
+  read(event: AnyEvent) {
+    const [type, object] = [String(event['type']), objectOf(event)]
+    const at = event.occurredAt ?? undefined
+    if (type.startsWith('payment_intent.')) return intentPayment(object, at)
+    const id = idIn(object, 'payment_intent')
+    if (id === null) return null
+    if (type.startsWith('checkout.')) return { id, ...sessionPayment(object, type, at) }
+    const returns = returnsOf(
+      type.startsWith('refund.') ? { refunds: [object] } : { disputes: [object] },
+    )
+    return returns.refunds?.length || returns.disputes?.length ? { id, ...returns } : null
+  },
+}
+
+/** The empty account is the API key's own. */
+export function stripePayments(records: Records, calls: ProviderApi): Payments {
+  return {
+    ...stripePaymentEvents,
+    async fetch(id, signal) {
+      const kind = kindOfId(id)
+      if (kind !== 'payment_intent' && kind !== 'checkout.session') return null
+      const record = await records.fetch({ kind, id, account: '' }, signal, priority.interactive)
+      const session = kind === 'checkout.session' ? record?.object : undefined
+      const intent = session ? recordIn(session, 'payment_intent') : record?.object
+      if (!intent) return null
+      const charge = chargeOf(intent) ?? {}
+      const payment = intentPayment(intent, dateOfSeconds(charge['created']))
+      const listed = recordIn(charge, 'refunds') ?? {}
+      const returns =
+        charge['disputed'] === true || listed['has_more'] === true
+          ? await fetchReturns(calls.client('', signal) as Stripe, [payment.id]).catch(
+              (error: unknown) => {
+                throw readFailure(calls, error)
+              },
+            )
+          : { refunds: recordsIn(listed, 'data') }
+      const metadata = { ...(session && sessionMetadata(session)), ...payment.metadata }
+      // An intent without metadata may have been tagged through its session.
+      return {
+        ...payment,
+        ...returnsOf(returns),
+        metadata: isEmpty(metadata) ? undefined : metadata,
+      }
+    },
+    refund: {
+      contract: {
+        idempotency: 'key',
+        retentionMs: 24 * 3_600_000,
+        marginMs: 2 * 3_600_000,
+        replaysFailures: true,
+      },
+      async call({ id, amount, key, signal }) {
+        try {
+          const refund = await (calls.client('', signal) as Stripe).refunds.create(
+            { payment_intent: id, amount: Number(amount.amount) },
+            { idempotencyKey: key },
+          )
+          return { id: refund.id, status: refund.status }
+        } catch (error) {
+          throw refundFailure(calls, error, (error as { statusCode?: number }).statusCode)
+        }
+      },
+    },
+  }
+}
+
+function intentPayment(intent: Json, at: Date | undefined): ProviderPayment {
+  const status = meaningOf<ProviderPayment['status']>(
+    "Stripe's PaymentIntent status",
+    intent['status'],
+    {
+      requires_payment_method: recordIn(intent, 'last_payment_error') ? 'failed' : 'open',
+      requires_confirmation: 'open',
+      requires_action: 'open',
+      processing: 'processing',
+      requires_capture: 'processing',
+      succeeded: 'paid',
+      canceled: 'failed',
+    },
+  )
+  const metadata = metadataIn(intent)
+  const isManual = intent['capture_method'] === 'manual'
+  // A charge that fails can be followed by another. An authorization ends only with its intent.
+  const isAuthorization =
+    isManual && ['requires_capture', 'canceled'].includes(String(intent['status']))
+  const charge = idIn(intent, 'latest_charge') ?? textIn(chargeOf(intent) ?? {}, 'id')
+  return {
+    id: required(textIn(intent, 'id'), 'id'),
+    // A capture has no Checkout event. If only the session is tagged, the intent's id must find the order.
+    metadata: isManual && isEmpty(metadata) ? undefined : metadata,
+    attempt: isAuthorization ? undefined : (charge ?? undefined),
+    status,
+    ...(status === 'paid' && { amount: moneyIn(intent, 'amount_received'), paidAt: at }),
+  }
+}
+
+/** Stripe does not copy a session's metadata to its intent, so a session reports the payment too. */
+function sessionPayment(
+  session: Json,
+  type: string,
+  at: Date | undefined,
+): Omit<ProviderPayment, 'id'> {
+  const status = meaningOf<ProviderPayment['status']>(
+    "Stripe's payment_status",
+    session['payment_status'],
+    {
+      paid: 'paid',
+      unpaid: type.endsWith('_failed') ? 'failed' : 'processing',
+      no_payment_required: 'open',
+    },
+  )
+  const captured = 'amount_received' in session ? 'amount_received' : 'amount_total'
+  return {
+    metadata: sessionMetadata(session),
+    status,
+    ...(status === 'paid' && { amount: moneyIn(session, captured), paidAt: at }),
+  }
+}
+
+function sessionMetadata(session: Json): Record<string, string> {
+  const reference = textIn(session, 'client_reference_id')
+  return { ...(reference !== null && { client_reference_id: reference }), ...metadataIn(session) }
+}
+
+function returnsOf({
+  refunds = [],
+  disputes = [],
+}: Returns): Pick<ProviderPayment, 'refunds' | 'disputes'> {
+  const facts = returnFacts({
+    refunds,
+    disputes: disputes.filter(({ status }) => status !== 'warning_closed'),
+  })
+  if (facts.unknown?.[0]) throw unexpected(facts.unknown[0].field)
+  return {
+    refunds: facts.refunds?.map(({ id, money, status }) => ({ id, amount: money, status })),
+    disputes: facts.disputes?.flatMap(({ id, status }) =>
+      status === 'inquiry' ? [] : [{ id, status }],
+    ),
+  }
+}
+
+function isEmpty(metadata: object): boolean {
+  return Object.keys(metadata).length === 0
+}
