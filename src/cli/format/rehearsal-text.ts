@@ -2,6 +2,7 @@
 import { formatMoney, money } from '../../core/money.ts'
 import {
   countSteps,
+  scratchData,
   type Holdings,
   type LifeResult,
   type Rehearsal,
@@ -44,7 +45,11 @@ export function rehearsalText(report: Rehearsal, style: Style): string {
       ({ probe, answer, detail }) => `Probe ${probe}: ${detail} ${answer ?? 'No answer.'}`,
     ),
     `Not covered: ${report.notCovered.join(', ')}`,
-    ...leftBehind.map((each) => `Left behind, for "hookledger rehearse --clean": ${each}`),
+    ...leftBehind.map((each) =>
+      each.startsWith(scratchData)
+        ? `Left behind, until you drop the database: ${each}`
+        : `Left behind, for "hookledger rehearse --clean": ${each}`,
+    ),
     (report.ok ? style.good(counts) : style.bad(counts)) + ending,
   ].join('\n')
 }

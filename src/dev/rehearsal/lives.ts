@@ -1,65 +1,13 @@
 /** The lives that a rehearsal plays. A step acts, states what the buyer should now have, and names the events to wait for. */
-import { billedUnits, day, hour } from './buyer.ts'
+import { day, hour } from './buyer.ts'
 import type { Shop } from './report.ts'
 import { intervalSeconds, type Stage } from './stage.ts'
-
-/** One step. Every step ends with a comparison of what the buyer has and should have. */
-export interface Step {
-  readonly name: string
-  readonly events: readonly string[]
-  act(stage: Stage): Promise<unknown>
-  /** Further checks, once the events are processed. */
-  verify?: ((stage: Stage) => Promise<void>) | undefined
-}
-
-/** One kind of life. */
-export interface Life {
-  /** What a product must be to play it. */
-  readonly needs: string
-  /** 0 if it cannot be played with this product. The first product with the highest number is the default. */
-  fit(shop: Shop, product: string): number
-  steps(shop: Shop, product: string): Step[]
-}
+import { action, buy, deleted, isPlan, isSoldAlone, meteredWith, step, updated } from './steps.ts'
+import type { Life, Step } from './steps.ts'
+import { cancelWithUsage, usage } from './usage-lives.ts'
 
 const by = { reason: 'rehearsal', actor: 'rehearsal' }
-const updated = 'customer.subscription.updated'
-const deleted = 'customer.subscription.deleted'
 const paidPlan = 'a recurring price that is neither free nor metered'
-
-function step(
-  name: string,
-  events: readonly string[],
-  act: Step['act'],
-  verify?: Step['verify'],
-): Step {
-  return { name, events, act, verify }
-}
-
-/** An action's step. It differs unless the result has this status. */
-function action(
-  name: string,
-  events: readonly string[],
-  call: (
-    stage: Stage,
-    request: { subject: string; key: string },
-  ) => Promise<{ status: string; code?: string }>,
-  wanted = 'done',
-): Step {
-  return step(name, events, async (stage) => {
-    const { status, code } = await call(stage, { subject: stage.subject, key: name })
-    stage.expect('the result', [status, code].filter(Boolean).join(' '), wanted)
-  })
-}
-
-function buy(
-  shop: Shop,
-  product: string,
-  how: Parameters<Stage['buy']>[2] = {},
-  card = 'pm_card_visa',
-): Step {
-  const created = shop.prices[product]!.recurring ? ['customer.subscription.created'] : []
-  return step('buy', ['invoice.paid', ...created], (stage) => stage.buy(product, card, how))
-}
 
 /** Moves on, and differs if the buyer pays anything but usage meanwhile. */
 function withoutCharge(name: string, events: readonly string[], act: Step['act']): Step {
@@ -84,19 +32,6 @@ function graceOf({ grace }: Shop): number {
   return (grace?.days ?? 3) * day
 }
 
-function isSoldAlone({ products, prices }: Shop, product: string): boolean {
-  const isAddOn = Object.values(products).some((each) => each.with?.includes(product))
-  return (
-    !isAddOn &&
-    prices[product]!.unit_amount !== 0 &&
-    prices[product]!.recurring?.usage_type !== 'metered'
-  )
-}
-
-function isPlan(shop: Shop, product: string): boolean {
-  return isSoldAlone(shop, product) && shop.prices[product]!.recurring !== null
-}
-
 function isPack(shop: Shop, product: string): boolean {
   return isSoldAlone(shop, product) && shop.prices[product]!.recurring === null
 }
@@ -113,12 +48,6 @@ function otherPlan(shop: Shop, product: string, direction: 1 | -1): string | und
       price.currency === own.currency &&
       (Math.sign(Number(price.unit_amount) - Number(own.unit_amount)) || 1) === direction,
   )?.[0]
-}
-
-function meteredWith(shop: Shop, product: string): string | undefined {
-  return [product, ...(shop.products[product]!.with ?? [])].find(
-    (name) => shop.products[name]?.meter,
-  )
 }
 
 const purchase: Life = {
@@ -279,48 +208,6 @@ function dispute(isWon: boolean): Life {
   }
 }
 
-const usage: Life = {
-  needs: 'a meter, or a product with a meter that comes with it',
-  fit: (shop, product) =>
-    Number(meteredWith(shop, product) !== undefined) * (isPlan(shop, product) ? 2 : 1),
-  steps(shop, product) {
-    const metered = meteredWith(shop, product)!
-    const price = shop.prices[metered]!
-    return [
-      buy(shop, product),
-      step('report', [], async (stage) => {
-        const { app, subject } = stage
-        const meter = shop.products[metered]!.meter!
-        for (const [key, amount] of [
-          ['first', 700],
-          ['first', 700],
-          ['second', 500],
-        ] as const)
-          await app.billing.report({ subject, meter, key, amount })
-        // Usage is sent every hour.
-        await stage.advance(stage.buyer.now + 2 * hour)
-        await app.runOnce({ budgetMs: 60_000, checks: false })
-        stage.expect('the usage', (await app.billing.usage(subject, meter)).used, 1200)
-        stage.expect(
-          "the meter's summary",
-          await stage.buyer.usage(price.recurring!.meter!, 1200),
-          1200,
-        )
-      }),
-      step('renew', ['invoice.paid', updated], async (stage) => {
-        await stage.renew()
-        const units = billedUnits(await stage.buyer.invoices(), price.id)
-        if (!price.transform_quantity)
-          stage.expect(
-            'the invoiced usage',
-            units.reduce((sum, each) => sum + each, 0),
-            1200,
-          )
-      }),
-    ]
-  },
-}
-
 const topUp: Life = {
   needs: 'a one-time price that grants at least two credits and no entitlement',
   fit: (shop, product) =>
@@ -388,5 +275,6 @@ export const lives: Readonly<Record<string, Life>> = {
   'dispute-won': dispute(true),
   'dispute-lost': dispute(false),
   usage,
+  'cancel-with-usage': cancelWithUsage,
   'top-up': topUp,
 }

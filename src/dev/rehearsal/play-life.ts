@@ -2,11 +2,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import type Stripe from 'stripe'
 import { day } from './buyer.ts'
-import { lives, type Step } from './lives.ts'
+import { lives } from './lives.ts'
 import { errorText, openRelay, type Relay, type Target } from './relay.ts'
 import { unchecked, type Difference, type LifeResult, type StepResult } from './report.ts'
 import { shouldHave, unlimited } from './should-have.ts'
 import { Stage, type StageOptions } from './stage.ts'
+import type { Step } from './steps.ts'
 
 /** A life with the product that it sells. */
 export interface Casting {

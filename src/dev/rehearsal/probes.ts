@@ -35,11 +35,62 @@ function outcome(request: Promise<unknown>): Promise<string> {
   )
 }
 
+/** A plan with a metered item, and 25 units that have just been sent. `isCounted` waits for the meter. */
+async function planWithUsage(
+  { api, buyer, ...lab }: Lab,
+  isCounted: boolean,
+): Promise<{
+  id: string
+  plan: Stripe.SubscriptionItem
+  item: string
+  otherPrice: string
+  billed: () => Promise<string>
+}> {
+  const meter = await lab.meter()
+  const [price, otherPrice] = [
+    await lab.price(metered(meter.id)),
+    await lab.price(metered(meter.id)),
+  ]
+  const { id, items } = await api.subscriptions.create({
+    customer: buyer.id,
+    items: [{ price: await lab.price() }, { price }],
+    billing_mode: { type: 'flexible' },
+  })
+  await buyer.advance(buyer.now + 2 * hour)
+  await sendUsage(buyer, meter, buyer.startedAt + 1, isCounted)
+  return {
+    ...{ id, otherPrice },
+    plan: items.data.find((each) => each.price.id !== price)!,
+    item: items.data.find((each) => each.price.id === price)!.id,
+    async billed() {
+      const parts = (await buyer.invoices()).flatMap((invoice) =>
+        billedUnits([invoice], price).map((units) => `${units} (${invoice.status})`),
+      )
+      return `25 units were billed as ${parts.join(' + ') || 'none'}`
+    },
+  }
+}
+
+async function sendUsage(
+  buyer: Buyer,
+  { id, event_name }: Stripe.Billing.Meter,
+  timestamp: number,
+  isCounted: boolean,
+): Promise<void> {
+  const payload = { stripe_customer_id: buyer.id, value: '25' }
+  await buyer.api.billing.meterEvents.create({ event_name, payload, timestamp })
+  if (isCounted && (await buyer.usage(id, 25)) === 0)
+    throw new Error('the meter showed no usage within four minutes')
+}
+
+/** Stripe can keep an invoice as a draft for 72 hours. */
+const untilCollected = 74 * hour
+
 /** Every probe by name. */
 export const probes: Readonly<Record<string, Probe>> = {
   tiers: {
     question: "Do the quantities of a tiered price's lines add up to the usage?",
-    async run({ api, buyer, ...lab }) {
+    async run({ buyer, ...lab }) {
       const meter = await lab.meter()
       const tiers = [
         { up_to: 10, unit_amount: 0 },
@@ -52,14 +103,7 @@ export const probes: Readonly<Record<string, Probe>> = {
         tiers,
       })
       const { items } = await lab.subscribe(price)
-      const payload = { stripe_customer_id: buyer.id, value: '25' }
-      await api.billing.meterEvents.create({
-        event_name: meter.event_name,
-        payload,
-        timestamp: buyer.now + 1,
-      })
-      if ((await buyer.usage(meter.id, 25)) === 0)
-        throw new Error('the meter showed no usage within four minutes')
+      await sendUsage(buyer, meter, buyer.now + 1, true)
       await buyer.advance(items.data[0]!.current_period_end + 2 * hour)
       return `25 units were billed as ${billedUnits(await buyer.invoices(), price).join(' + ') || 'none'}`
     },
@@ -111,6 +155,97 @@ export const probes: Readonly<Record<string, Probe>> = {
       const { id } = await lab.subscribe(await lab.price())
       const preview = await outcome(api.invoices.createPreview({ subscription: id }))
       return `preview ${preview}; schedule ${await outcome(api.subscriptionSchedules.create({ from_subscription: id }))}`
+    },
+  },
+  'final-invoice': {
+    question:
+      "Does Stripe collect the usage of a subscription that is canceled at the period's end?",
+    async run(lab) {
+      const { id, plan, billed } = await planWithUsage(lab, true)
+      await lab.api.subscriptions.update(id, { cancel_at_period_end: true })
+      await lab.buyer.advance(plan.current_period_end + untilCollected)
+      return billed()
+    },
+  },
+  'late-usage': {
+    question: 'Is usage billed if its price is replaced right after it was sent?',
+    async run(lab) {
+      const { id, plan, item, otherPrice, billed } = await planWithUsage(lab, false)
+      const items = [{ id: item, price: otherPrice }]
+      await lab.api.subscriptions.update(id, { items, proration_behavior: 'always_invoice' })
+      await lab.buyer.advance(plan.current_period_end + untilCollected)
+      return billed()
+    },
+  },
+  'pending-usage': {
+    question: 'Is usage still billed after an upgrade that waited for 3-D Secure has expired?',
+    async run(lab) {
+      const { api, buyer } = lab
+      const { id, plan, billed } = await planWithUsage(lab, true)
+      await buyer.use('pm_card_authenticationRequired')
+      const result = await outcome(
+        api.subscriptions.update(id, {
+          items: [{ id: plan.id, price: await lab.price({ unit_amount: 3000 }) }],
+          proration_behavior: 'always_invoice',
+          payment_behavior: 'pending_if_incomplete',
+        }),
+      )
+      await buyer.advance(buyer.now + 25 * hour)
+      await buyer.use('pm_card_visa')
+      await buyer.advance(plan.current_period_end + untilCollected)
+      return `${result}; ${await billed()}`
+    },
+  },
+  'item-currency': {
+    question: "Does an invoice item need a currency if the invoice has its price's second one?",
+    async run({ api, buyer: { id: customer }, ...lab }) {
+      const currency_options = { eur: { unit_amount: 900 } }
+      const price = await lab.price({ recurring: undefined as never, currency_options })
+      const { id } = await api.invoices.create({ customer, currency: 'eur', auto_advance: false })
+      const item = { customer, invoice: id, pricing: { price } }
+      const named = await outcome(api.invoiceItems.create({ ...item, currency: 'eur' }))
+      return `with it ${named}; without it ${await outcome(api.invoiceItems.create(item))}`
+    },
+  },
+  'managed-schedule': {
+    question:
+      'Does a subscription with Managed Payments accept its own tax settings in a schedule? This needs one with the metadata hookledger_probe=yes.',
+    async run({ api }) {
+      const { data } = await api.subscriptions.list({ status: 'active', limit: 100 })
+      const marked = data.find(
+        (each) => each.managed_payments?.enabled && each.metadata['hookledger_probe'] === 'yes',
+      )
+      if (!marked) return null
+      const schedules = api.subscriptionSchedules
+      const { id, current_phase } = await schedules.create({ from_subscription: marked.id })
+      const { enabled, liability } = marked.automatic_tax
+      const phase = {
+        items: marked.items.data.map(({ price, quantity }) => ({
+          price: price.id,
+          ...(quantity && { quantity }),
+        })),
+        automatic_tax: { enabled, ...(liability && { liability: { type: liability.type } }) },
+      }
+      return outcome(
+        schedules.update(id, { phases: [{ ...phase, ...current_phase }, phase] }),
+      ).finally(() => schedules.release(id))
+    },
+  },
+  'discount-permissions': {
+    question:
+      'Does a key need access to coupons and tax rates to apply them? This needs a restricted key without either.',
+    async run({ api, isRestricted, ...lab }) {
+      if (!isRestricted) return null
+      const { id } = await lab.subscribe(await lab.price())
+      // Such a key cannot create them, so the refusal names either a permission or the unknown id.
+      const coupon = await outcome(
+        api.subscriptions.update(id, { discounts: [{ coupon: 'hookledger_unknown' }] }),
+      )
+      const rate = await outcome(
+        api.subscriptions.update(id, { default_tax_rates: ['txr_unknown'] }),
+      )
+      const read = await outcome(api.subscriptions.retrieve(id, { expand: ['discounts'] }))
+      return `reading discounts ${read}; an unknown coupon ${coupon}; an unknown tax rate ${rate}`
     },
   },
 }

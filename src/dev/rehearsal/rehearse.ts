@@ -9,9 +9,10 @@ import { lives } from './lives.ts'
 import { differencesOf, playLife, type Casting, type Played } from './play-life.ts'
 import { probes, runProbe } from './probes.ts'
 import { recordingText, replayTarget, type Recording } from './recording.ts'
-import { openRelay, type Relay, type Target } from './relay.ts'
+import { errorText, openRelay, type Relay, type Target } from './relay.ts'
 import {
   countSteps,
+  scratchData,
   unchecked,
   type LifeResult,
   type Rehearsal,
@@ -71,6 +72,7 @@ const notCovered = [
   'webhook delivery',
   'your hooks',
   'taxes and coupons',
+  'Managed Payments',
   'import and reconciliation',
 ]
 
@@ -90,7 +92,7 @@ export async function rehearse(
     setup: nothing,
     note: options.progress,
   })
-  try {
+  const played = async (): Promise<Outcome> => {
     await scratch.reset()
     let schemas = 0
     const run: Run = {
@@ -106,16 +108,21 @@ export async function rehearse(
           schema: `rehearsal_${++schemas}`,
         }),
     }
-    const outcome = isReplay
+    return isReplay
       ? await replay(run, input.recording)
       : await (sandbox && target
           ? inSandbox(run, input.catalogue, sandbox, target)
           : simulate(run, input.catalogue, input.prices))
-    const report = reportOf(isReplay ? 'replay' : sandbox ? 'sandbox' : 'simulated', outcome, run)
-    return { report, recording: () => recordingText(report, outcome.shop, outcome.played) }
-  } finally {
-    await scratch.close()
   }
+  // A failed clean-up must hide neither the report nor the run's own error.
+  const inDatabase: string[] = []
+  const outcome = await played().finally(() =>
+    scratch.close().catch((error) => inDatabase.push(`${scratchData}: ${errorText(error)}`)),
+  )
+  const leftBehind = [...(outcome.leftBehind ?? []), ...inDatabase]
+  const mode = isReplay ? 'replay' : sandbox ? 'sandbox' : 'simulated'
+  const report = reportOf(mode, { ...outcome, leftBehind }, options)
+  return { report, recording: () => recordingText(report, outcome.shop, outcome.played) }
 }
 
 /** Removes what rehearsals of any age have left in a sandbox, and returns what remains. */
@@ -214,7 +221,11 @@ function castings(shop: Shop, { only, products }: RehearsalOptions): Casting[] {
   })
 }
 
-function reportOf(mode: Rehearsal['mode'], outcome: Outcome, { only, signal }: Run): Rehearsal {
+function reportOf(
+  mode: Rehearsal['mode'],
+  outcome: Outcome,
+  { only, signal }: RehearsalOptions,
+): Rehearsal {
   const { played, differences = [], answers = [], leftBehind = [] } = outcome
   const results = Object.entries(lives).flatMap(([name, { needs }]): LifeResult[] => {
     const own = played

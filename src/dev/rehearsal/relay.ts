@@ -46,7 +46,7 @@ export function apiTarget(base: string, key: string, gapMs: number): Target {
   return async ({ method, path, form, headers }) => {
     for (let attempt = 0; !isLive; attempt++) {
       nextAt = Math.max(nextAt + gapMs, performance.now())
-      await sleep(nextAt - performance.now())
+      await sleep(Math.max(0, nextAt - performance.now()))
       const response = await fetch(base + path, {
         method,
         headers: { ...headers, authorization: `Bearer ${key}` },

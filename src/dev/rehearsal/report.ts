@@ -86,3 +86,6 @@ export function countSteps(lives: readonly LifeResult[]): Record<StepResult['res
   for (const { result } of lives.flatMap(({ steps }) => steps)) counts[result]++
   return counts
 }
+
+/** How an entry of `leftBehind` begins if it is in PostgreSQL, where `--clean` removes nothing. */
+export const scratchData = "the rehearsal's schemas"

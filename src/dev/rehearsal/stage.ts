@@ -111,6 +111,8 @@ export class Stage {
     const session = await this.app.billing.checkout({
       ...request,
       ...(quantity > 1 && { quantity }),
+      // Some accounts default to Managed Payments, which needs tax codes and sells only through Checkout's page.
+      params: { managed_payments: { enabled: false } },
     })
     const { form } = this.#options.relay.exchanges.findLast(
       (each) => each.method === 'POST' && each.path === '/v1/checkout/sessions',

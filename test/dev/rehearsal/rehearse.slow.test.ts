@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { withClient } from '../../../src/dev/drill/world/scratch-client.ts'
 import { parseRecording } from '../../../src/dev/rehearsal/recording.ts'
 import type { Rehearsal } from '../../../src/dev/rehearsal/report.ts'
 import { run } from '../../cli/memory-world.ts'
@@ -67,6 +68,7 @@ test('a sandbox with late and old events, rate limits and a stuck draft', async 
     },
     {
       accountApiVersion: '2025-03-31.basil',
+      managedPayments: true,
       listLagMs: ({ object }) => (object === 'event' ? 100 : 0),
     },
   )
@@ -172,6 +174,48 @@ test('an interrupted run deletes its clocks', async () => {
     opened.double.all('subscription')[0]!.status,
   ]).toEqual([false, [], 'canceled'])
 }, 600_000)
+
+test('the database is emptied schema by schema, and a failure there keeps the report', async () => {
+  const databaseUrl = await emptyDatabase()
+  const query = (text: string) => withClient(databaseUrl, (client) => client.query(text))
+  // A schema that holds a system object cannot be dropped, and this one sorts after the rehearsal's.
+  const block = 'create schema stuck; alter function pg_catalog.pi() set schema stuck'
+  let blocked: Promise<unknown> | undefined
+  const progress = () => void (blocked ??= query(block))
+  const { report } = await play({ catalogue }, { databaseUrl, only: ['dispute-won'], progress })
+  await blocked
+  expect(report.lives[0]!.steps.map(({ result }) => result)).toEqual(['ok', 'ok'])
+  expect([report.ok, report.leftBehind]).toEqual([
+    false,
+    [expect.stringMatching(/schemas: cannot drop/)],
+  ])
+  expect((await query(`select from pg_namespace where nspname ~ '^rehearsal'`)).rowCount).toBe(0)
+})
+
+test('the probes of usage, currencies, Managed Payments and discounts get answers', async () => {
+  const opened = await openSandbox(catalogue)
+  const { double } = opened
+  const { id } = double.createSubscription({
+    customer: double.createCustomer().id,
+    price: double.createPrice({ unitAmount: 1000, interval: 'month' }).id,
+    metadata: { hookledger_probe: 'yes' },
+    settings: { managed_payments: { enabled: true } },
+  })
+  const answers = {
+    'final-invoice': '25 units were billed as 25 (paid)',
+    'late-usage': '25 units were billed as 25 (paid)',
+    'pending-usage': 'accepted; 25 units were billed as 25 (paid)',
+    'item-currency': expect.stringMatching(/^with it .*; without it /),
+    'managed-schedule': 'accepted',
+    'discount-permissions': expect.stringContaining('an unknown coupon refused: No such coupon'),
+  }
+  const sandbox = { ...opened.sandbox, key: 'rk_test_loopback' }
+  const { report } = await play({ catalogue, sandbox }, { only: Object.keys(answers) })
+  expect(report.answers.map(({ answer, detail }) => answer ?? detail)).toEqual(
+    Object.values(answers),
+  )
+  expect([report.leftBehind, double.find('subscription', id)!.schedule]).toEqual([[], null])
+})
 
 const recordings = new URL('recordings/', import.meta.url)
 for (const name of existsSync(recordings) ? readdirSync(recordings) : [])

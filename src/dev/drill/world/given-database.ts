@@ -26,7 +26,7 @@ const contents = `
   where not exists (select from pg_depend where classid = class and objid = id and deptype in ('i', 'e'))
   order by object.type <> 'extension', object.type, object.identity limit 1`
 
-/** Drops one after the other: a cascade may have taken the next one already. */
+/** Drops one after the other: a cascade may have taken the next one already. Each commits, because the locks of several schemas exceed the default limit. */
 const emptying = `do $do$
   declare next record;
   begin
@@ -34,6 +34,7 @@ const emptying = `do $do$
       ${contents} into next;
       exit when next.type is null;
       execute format('drop %s %s cascade', next.type, next.identity);
+      commit;
     end loop;
   end $do$`
 

@@ -168,6 +168,7 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
     parameters: [
       'billing_scheme',
       'currency',
+      'currency_options',
       'lookup_key',
       'metadata',
       'nickname',

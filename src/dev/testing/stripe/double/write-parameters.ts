@@ -126,5 +126,15 @@ export function preparePrice(parameters: Parameters): Work {
       nickname: text(parameters, 'nickname'),
     }),
   }
-  return (tx) => createPrice(tx, input)
+  const options = nested(parameters, 'currency_options')
+  const others = Object.keys(options).map((currency) => [
+    currency,
+    { unit_amount: amountIn(nested(options, currency)) },
+  ])
+  return (tx) => {
+    const price = createPrice(tx, input)
+    return others.length === 0
+      ? price
+      : tx.change(price, { currency_options: Object.fromEntries(others) as never })
+  }
 }
