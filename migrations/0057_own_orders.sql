@@ -7,6 +7,14 @@ create table /* schema */earlier_paid_rows (
   constraint earlier_paid_rows_pkey primary key (bucket)
 );
 
+-- The app's orders that are processing, partly paid or held. Reconciliation keeps this list, because an index on the
+-- state of all orders would slow down every decision.
+create table /* schema */waiting_orders (
+  order_id text collate "C" not null,
+  fetched_at timestamptz not null,
+  constraint waiting_orders_pkey primary key (order_id)
+);
+
 -- Generated from sql/ by "npm run migration". Edit the definitions there.
 
 -- Detects whether user SQL read the tables that a batch writes, also through a view, function, trigger or foreign key.

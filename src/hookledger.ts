@@ -13,6 +13,7 @@ import type {
   MeterNames,
   Products,
 } from './billing/options.ts'
+import { createOrders, type Orders } from './app/orders/orders-api.ts'
 import { endGiven, giveAway } from './app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from './app/subjects/subjects.ts'
 import { onEntitlementsChanged } from './engine/entitlement-changes.ts'
@@ -85,6 +86,8 @@ export interface Outbox {
 export interface Hookledger<B = Billing> {
   /** Checkout, access and credits. Needs the `billing` option. */
   readonly billing: B
+  /** Tags and confirms the payments of the orders in your own table. Needs the `orders` option. */
+  readonly orders: Orders
   /** The limits in effect. The framework mounts read them. */
   readonly limits: Limits
   /**
@@ -245,6 +248,7 @@ export function createHookledger(options: HookledgerOptions): Hookledger {
       mergeSubjects(parts.database(), appExecutor(tx), merge),
     erase: async (request: EraseRequest) => eraseSubject(parts.database(), request),
     confirm,
+    orders: createOrders(parts),
     billing: createBilling(parts, confirm),
     entitlements: (subject: string) => currentEntitlements(parts.database(), subject),
     onEntitlementsChanged: (listener: EntitlementListener) => listening(parts, listener),

@@ -113,3 +113,5 @@ export type {
   SpendResult,
   UnspendRequest,
 } from './billing/credits/spending.ts'
+export type { OrderHookInput, OrdersOptions, OrderState, OrderStatus } from './orders/options.ts'
+export type { OrderConfirmation, OrderConfirmRequest, Orders } from './app/orders/orders-api.ts'

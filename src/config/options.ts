@@ -22,7 +22,7 @@ import type { ReconcileSettings } from './reconcile-settings.ts'
 import type { Environment } from '../workflow/event.ts'
 import { createRegistry, type PlainHandler, type Registry } from '../workflow/registry.ts'
 import { shadowed } from '../workflow/shadowed.ts'
-import type { Workflow } from '../workflow/workflow.ts'
+import { isBuiltIn, type Workflow } from '../workflow/workflow.ts'
 import type { BillingOptions, DefaultFreePlan, FreePlan, Products } from '../billing/options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { withBilling, type ResolvedBilling } from './billing.ts'
@@ -33,6 +33,8 @@ import {
   type ResolvedEntitlementChanges,
 } from './entitlement-changes-option.ts'
 import { environmentVariable } from './environment.ts'
+import type { OrdersOptions } from '../orders/options.ts'
+import { resolveOrders, withOrderRecords, type ResolvedOrders } from './orders.ts'
 import { resolveGatherOptions } from './gather-options.ts'
 import {
   resolveReconcileOptions,
@@ -61,6 +63,8 @@ export interface HookledgerOptions<
   readonly sources: Readonly<Record<string, Source>>
   /** What you sell. Payments, refunds and disputes then grant and revoke it. */
   readonly billing?: BillingOptions<P, F> | undefined
+  /** Fulfills the orders in your own table, from the payments of every source. */
+  readonly orders?: OrdersOptions | undefined
   readonly workflows?: readonly Workflow[] | undefined
   readonly handlers?: readonly PlainHandler[] | undefined
   /** Where operations go, by the name that stands in `send: [{ to }]` and in `outbox.add`. */
@@ -156,6 +160,7 @@ export interface ResolvedConfig extends ReconcileConfig {
   readonly environment: Environment
   readonly sources: ReadonlyMap<string, ConfiguredSource>
   readonly billing: ResolvedBilling | null
+  readonly orders: ResolvedOrders | null
   readonly workflows: readonly Workflow[]
   readonly handlers: readonly PlainHandler[]
   readonly destinations: ReadonlyMap<string, Destination>
@@ -181,6 +186,7 @@ const known: readonly (keyof HookledgerOptions)[] = [
   'environment',
   'sources',
   'billing',
+  'orders',
   'workflows',
   'handlers',
   'destinations',
@@ -220,13 +226,18 @@ export function resolveOptions(
   const schemaName = given.schema ?? environmentVariable('HOOKLEDGER_SCHEMA') ?? defaultSchema
   const schema = schemaPrefix(schemaName)
   const { options, billing } = withBilling(given, sources, { schema, database })
+  const orders = resolveOrders(given, sources, schema)
   const inShadow = new Set(options.shadow ?? [])
-  const workflows = (options.workflows ?? []).map((each) =>
-    inShadow.has(each.name) ? shadowed(each) : each,
+  const workflows = [...(options.workflows ?? []), ...(orders ? [orders.workflow] : [])].map(
+    (each) => (inShadow.has(each.name) ? shadowed(each) : each),
   )
   const handlers = [...(options.handlers ?? [])]
   const notifications = resolveNotifications(options)
-  const destinations = resolveDestinations({ ...options.destinations, ...notifications.channels })
+  const destinations = resolveDestinations({
+    ...orders?.destinations,
+    ...options.destinations,
+    ...notifications.channels,
+  })
   for (const workflow of workflows) {
     for (const name of workflow.sources)
       requireKnown(`source of workflow "${workflow.name}"`, name, sources.keys())
@@ -246,7 +257,7 @@ export function resolveOptions(
   const reconciling = resolveReconcileOptions(
     { ...options, escalate: options.findings?.escalate },
     destinations.keys(),
-    billing !== null && handlers.length === 0 && workflows.every(({ generated }) => generated),
+    workflows.length > 0 && handlers.length === 0 && workflows.every(isBuiltIn),
   )
   const rates = [gather.callsPerSecondPerAccount, reconciling.reconcileByHand.callsPerSecond]
   for (const { source } of sources.values()) source.calls?.allow?.(Math.max(...rates))
@@ -256,6 +267,7 @@ export function resolveOptions(
     environment,
     sources,
     billing,
+    orders,
     workflows,
     handlers,
     destinations,
@@ -325,7 +337,12 @@ function resolveSources(
     if (name === 'hookledger') throw invalid('the source name "hookledger" is reserved')
     const { apiIn } = given
     const source = apiIn && environment === 'live' ? { ...given, ...apiIn(environment) } : given
-    sources.set(name, { name, source, account: source.account ?? name, environment })
+    sources.set(name, {
+      name,
+      source: options.orders ? withOrderRecords(source) : source,
+      account: source.account ?? name,
+      environment,
+    })
   }
   return sources
 }

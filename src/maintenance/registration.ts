@@ -12,6 +12,7 @@ import {
 } from '../ledger/register.ts'
 import { registerShadows } from '../ledger/shadow.ts'
 import { registerDestinations } from '../outbox/destination-row.ts'
+import { startOrders } from '../orders/start.ts'
 import { createOutboxPort } from '../outbox/outbox-port.ts'
 import { requireHealthy } from '../postgres/doctor.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
@@ -75,7 +76,17 @@ export class Registration {
   }
 
   #remember(registering: Promise<Registered>): Promise<Registered> {
-    this.#registered = registering.catch((error: unknown) => {
+    const {
+      config: { orders },
+      database,
+      signals,
+    } = this.#parts
+    const withOrders = async ({ warnings }: Registered): Promise<Registered> => {
+      const more = orders === null ? [] : await startOrders(database(), orders.rows)
+      for (const message of more) signals.emit('config.warned', { message })
+      return { warnings: [...warnings, ...more] }
+    }
+    this.#registered = registering.then(withOrders).catch((error: unknown) => {
       this.#registered = undefined
       throw error
     })

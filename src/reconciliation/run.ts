@@ -3,9 +3,11 @@
  * write is idempotent, so a second run finds nothing new.
  */
 import { reach } from '../core/failpoints.ts'
+import { recordEarlierRows } from '../orders/start.ts'
 import { runChecks } from './checks/checks.ts'
 import { compare } from './compare/compare.ts'
 import { escalateOverdue } from './findings/escalate.ts'
+import { checkAppRows } from './orders/check-rows.ts'
 import { startRecovery, verifySuspects, type Recovery } from './recover/recover.ts'
 import type { ReconcileReport, RunOptions } from './report.ts'
 import { retryTransient } from './retry-transient.ts'
@@ -30,6 +32,8 @@ export async function reconcile(
   // 1. Schedule: record one run per source, and keep its heartbeat until the stages end.
   const reports = await withSourceRuns(setup, options, scheduled, async (runs) => {
     const sources = runs.map((run) => ({ run, recovery: startRecovery(setup, run) }))
+    const { db, orders } = setup
+    if (orders !== null) await runs[0]?.guard(() => recordEarlierRows(db, orders.rows))
     // `guard` keeps a failure in its own source's report, so that the other sources finish.
     await Promise.all(
       sources.map(({ run, recovery }) => run.guard(() => reconcileSource(setup, run, recovery))),
@@ -93,6 +97,7 @@ async function reconcileDatabase(
   // A new check goes into the list in checks/checks.ts.
   const verify = verifySuspects.bind(null, setup, recoveries)
   run.count(await runChecks(setup, { from, to, signal, verifySuspects: verify }))
+  await run.guard(() => checkAppRows(setup, run))
   // 6. Act on the findings: apply the automatic repairs, and escalate what is overdue.
   run.counts.repaired += (await setup.autoRepair?.(signal)) ?? 0
   await escalateOverdue(setup)

@@ -6,6 +6,7 @@ import type { ConfiguredSource, ResolvedConfig } from '../config/options.ts'
 import type { Signals } from '../core/signals.ts'
 import { contentOf } from '../engine/content.ts'
 import { Ledger } from '../ledger/ledger.ts'
+import { noRecords } from '../orders/records.ts'
 import { operationAdder } from '../outbox/add.ts'
 import { createOutboxPort } from '../outbox/outbox-port.ts'
 import type { Database } from '../postgres/executor.ts'
@@ -14,6 +15,7 @@ import type { CheckDeps } from './checks/check.ts'
 import type { CompareDeps } from './compare/judge-records.ts'
 import type { EscalationDeps } from './findings/escalate.ts'
 import { FindingsWriter } from './findings/write.ts'
+import type { WaitingDeps } from './orders/waiting-orders.ts'
 import { createPreview } from './preview/preview.ts'
 import type { ApiSource } from './provider/sources.ts'
 import type { RecoverDeps } from './recover/recover.ts'
@@ -37,6 +39,7 @@ export type ReconcileSetup = ScheduleDeps &
   CompareDeps &
   CheckDeps &
   EscalationDeps &
+  WaitingDeps &
   Pick<ReconcileParts, 'autoRepair'>
 
 export function createSetup(parts: ReconcileParts): ReconcileSetup {
@@ -53,7 +56,8 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     sources,
     decide,
     autoRepair,
-    apiSources: sources.filter(hasApiAccess),
+    apiSources: reconciledSources(config),
+    orders: config.orders,
     billing: config.billing,
     workflows: config.workflows,
     settings: config.reconcileByHand,
@@ -66,6 +70,16 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     addOperation: operationAdder(db.schema, installed.id, destinations),
     parse: (bytes) => contentOf(bytes, limits),
   }
+}
+
+/** The app's rows are compared with the ledger even if no source has an API. */
+function reconciledSources({ sources, orders }: ResolvedConfig): ApiSource[] {
+  const withApi = [...sources.values()].filter(hasApiAccess)
+  const paying = [...sources.values()].find(
+    ({ name, source }) => orders?.sources.has(name) && source.problem === undefined,
+  )
+  if (withApi.length > 0 || paying === undefined) return withApi
+  return [{ ...paying, source: { ...paying.source, records: noRecords } }]
 }
 
 function hasApiAccess(source: ConfiguredSource): source is ConfiguredSource & ApiSource {

@@ -31,6 +31,8 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   paid_here: { class: 'contradiction', severity: 'high' },
   refunded_there: { class: 'contradiction', severity: 'high' },
   payment_without_order: { class: 'contradiction', severity: 'high' },
+  payment_held: { class: 'contradiction', severity: 'high' },
+  row_differs: { class: 'contradiction', severity: 'high' },
   order_stuck: { class: 'lag', severity: 'low' },
   entitlement_without_state: { class: 'contradiction', severity: 'high' },
   dispute_unseen: { class: 'contradiction', severity: 'high' },
@@ -95,6 +97,8 @@ export type FindingKind =
   | 'paid_here'
   | 'refunded_there'
   | 'payment_without_order'
+  | 'payment_held'
+  | 'row_differs'
   | 'order_stuck'
   | 'entitlement_without_state'
   | 'dispute_unseen'

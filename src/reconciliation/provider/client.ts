@@ -108,7 +108,7 @@ function budgetSpent(budget: number): BudgetSpent {
 }
 
 /** Spaces requests evenly. Idle time does not earn a burst. */
-function createThrottle(perSecond: number, signal: AbortSignal): () => Promise<void> {
+export function createThrottle(perSecond: number, signal: AbortSignal): () => Promise<void> {
   let freeAt = 0
   return async () => {
     const now = performance.now()

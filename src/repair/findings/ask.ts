@@ -4,6 +4,7 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
+import { factOf } from '../../orders/records.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { Name } from '../../workflow/order.ts'
 import {
@@ -15,6 +16,7 @@ import {
 } from '../../workflow/records.ts'
 import { paymentsNamed, type FindingRow } from './finding.ts'
 import { lateSaleOf } from './late-sale.ts'
+import { fetchOrderPayments, type OrderPayment } from './orders/fetch-payments.ts'
 import type { AskedSource, RepairContext } from './ports.ts'
 
 /** What the provider says now. */
@@ -24,6 +26,8 @@ export interface Answers {
   readonly records: readonly ProviderRecord[]
   readonly facts: readonly Fact[]
   readonly events: readonly MadeEvent[]
+  /** Set if the finding is about one of the app's own orders. */
+  readonly orderPayments?: readonly OrderPayment[]
   /** What was asked for, with what it says; `gone`: the provider says that there is none. */
   readonly asked: readonly { readonly reference: RecordReference; readonly says: string }[]
 }
@@ -38,6 +42,18 @@ const mostNames = 20
  */
 export async function askAbout(context: RepairContext, finding: FindingRow): Promise<Answers> {
   const source = finding.source === null ? null : context.source(finding.source)
+  const orderPayments = await fetchOrderPayments(context, finding)
+  if (orderPayments !== null) {
+    const asked = orderPayments.flatMap(({ id, source: { account }, fetched }) =>
+      fetched === undefined
+        ? []
+        : {
+            reference: { kind: 'payment', id, account },
+            says: fetched ? factText(factOf(fetched)) : 'gone',
+          },
+    )
+    return { source, records: [], facts: [], events: [], asked, orderPayments }
+  }
   const records = source?.records ?? null
   if (source === null || records === null || finding.source === null)
     return { source, records: [], facts: [], events: [], asked: [] }

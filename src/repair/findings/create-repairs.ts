@@ -16,6 +16,7 @@ import { createRepairs, type Repairs } from './repairs.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
+import { isBuiltIn } from '../../workflow/workflow.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { emitOutcomes } from '../../engine/outcome-signals.ts'
 import { createRepairFold } from './repair-fold.ts'
@@ -51,8 +52,9 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
     workflows: new Map([...registry.workflows, [grantWorkflow.name, grantWorkflow]]),
     billing: config.billing && {
       mayRefund: allowedActions(parts).includes('refund'),
-      isAlone: [...registry.workflows.values()].every(({ generated }) => generated !== undefined),
+      isAlone: [...registry.workflows.values()].every(isBuiltIn),
     },
+    orders: config.orders,
     destinations: config.destinations,
     ledger,
     fold: createRepairFold({

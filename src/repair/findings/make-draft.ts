@@ -12,6 +12,7 @@ import { compensation, orderAsItIs, providerChange } from './change.ts'
 import { checkedChoice, choicesOf, noChoice, offersOf } from './choices.ts'
 import { NothingToDo, type OrderChange, type RepairDraft } from './draft.ts'
 import type { FindingRow } from './finding.ts'
+import { chooseOrderRepair } from './orders/order-draft.ts'
 import { plannedDraft } from './planned-draft.ts'
 import type { ChoiceName, ChoiceOffer } from './plan.ts'
 import type { RepairContext } from './ports.ts'
@@ -60,6 +61,11 @@ export async function makeDraft(
   input: DraftInput,
 ): Promise<RepairDraft> {
   const { finding, answers, asked } = input
+  if (context.orders !== null && answers.orderPayments !== undefined) {
+    const chosen = await chooseOrderRepair(context, context.orders, tx, input)
+    const standing = await standingOf(context, tx, chosen.change)
+    return plannedDraft(context.installationId, { ...input, ...chosen, standing, isRestore: false })
+  }
   const { plain } = choicesOf(finding.kind)
   const held = await orderAsItIs(context, tx, finding.orderId, input.writes)
   const payments = paymentCandidates(finding, answers.facts, held?.before ?? null)

@@ -1,4 +1,5 @@
 /** Dependencies and shared types of repairs. */
+import type { ResolvedOrders } from '../../config/orders.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { AddOperation } from '../../outbox/add.ts'
 import type { Destinations } from '../../outbox/outbox-port.ts'
@@ -69,6 +70,7 @@ export interface RepairContext {
   readonly workflows: ReadonlyMap<string, Workflow>
   /** Null without a catalogue. `isAlone` means that the app has no workflow of its own. */
   readonly billing: { readonly mayRefund: boolean; readonly isAlone: boolean } | null
+  readonly orders: ResolvedOrders | null
   readonly ledger: Ledger
   readonly destinations: Destinations
   /** The configured source of a row; null where none is configured. */

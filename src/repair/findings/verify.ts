@@ -4,6 +4,8 @@
  */
 import type { PaymentFact } from '../../workflow/records.ts'
 import { HookledgerError } from '../../core/errors.ts'
+import { inspectOrders, stillHolds } from '../../orders/inspect.ts'
+import { readOnlySetup } from '../../reconciliation/preview/preview.ts'
 import { fetchRecord } from './ask.ts'
 import { readFinding, type FindingRow } from './finding.ts'
 import { endsWhenRecorded, freshPlan } from './fresh-plan.ts'
@@ -60,9 +62,10 @@ export async function verifyRepair(
   }
   const { name, about } = readChoice(choice)
   const isOver =
-    name === 'refund'
+    (await isOrderSettled(context, finding)) ??
+    (name === 'refund'
       ? await isGivenBack(context, finding, about ?? '')
-      : await isAgreed(context, finding)
+      : await isAgreed(context, finding))
   const isAccepted = accepting.has(name)
   if (!isOver && !isAccepted) return 'waiting'
   // what a person says is right stays so as long as the figures do, whatever is compared
@@ -77,6 +80,19 @@ export async function verifyRepair(
 const accepting: ReadonlySet<string> = new Set(['target', 'accept', 'compensate', 'keep'])
 /** Of those, the ones that leave what differed as it is. */
 const lasting: ReadonlySet<string> = new Set(['compensate', 'keep'])
+
+/** Null unless the finding compares one of the app's rows with the ledger. */
+async function isOrderSettled(
+  { db, orders }: RepairContext,
+  { kind, orderId }: FindingRow,
+): Promise<boolean | null> {
+  if (orders === null || orderId === null) return null
+  const [inspected] = await db.transaction((tx) => inspectOrders(db, tx, orders.rows, [orderId]), {
+    setup: readOnlySetup,
+  })
+  const holds = stillHolds(kind, inspected)
+  return holds === null ? null : !holds
+}
 
 async function isAgreed(context: RepairContext, finding: FindingRow): Promise<boolean> {
   const isFound = await context.holds(finding)

@@ -1,0 +1,121 @@
+/** Turns the `orders` option into a workflow, records to reconcile, and destinations for refunds. */
+import { joinableWorkflow } from '../billing/joined-transaction.ts'
+import { money } from '../core/money.ts'
+import { ordersWorkflowName, type OrdersOptions } from '../orders/options.ts'
+import type { Payments } from '../orders/payments.ts'
+import { withPaymentRecords } from '../orders/records.ts'
+import { AppRows } from '../orders/rows.ts'
+import { ordersWorkflow, type OrdersSetup } from '../orders/workflow.ts'
+import type { Destination } from '../outbox/destination.ts'
+import { custom } from '../outbox/destinations/custom.ts'
+import type { Source } from '../providers/provider.ts'
+import type { Workflow } from '../workflow/workflow.ts'
+import { invalid, requireKnown } from './config-problem.ts'
+
+/** The resolved `orders` option. */
+export interface ResolvedOrders extends OrdersSetup {
+  readonly workflow: Workflow
+  readonly destinations: Readonly<Record<string, Destination>>
+}
+
+/** The body of a refund's operation. */
+export interface RefundBody {
+  readonly payment: string
+  readonly amount: string
+  readonly currency: string
+}
+
+interface Given {
+  readonly orders?: OrdersOptions | undefined
+  readonly shadow?: readonly string[] | undefined
+  readonly billing?: object | undefined
+  readonly limits?: { readonly deferralMs?: number } | undefined
+  readonly reconcile?: { readonly lagMs?: number } | false | undefined
+}
+
+/** The name of the destination that sends a source's refunds. */
+export function refundsOf(source: string): string {
+  return `order-refunds-${source}`.slice(0, 63)
+}
+
+/** The source, with records for reconciliation if its `payments` can list. */
+export function withOrderRecords(source: Source): Source {
+  const { payments, records } = source
+  return payments === undefined
+    ? source
+    : { ...source, records: withPaymentRecords(payments, records) }
+}
+
+export function resolveOrders(
+  given: Given,
+  configured: ReadonlyMap<string, { readonly source: Source; readonly account: string }>,
+  schema: string,
+): ResolvedOrders | null {
+  const { orders: options, billing } = given
+  if (options === undefined) return null
+  checkOptions(options)
+  if (given.shadow?.includes(ordersWorkflowName) === true)
+    throw invalid(
+      'orders cannot run in shadow mode, because it would record fulfillments that never happened',
+    )
+  const sources = new Map<string, { account: string; payments: Payments }>()
+  const destinations: Record<string, Destination> = {}
+  for (const [name, { source, account }] of configured) {
+    // The start reports a source's own problem. Commands that only read must work without its secrets.
+    const payments = source.payments ?? (source.problem && { types: [], read: () => null })
+    if (payments === undefined) continue
+    if (payments.list !== undefined && payments.fetch === undefined)
+      throw invalid(
+        `source "${name}" has payments.list without payments.fetch, which reconciliation needs to confirm a difference`,
+      )
+    sources.set(name, { account, payments })
+    if (payments.refund !== undefined)
+      destinations[refundsOf(name)] = refundDestination(payments.refund)
+  }
+  if (sources.size === 0)
+    throw invalid(
+      'orders needs a source that reports payments: use stripe(), mollie() or paypal(), or give a source the payments option',
+    )
+  const setup = {
+    options,
+    sources,
+    rows: new AppRows(options.rows, schema),
+    rowWaitMs: rowWaitOf(given),
+  }
+  const workflow = ordersWorkflow(setup)
+  return {
+    ...setup,
+    destinations,
+    workflow: billing ? joinableWorkflow(billing, workflow) : workflow,
+  }
+}
+
+/** The wait for a missing row ends before reconciliation would take its payment for a lost one. */
+function rowWaitOf({ limits, reconcile }: Given): number {
+  const lagMs = (reconcile || undefined)?.lagMs ?? Infinity
+  return Math.min(60_000, Math.max(5000, lagMs), limits?.deferralMs ?? Infinity)
+}
+
+function refundDestination(refund: NonNullable<Payments['refund']>): Destination {
+  return custom<RefundBody>({
+    contract: refund.contract,
+    call: ({ body, key, signal }) =>
+      refund.call({ id: body.payment, amount: money(body.amount, body.currency), key, signal }),
+  })
+}
+
+function checkOptions(options: OrdersOptions): void {
+  if (typeof options !== 'object' || options === null)
+    throw invalid('orders must be an object: { app, rows, fulfill }')
+  for (const key of Object.keys(options))
+    requireKnown('option of orders', key, ['app', 'rows', 'fulfill', 'changed', 'idOf'])
+  if (typeof options.app !== 'string' || !/^[\w.-]{1,40}$/.test(options.app))
+    throw invalid(
+      "orders.app must be a name of 1 to 40 letters, digits, dots, - or _, such as 'shop'",
+    )
+  if (typeof options.rows !== 'string' || options.rows.trim() === '')
+    throw invalid('orders.rows must be an SQL query that returns id, total, currency and state')
+  for (const hook of ['fulfill', 'changed', 'idOf'] as const)
+    if (typeof options[hook] !== 'function' && (hook === 'fulfill' || options[hook] !== undefined))
+      throw invalid(`orders.${hook} must be a function`)
+}
