@@ -16,6 +16,9 @@ const entries = files.map((file) => {
 })
 const text = `/* Generated from migrations/*.sql by scripts/embed-migrations.ts: do not edit. */
 
+/** The last migration's id. Reading it from the list would put all SQL into an app's bundle. */
+export const lastMigration = ${Number.parseInt(files.at(-1) ?? '0', 10)}
+
 /** Every migration, in order. */
 export const migrations: readonly { readonly id: number; readonly name: string; readonly sql: string }[] = [
 ${entries.join('\n')}

@@ -5,7 +5,7 @@ import { createSignals, type Signals } from './core/signals.ts'
 import type { Tracing } from './core/tracing.ts'
 import type { GatherContext } from './engine/gather/gather-context.ts'
 import { createGatherer, type Gatherer } from './engine/gather/gatherer.ts'
-import { runBatch } from './engine/run-batch.ts'
+import { runBatch, type RunReport } from './engine/run-batch.ts'
 import { Receiver } from './inbox/receiver.ts'
 import type { WorkContext } from './engine/work-batch.ts'
 import { openTelemetry } from './observe/traces.ts'
@@ -27,7 +27,6 @@ import { createHeartbeat, type Heartbeat } from './maintenance/heartbeat.ts'
 import type { HookledgerOptions, ResolvedConfig } from './config/options.ts'
 import { resolveOptions } from './config/options.ts'
 import { tellEntitlementChanges } from './engine/entitlement-changes.ts'
-import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './engine/outcome-signals.ts'
 import { outboxActs, type OutboxActs, type OutboxParts } from './outbox/outbox.ts'
 import { Registration, requireUsable, type Registered } from './maintenance/registration.ts'
 import {
@@ -36,8 +35,8 @@ import {
   type ReconcilerOptions,
 } from './reconciliation/reconciler.ts'
 import { repairsOf } from './repair/findings/create-repairs.ts'
-import { decideGathering, type RunOnceParts } from './engine/run-once.ts'
-import { watchShadow } from './repair/shadow/shadow-watch.ts'
+import { decideGathering, emitReport, type RunOnceParts } from './engine/run-once.ts'
+import { backgroundJobs } from './app/background-jobs.ts'
 import { inboxSources } from './config/sources.ts'
 import { runUpkeep, upkeepOnArrival } from './maintenance/upkeep.ts'
 import { createWorker, type Worker, type WorkerOptions } from './engine/worker.ts'
@@ -68,7 +67,7 @@ export class HookledgerParts {
   #tracing: Tracing | null | undefined
   #registration: Registration | undefined
   readonly invocations: Invocations = new Invocations(this)
-  readonly #support: SupportWork = new SupportWork()
+  readonly support: SupportWork = new SupportWork()
 
   constructor(options: HookledgerOptions) {
     this.#options = options
@@ -144,6 +143,7 @@ export class HookledgerParts {
       signals: this.signals,
       database: () => this.database(),
       installation: () => this.installation(),
+      onInstallation: (read) => void (this.#installation ??= Promise.resolve(read)),
     })
     return this.#registration
   }
@@ -192,22 +192,9 @@ export class HookledgerParts {
   }
 
   async worker(options: WorkerOptions = {}): Promise<Worker> {
-    const { work, sweep } = await this.contexts()
-    const worker = createWorker(
-      {
-        work,
-        sweep,
-        lostPayments: { db: work.db, config: this.config, signals: this.signals },
-        poller: this.#poller(),
-        sealUsage: usageSealer(this),
-        upkeep: async () => {
-          await this.#support.run(this)
-          await watchShadow(work.db, this.config, this.signals)
-        },
-        tellChanges: () => this.tellChanges(work.addOperation),
-      },
-      options,
-    )
+    const contexts = await this.contexts()
+    const jobs = backgroundJobs(this, contexts, usageSealer(this))
+    const worker = createWorker({ ...contexts, jobs, poller: this.#poller() }, options)
     const wake = (): void => worker.wake()
     return hearingUntilStopped(
       worker,
@@ -344,29 +331,23 @@ export class HookledgerParts {
   async runOnceParts(): Promise<RunOnceParts> {
     const contexts = await this.contexts()
     const dispatcher = createDispatcher(await this.#outboxParts())
-    const { limits } = this.config
     return {
-      ...contexts,
+      work: contexts.work,
       db: this.database(),
       config: this.config,
       dispatcher,
       gatherer: await this.#gathererIfAsked(),
-      limits,
       signals: this.signals,
-      tellChanges: () => this.tellChanges(contexts.work.addOperation),
-      sealUsage: usageSealer(this),
-      support: (until) => this.#support.run(this, until),
+      jobs: backgroundJobs(this, contexts, usageSealer(this)),
     }
   }
 
   /** Works off exactly these events, if they are ready. */
-  async workOff(keys: readonly bigint[]): Promise<void> {
+  async workOff(keys: readonly bigint[]): Promise<RunReport> {
     const { work } = await this.contexts()
     const report = await runBatch(work, { kind: 'these', keys })
-    emitOutcomes(this.signals, report.settled)
-    emitEntitled(this.signals, report.settled)
-    emitAsked(this.signals, report.asked)
-    emitRetried(this.signals, report.retried)
+    emitReport(this.signals, report)
+    return report
   }
 
   async close(): Promise<void> {

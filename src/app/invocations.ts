@@ -1,10 +1,10 @@
 /** What a host without a long-lived worker does in one invocation: after a webhook, or on a schedule. */
+import type { ResolvedConfig } from '../config/options.ts'
 import { HookledgerError } from '../core/errors.ts'
 import type { Signals } from '../core/signals.ts'
 import {
   decideGathering,
   drain,
-  RunOnce,
   type RunOnceParts,
   type WorkDone,
 } from '../engine/run-once.ts'
@@ -12,7 +12,9 @@ import type { Fence } from '../maintenance/fence.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { outOfTime } from '../reconciliation/provider/client.ts'
 import type { ReconcileReport } from '../reconciliation/report.ts'
+import { reconcileCondition } from '../reconciliation/reconciler.ts'
 import type { Reconciler, ReconcilerOptions } from '../reconciliation/reconciler.ts'
+import type { Job } from '../runtime/jobs.ts'
 
 /** Options of `runOnce`. */
 export interface RunOnceOptions {
@@ -33,11 +35,12 @@ export interface RunOnceResult extends WorkDone {
 /** The parts that an invocation uses. */
 export interface InvocationParts {
   readonly signals: Signals
+  readonly config: ResolvedConfig
   runOnceParts(): Promise<RunOnceParts>
   reconciler(options: ReconcilerOptions): Promise<Reconciler>
   fence(): Fence
   register(): Promise<unknown>
-  workOff(keys: readonly bigint[]): Promise<void>
+  workOff(keys: readonly bigint[]): Promise<{ readonly asked: readonly bigint[] }>
 }
 
 /** How long processing may continue after a webhook's response, in milliseconds. */
@@ -46,7 +49,6 @@ const afterResponseMs = 10_000
 /** Holds what a warm instance remembers between invocations. It starts no timer. */
 export class Invocations {
   readonly #parts: InvocationParts
-  readonly #runOnce = new RunOnce()
   #fence: Fence | undefined
   #checking: Promise<void> | undefined
   #received: bigint[] = []
@@ -67,8 +69,13 @@ export class Invocations {
     const until = performance.now() + afterResponseMs
     this.#processing = this.#processing
       .then(async () => {
-        await this.#parts.workOff(this.#received.splice(0))
-        await drain(await this.#parts.runOnceParts(), until)
+        const { asked } = await this.#parts.workOff(this.#received.splice(0))
+        const parts = await this.#parts.runOnceParts()
+        // Its own buyer comes first. In a burst, every other fetch has an instance too.
+        const serving = asked.length > 0 ? parts.gatherer?.serve(asked, until) : undefined
+        if (await serving?.catch((error: unknown) => void this.#report('gather', error)))
+          await this.#parts.workOff(asked)
+        await drain(parts, until)
       })
       .catch((error: unknown) => void this.#report('work', error))
     return this.#processing
@@ -83,18 +90,38 @@ export class Invocations {
       )
     const until = performance.now() + budgetMs
     const parts = await this.#parts.runOnceParts()
-    if (!checks) return this.#runOnce.run(parts, until)
+    if (!checks) return drain(parts, until, [])
     const failures: string[] = []
     const failed = (loop: string) => (error: unknown) =>
       void failures.push(this.#report(loop, error))
 
     this.#checking ??= this.#checkRestore().finally(() => (this.#checking = undefined))
     await this.#checking.catch(failed('fence'))
-    const done = await this.#runOnce.run(parts, until)
-    const reconciled = done.idle
-      ? await this.#reconcile(parts, done, until).catch(failed('reconcile'))
-      : done
-    const result: RunOnceResult = reconciled ?? done
+    let recovered = 0
+    let reconciliation: ReconcileReport | null | undefined
+    const decide = async (): Promise<void> => {
+      const decided = await decideGathering(parts, until)
+      recovered += decided
+    }
+    const reconcile: Job = {
+      name: 'reconcile',
+      phase: 'periodic',
+      condition: reconcileCondition(parts.db.schema, this.#parts.config, 'resumes'),
+      turn: async () => {
+        reconciliation = await this.#parts
+          .reconciler({ decide })
+          .then((reconciler) => reconciler.runDue(until))
+          .catch(failed('reconcile'))
+        return reconciliation != null
+      },
+    }
+    const { events, operations, idle } = await drain(parts, until, [reconcile])
+    const result: RunOnceResult = {
+      events: events + recovered,
+      operations,
+      idle: idle && !reconciliation?.runs.some(({ error }) => error?.includes(outOfTime)),
+      ...(reconciliation && { reconciliation }),
+    }
     for (const { source, error } of result.reconciliation?.runs ?? [])
       if (error !== null && error !== outOfTime) failures.push(`reconcile ${source}: ${error}`)
     return failures.length === 0 ? result : { ...result, failures }
@@ -108,25 +135,9 @@ export class Invocations {
 
   async #checkRestore(): Promise<void> {
     this.#fence ??= this.#parts.fence()
+    if (await this.#fence.advance()) return
     // A restored database may lack the states that this deployment registered.
     if ((await this.#fence.look()) !== null) await this.#parts.register()
-  }
-
-  async #reconcile(parts: RunOnceParts, before: WorkDone, until: number): Promise<RunOnceResult> {
-    let { events } = before
-    const decide = async (): Promise<void> => {
-      const decided = await decideGathering(parts, until)
-      events += decided
-    }
-    const reconciliation = await (await this.#parts.reconciler({ decide })).runDue(until)
-    if (reconciliation === null) return before
-    const after = await drain(parts, until)
-    return {
-      events: events + after.events,
-      operations: before.operations + after.operations,
-      idle: after.idle && !reconciliation.runs.some(({ error }) => error?.includes(outOfTime)),
-      reconciliation,
-    }
   }
 
   #report(loop: string, error: unknown): string {

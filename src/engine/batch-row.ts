@@ -12,7 +12,7 @@ import type { Database, TransactionOptions } from '../postgres/executor.ts'
 import { indexScans } from '../postgres/keyed-plans.ts'
 import { literal } from '../postgres/literal.ts'
 import { claimSetup, claimStatement, type Selection } from './claim.ts'
-import { lockedEvent, type LockedEvent } from './read-claimed.ts'
+import { claimedColumns, lockedEvent, type EventReading, type LockedEvent } from './read-claimed.ts'
 
 /** The row of one batch. */
 export class BatchRow {
@@ -20,8 +20,10 @@ export class BatchRow {
   claimed: readonly LockedEvent[] = []
   readonly #id = randomUUID()
   readonly #db: Database
+  readonly #reading: EventReading
 
-  constructor(db: Database) {
+  constructor({ db, reading }: { readonly db: Database; readonly reading: EventReading }) {
+    this.#reading = reading
     this.#db = db
   }
 
@@ -34,7 +36,7 @@ export class BatchRow {
         insert into ${s}inbox_batches (batch_id, event_keys, alone, worker)
         select '${this.#id}', array_agg(event_key), ${selection.kind === 'suspect'}, ${literal(worker)}
         from (${claimStatement(s, selection)}) c having count(*) > 0`,
-      setup: `${claimSetup(limits)}; select * from ${s}open_batch('${this.#id}')`,
+      setup: `${claimSetup(limits)}; select ${claimedColumns(s, this.#reading)} from ${s}open_batch('${this.#id}') b`,
       // A rollback unlocks the row, which makes a batch that waited for a lock look dead.
       afterRollback: `delete from ${s}inbox_batches where batch_id = '${this.#id}'`,
       onSetup: (rows) => {

@@ -76,3 +76,8 @@ export function claimStatement(schema: string, selection: Selection): string {
         order by event_key limit ${selection.limit}`
   return `select event_key from ${schema}inbox_ready where ${which} for update skip locked`
 }
+
+/** SQL for whether an event of a crashed batch is due to run alone. */
+export function suspectCondition(schema: string): string {
+  return `exists (select from ${schema}inbox_suspects where due_at <= now())`
+}

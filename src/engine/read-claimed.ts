@@ -2,6 +2,7 @@
 import type { Database, Executor, Row } from '../postgres/executor.ts'
 import { operationOfKey } from '../workflow/caused-by.ts'
 import type { EventContent, InboxEvent } from '../workflow/event.ts'
+import type { SourceNamespace } from '../inbox/source.ts'
 import type { ClaimedRow } from './claim.ts'
 import type { SourceLookup, KnownSource } from '../config/sources.ts'
 
@@ -32,6 +33,8 @@ interface EventRow extends StoredEvent {
   readonly finished: string | null
   readonly decision_id: string
   readonly body: string | null
+  /** The source's namespace as JSON, if {@link claimedColumns} selected it. */
+  readonly namespace?: string | null
 }
 
 /** A claimed ready row and what is stored of its event. */
@@ -86,6 +89,13 @@ const expired: EventContent = Object.freeze({ readable: false, reason: 'payload 
 
 const sourceRows = new WeakMap<SourceLookup, Map<number, KnownSource>>()
 
+/** What to select from `open_batch() b`. The first batch also reads its sources, which saves a round trip. */
+export function claimedColumns(schema: string, { sources }: EventReading): string {
+  if (sourceRows.has(sources)) return 'b.*'
+  return `b.*, (select json_build_object('provider', provider, 'account', provider_account, 'environment', environment)::text
+    from ${schema}sources where source_id = b.source_id::integer) as namespace`
+}
+
 /** Source rows never change and never go: each is read once for a configuration. */
 async function knownSources(
   db: Database,
@@ -96,8 +106,12 @@ async function knownSources(
   const known = sourceRows.get(lookup) ?? new Map<number, KnownSource>()
   sourceRows.set(lookup, known)
   const missing = new Set<number>()
-  for (const { stored } of events)
-    if (!known.has(Number(stored.source_id))) missing.add(Number(stored.source_id))
+  for (const { stored } of events) {
+    const id = Number(stored.source_id)
+    if (known.has(id)) continue
+    if (stored.namespace == null) missing.add(id)
+    else known.set(id, lookup.identify(JSON.parse(stored.namespace) as SourceNamespace))
+  }
   if (missing.size === 0) return known
   const rows = await tx.query<{
     source_id: number

@@ -269,7 +269,7 @@ async function failEvent(
   const own: Selection =
     selection.kind === 'suspect' ? { kind: 'suspect', key } : { kind: 'these', keys: [key] }
   let retried: string[] = []
-  const batch = new BatchRow(db)
+  const batch = new BatchRow(ctx)
   const recording = db.transaction(
     async (tx) => {
       const [found] = await readClaimed(db, tx, batch.claimed, reading)

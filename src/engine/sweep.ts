@@ -351,10 +351,8 @@ export async function rescueWaits(db: Database): Promise<number> {
   })
 }
 
-/** One round of every sweep but the net; how many events became ready. */
+/** One round of every sweep but the net; how many events and batches it moved. */
 export async function sweepOnce(ctx: SweepContext): Promise<number> {
   const ready = (await promoteDelayed(ctx.db)) + (await rearmRedelivered(ctx.db))
-  await adoptDeadBatches(ctx)
-  await expireDeferrals(ctx)
-  return ready
+  return ready + (await adoptDeadBatches(ctx)) + (await expireDeferrals(ctx))
 }

@@ -132,7 +132,7 @@ class Batch {
   postponed: readonly Postponed[] = []
 
   constructor(ctx: WorkContext, selection: Selection, mode: BatchMode) {
-    this.row = new BatchRow(ctx.db)
+    this.row = new BatchRow(ctx)
     this.tracer = ctx.tracing == null ? null : new BatchTracer(ctx.tracing)
     this.#ctx = ctx
     this.#selection = selection

@@ -6,25 +6,17 @@ import { priority } from '../core/priority.ts'
 import { hasBilling } from '../workflow/registry.ts'
 import { within } from '../runtime/timeout.ts'
 import type { WorkContext } from './work-batch.ts'
-import { releaseUnasked, rescueGathers } from './gather-net.ts'
 import { createScan, type Scan } from './scan.ts'
 import { runSuspect, type RunReport } from './run-batch.ts'
-import {
-  adoptDeadBatches,
-  expireDeferrals,
-  promoteDelayed,
-  rearmRedelivered,
-  rescueWaits,
-  type SweepContext,
-} from './sweep.ts'
+import { adoptDeadBatches, type SweepContext } from './sweep.ts'
 import { createGate, type Gate } from '../runtime/gate.ts'
 import { createLoop, type Loop } from '../runtime/loop.ts'
 import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './outcome-signals.ts'
 import type { Poller } from '../postgres/poller.ts'
-import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
-import { rollUpCredits } from '../maintenance/roll-up.ts'
-import { runUpkeep } from '../maintenance/upkeep.ts'
-import { findLostPayment, lostPaymentCondition, type LostPaymentContext } from './lost-payments.ts'
+import { dueConditions } from '../postgres/conditions.ts'
+import type { Job } from '../runtime/jobs.ts'
+import { suspectCondition } from './claim.ts'
+import { runPeriodic } from './due-jobs.ts'
 import { hasUserSql } from './run-user-sql.ts'
 
 /** How a worker runs. */
@@ -49,13 +41,7 @@ export interface WorkerParts {
   readonly work: WorkContext
   readonly sweep: SweepContext
   readonly poller: Poller
-  readonly lostPayments: LostPaymentContext
-  /** Makes batches of due usage, and resolves whether more is due. Absent without meters. */
-  readonly sealUsage?: (() => Promise<boolean>) | undefined
-  /** Runs once a minute. */
-  readonly upkeep: () => Promise<void>
-  /** Tells of changed entitlements; resolves with how many were told. */
-  readonly tellChanges: () => Promise<number>
+  readonly jobs: readonly Job[]
 }
 
 /** Creates a worker; nothing runs before `start`. */
@@ -75,13 +61,15 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
   )
   const urgent: readonly Loop[] = hasUrgentLoop ? [urgentLoop(shared, claims)] : []
   const suspects = suspectLoop(shared)
+  const onSwept = (): void => {
+    suspects.wake()
+    shared.scan.rewind()
+    wakeClaims()
+  }
   const loops: readonly Loop[] = [
-    sweepLoop(shared, suspects, wakeClaims),
+    ...parts.jobs.flatMap((job) => (job.phase === 'periodic' ? [] : jobLoop(parts, job, onSwept))),
     suspects,
-    slowLoop(shared),
-    tellingLoop(shared),
-    ...lostPaymentLoops(parts),
-    ...usageLoops(parts),
+    periodicLoop(shared),
     ...claims,
     ...urgent,
   ]
@@ -112,8 +100,8 @@ class SharedWork {
   readonly parts: WorkerParts
   readonly gate: Gate = createGate()
   readonly scan: Scan
-  /** When retention last ran. Processing an event resets it. */
-  maintainedAt: number = -Infinity
+  /** Whether the periodic jobs have not run since the start, or since an event was processed. */
+  wasBusy: boolean = true
   readonly #watch: WorkerOptions['watch']
 
   /** `onFull` is told when a claim took as much as it may: there is more than one loop can take. */
@@ -139,7 +127,7 @@ class SharedWork {
       emitRetried(signals, retried)
       emitAsked(signals, done.report.asked)
       if (settled.length > 0) {
-        this.maintainedAt = -Infinity
+        this.wasBusy = true
         signals.emit('inbox.batch.finished', {
           events: settled.length,
           durationMs: performance.now() - startedAt,
@@ -210,7 +198,7 @@ function suspectLoop(shared: SharedWork): Loop {
     minIdleMs: 250,
     maxIdleMs: 2000,
     watch: shared.parts.poller.when(
-      `exists (select from ${work.db.schema}inbox_suspects where due_at <= now())`,
+      suspectCondition(work.db.schema),
     ),
     signals: work.signals,
     turn: async () => {
@@ -224,91 +212,43 @@ function suspectLoop(shared: SharedWork): Loop {
   })
 }
 
-function sweepLoop(shared: SharedWork, suspects: Loop, wakeClaims: () => void): Loop {
-  const { sweep, work } = shared.parts
-  const s = work.db.schema
+function jobLoop({ poller, work }: WorkerParts, job: Job, onSwept: () => void): Loop {
   return createLoop({
-    name: 'sweep',
-    watch: shared.parts.poller.when(`exists (select from ${s}inbox_delayed where due_at <= now())
-      or exists (select from ${s}inbox_redeliveries)
-      or exists (select from ${s}inbox_batches where started_at < now() - interval '250 milliseconds')
-      or exists (select from ${s}inbox_deferred where deadline_at <= now() and not overdue)`),
-    minIdleMs: 200,
+    name: job.name,
+    watch: poller.when(job.condition),
+    minIdleMs: 250,
     maxIdleMs: 1000,
     signals: work.signals,
     turn: async () => {
-      const ready = (await promoteDelayed(work.db)) + (await rearmRedelivered(work.db))
-      const dead = await adoptDeadBatches(sweep)
-      const expired = await expireDeferrals(sweep)
-      if (dead > 0) suspects.wake()
-      if (ready > 0) {
-        shared.scan.rewind()
-        wakeClaims()
-      }
-      return ready + expired >= 500
+      const hasWorked = await job.turn(Infinity)
+      if (!hasWorked || job.phase !== 'sweep') return hasWorked
+      onSwept()
+      return sweepPauseMs
     },
   })
 }
 
-/** What ends by the clock is told within its longest wait. */
-function tellingLoop({ parts }: SharedWork): Loop {
-  return createLoop({
-    name: 'entitlements',
-    watch: parts.poller.when(entitlementNewsCondition(parts.work.db.schema)),
-    minIdleMs: 250,
-    maxIdleMs: 1000,
-    signals: parts.work.signals,
-    turn: async () => (await parts.tellChanges()) > 0,
-  })
-}
+/** Without a pause, a stream of duplicates would keep the sweep spinning. */
+const sweepPauseMs = 50
 
-/** It has a loop of its own, because it waits for the provider. */
-function lostPaymentLoops({ lostPayments, poller }: WorkerParts): Loop[] {
-  const condition = lostPaymentCondition(lostPayments)
-  if (condition === undefined) return []
-  return [
-    createLoop({
-      name: 'lost payments',
-      watch: poller.when(condition),
-      minIdleMs: 250,
-      maxIdleMs: 1000,
-      signals: lostPayments.signals,
-      turn: () => findLostPayment(lostPayments),
-    }),
-  ]
-}
+/** How long each periodic job may work in a minute. It also delays `stop`. */
+const periodicMs = 5000
 
-function usageLoops({ sealUsage: turn, poller, work: { db, signals } }: WorkerParts): Loop[] {
-  if (turn === undefined) return []
-  const s = db.schema
-  const watch = poller.when(`exists (select from ${s}usage_due where due_at <= ${s}billing_time())`)
-  return [createLoop({ name: 'usage', watch, minIdleMs: 250, maxIdleMs: 1000, signals, turn })]
-}
-
-/** How often a worker without events runs retention, in milliseconds. A busy one does every minute. */
-const idleMaintenanceMs = 1_800_000
-
-/** How long a worker rolls up old spends in each minute. It also delays `stop` by at most this. */
-const rollUpMs = 3000
-
-function slowLoop(shared: SharedWork): Loop {
-  const { parts } = shared
-  const { db, signals, limits } = parts.work
+/** A busy worker skips the conditions, because retention must keep up with its events. */
+function periodicLoop(shared: SharedWork): Loop {
+  const { db, signals } = shared.parts.work
+  const jobs = shared.parts.jobs.filter(({ phase }) => phase === 'periodic')
+  const conditions = jobs.map(({ condition }) => condition)
   return createLoop({
     name: 'upkeep',
     minIdleMs: 60_000,
     maxIdleMs: 60_000,
     signals,
     turn: async () => {
-      if (performance.now() - shared.maintainedAt >= idleMaintenanceMs) {
-        const events = (await rescueWaits(db)) + (await rescueGathers(db))
-        if (events > 0) signals.emit('inbox.wait.rescued', { events })
-        await releaseUnasked(parts.work)
-        await runUpkeep(db, limits)
-        shared.maintainedAt = performance.now()
-      }
-      await parts.upkeep()
-      await rollUpCredits(db, limits, performance.now() + rollUpMs)
+      const due = shared.wasBusy ? null : await dueConditions(db, conditions).catch(() => null)
+      shared.wasBusy = false
+      for (const job of jobs)
+        if (due?.has(job.condition) !== false) await runPeriodic(job, signals, performance.now() + periodicMs)
       return false
     },
   })

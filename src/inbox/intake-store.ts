@@ -65,8 +65,12 @@ export async function storeBatch(
   lockTimeoutMs: number,
 ): Promise<StoredBatch> {
   const slots = slotsOf(batch)
-  await context.namespaces.ensure(slots.map(({ event }) => event.namespace))
-  fill(context.namespaces, slots, await runIntake(context, batch, lockTimeoutMs))
+  const register = (): Promise<void> => context.namespaces.ensure(slots.map(({ event }) => event.namespace))
+  // A lone event is tried first, which saves a new instance a round trip. Without its source, nothing is written.
+  const isLone = slots.length === 1
+  if (!isLone) await register()
+  const entries = await runIntake(context, batch, lockTimeoutMs, isLone ? register : undefined)
+  fill(context.namespaces, slots, entries)
   const duplicates = slots.filter(({ duplicate }) => duplicate)
   const repeated = new Set(duplicates.map(({ delivery }) => delivery))
   return {
@@ -89,21 +93,23 @@ async function runIntake(
   { database, buffers, prepared }: StoreContext,
   batch: readonly IncomingDelivery[],
   lockTimeoutMs: number,
+  register: (() => Promise<void>) | undefined,
 ): Promise<IntakeEntry[]> {
   const { schema } = database
   await reach('R4')
   const bodies = buffers.join(batch.map(({ rawBody }) => rawBody))
   const statement = intakeStatement(batch, { schema, lockTimeoutMs, bodies, prepared })
-  const answer = database.query<IntakeRow>(statement)
+  const send = async (): Promise<IntakeEntry[]> => readIntakeRow((await database.query<IntakeRow>(statement))[0])
+  const answer = send().then((entries) => register && entries[0]?.sourceId == null ? register().then(send) : entries)
   answer.catch(() => {}) // a step below may throw while the statement is on its way
   // One statement inserts identities and deliveries and commits: these steps lie while it is in flight.
   await reach('R5')
   await reach('R6')
   await reach('R7')
-  const [row] = await answer
+  const entries = await answer
   buffers.giveBack(bodies)
   await reach('R8')
-  return readIntakeRow(row)
+  return entries
 }
 
 function slotsOf(batch: readonly IncomingDelivery[]): Slot[] {

@@ -145,11 +145,14 @@ export async function ensureSource(
   schema: string,
   namespace: SourceNamespace,
 ): Promise<number> {
-  await registerSources(tx, schema, [namespace])
-  const [row] = await tx.query<{ source_id: number }>({
+  const statement = {
     text: `select source_id from ${schema}sources where provider = $1 and provider_account = $2 and environment = $3`,
     values: [namespace.provider, namespace.account, namespace.environment],
-  })
+  }
+  const [known] = await tx.query<{ source_id: number }>(statement)
+  if (known !== undefined) return known.source_id
+  await registerSources(tx, schema, [namespace])
+  const [row] = await tx.query<{ source_id: number }>(statement)
   if (row === undefined) throw new Error('the source disappeared after it was registered: retry')
   return row.source_id
 }

@@ -6,7 +6,6 @@
 import { HookledgerError } from '../core/errors.ts'
 import { fingerprint } from '../core/fingerprint.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
-import { retryOnLocks } from '../postgres/lock-retry.ts'
 import { reversedSuffix } from '../workflow/order.ts'
 import type { PlainHandler } from '../workflow/registry.ts'
 import { entitles, type Workflow } from '../workflow/workflow.ts'
@@ -43,7 +42,12 @@ function handlerMember(source: string, type: string): string {
 }
 
 /** Where configurations stand among the versions: no workflow can be named so. */
-const configurationName = '(configuration)'
+export const configurationName = '(configuration)'
+
+/** SQL that waits for batches that are ignoring an event, and makes the next ones wait. */
+export function lockVersions(schema: string): string {
+  return `select from ${schema}workflow_versions order by workflow, version for update`
+}
 
 /** What registering found. */
 export interface Registration {
@@ -51,24 +55,12 @@ export interface Registration {
 }
 
 /**
- * Registers workflows and entitlement rules, in one transaction.
+ * Registers workflows and entitlement rules. The transaction must have run {@link lockVersions}.
  *
  * @throws HookledgerError HKL_WORKFLOW_STATE_RETIRED, or HKL_WORKFLOW_INVALID where a known state
  * changed whether it entitles.
  */
 export async function registerWorkflows(
-  db: Database,
-  workflows: readonly Workflow[],
-  rules: Readonly<Record<string, Combine>>,
-  configuration: ConfigurationVersion,
-): Promise<Registration> {
-  // processes that start at once on a new schema meet at rows that neither has seen yet: one of them begins anew
-  return retryOnLocks(() =>
-    db.transaction((tx) => registerAll(db, tx, workflows, rules, configuration)),
-  )
-}
-
-async function registerAll(
   db: Database,
   tx: Executor,
   workflows: readonly Workflow[],
@@ -76,10 +68,6 @@ async function registerAll(
   configuration: ConfigurationVersion,
 ): Promise<Registration> {
   const warnings: string[] = []
-  // waits for batches that are ignoring something just now, and is waited for by the next ones
-  await tx.query({
-    text: `select 1 from ${db.schema}workflow_versions order by workflow, version for update`,
-  })
   for (const workflow of [...workflows].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     await refuseRetired(db, tx, workflow)
     await registerStates(db, tx, workflow)
@@ -194,9 +182,9 @@ async function register(
     values: [name],
   })
   await tx.query({
-    text: `insert into ${s}workflow_versions as v (workflow, version, event_types, effect_types)
-      values ($1, $2, $3::text[], $4::text[])
-      on conflict (workflow, version) do update set last_registered_at = clock_timestamp()`,
+    text: `insert into ${s}workflow_versions as v (workflow, version, event_types, effect_types, seen_at)
+      values ($1, $2, $3::text[], $4::text[], clock_timestamp())
+      on conflict (workflow, version) do update set last_registered_at = clock_timestamp(), seen_at = clock_timestamp()`,
     values: [name, version, types, effects],
   })
   return previous === undefined
@@ -242,7 +230,7 @@ export async function areNewest(
     join ${schema}workflow_versions v on v.workflow = m.workflow and v.version = m.version`
   // locked first, read in a second statement: one that waited would not see what it waited for
   await tx.query({
-    text: `${mine} order by v.workflow, v.version for share of v`,
+    text: `${mine} order by v.workflow, v.version for key share of v`,
     values: [names, versions],
   })
   const rows = await tx.query<{ newer: boolean }>({

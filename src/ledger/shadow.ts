@@ -15,7 +15,7 @@ import { registerStates } from './register.ts'
  * would take away what was paid for
  */
 export async function registerShadows(
-  db: Database,
+  db: Pick<Database, 'schema' | 'query'>,
   workflows: readonly Workflow[],
 ): Promise<string[]> {
   const s = db.schema
@@ -40,7 +40,7 @@ export async function registerShadows(
   return warnings
 }
 
-async function refuseGranting(db: Database, workflow: string): Promise<void> {
+async function refuseGranting(db: Pick<Database, 'schema' | 'query'>, workflow: string): Promise<void> {
   const [granting] = await db.query<{ order_id: string }>({
     text: `select o.order_id from ${db.schema}entitlements e
       join ${db.schema}orders o on o.order_id = e.order_id

@@ -94,10 +94,10 @@ export async function raiseIfUnchanged(
   db: Database,
   { mark, beat }: { readonly mark: string; readonly beat: number },
   { incarnation, identity }: Unchanged,
-  also: Statement,
+  also: Statement | undefined,
 ): Promise<Mark | null> {
   const s = db.schema
-  const values = [...(also.values ?? [])]
+  const values = [...(also?.values ?? [])]
   const bind = (value: string | number | null): string => `$${values.push(value)}`
   const newest = `${bind(incarnation)}::uuid`
   const sameServer =
@@ -105,7 +105,7 @@ export async function raiseIfUnchanged(
       ? 'true'
       : `(${bind(identity.systemIdentifier)}::text, ${bind(identity.timeline)}::text) = (${identityQuery})`
   const [row] = await db.query<{ beat: string; seen_at: string }>({
-    text: `with ${also.text}
+    text: `${also === undefined ? '' : `with ${also.text}`}
       update ${s}fence_marks set beat = beat + 1, seen_at = clock_timestamp()
       where mark_id = ${bind(mark)}::uuid and beat >= ${bind(beat)}::bigint and ${sameServer}
         and exists (select from ${s}incarnations where incarnation_id = ${newest})

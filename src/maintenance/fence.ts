@@ -81,7 +81,7 @@ export class Fence {
    * Confirms in one statement, together with the WITH queries of `also`, that nothing has changed since
    * the last `look`. False means that a full `look` is needed.
    */
-  async advance(also: Statement): Promise<boolean> {
+  async advance(also?: Statement): Promise<boolean> {
     const memory = this.#memory
     const unchanged = this.#unchanged
     if (memory === undefined || unchanged === undefined) return false
@@ -100,7 +100,8 @@ export class Fence {
     const installation = await this.#parts.installationId()
     const memory = this.#remembered(installation)
     const isStale = file === null && performance.now() - this.#confirmedAt > forgottenMs
-    let known = overwritten ?? (await readMark(db, memory.mark))
+    const isNew = file === null && memory.beat === 0
+    let known = overwritten ?? (isNew ? { beat: 0, seenAt: null } : await readMark(db, memory.mark))
     if (overwritten === null && !isStale && known.beat < memory.beat) {
       if (await isCatchingUp(db)) return null
       // what was read first may have been on its way

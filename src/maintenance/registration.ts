@@ -2,10 +2,12 @@
  * Start checks, and what a start writes down once: workflows with their states and versions, destinations,
  * shadows. Decisions name registered states, so that nothing is decided before.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { HookledgerError } from '../core/errors.ts'
 import type { Signals } from '../core/signals.ts'
 import {
   configurationVersion,
+  lockVersions,
   registerStates,
   registerWorkflows,
   type ConfigurationVersion,
@@ -22,6 +24,11 @@ import type { Workflow } from '../workflow/workflow.ts'
 import { requireApis } from '../config/sources.ts'
 import type { ResolvedConfig } from '../config/options.ts'
 import { refuseOldSdk } from '../providers/stripe/sdk.ts'
+import { retryOnLocks } from '../postgres/lock-retry.ts'
+import { sqlstateOf } from '../postgres/sqlstate.ts'
+import type { Job } from '../runtime/jobs.ts'
+import { readKnownStart, stampStart } from './known-start.ts'
+import { reviveVersions, versionsJob, type Running } from './rollbacks.ts'
 
 /** What registering needs; the database and what `migrate` fixed are asked for when they are needed. */
 export interface RegistrationParts {
@@ -29,12 +36,17 @@ export interface RegistrationParts {
   readonly signals: Signals
   readonly database: () => Database
   readonly installation: () => Promise<Installation>
+  /** Receives the installation if a start has read it anyway. */
+  readonly onInstallation: (installed: Installation) => void
 }
 
 /** What a start was warned of. */
 export interface Registered {
   readonly warnings: readonly string[]
 }
+
+/** How often a new instance checks whether another has registered for it, before it queues for the lock. */
+const checksBeforeQueuing = 10
 
 /** The registration of one configuration in this process: done once, and again after it failed. */
 export class Registration {
@@ -48,7 +60,7 @@ export class Registration {
 
   /** Start checks and registration. @throws HookledgerError where a promise would not hold. */
   register(): Promise<Registered> {
-    return this.#remember(this.#register({ checksWorkflows: true }))
+    return this.#remember(this.#register())
   }
 
   /**
@@ -56,10 +68,19 @@ export class Registration {
    * host). Histories are not played: somebody is waiting.
    */
   ensure(): Promise<unknown> {
-    return this.#registered ?? this.#remember(this.#register({ checksWorkflows: false }))
+    return this.#registered ?? this.#remember(this.#ensure())
   }
 
-  /** The same for the states of one workflow, inside the app's own transaction. */
+  /** The job that keeps this configuration registered as running, and retires rolled-back ones. */
+  job(): Job {
+    const { config, database } = this.#parts
+    return versionsJob(runningOf(database(), config), async () => {
+      await this.#requireHealthy()
+      await retryOnLocks(() => this.#write())
+    })
+  }
+
+  /** Registers the states of one workflow, inside the app's own transaction. */
   async knowStates(tx: Executor, workflow: Workflow): Promise<void> {
     if (!this.#areStatesKnown) await registerStates(this.#parts.database(), tx, workflow)
   }
@@ -93,36 +114,80 @@ export class Registration {
     return this.#registered
   }
 
-  async #register({ checksWorkflows }: { readonly checksWorkflows: boolean }): Promise<Registered> {
-    const { config, signals, database, installation } = this.#parts
-    if (checksWorkflows || config.billing !== null) requireApis(config.registry, config.sources)
+  async #register(): Promise<Registered> {
+    const { config, installation } = this.#parts
+    requireApis(config.registry, config.sources)
     const warnings = await this.#requireHealthy()
     const sends = new Map([...config.sources].map(([name, { source }]) => [name, source.sends]))
     const outbox = createOutboxPort((await installation()).id, config.destinations)
-    for (const workflow of checksWorkflows ? config.workflows : []) {
+    for (const workflow of config.workflows) {
       const declared = workflow.shadowOf ?? workflow
       warnings.push(...checkWorkflow(declared, sends, outbox).map((each) => each.message))
     }
-    const registered = await registerWorkflows(
-      database(),
-      config.workflows,
-      config.entitlementRules,
-      versionOf(config),
+    // Processes that start at once on a new schema conflict on rows that neither has seen yet.
+    return this.#done([...warnings, ...(await retryOnLocks(() => this.#write()))])
+  }
+
+  /** Of the instances that start together after a deploy, one registers and the others use its result. */
+  async #ensure(): Promise<Registered> {
+    const { config, database, onInstallation } = this.#parts
+    if (config.billing !== null) requireApis(config.registry, config.sources)
+    this.#requireUsable()
+    let warnings: string[] | undefined
+    for (let check = 0; check < checksBeforeQueuing; check++) {
+      const known = await readKnownStart(database(), config, versionOf(config).version)
+      if (known !== undefined) {
+        onInstallation(known.installed)
+        return this.#done(warnings ?? known.warnings)
+      }
+      warnings ??= await this.#requireHealthy()
+      try {
+        return this.#done([...warnings, ...(await this.#write('nowait'))])
+      } catch (error) {
+        if (!['55P03', '40P01', '23505'].includes(sqlstateOf(error) ?? '')) throw error
+      }
+      await sleep(30 * (check + Math.random()))
+    }
+    return this.#done([...(warnings ?? []), ...(await retryOnLocks(() => this.#write()))])
+  }
+
+  /** Registers everything in one transaction, and returns the warnings. */
+  #write(wait: 'nowait' | '' = ''): Promise<string[]> {
+    const { config, database } = this.#parts
+    const { workflows, entitlementRules: rules, destinations } = config
+    const running = runningOf(database(), config)
+    const { db, configuration } = running
+    return db.transaction(
+      async (tx) => {
+        const inside = { schema: db.schema, query: tx.query.bind(tx) }
+        await reviveVersions(running, tx)
+        const { warnings } = await registerWorkflows(db, tx, workflows, rules, configuration)
+        const shadows = await registerShadows(inside, workflows)
+        const unsent = await registerDestinations(inside, destinations)
+        await stampStart(db.schema, tx, config, configuration.version)
+        return [...unsent, ...warnings, ...shadows]
+      },
+      { setup: `${lockVersions(db.schema)} ${wait}` },
     )
+  }
+
+  #done(warnings: readonly string[]): Registered {
     this.#areStatesKnown = true
-    warnings.push(...(await registerDestinations(database(), config.destinations)))
-    warnings.push(...registered.warnings)
-    warnings.push(...(await registerShadows(database(), config.workflows)))
-    for (const message of warnings) signals.emit('config.warned', { message })
+    for (const message of warnings) this.#parts.signals.emit('config.warned', { message })
     return { warnings }
+  }
+
+  #requireUsable(): void {
+    const { config } = this.#parts
+    requireUsable(config)
+    for (const { source } of config.sources.values())
+      if (source.provider === 'stripe' && source.records !== undefined) refuseOldSdk()
   }
 
   async #requireHealthy(): Promise<string[]> {
     const { config, database } = this.#parts
     const { acceptDurability, environment, limits } = config
-    requireUsable(config)
-    for (const { source } of config.sources.values())
-      if (source.provider === 'stripe' && source.records !== undefined) refuseOldSdk()
+    this.#requireUsable()
     return requireHealthy(database(), {
       acceptDurability,
       environment,
@@ -150,4 +215,9 @@ export function versionOf({ workflows, sources, handlers }: ResolvedConfig): Con
     ([name, { source, account }]) => `${name} ${source.provider} ${account}`,
   )
   return configurationVersion(workflows, words, handlers)
+}
+
+/** What a process with this configuration runs. */
+export function runningOf(db: Database, config: ResolvedConfig): Running {
+  return { db, registry: config.registry, configuration: versionOf(config) }
 }

@@ -1,8 +1,10 @@
-/** Periodic work for operators: notifications, the customer index and erasures. */
+/** Periodic work for operators: the customer index and erasures. */
+import type { Signals } from '../core/signals.ts'
+import type { Database } from '../postgres/executor.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
+import type { Job } from '../runtime/jobs.ts'
 import { indexCustomers } from './customer-index.ts'
 import { continueErasures } from './erasures.ts'
-import { notifyChanges, type NotifyContext } from './notifications/notify.ts'
 
 const indexEveryMs = 30_000
 const indexBudgetMs = 5000
@@ -11,20 +13,22 @@ const indexBudgetMs = 5000
 export class SupportWork {
   #indexDueAt = 0
 
-  /** Returns the number of notifications added to the outbox. `until` is by `performance.now()`. */
-  async run(context: NotifyContext, until: number = Infinity): Promise<number> {
-    const failed = (loop: string) => (error: unknown) => {
-      context.signals.emit('worker.loop.failed', { loop, message: describeDatabaseError(error) })
-      return 0
+  job(db: Database, signals: Signals): Job {
+    const failed = (loop: string) => (error: unknown) =>
+      signals.emit('worker.loop.failed', { loop, message: describeDatabaseError(error) })
+    return {
+      name: 'customer index',
+      phase: 'periodic',
+      condition: `${db.schema}has_support_work()`,
+      turn: async (until) => {
+        const now = performance.now()
+        if (now < this.#indexDueAt) return false
+        this.#indexDueAt = now + indexEveryMs
+        const budgetMs = Math.min(indexBudgetMs, until - now)
+        await indexCustomers(db, now + budgetMs).catch(failed('customer index'))
+        await continueErasures(db, now + budgetMs).catch(failed('erasures'))
+        return false
+      },
     }
-    const queued = await notifyChanges(context).catch(failed('notifications'))
-    const now = performance.now()
-    if (now >= this.#indexDueAt && now < until) {
-      this.#indexDueAt = now + indexEveryMs
-      const budgetMs = Math.min(indexBudgetMs, (until - now) / 2)
-      await indexCustomers(context.database(), now + budgetMs).catch(failed('customer index'))
-      await continueErasures(context.database(), now + budgetMs).catch(failed('erasures'))
-    }
-    return queued
   }
 }

@@ -92,7 +92,7 @@ export function figuresValues(name: string, after: FiguresAfter): Value[] {
  * are registered on demand, and `doctor` checks them.
  */
 export async function registerDestinations(
-  db: Database,
+  db: Pick<Database, 'schema' | 'query'>,
   destinations: Destinations,
 ): Promise<readonly string[]> {
   const s = db.schema

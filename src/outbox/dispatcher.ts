@@ -7,12 +7,15 @@ import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { within } from '../runtime/timeout.ts'
 import { Lane } from './lane.ts'
 import type { OutboxParts } from './outbox.ts'
+import { dueCondition } from './round.ts'
 import { wakeOrders } from './wakes.ts'
 import type { Poller } from '../postgres/poller.ts'
 import { createLoop, type Loop } from '../runtime/loop.ts'
 
 /** The dispatch role of one process. */
 export interface Dispatcher {
+  /** SQL for whether `drain` may have work: the conditions that `start` watches. */
+  readonly condition: string
   start(): void
   /** Looks for work at once: at these destinations, or at all of them. */
   wake(destinations?: readonly string[]): void
@@ -55,7 +58,9 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
     ]),
   )
   const all = [...lanes.values()]
+  const due = [...lanes.keys()].map((name) => dueCondition({ db: options.db, name }))
   return {
+    condition: [wakeCondition(options.db.schema), ...due].join(' or '),
     start() {
       for (const lane of all) lane.start()
       waker.start()
@@ -90,6 +95,10 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
   }
 }
 
+function wakeCondition(schema: string): string {
+  return `exists (select from ${schema}outbox_wakes)`
+}
+
 /** Wakes the events that wait for an operation, once it has ended in any process. */
 function createWaker(
   { db, limits, signals }: OutboxParts,
@@ -106,7 +115,7 @@ function createWaker(
     minIdleMs: 20,
     maxIdleMs: 1000,
     signals,
-    watch: poller?.when(`exists (select from ${db.schema}outbox_wakes)`),
+    watch: poller?.when(wakeCondition(db.schema)),
     describe: describeDatabaseError,
     turn: () => once().then(() => false),
   })

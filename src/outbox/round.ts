@@ -132,7 +132,7 @@ export async function isAnythingDue(ctx: DispatchContext): Promise<boolean> {
 }
 
 /** SQL that is true when a destination has a due operation or an expired lease. */
-export function dueCondition({ db, name }: DispatchContext): string {
+export function dueCondition({ db, name }: Pick<DispatchContext, 'db' | 'name'>): string {
   const operations = `select from ${db.schema}outbox_operations o where o.destination = ${literal(name)}`
   return `exists (${operations} and o.next_attempt_at is not null and o.next_attempt_at <= statement_timestamp())
     or exists (${operations} and o.state = 'sending' and o.leased_until < statement_timestamp())`

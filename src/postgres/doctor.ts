@@ -79,8 +79,16 @@ export async function requireHealthy(
   db: Database,
   options: DiagnoseOptions & { readonly acceptDurability?: string | undefined },
 ): Promise<string[]> {
+  return refuseBroken(await diagnose(db, options), options)
+}
+
+/** The same for diagnoses that were made already. */
+export function refuseBroken(
+  found: readonly Diagnosis[],
+  options: { readonly acceptDurability?: string | undefined },
+): string[] {
   const warnings: string[] = []
-  for (const each of await diagnose(db, options)) {
+  for (const each of found) {
     if (each.breaks === undefined || each.code === 'advice') warnings.push(each.message)
     else if (each.acceptable === true && options.acceptDurability !== undefined) {
       warnings.push(`${each.message} (accepted: ${options.acceptDurability})`)

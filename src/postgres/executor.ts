@@ -32,6 +32,8 @@ export interface Statement {
   readonly before?: readonly string[]
   /** It uses no table but the outbox's. */
   readonly isOutboxOnly?: boolean
+  /** Called once a connection is free, just before the statement is sent. */
+  readonly onSend?: () => void
 }
 
 /** Rows as the driver returns them: snake_case columns. */

@@ -7,7 +7,7 @@ import { HookledgerError } from '../core/errors.ts'
 import type { Environment } from '../workflow/event.ts'
 import type { Database, Executor } from './executor.ts'
 import { retryOnLocks } from './lock-retry.ts'
-import { migrations } from './migrations.generated.ts'
+import { lastMigration, migrations } from './migrations.generated.ts'
 import { adviseRoles } from './role-advice.ts'
 import { mayActAs, renewRights, rolesExist } from './roles.ts'
 import { schemaPrefix } from './schema-name.ts'
@@ -30,7 +30,7 @@ export interface Migration {
 }
 
 /** The newest migration that this code knows. */
-export const newestMigration: number = migrations.at(-1)?.id ?? 0
+export const newestMigration: number = lastMigration
 
 /**
  * Brings the schema to the newest version, and fixes its environment if it is new. Any number of

@@ -2,7 +2,7 @@
 import type { Signals } from '../core/signals.ts'
 import { createLoop, type Loop, type Watch } from '../runtime/loop.ts'
 import type { Database } from './executor.ts'
-import { keyedPlans } from './keyed-plans.ts'
+import { dueConditions } from './conditions.ts'
 import { describeDatabaseError } from './sqlstate.ts'
 
 /** The interval right after activity, in milliseconds. It grows with the time since. */
@@ -63,15 +63,13 @@ export class Poller {
     const earlyMs = this.#dueAt - performance.now()
     if (earlyMs > 0) return earlyMs
     const watchers = [...this.#watchers]
-    const conditions = [...new Set(watchers.map(({ condition }) => condition))]
-    const columns = conditions.map((condition, index) => `(${condition}) as due_${index}`)
-    let row: Record<string, unknown> | undefined
+    let due: ReadonlySet<string> | undefined
     try {
-      ;[row] = await this.#db.query({ text: `${keyedPlans}; select ${columns.join(', ')}` })
+      due = await dueConditions(this.#db, watchers.map(({ condition }) => condition))
     } finally {
       // If the query fails, each loop checks for itself, so that one bad condition blocks no other role.
       for (const { condition, onDue } of watchers)
-        if (row?.[`due_${conditions.indexOf(condition)}`] !== false) onDue()
+        if (due?.has(condition) !== false) onDue()
     }
     const now = performance.now()
     const waitMs = Math.min(this.#idleMs, Math.max(activeMs, (now - this.#activeAt) / 3))

@@ -9,6 +9,7 @@ import { forgetPrepared, isPreparedElsewhere, keepsPrepared, preparedName } from
 import { resultParsers } from './result-parsers.ts'
 import { sqlstateOf, withoutValues } from './sqlstate.ts'
 import { lastResult, sendAhead } from './send-ahead.ts'
+import { uncached } from './uncached.ts'
 import { submit, type QueryConfig } from './older-pg.ts'
 
 const replacement = Buffer.from('\ufffd')
@@ -71,6 +72,7 @@ export async function run<R extends object>(
 ): Promise<Result<R>> {
   const { extended = false, before } = statement
   try {
+    statement.onSend?.()
     const query = configOf(statement, answerWithinMs, pool)
     // After statements sent ahead, older releases of pg forget the client's own parsers.
     if (before !== undefined && 'getTypeParser' in client)
@@ -93,7 +95,8 @@ function configOf(
   answerWithinMs: number | undefined,
   pool: object | undefined,
 ): QueryConfig {
-  const { text, values = [], extended = false, types, rowMode } = statement
+  const { values = [], extended = false, types, rowMode } = statement
+  const text = extended ? statement.text : uncached(statement.text)
   // The app's own values are bound and read as its driver does it.
   const query: QueryConfig = { text, values: extended ? [...values] : values.map(bound) }
   const name = pool === undefined ? statement.name : nameOf(statement, pool)

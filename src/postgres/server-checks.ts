@@ -26,21 +26,21 @@ const asked = [
   'log_parameter_max_length_on_error',
 ]
 
+/** Selects the `name` and `setting` of each. */
+export const settingsQuery: string = `select name, setting from pg_settings where name = any ('{${asked.join()}}')
+  union all select name, reset_val from pg_settings where name in ('DateStyle', 'standard_conforming_strings')
+  union all select 'in_recovery', case when pg_is_in_recovery() then 'on' else 'off' end`
+
 /** Reads the server's settings and judges them. */
 export async function diagnoseServer(
   db: Database,
   lockTimeoutMs: number | undefined,
 ): Promise<Diagnosis[]> {
-  const rows = await db.query<{ name: string; setting: string }>({
-    text: `select name, setting from pg_settings where name = any ($1::text[])
-      union all select name, reset_val from pg_settings where name in ('DateStyle', 'standard_conforming_strings')
-      union all select 'in_recovery', case when pg_is_in_recovery() then 'on' else 'off' end`,
-    values: [asked],
-  })
+  const rows = await db.query<{ name: string; setting: string }>({ text: settingsQuery })
   return judgeServer(new Map(rows.map((row) => [row.name, row.setting])), lockTimeoutMs)
 }
 
-/** Judges settings. Exported because no test can start an old server. */
+/** Judges settings. */
 export function judgeServer(settings: ServerSettings, lockTimeoutMs?: number): Diagnosis[] {
   return [
     ...judgeVersion(Number(settings.get('server_version_num') ?? 0)),

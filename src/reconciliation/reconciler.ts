@@ -1,5 +1,7 @@
 /** Starts reconciliation runs: on a schedule, within a time budget, or on request. `run.ts` is the run itself. */
+import type { ResolvedConfig } from '../config/options.ts'
 import type { Signals } from '../core/signals.ts'
+import { literal } from '../postgres/literal.ts'
 import type { Poller } from '../postgres/poller.ts'
 import { createLoop } from '../runtime/loop.ts'
 import { within } from '../runtime/timeout.ts'
@@ -46,11 +48,7 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
     name: 'reconcile',
     minIdleMs: pollMs,
     maxIdleMs: pollMs,
-    watch: parts.poller?.when(
-      setup.apiSources
-        .map(({ name }) => runDueCondition(db.schema, name, setup.settings.everyMs))
-        .join(' or '),
-    ),
+    watch: parts.poller?.when(reconcileCondition(db.schema, config)),
     signals,
     turn: async () => {
       await reconcileDue(setup, { signal: stopping.signal })
@@ -76,6 +74,16 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
     },
     run: async (options) => emitRuns(signals, await reconcile(setup, options)),
   }
+}
+
+/** SQL for whether a scheduled run is due. With `resumes`, so is one that ran out of time. */
+export function reconcileCondition(s: string, { reconcile, sources }: ResolvedConfig, resumes?: 'resumes'): string {
+  const conditions = [...sources.values()].flatMap(({ name, source }) => {
+    if (reconcile === null || source.records === undefined) return []
+    const isUnfinished = `exists (select from ${s}reconciliation_continuations where source = ${literal(name)})`
+    return [runDueCondition(s, name, reconcile.everyMs), ...(resumes ? [isUnfinished] : [])]
+  })
+  return conditions.join(' or ') || 'false'
 }
 
 async function reconcileDue(

@@ -25,7 +25,8 @@ export function rulesOf(budget: string, settings: GatherSettings): BudgetRules {
   return budget.startsWith('source:') ? sourceRules(settings) : accountRules(settings)
 }
 
-interface BudgetRow {
+/** A row of {@link budgetsStatement}. */
+export interface BudgetRow {
   readonly budget: string
   readonly tokens: number
   readonly since_ms: number
@@ -33,27 +34,19 @@ interface BudgetRow {
   readonly closed_ms: number | null
 }
 
-/** The statement that reads budgets, with or without their locks, exported so that its plan can be asserted. */
-export function budgetsStatement(s: string, locks: boolean): string {
+/** Reads the budgets whose names are in the SQL array `names`. */
+export function budgetsStatement(s: string, names: string): string {
   return `select budget, tokens::double precision as tokens,
       (extract(epoch from clock_timestamp() - refilled_at) * 1000)::double precision as since_ms, failures,
       (extract(epoch from closed_until - clock_timestamp()) * 1000)::double precision as closed_ms
-    from ${s}fetch_budgets where budget = any ($1::text[]) order by budget${locks ? ' for update' : ''}`
+    from ${s}fetch_budgets where budget = any (${names}) order by budget`
 }
 
-/** Reads budgets without a lock; one that has no row yet is full. */
-export async function readBudgets(
-  s: string,
-  tx: Executor,
-  budgets: readonly string[],
-  settings: GatherSettings,
-): Promise<Map<string, BudgetFigures>> {
-  const rows = await tx.query<BudgetRow>({
-    text: budgetsStatement(s, false),
-    repeated: true,
-    values: [[...new Set(budgets)]],
-  })
-  return figuresOf(budgets, rows, settings)
+/** Inserts the missing budgets among the names `$1`, with the tokens `$2`. */
+export function insertBudgetsStatement(s: string): string {
+  return `insert into ${s}fetch_budgets (budget, tokens) select budget, tokens
+    from unnest($1::text[], $2::double precision[]) as n(budget, tokens) order by budget
+    on conflict (budget) do nothing`
 }
 
 /** Locks budgets until the transaction ends, and makes those that are missing. */
@@ -64,13 +57,11 @@ export async function lockBudgets(
   settings: GatherSettings,
 ): Promise<Map<string, BudgetFigures>> {
   const names = [...new Set(budgets)].sort()
-  const lock = { text: budgetsStatement(s, true), repeated: true, values: [names] }
+  const lock = { text: `${budgetsStatement(s, '$1::text[]')} for update`, repeated: true, values: [names] }
   let rows = await tx.query<BudgetRow>(lock)
   if (rows.length < names.length) {
     await tx.query({
-      text: `insert into ${s}fetch_budgets (budget, tokens) select budget, tokens
-        from unnest($1::text[], $2::double precision[]) as n(budget, tokens) order by budget
-        on conflict (budget) do nothing`,
+      text: insertBudgetsStatement(s),
       values: [names, names.map((name) => capacityOf(rulesOf(name, settings)))],
     })
     rows = await tx.query<BudgetRow>(lock)
@@ -78,7 +69,8 @@ export async function lockBudgets(
   return figuresOf(names, rows, settings)
 }
 
-function figuresOf(
+/** The figures of these budgets. One that has no row yet is full. */
+export function figuresOf(
   budgets: readonly string[],
   rows: readonly BudgetRow[],
   settings: GatherSettings,

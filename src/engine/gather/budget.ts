@@ -69,21 +69,6 @@ export function allowanceOf(figures: BudgetFigures, rules: BudgetRules): Allowan
   return { most, waitMs, tokens, isProbe }
 }
 
-/** The figures after so many requests were taken from it. A lone one shuts everybody else out meanwhile. */
-export function afterTaking(
-  figures: BudgetFigures,
-  { tokens, isProbe }: Allowance,
-  taken: number,
-  { leaseMs }: BudgetRules,
-): BudgetFigures {
-  return {
-    ...figures,
-    tokens: tokens - taken,
-    sinceRefillMs: 0,
-    closedForMs: isProbe && taken > 0 ? leaseMs : figures.closedForMs,
-  }
-}
-
 /** How an outcome counts: whether the provider is there and lets itself be asked. */
 export interface BudgetResult {
   readonly counts: 'good' | 'bad' | 'nothing'

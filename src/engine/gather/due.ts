@@ -2,12 +2,12 @@
  * What is due, account by account: a large backlog of one account, or one that is left alone for a while,
  * never stands in the way of another.
  */
-import type { Priority } from '../../core/priority.ts'
-import type { Executor } from '../../postgres/executor.ts'
+import { priorities, type Priority } from '../../core/priority.ts'
+import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
 import type { LookedAt } from '../answers.ts'
 import { allowanceOf, type BudgetFigures } from './budget.ts'
-import { accountBudget, rulesOf, sourceBudget } from './budget-rows.ts'
+import { accountBudget, budgetsStatement, figuresOf, rulesOf, sourceBudget, type BudgetRow } from './budget-rows.ts'
 import type { GatherContext } from './gather-context.ts'
 import type { GatherSettings } from '../../config/gather-options.ts'
 
@@ -25,44 +25,75 @@ interface DueRow {
   readonly provider_account: string
   readonly environment: string
   readonly due_ms: number
+  readonly budgets: readonly BudgetRow[] | null
 }
 
-/** The statement that looks for accounts, exported so that its plan can be asserted: it hops over the rest. */
-export function dueStatement(s: string): string {
+/** Which fetches to consider. */
+export interface FetchSelection {
+  /** Only what these events wait for. */
+  readonly only?: readonly bigint[] | undefined
+  /** With `only`: also fetches whose retry is not due yet. */
+  readonly isEarly?: boolean | undefined
+  /** The classes to take, in this order. Default: all, most urgent first. */
+  readonly classes?: readonly Priority[] | undefined
+}
+
+/** SQL for whether two rows are about the same object. */
+export function sameObject(a: string, b: string): string {
+  return `${a}.order_id = ${b}.order_id and ${a}.source_id = ${b}.source_id and ${a}.kind = ${b}.kind and ${a}.object_id = ${b}.object_id`
+}
+
+/** The objects that these events wait for. */
+export function awaitedObjects(s: string, keys: readonly bigint[]): string {
+  return `(select distinct order_id, source_id, kind, object_id from ${s}inbox_gathers
+    where event_key = any ('{${keys.join()}}'::bigint[]) and waiting)`
+}
+
+/** When each account's first fetch is due. The recursion hops over the rest of a backlog. */
+function firstDueStatement(s: string, { only, classes = priorities }: FetchSelection): string {
+  if (only !== undefined)
+    return `select g.source_id, min((select f.due_at from ${s}fetches f where ${sameObject('f', 'g')})) as due_at
+      from ${awaitedObjects(s, only)} g group by g.source_id`
   return `with recursive hop(source_id) as (
       (select f.source_id from ${s}fetches f order by f.source_id limit 1)
       union all
       select (select f.source_id from ${s}fetches f where f.source_id > h.source_id order by f.source_id limit 1)
       from hop h where h.source_id is not null)
-    select h.source_id, s.provider, s.provider_account, s.environment,
-      (extract(epoch from d.due_at - statement_timestamp()) * 1000)::double precision as due_ms
-    from hop h join ${s}sources s on s.source_id = h.source_id
-    cross join lateral (
+    select h.source_id, d.due_at from hop h cross join lateral (
       select min((select f.due_at from ${s}fetches f where f.source_id = h.source_id and f.priority = p order by f.due_at limit 1)) as due_at
-      from unnest($1::smallint[]) p) d
-    where d.due_at is not null`
+      from unnest('{${classes.join()}}'::smallint[]) p) d`
 }
 
-/** The accounts with something to ask, in the order of their numbers. Those of sources not configured here are left. */
+/** The names of the two budgets that an account's requests count against. */
+export function budgetsOf({ sourceId, identity }: DueAccount): string[] {
+  return [sourceBudget(identity.name), accountBudget(sourceId)]
+}
+
+/** The accounts with something to fetch, by id, and their budgets. It locks nothing, and omits sources not configured here. */
 export async function readDue(
-  { db, reading }: GatherContext,
-  tx: Executor,
-  classes: readonly Priority[],
-): Promise<DueAccount[]> {
-  const rows = await tx.query<DueRow>({
-    text: dueStatement(db.schema),
-    repeated: true,
-    values: [[...classes]],
+  { db, reading, settings }: GatherContext,
+  selection: FetchSelection,
+): Promise<{ readonly due: DueAccount[]; readonly budgets: Map<string, BudgetFigures> }> {
+  const s = db.schema
+  const names = `array(select budget from ${s}fetch_budgets where budget >= 'source:') || ('account:' || d.source_id)`
+  const rows = await db.query<DueRow>({
+    text: `${keyedPlans}; select d.source_id, s.provider, s.provider_account, s.environment,
+        (extract(epoch from d.due_at - statement_timestamp()) * 1000)::double precision as due_ms,
+        (select jsonb_agg(b) from (${budgetsStatement(s, names)}) b) as budgets
+      from (${firstDueStatement(s, selection)}) d join ${s}sources s on s.source_id = d.source_id
+      where d.due_at is not null order by d.source_id`,
   })
-  return rows.flatMap((row) => {
+  const due = rows.flatMap((row) => {
     const account = row.provider_account
     const { provider, environment } = row
     const { identity } = reading.sources.identify({ provider, account, environment })
     const { name } = identity
     if (name === null) return []
-    const dueInMs = Number(row.due_ms)
+    const dueInMs = selection.isEarly === true ? 0 : Number(row.due_ms)
     return [{ sourceId: row.source_id, identity: { ...identity, name }, dueInMs }]
   })
+  const stored = rows.flatMap(({ budgets }) => budgets ?? [])
+  return { due, budgets: figuresOf(due.flatMap(budgetsOf), stored, settings) }
 }
 
 /** How many requests of each account may be made, and when it is worth asking again. */
@@ -95,12 +126,13 @@ export function dealShares(
   let free = most
   for (let dealt = true; dealt && free > 0;) {
     dealt = false
-    for (const { sourceId, identity, dueInMs } of due) {
+    for (const account of due) {
+      const { sourceId, dueInMs } = account
       if (free === 0) break
       if (dueInMs > 0) continue
-      const budgetsOf = [sourceBudget(identity.name), accountBudget(sourceId)]
-      if (budgetsOf.some((budget) => leftOf(budget) < 1)) continue
-      for (const budget of budgetsOf) left.set(budget, leftOf(budget) - 1)
+      const names = budgetsOf(account)
+      if (names.some((budget) => leftOf(budget) < 1)) continue
+      for (const budget of names) left.set(budget, leftOf(budget) - 1)
       shares.set(sourceId, (shares.get(sourceId) ?? 0) + 1)
       free--
       dealt = true
@@ -108,37 +140,6 @@ export function dealShares(
   }
   for (const { dueInMs } of due) if (dueInMs > 0) waits.push(dueInMs)
   return { shares, waitMs: waits.length === 0 ? null : Math.min(...waits) }
-}
-
-/**
- * The statement that locks what is due, exported so that its plan can be asserted. Nothing is waited for, and
- * what is looked at is locked with it: a worker that asks holds that first. Classes are read in the order of
- * `$4`, and only until the account's share is full.
- */
-export function lockDueStatement(s: string): string {
-  return `select c.* from unnest($1::integer[], $2::integer[]) as a(source_id, most)
-    cross join lateral (select d.* from unnest($4::smallint[]) p cross join lateral (
-      select f.order_id, f.source_id, f.kind, f.object_id, f.leased_until is not null as has_expired
-      from ${s}fetches f join ${s}looked_at l on l.order_id = f.order_id and l.source_id = f.source_id
-        and l.kind = f.kind and l.object_id = f.object_id
-      where f.source_id = a.source_id and f.priority = p and f.due_at <= statement_timestamp()
-        and (f.leased_until is null or f.leased_until <= statement_timestamp())
-        and f.workflow || ' ' || f.event_type = any ($3::text[])
-      order by f.due_at limit a.most for update of f, l skip locked) d limit a.most) c`
-}
-
-/** The same for what these events wait for, however long it is to be backed off. */
-export function lockWaitedStatement(s: string): string {
-  return `select f.order_id, f.source_id, f.kind, f.object_id, f.leased_until is not null as has_expired
-    from ${s}fetches f join ${s}looked_at l on l.order_id = f.order_id and l.source_id = f.source_id
-      and l.kind = f.kind and l.object_id = f.object_id
-    where (f.order_id, f.source_id, f.kind, f.object_id) in (
-        select g.order_id, g.source_id, g.kind, g.object_id from ${s}inbox_gathers g
-        where g.event_key = any ($2::bigint[]) and g.waiting)
-      and f.source_id = any ($1::integer[])
-      and (f.leased_until is null or f.leased_until <= statement_timestamp())
-      and f.workflow || ' ' || f.event_type = any ($3::text[])
-    order by f.due_at for update of f, l skip locked`
 }
 
 /** A locked request, as its row names it. */

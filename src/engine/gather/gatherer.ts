@@ -8,17 +8,20 @@ import { firstPriority, priorities, urgentPriorities } from '../../core/priority
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { within } from '../../runtime/timeout.ts'
 import { makeRequest, RequestsUnderWay } from './call.ts'
-import type { GatherContext, LeasedFetch } from './gather-context.ts'
+import type { FinishedFetch, GatherContext, LeasedFetch } from './gather-context.ts'
 import { tellSettled } from './gather-signals.ts'
-import { dueAccounts, leaseFetches } from './lease.ts'
+import { leaseFetches } from './lease.ts'
 import { Outcomes } from './outcomes.ts'
 import { tellOverdue } from './overdue.ts'
 import { settleFetches } from './settle.ts'
 import type { Poller } from '../../postgres/poller.ts'
-import { createLoop, type Loop } from '../../runtime/loop.ts'
+import type { Job } from '../../runtime/jobs.ts'
+import { createLoop, type Loop, type Watch } from '../../runtime/loop.ts'
 
 /** The gather role of one process. */
 export interface Gatherer {
+  /** What `start` runs, for a host that starts nothing. */
+  readonly jobs: readonly Job[]
   start(): void
   /** Something may be due: it looks at once. */
   wake(): void
@@ -29,6 +32,11 @@ export interface Gatherer {
    * Resolves whether none of them waits any more.
    */
   gatherNow(keys: readonly bigint[], until: number): Promise<boolean>
+  /**
+   * Fetches what these events wait for, if it is due and no other process has leased it. Resolves whether
+   * an event became ready.
+   */
+  serve(keys: readonly bigint[], until: number): Promise<boolean>
   /**
    * Takes nothing more, and finishes the requests in hand; those that would take longer than `timeoutMs` are
    * ended a moment before. Resolves whether all was written.
@@ -49,11 +57,24 @@ const sweepEveryMs = 5000
 const writingMs = 1500
 /** How often somebody who waits for the request of another looks again. */
 const lookEveryMs = 25
+/** The most that `serve` adds to a wait for the rate limit. */
+const spreadMs = 400
 
 /** Creates a gatherer; nothing runs before `start`, `drain` or `gatherNow`. */
 export function createGatherer(ctx: GatherContext, poller?: Poller): Gatherer {
-  const rounds = new Rounds(ctx, poller)
+  const condition = `exists (select from ${ctx.db.schema}fetches)`
+  const rounds = new Rounds(ctx, poller?.when(condition))
   return {
+    jobs: [
+      { name: 'gather', condition, turn: async (until) => (await rounds.drain(until)).requests > 0 },
+      {
+        name: 'overdue fetches',
+        phase: 'periodic',
+        condition,
+        turn: async () => (await tellOverdue(ctx)) > 0,
+      },
+    ],
+    serve: (keys, until) => rounds.serve(keys, until),
     start: () => rounds.loop.start(),
     wake: () => rounds.loop.wake(),
     drain: (until) => rounds.drain(until),
@@ -73,14 +94,14 @@ class Rounds {
   #leases = 0
   readonly loop: Loop
 
-  constructor(ctx: GatherContext, poller: Poller | undefined) {
+  constructor(ctx: GatherContext, watch: Watch | undefined) {
     this.#ctx = ctx
     this.loop = createLoop({
       name: 'gather',
       minIdleMs,
       maxIdleMs,
       signals: ctx.signals,
-      watch: poller?.when(`exists (select from ${ctx.db.schema}fetches)`),
+      watch,
       describe: describeDatabaseError,
       isBusy: (failures) => failures <= 3 && !this.#isEmpty(),
       turn: async (stopping) => {
@@ -95,6 +116,22 @@ class Rounds {
     const before = this.#ended
     const idle = await this.loop.drain(until, soonMs)
     return { requests: this.#ended - before, idle }
+  }
+
+  async serve(only: readonly bigint[], until: number): Promise<boolean> {
+    const ctx = this.#ctx
+    while (performance.now() < until) {
+      const { leased, waitMs } = await leaseFetches(ctx, { most: ctx.settings.concurrency, only })
+      if (leased.length > 0) {
+        // A result that cannot be written now stays here, and `drain` tries again.
+        for (const finished of await request(ctx, leased, this.#requests)) this.#outcomes.add(finished)
+        return (await this.#settle()) > 0
+      }
+      if (waitMs === null || waitMs > soonMs) break
+      // Instances that wait for the same budget must not all return at once.
+      await sleep(waitMs + Math.random() * spreadMs)
+    }
+    return false
   }
 
   async stopWithin(timeoutMs: number): Promise<boolean> {
@@ -124,11 +161,6 @@ class Rounds {
     const first = firstPriority(this.#leases)
     const classes =
       free > 0 ? [first, ...priorities.filter((each) => each !== first)] : urgentPriorities
-    const due = await dueAccounts(this.#ctx, classes)
-    if (!due.some(({ dueInMs }) => dueInMs <= 0)) {
-      const waits = due.map(({ dueInMs }) => dueInMs)
-      return waits.length === 0 ? null : Math.max(1, Math.min(...waits))
-    }
     const lease = await leaseFetches(this.#ctx, { most, after: this.#after, classes })
     if (lease.leased.length > 0) this.#leases++
     this.#after = lease.leased.at(-1)?.sourceId ?? this.#after
@@ -137,11 +169,13 @@ class Rounds {
     return lease.leased.length < most ? lease.waitMs : maxIdleMs
   }
 
-  async #settle(): Promise<void> {
+  /** Returns how many events became ready. */
+  async #settle(): Promise<number> {
     const written = await this.#outcomes.write(this.#ctx)
-    if (written === null) return
+    if (written === null) return 0
     this.#ended += written.requests
     tellSettled(this.#ctx.signals, written.report)
+    return written.report.readied
   }
 
   #isEmpty(): boolean {
@@ -179,6 +213,19 @@ async function atStep(step: 'G2' | 'G3'): Promise<void> {
   }
 }
 
+async function request(
+  ctx: GatherContext,
+  leased: readonly LeasedFetch[],
+  requests: RequestsUnderWay,
+): Promise<FinishedFetch[]> {
+  await atStep('G2')
+  const finished = await Promise.all(
+    leased.map(async (fetch) => ({ fetch, outcome: await makeRequest(ctx, fetch, requests) })),
+  )
+  await atStep('G3')
+  return finished
+}
+
 async function gatherNow(
   ctx: GatherContext,
   keys: readonly bigint[],
@@ -193,26 +240,23 @@ async function gatherNow(
   )
   try {
     for (;;) {
-      if (!(await isWaiting(ctx, keys))) return true
-      if (performance.now() >= until) return false
+      if (performance.now() >= until) return !(await isWaiting(ctx, keys))
       const { leased, waitMs } = await leaseFetches(ctx, {
         most: ctx.settings.concurrency,
         only: keys,
+        isEarly: true,
       })
       if (leased.length === 0) {
+        if (!(await isWaiting(ctx, keys))) return true
         const left = until - performance.now()
         await sleep(Math.max(1, Math.min(left, Math.max(lookEveryMs, waitMs ?? 0), 250)))
         continue
       }
-      await atStep('G2')
-      const finished = await Promise.all(
-        leased.map(async (fetch) => ({ fetch, outcome: await makeRequest(ctx, fetch, requests) })),
-      )
-      await atStep('G3')
+      const finished = await request(ctx, leased, requests)
       tellSettled(ctx.signals, await settleFetches(ctx, finished))
+      if (!(await isWaiting(ctx, keys))) return true
       // a provider that does not answer now is the usual gatherer's to ask again
-      if (finished.some(({ outcome }) => outcome.kind === 'failed'))
-        return !(await isWaiting(ctx, keys))
+      if (finished.some(({ outcome }) => outcome.kind === 'failed')) return false
     }
   } finally {
     clearTimeout(stop)

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto'
 import { backoffMs } from '../../core/backoff.ts'
 import { reach } from '../../core/failpoints.ts'
 import type { Executor } from '../../postgres/executor.ts'
+import { withLiterals } from '../../postgres/literal.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { runParts, type WritePart } from '../../postgres/write-parts.ts'
 import { lookKey } from '../answers.ts'
@@ -20,7 +21,7 @@ import {
 } from './budget-rows.ts'
 import type { FinishedFetch, GatherContext, LeasedFetch } from './gather-context.ts'
 import type { GatherSettings } from '../../config/gather-options.ts'
-import { lookedAtOf, type LockedRow } from './due.ts'
+import { lookedAtOf, sameObject, type LockedRow } from './due.ts'
 import { gatherSetup, keyValues } from './lease.ts'
 
 /** A request that failed, and when it is made again. */
@@ -58,11 +59,30 @@ export async function settleFetches(
   ctx: GatherContext,
   finished: readonly FinishedFetch[],
 ): Promise<SettleReport> {
-  return ctx.db.transaction((tx) => settleIn(ctx, tx, finished), {
-    setup: gatherSetup(ctx.lockTimeoutMs),
+  let isLocked = false
+  return ctx.db.transaction((tx) => settleIn(ctx, tx, finished, isLocked), {
+    setup: `${gatherSetup(ctx.lockTimeoutMs)}; ${lockIfHealthy(ctx.db.schema, finished)}`,
+    onSetup: (rows) => void (isLocked = rows.length > 0),
     beforeCommit: async () => reach('G4'),
     afterCommit: async () => reach('G5'),
   })
+}
+
+/**
+ * Successes change no budget that has no failures, so they need not lock one. In that case this locks
+ * the objects instead, and returns a row for each.
+ */
+function lockIfHealthy(s: string, finished: readonly FinishedFetch[]): string {
+  if (finished.some(({ outcome }) => outcome.kind !== 'answered')) return ''
+  return withLiterals(
+    `select from (${lockLookedAtStatement(s)}) l
+      where not exists (select from ${s}fetch_budgets where budget = any ($5::text[]) and failures > 0)`,
+    [...keyValues(finished.map(({ fetch }) => fetch)), budgetNames(finished)],
+  )
+}
+
+function budgetNames(finished: readonly FinishedFetch[]): string[] {
+  return finished.flatMap(({ fetch }) => [sourceBudget(fetch.source.name), accountBudget(fetch.sourceId)])
 }
 
 /** Parts finished requests into what can be written at once and what names an object a second time. */
@@ -86,12 +106,13 @@ async function settleIn(
   ctx: GatherContext,
   tx: Executor,
   finished: readonly FinishedFetch[],
+  isLocked: boolean,
 ): Promise<SettleReport> {
   const s = ctx.db.schema
-  const breakers = await settleBudgets(ctx, tx, finished)
+  const breakers = isLocked ? [] : await settleBudgets(ctx, tx, finished)
   // before anything of the fetches' rows: a worker that asks holds these first
   const fetches = finished.map((each) => each.fetch)
-  const locked = await tx.query<LockedRow & { readonly sent: string }>({
+  const locked = isLocked ? [] : await tx.query<LockedRow & { readonly sent: string }>({
     text: lockLookedAtStatement(s),
     repeated: true,
     values: keyValues(fetches),
@@ -139,9 +160,6 @@ export function lockLookedAtStatement(s: string): string {
     join ${s}looked_at l on l.order_id = k.order_id and l.source_id = k.source_id and l.kind = k.kind and l.object_id = k.object_id
     order by l.order_id, l.source_id, l.kind, l.object_id for update of l`
 }
-
-const sameObject = (a: string, b: string): string =>
-  `${a}.order_id = ${b}.order_id and ${a}.source_id = ${b}.source_id and ${a}.kind = ${b}.kind and ${a}.object_id = ${b}.object_id`
 
 /**
  * The writes of answers, judged under the lock of what they are about. The row of the request goes where
@@ -266,11 +284,7 @@ async function settleBudgets(
   tx: Executor,
   finished: readonly FinishedFetch[],
 ): Promise<BreakerChange[]> {
-  const budgets = finished.flatMap(({ fetch }) => [
-    sourceBudget(fetch.source.name),
-    accountBudget(fetch.sourceId),
-  ])
-  const before = await lockBudgets(db.schema, tx, budgets, settings)
+  const before = await lockBudgets(db.schema, tx, budgetNames(finished), settings)
   const after = new Map(before)
   const errors = new Map<string, string>()
   const owners = new Map<string, LeasedFetch>()

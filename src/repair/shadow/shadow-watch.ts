@@ -6,6 +6,7 @@ import type { Signals } from '../../core/signals.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
+import type { Job } from '../../runtime/jobs.ts'
 import { compareShadow } from './shadow.ts'
 
 /** Minutes between two comparisons, whoever makes them. */
@@ -29,10 +30,18 @@ export async function watchShadow(
   }
 }
 
+/** Undefined if there is nothing to compare. */
+export function shadowJob(db: Database, config: ResolvedConfig, signals: Signals): Job | undefined {
+  if (config.shadow.size === 0 || config.appEntitlements === undefined) return undefined
+  const turn = (): Promise<boolean> => watchShadow(db, config, signals)
+  return { name: 'shadow', phase: 'periodic', condition: dueCondition(db), turn }
+}
+
+function dueCondition({ schema }: Database): string {
+  return `not exists (select from ${schema}shadow_comparisons
+    where compared_at > now() - interval '${everyMinutes} minutes')`
+}
+
 async function isDue(db: Database): Promise<boolean> {
-  const rows = await db.query({
-    text: `select 1 from ${db.schema}shadow_comparisons
-      where compared_at > now() - interval '${everyMinutes} minutes'`,
-  })
-  return rows.length === 0
+  return (await db.query({ text: `select 1 where ${dueCondition(db)}` })).length > 0
 }

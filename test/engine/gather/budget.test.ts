@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest'
 import {
   accountResult,
   afterResult,
-  afterTaking,
   allowanceOf,
   sourceResult,
   type BudgetFigures,
@@ -36,7 +35,7 @@ function after(figures: BudgetFigures, ...results: BudgetResult[]): BudgetFigure
 describe('allowanceOf', () => {
   it('allows half a second of requests at once, and then as many as the rate', () => {
     expect(allowanceOf(full, rules)).toMatchObject({ most: 5, waitMs: null })
-    const spent = afterTaking(full, allowanceOf(full, rules), 5, rules)
+    const spent = { ...full, tokens: 0 }
     expect(allowanceOf(spent, rules)).toMatchObject({ most: 0, waitMs: 100 })
     expect(allowanceOf({ ...spent, sinceRefillMs: 250 }, rules)).toMatchObject({ most: 2 })
     expect(allowanceOf({ ...spent, sinceRefillMs: 3_600_000 }, rules)).toMatchObject({ most: 5 })
@@ -69,7 +68,7 @@ describe('the breaker', () => {
       const open = { ...now, closedForMs: 0, tokens: 5 }
       const allowance = allowanceOf(open, rules)
       expect(allowance).toMatchObject({ most: 1, isProbe: true })
-      const taken = afterTaking(open, allowance, 1, rules)
+      const taken = { ...open, closedForMs: rules.leaseMs }
       expect(allowanceOf({ ...taken, tokens: 5 }, rules).most).toBe(0)
       now = after(taken, { ...bad, isProbe: true })
       pauses.push(now.closedForMs)

@@ -257,12 +257,11 @@ describe('a lease', () => {
   it('does not count the wait for a connection, which could use it up every time', async () => {
     await bench.ask(bench.look('p1'))
     let connectedAt = Infinity
-    const transaction: GatherContext['db']['transaction'] = (work, options) =>
-      ctx.db.transaction((tx) => {
-        connectedAt = performance.now()
-        return work(tx)
-      }, options)
-    const { leased } = await leaseFetches({ ...ctx, db: { ...ctx.db, transaction } }, { most: 1 })
+    const query: GatherContext['db']['query'] = (statement) => {
+      connectedAt = performance.now()
+      return ctx.db.query(statement)
+    }
+    const { leased } = await leaseFetches({ ...ctx, db: { ...ctx.db, query } }, { most: 1 })
     expect(leased[0]?.leasedAt).toBeGreaterThan(connectedAt)
   })
 })

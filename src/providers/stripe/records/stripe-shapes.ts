@@ -3,7 +3,7 @@
  * currencies and statuses texts, and what is nested is what it should be. One field that cannot be so is enough.
  * Import this module lazily: it loads zod.
  */
-import { z } from 'zod'
+import * as z from 'zod'
 import { MalformedRecord } from '../../../workflow/records.ts'
 import { keepableName } from '../../event-naming.ts'
 import { recordIn, textIn, type Json } from './json-fields.ts'
@@ -18,7 +18,7 @@ const idOr = (whole: Shape): Shape =>
   maybe(z.preprocess((value) => (isId(value) ? null : value), maybe(whole)))
 const listOf = (each: Shape): Shape => object({ data: z.array(each) })
 
-const { object } = z
+const object = z.object
 const text = z.string()
 const id = text.refine(isId)
 const status = text.regex(/^\w{1,100}$/)

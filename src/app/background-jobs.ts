@@ -1,0 +1,96 @@
+/**
+ * The background jobs of the work role. A worker gives each a loop, and `runOnce` runs those that are
+ * due. Events, fetches, dispatch and reconciliation have loops of their own, and declare their conditions there.
+ */
+import type { WorkContexts } from '../engine/create-contexts.ts'
+import { releaseUnasked, rescueGathers } from '../engine/gather-net.ts'
+import { findLostPayment, lostPaymentCondition } from '../engine/lost-payments.ts'
+import { rescueWaits, sweepOnce } from '../engine/sweep.ts'
+import type { WorkContext } from '../engine/work-batch.ts'
+import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
+import { notifyChanges, type NotifyContext } from '../maintenance/notifications/notify.ts'
+import type { Registration } from '../maintenance/registration.ts'
+import { rollUpCredits } from '../maintenance/roll-up.ts'
+import type { SupportWork } from '../maintenance/support-work.ts'
+import { runUpkeep } from '../maintenance/upkeep.ts'
+import { shadowJob } from '../repair/shadow/shadow-watch.ts'
+import type { Job } from '../runtime/jobs.ts'
+
+/** What the jobs need of the composition root. */
+export interface JobParts extends NotifyContext {
+  readonly registration: Registration
+  readonly support: SupportWork
+  tellChanges(addOperation: WorkContext['addOperation']): Promise<number>
+}
+
+/** The jobs that this configuration needs. `sealUsage` is undefined without meters. */
+export function backgroundJobs(
+  parts: JobParts,
+  { work, sweep }: WorkContexts,
+  sealUsage: (() => Promise<boolean>) | undefined,
+): Job[] {
+  const { config, signals } = parts
+  const { db, limits } = work
+  const s = db.schema
+  const lostPayments = lostPaymentCondition({ db, config, signals })
+  const jobs: (Job | false)[] = [
+    {
+      name: 'sweep',
+      phase: 'sweep',
+      condition: `exists (select from ${s}inbox_delayed where due_at <= now())
+        or exists (select from ${s}inbox_redeliveries)
+        or exists (select from ${s}inbox_batches where started_at < now() - interval '250 milliseconds')
+        or exists (select from ${s}inbox_deferred where deadline_at <= now() and not overdue)`,
+      turn: async () => (await sweepOnce(sweep)) > 0,
+    },
+    parts.registration.job(),
+    {
+      name: 'entitlements',
+      condition: entitlementNewsCondition(s),
+      turn: async () => (await parts.tellChanges(work.addOperation)) > 0,
+    },
+    lostPayments !== undefined && {
+      name: 'lost payments',
+      condition: lostPayments,
+      turn: () => findLostPayment({ db, config, signals }),
+    },
+    sealUsage !== undefined && {
+      name: 'usage',
+      condition: `exists (select from ${s}usage_due where due_at <= ${s}billing_time())`,
+      turn: sealUsage,
+    },
+    Object.keys(config.notifications.channels).length > 0 && {
+      name: 'notifications',
+      phase: 'periodic',
+      condition: 'true',
+      turn: async () => (await notifyChanges(parts)) > 0,
+    },
+    parts.support.job(db, signals),
+    {
+      name: 'upkeep',
+      phase: 'periodic',
+      condition: `not exists (select from ${s}retention where ran_at between now() - interval '30 minutes' and now())`,
+      turn: () => upkeep(work),
+    },
+    shadowJob(db, config, signals) ?? false,
+    limits.creditRetentionDays !== undefined && {
+      name: 'roll-up',
+      phase: 'periodic',
+      condition: 'true',
+      turn: (until) => rollUpCredits(db, limits, until).then(() => false),
+    },
+  ]
+  return jobs.filter((job) => job !== false)
+}
+
+/** Rescues events that nothing would wake, and runs retention. */
+async function upkeep(work: WorkContext): Promise<boolean> {
+  const { db, signals, limits } = work
+  // Stored first, so that a run that outlasts an invocation is not started by every later one.
+  await db.query({ text: `update ${db.schema}retention set ran_at = now()` })
+  const events = (await rescueWaits(db)) + (await rescueGathers(db))
+  if (events > 0) signals.emit('inbox.wait.rescued', { events })
+  const released = await releaseUnasked(work)
+  await runUpkeep(db, limits)
+  return events + released > 0
+}

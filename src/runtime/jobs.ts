@@ -1,0 +1,13 @@
+/** Background work, declared once for long-lived workers and for single invocations. */
+export interface Job {
+  readonly name: string
+  /** A boolean SQL expression without parameters: whether there may be work. */
+  readonly condition: string
+  /**
+   * Without a phase, a job runs whenever it is due, also after a webhook's response. `runOnce` gives a
+   * `sweep` job one turn first, and a `periodic` job one turn last. A worker checks periodic jobs once a minute.
+   */
+  readonly phase?: 'sweep' | 'periodic'
+  /** Starts no work after `until` (of `performance.now()`). Resolves whether what it did may have made more work due. */
+  turn(until: number): Promise<boolean>
+}
