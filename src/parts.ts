@@ -5,7 +5,7 @@ import { createSignals, type Signals } from './core/signals.ts'
 import type { Tracing } from './core/tracing.ts'
 import type { GatherContext } from './engine/gather/gather-context.ts'
 import { createGatherer, type Gatherer } from './engine/gather/gatherer.ts'
-import { runBatch, type RunReport } from './engine/run-batch.ts'
+import { runBatch } from './engine/run-batch.ts'
 import { Receiver } from './inbox/receiver.ts'
 import type { WorkContext } from './engine/work-batch.ts'
 import { openTelemetry } from './observe/traces.ts'
@@ -343,11 +343,10 @@ export class HookledgerParts {
   }
 
   /** Works off exactly these events, if they are ready. */
-  async workOff(keys: readonly bigint[]): Promise<RunReport> {
+  async workOff(keys: readonly bigint[]): Promise<void> {
     const { work } = await this.contexts()
     const report = await runBatch(work, { kind: 'these', keys })
     emitReport(this.signals, report)
-    return report
   }
 
   async close(): Promise<void> {

@@ -28,7 +28,10 @@ export class Shop {
     await pool.query(`create schema ${schema}_app;
       create table ${schema}_app.coupons (id text primary key);
       create table ${schema}_app.events (id text primary key)`)
-    simulated.connect(hookledger, { pro: { amount: 5000, interval: 'month' }, pack: { amount: 1000 } })
+    simulated.connect(hookledger, {
+      pro: { amount: 5000, interval: 'month' },
+      pack: { amount: 1000 },
+    })
     await hookledger.runOnce({ budgetMs: 60_000 })
   }
 
@@ -80,7 +83,9 @@ export class Shop {
     const { subject, id, invocations } = await this.#buy('pro')
     for (const invoke of invocations) await invoke(this.#office)
     const subscription = double.find('checkout.session', id)?.subscription as string
-    const { events } = double.hold(() => double.renewSubscription(subscription, { outcome: 'paid' }))
+    const { events } = double.hold(() =>
+      double.renewSubscription(subscription, { outcome: 'paid' }),
+    )
     return { invocations: this.#deliveries(events), check: () => this.#expect(subject, 10_000) }
   }
 

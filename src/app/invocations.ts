@@ -5,6 +5,7 @@ import type { Signals } from '../core/signals.ts'
 import {
   decideGathering,
   drain,
+  drainReceived,
   type RunOnceParts,
   type WorkDone,
 } from '../engine/run-once.ts'
@@ -40,7 +41,6 @@ export interface InvocationParts {
   reconciler(options: ReconcilerOptions): Promise<Reconciler>
   fence(): Fence
   register(): Promise<unknown>
-  workOff(keys: readonly bigint[]): Promise<{ readonly asked: readonly bigint[] }>
 }
 
 /** How long processing may continue after a webhook's response, in milliseconds. */
@@ -69,13 +69,8 @@ export class Invocations {
     const until = performance.now() + afterResponseMs
     this.#processing = this.#processing
       .then(async () => {
-        const { asked } = await this.#parts.workOff(this.#received.splice(0))
-        const parts = await this.#parts.runOnceParts()
-        // Its own buyer comes first. In a burst, every other fetch has an instance too.
-        const serving = asked.length > 0 ? parts.gatherer?.serve(asked, until) : undefined
-        if (await serving?.catch((error: unknown) => void this.#report('gather', error)))
-          await this.#parts.workOff(asked)
-        await drain(parts, until)
+        const received = this.#received.splice(0)
+        await drainReceived(await this.#parts.runOnceParts(), received, until)
       })
       .catch((error: unknown) => void this.#report('work', error))
     return this.#processing
@@ -90,7 +85,7 @@ export class Invocations {
       )
     const until = performance.now() + budgetMs
     const parts = await this.#parts.runOnceParts()
-    if (!checks) return drain(parts, until, [])
+    if (!checks) return drain(parts, until)
     const failures: string[] = []
     const failed = (loop: string) => (error: unknown) =>
       void failures.push(this.#report(loop, error))

@@ -90,13 +90,7 @@ export async function readAnswers(
       failures.push({ claim, error })
     }
   }
-  const states = await lockLookedAt(db, tx, [...wanted.values()])
-  const asked = await readAsked(db, tx, states.size === 0 ? [] : [...wanted.keys()])
-  // An event that has not asked yet cannot use any response.
-  const awaited = [...wanted].flatMap(([{ event }, at]) =>
-    asked.has(event.key) ? (states.get(lookKey(at)) ?? []) : [],
-  )
-  const evidence = await readEvidence(db, tx, [...new Set(awaited)], evidenceMs)
+  const states = await lockLookedAt(db, tx, wanted, evidenceMs)
   const seen = new Map<string, Content>()
   const looked = new Map<bigint, Look>()
   const failed = new Set(failures.map((each) => each.claim))
@@ -108,9 +102,9 @@ export async function readAnswers(
       continue
     }
     const state = states.get(lookKey(at))
-    const look = { ...at, ...(state ?? unknown), asked: asked.get(claim.event.key) ?? null }
+    const look = { ...at, ...numbersOf(state, claim.event.key) }
     looked.set(claim.event.key, look)
-    const row = state?.evidenceId == null ? undefined : evidence.get(state.evidenceId)
+    const row = state?.number == null ? undefined : (state as EvidenceRow)
     if (row === undefined || !isGood(look, row, claim)) {
       given.push(claim)
       continue
@@ -179,23 +173,8 @@ function inputsOf(claim: Claim, look: Look, row: EvidenceRow, value: unknown): C
   }
 }
 
-interface LookState {
-  readonly known: boolean
-  readonly sent: bigint
-  readonly answered: bigint
-  readonly applied: bigint
-  readonly evidenceId: string | null
-}
-
-const unknown: LookState = {
-  known: false,
-  sent: 0n,
-  answered: 0n,
-  applied: 0n,
-  evidenceId: null,
-}
-
-interface LookRow {
+/** The columns of the evidence are null unless an event has asked for this object and there is a response. */
+interface LookRow extends Omit<EvidenceRow, 'number'> {
   order_id: string
   source_id: number
   kind: string
@@ -203,25 +182,54 @@ interface LookRow {
   sent: string
   answered: string
   applied: string
-  evidence_id: string | null
+  /** By event key. */
+  asked: Record<string, [wanted: string, tries: number]> | null
+  number: string | null
 }
 
-/** The statement that locks what is looked at, exported so that its plan can be asserted. */
-export function lookedAtStatement(schema: string): string {
-  return `select l.order_id, l.source_id, l.kind, l.object_id, l.sent, l.answered, l.applied, l.evidence_id
-    from unnest($1::text[], $2::integer[], $3::text[], $4::text[]) as k(order_id, source_id, kind, object_id)
-    join ${schema}looked_at l on l.order_id = k.order_id and l.source_id = k.source_id and l.kind = k.kind and l.object_id = k.object_id
-    order by l.order_id, l.source_id, l.kind, l.object_id for update of l`
+function numbersOf(row: LookRow | undefined, key: bigint): Omit<Look, keyof LookedAt> {
+  const asked = row?.asked?.[key.toString()]
+  return {
+    known: row !== undefined,
+    sent: BigInt(row?.sent ?? 0),
+    answered: BigInt(row?.answered ?? 0),
+    applied: BigInt(row?.applied ?? 0),
+    asked: asked === undefined ? null : { wanted: BigInt(asked[0]), tries: asked[1] },
+  }
+}
+
+/**
+ * A response may commit while this waits for a lock. The locked row then shows it, and so does
+ * `newest_answers`, which is volatile and therefore takes a new snapshot. Only the batch that holds an
+ * event changes what the event has asked for.
+ */
+function lookedAtStatement(schema: string): string {
+  return `with locked as materialized (
+      select l.order_id, l.source_id, l.kind, l.object_id, l.sent, l.answered, l.applied, l.evidence_id as newest, k.events
+      from unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[]) as k(order_id, source_id, kind, object_id, events)
+      join ${schema}looked_at l on l.order_id = k.order_id and l.source_id = k.source_id and l.kind = k.kind and l.object_id = k.object_id
+      order by l.order_id, l.source_id, l.kind, l.object_id for update of l)
+    select l.*, g.asked, e.* from locked l
+    cross join lateral (select jsonb_object_agg(event_key, jsonb_build_array(wanted::text, tries)) as asked
+      from ${schema}inbox_gathers where event_key = any (l.events::bigint[])) g
+    left join lateral (select * from ${schema}newest_answers(array[l.newest], $6::bigint) where g.asked is not null offset 0) e on true`
 }
 
 async function lockLookedAt(
   db: Database,
   tx: Executor,
-  looked: readonly LookedAt[],
-): Promise<Map<string, LookState>> {
-  const states = new Map<string, LookState>()
-  const distinct = [...new Map(looked.map((each) => [lookKey(each), each])).values()]
-  if (distinct.length === 0) return states
+  wanted: ReadonlyMap<Claim, LookedAt>,
+  evidenceMs: number,
+): Promise<Map<string, LookRow>> {
+  const objects = new Map<string, LookedAt & { readonly events: bigint[] }>()
+  for (const [{ event }, at] of wanted) {
+    const key = lookKey(at)
+    const object = objects.get(key) ?? { ...at, events: [] }
+    object.events.push(event.key)
+    objects.set(key, object)
+  }
+  const distinct = [...objects.values()]
+  if (distinct.length === 0) return new Map()
   const rows = await tx.query<LookRow>({
     text: lookedAtStatement(db.schema),
     repeated: true,
@@ -230,39 +238,15 @@ async function lockLookedAt(
       distinct.map((each) => each.sourceId),
       distinct.map((each) => each.kind),
       distinct.map((each) => each.objectId),
+      distinct.map((each) => `{${each.events.join()}}`),
+      evidenceMs,
     ],
   })
-  for (const row of rows) {
-    const key = { orderId: row.order_id, sourceId: row.source_id, kind: row.kind }
-    states.set(lookKey({ ...key, objectId: row.object_id }), {
-      known: true,
-      sent: BigInt(row.sent),
-      answered: BigInt(row.answered),
-      applied: BigInt(row.applied),
-      evidenceId: row.evidence_id,
-    })
-  }
-  return states
-}
-
-/** The statement that reads what events have asked for, exported so that its plan can be asserted. */
-export function askedStatement(schema: string): string {
-  return `select event_key, wanted, tries from ${schema}inbox_gathers where event_key = any ($1::bigint[])`
-}
-
-async function readAsked(
-  db: Database,
-  tx: Executor,
-  claims: readonly Claim[],
-): Promise<ReadonlyMap<bigint, NonNullable<Look['asked']>>> {
-  if (claims.length === 0) return new Map()
-  const rows = await tx.query<{ event_key: string; wanted: string; tries: number }>({
-    text: askedStatement(db.schema),
-    repeated: true,
-    values: [claims.map(({ event }) => event.key.toString())],
-  })
   return new Map(
-    rows.map((row) => [BigInt(row.event_key), { wanted: BigInt(row.wanted), tries: row.tries }]),
+    rows.map((row) => {
+      const { order_id: orderId, source_id: sourceId, kind, object_id: objectId } = row
+      return [lookKey({ orderId, sourceId, kind, objectId }), row]
+    }),
   )
 }
 
@@ -276,26 +260,4 @@ interface EvidenceRow {
   body_sha256: Uint8Array
   /** Null once its retention is over. */
   body: Uint8Array | null
-}
-
-/** The statement that reads the newest answers, exported so that its plan can be asserted. */
-export function evidenceStatement(schema: string): string {
-  return `select * from ${schema}newest_answers($1::bigint[], $2::bigint)`
-}
-
-/** In a statement after the locks: what was locked may have been answered a moment before. */
-async function readEvidence(
-  db: Database,
-  tx: Executor,
-  states: readonly LookState[],
-  evidenceMs: number,
-): Promise<ReadonlyMap<string, EvidenceRow>> {
-  const ids = states.flatMap(({ evidenceId }) => evidenceId ?? [])
-  if (ids.length === 0) return new Map()
-  const rows = await tx.query<EvidenceRow>({
-    text: evidenceStatement(db.schema),
-    repeated: true,
-    values: [ids, evidenceMs],
-  })
-  return new Map(rows.map((row) => [row.evidence_id, row]))
 }

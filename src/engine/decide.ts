@@ -44,7 +44,7 @@ type PerBatch<Batches, Result> = { readonly [Index in keyof Batches]: Result }
 /** Finds each event's order, in one query. Batches do not see each other's new names. */
 export async function routeEvents<const Batches extends readonly (readonly InboxEvent[])[]>(
   { ledger, registry, environment }: Omit<DecideContext, 'outbox'>,
-  tx: Executor,
+  tx: Pick<Executor, 'query'>,
   batches: Batches,
   { mayIgnore = true, assumed }: RouteOptions = {},
 ): Promise<PerBatch<Batches, Routed>> {

@@ -16,12 +16,14 @@ export async function runPeriodic(job: Job, signals: Signals, until: number): Pr
 /**
  * Always runs the first job that is due, until none is (true) or `until` has come (false).
  *
+ * @param takeKnown - Returns the true conditions, if the last turn has read them with its commit.
  * @throws the first error of a job that is not periodic, after the other jobs have run
  */
 export async function runDueJobs(
   { db, signals }: { readonly db: Database; readonly signals: Signals },
   jobs: readonly Job[],
   until: number,
+  takeKnown?: () => ReadonlySet<string> | undefined,
 ): Promise<boolean> {
   const left = new Set(jobs)
   // A condition can stay true, as for a paused destination. Such a job waits until another has worked.
@@ -31,6 +33,8 @@ export async function runDueJobs(
   let due: readonly Job[] | undefined
   let isIdle = false
   while (performance.now() < until) {
+    const known = takeKnown?.()
+    if (known !== undefined) due = jobs.filter(({ condition }) => known.has(condition))
     due ??= await findDue(db, [...left], broken)
     const job = due.find((each) => left.has(each) && !stalled.has(each))
     isIdle = job === undefined
@@ -54,7 +58,10 @@ export async function runDueJobs(
 async function findDue(db: Database, jobs: readonly Job[], broken: Set<Job>): Promise<Job[]> {
   const among = async (some: readonly Job[]): Promise<Job[]> => {
     try {
-      const due = await dueConditions(db, some.map(({ condition }) => condition))
+      const due = await dueConditions(
+        db,
+        some.map(({ condition }) => condition),
+      )
       return some.filter(({ condition }) => due.has(condition))
     } catch (error) {
       // Without a connection, no job can run.

@@ -1,10 +1,12 @@
 /** Work within a budget, for hosts with no long-lived worker: decides, sends, and looks after retention. */
+import { conditionsQuery } from '../postgres/conditions.ts'
+import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import type { Job } from '../runtime/jobs.ts'
 import { suspectCondition } from './claim.ts'
 import { runDueJobs } from './due-jobs.ts'
 import type { Gatherer } from './gather/gatherer.ts'
 import type { LostPaymentContext } from './lost-payments.ts'
-import { runSuspect, type RunReport } from './run-batch.ts'
+import { runBatch, runSuspect, type RunReport } from './run-batch.ts'
 import { createScan } from './scan.ts'
 import type { WorkContext } from './work-batch.ts'
 import type { Dispatcher } from '../outbox/dispatcher.ts'
@@ -30,26 +32,71 @@ export interface RunOnceParts extends LostPaymentContext {
   readonly jobs: readonly Job[]
 }
 
+/** Runs all due jobs, and then those of `last`, until none is due or `until` (by `performance.now()`) has come. */
+export async function drain(
+  parts: RunOnceParts,
+  until: number,
+  last: readonly Job[] = [],
+): Promise<WorkDone> {
+  const { jobs, done } = invocationJobs(parts)
+  const inOrder = ['sweep', undefined, 'periodic'].flatMap((phase) =>
+    jobs.filter((job) => job.phase === phase),
+  )
+  const isIdle = await runDueJobs(parts, [...inOrder, ...last], until)
+  return { ...done, idle: isIdle && done.idle }
+}
+
 /**
- * Works until nothing is due or `until` (by `performance.now()`) has come.
- *
- * @param scheduled - Further jobs of a scheduled invocation. Without it, no job that has a phase runs.
+ * Processes received events, and then runs the due jobs that have no phase. Its own fetches come first,
+ * because in a burst every other fetch has an instance too.
  */
-export async function drain(parts: RunOnceParts, until: number, scheduled?: readonly Job[]): Promise<WorkDone> {
+export async function drainReceived(
+  parts: RunOnceParts,
+  keys: readonly bigint[],
+  until: number,
+): Promise<void> {
+  const { signals, gatherer } = parts
+  let known: ReadonlySet<string> | undefined
+  const takeKnown = (): typeof known => {
+    const taken = known
+    known = undefined
+    return taken
+  }
+  const thenRead: WorkContext['thenRead'] = () => {
+    known = undefined
+    return { text: query.text, onRows: (rows) => void (known = query.read(rows)) }
+  }
+  const work = { ...parts.work, thenRead }
+  const jobs = invocationJobs({ ...parts, work }).jobs.filter((job) => job.phase === undefined)
+  const query = conditionsQuery(jobs.map(({ condition }) => condition))
+
+  const report = await runBatch(work, { kind: 'these', keys })
+  emitReport(signals, report)
+  if (report.asked.length > 0) {
+    known = undefined
+    const isReady = await gatherer?.serve(report.asked, until).catch((error: unknown) => {
+      signals.emit('worker.loop.failed', { loop: 'gather', message: describeDatabaseError(error) })
+    })
+    if (isReady === true)
+      emitReport(signals, await runBatch(work, { kind: 'these', keys: report.asked }))
+  }
+  await runDueJobs(parts, jobs, until, takeKnown)
+}
+
+/** The shared jobs, and those for which a long-lived process has loops of their own. `done` counts as they run. */
+function invocationJobs(parts: RunOnceParts): { jobs: Job[]; done: WorkDone } {
   const { db, dispatcher, gatherer, work } = parts
-  let events = 0
-  let operations = 0
-  let isSent = true
+  const done = { events: 0, operations: 0, idle: true }
   const scan = createScan(work)
   const count = (report: RunReport): boolean => {
     emitReport(parts.signals, report)
-    events += report.settled.length
+    done.events += report.settled.length
     return report.settled.length + report.asked.length + report.retried.length > 0
   }
   const ready: Job = {
     name: 'claim',
     condition: `exists (select from ${db.schema}inbox_ready)`,
-    async turn() {
+    async turn(until) {
       for (let more = true; more && performance.now() < until;) {
         const next = await scan.next()
         if (count(next.report)) return true
@@ -66,22 +113,21 @@ export async function drain(parts: RunOnceParts, until: number, scheduled?: read
   const dispatch: Job = {
     name: 'dispatch',
     condition: dispatcher.condition,
-    async turn() {
+    async turn(until) {
       const sent = await dispatcher.drain(until)
-      operations += sent.operations
-      isSent = sent.idle
+      done.operations += sent.operations
+      done.idle = sent.idle
       return sent.operations > 0 && sent.idle
     },
   }
-  const all = [ready, suspects, ...(gatherer?.jobs ?? []), ...parts.jobs, dispatch, ...(scheduled ?? [])]
-  const phases = scheduled === undefined ? [undefined] : ['sweep', undefined, 'periodic']
-  const jobs = phases.flatMap((phase) => all.filter((job) => job.phase === phase))
-  const idle = await runDueJobs(parts, jobs, until)
-  return { events, operations, idle: idle && isSent }
+  return { jobs: [ready, suspects, ...(gatherer?.jobs ?? []), ...parts.jobs, dispatch], done }
 }
 
 /** Emits the signals of a batch. */
-export function emitReport(signals: RunOnceParts['signals'], { settled, asked, retried }: RunReport): void {
+export function emitReport(
+  signals: RunOnceParts['signals'],
+  { settled, asked, retried }: RunReport,
+): void {
   emitOutcomes(signals, settled)
   emitEntitled(signals, settled)
   emitAsked(signals, asked)

@@ -330,9 +330,10 @@ export async function expireDeferrals(ctx: SweepContext): Promise<number> {
  */
 export async function rescueWaits(db: Database): Promise<number> {
   const s = db.schema
-  return db.transaction(async (tx) => {
-    const rows = await tx.query<{ kind: string; source_id: number; name: string }>({
-      text: `select distinct w.kind, w.source_id, w.name
+  return db.transaction(
+    async (tx) => {
+      const rows = await tx.query<{ kind: string; source_id: number; name: string }>({
+        text: `select distinct w.kind, w.source_id, w.name
         from ${s}inbox_waits w
         join ${s}inbox_deferred d on d.event_key = w.event_key
         left join ${s}order_names n on n.kind = w.kind and n.source_id = w.source_id and n.name = w.name and w.source_id <> 0
@@ -341,14 +342,16 @@ export async function rescueWaits(db: Database): Promise<number> {
         where d.deferred_at < now() - interval '5 seconds'
           and (n.order_id is not null or l.subject is not null or o.updated_at > d.deferred_at or o.opened_at > d.deferred_at)
         limit 1000`,
-    })
-    const names: SourceName[] = rows.map((row) => ({
-      kind: row.kind,
-      sourceId: row.source_id,
-      value: row.name,
-    }))
-    return (await runParts(tx, wakeParts(s, names))).get('woken') ?? 0
-  })
+      })
+      const names: SourceName[] = rows.map((row) => ({
+        kind: row.kind,
+        sourceId: row.source_id,
+        value: row.name,
+      }))
+      return (await runParts(tx, wakeParts(s, names))).get('woken') ?? 0
+    },
+    { setup: keyedPlans },
+  )
 }
 
 /** One round of every sweep but the net; how many events and batches it moved. */

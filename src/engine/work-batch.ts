@@ -9,7 +9,7 @@ import type { Tracing } from '../core/tracing.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
 import { operationParts } from '../outbox/operations-part.ts'
 import type { Destinations } from '../outbox/outbox-port.ts'
-import type { Database, Executor } from '../postgres/executor.ts'
+import type { Database, Executor, TransactionOptions } from '../postgres/executor.ts'
 import { runParts, type WritePart } from '../postgres/write-parts.ts'
 import type { InboxEvent } from '../workflow/event.ts'
 import { linkedOutcome } from '../workflow/caused-by.ts'
@@ -36,6 +36,7 @@ import { inboxParts, waitedNames, type Retried, type Settled } from './outcome-p
 import { deadOutcome, orderlessOutcome, type Orderless } from '../workflow/orderless-outcome.ts'
 import type { BoundNames } from '../workflow/plan-batch.ts'
 import { readClaimed, type ClaimedEvent, type EventReading } from './read-claimed.ts'
+import { withoutEarly } from './early-events.ts'
 import { hasEffectSql } from './run-user-sql.ts'
 import { BatchSteps, rowsOf } from './batch-steps.ts'
 import type { PlannedBatch, StepContext } from './batch-steps.ts'
@@ -60,6 +61,8 @@ export interface WorkContext extends DecideContext, StepContext {
   readonly onClaimed?: (keys: readonly bigint[]) => void
   /** Orders this batch among the others of its process, and takes the events that it postpones. */
   readonly turn?: Pick<Turn, 'admit' | 'postpone'>
+  /** Called as each batch begins. It returns a read to send with the commit. */
+  readonly thenRead?: () => TransactionOptions['thenRead']
   /** Absent or null: traces are off. */
   readonly tracing?: Tracing | null
 }
@@ -108,6 +111,7 @@ export async function workBatch(
   try {
     const report = await ctx.db.transaction((tx) => batch.run(tx), {
       ...batch.row.claiming(selection, ctx.worker, ctx.limits),
+      thenRead: ctx.thenRead?.(),
       beforeCommit: async () => reach('W6'),
       afterCommit: async () => reach('W7'),
     })
@@ -153,7 +157,8 @@ class Batch {
     const mayIgnore = asks && (await this.#ctx.mayIgnore(tx))
     const events = open.map(({ event }) => event)
     const [routed] = await routeEvents(this.#ctx, tx, [events], { mayIgnore })
-    const decided = await this.#decide(tx, open, routed)
+    const resolved = await withoutEarly(db.schema, tx, this.#selection, routed.resolved)
+    const decided = await this.#decide(tx, open, { ...routed, resolved })
     await reach('W2')
     const isOpen = new Set(open.map((each) => each.row))
     const finished = rows.filter((row) => !isOpen.has(row))

@@ -197,9 +197,7 @@ function suspectLoop(shared: SharedWork): Loop {
     name: 'suspects',
     minIdleMs: 250,
     maxIdleMs: 2000,
-    watch: shared.parts.poller.when(
-      suspectCondition(work.db.schema),
-    ),
+    watch: shared.parts.poller.when(suspectCondition(work.db.schema)),
     signals: work.signals,
     turn: async () => {
       if (!(await hasSuspects(work))) return false
@@ -248,7 +246,8 @@ function periodicLoop(shared: SharedWork): Loop {
       const due = shared.wasBusy ? null : await dueConditions(db, conditions).catch(() => null)
       shared.wasBusy = false
       for (const job of jobs)
-        if (due?.has(job.condition) !== false) await runPeriodic(job, signals, performance.now() + periodicMs)
+        if (due?.has(job.condition) !== false)
+          await runPeriodic(job, signals, performance.now() + periodicMs)
       return false
     },
   })

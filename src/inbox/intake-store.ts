@@ -65,7 +65,8 @@ export async function storeBatch(
   lockTimeoutMs: number,
 ): Promise<StoredBatch> {
   const slots = slotsOf(batch)
-  const register = (): Promise<void> => context.namespaces.ensure(slots.map(({ event }) => event.namespace))
+  const register = (): Promise<void> =>
+    context.namespaces.ensure(slots.map(({ event }) => event.namespace))
   // A lone event is tried first, which saves a new instance a round trip. Without its source, nothing is written.
   const isLone = slots.length === 1
   if (!isLone) await register()
@@ -99,8 +100,11 @@ async function runIntake(
   await reach('R4')
   const bodies = buffers.join(batch.map(({ rawBody }) => rawBody))
   const statement = intakeStatement(batch, { schema, lockTimeoutMs, bodies, prepared })
-  const send = async (): Promise<IntakeEntry[]> => readIntakeRow((await database.query<IntakeRow>(statement))[0])
-  const answer = send().then((entries) => register && entries[0]?.sourceId == null ? register().then(send) : entries)
+  const send = async (): Promise<IntakeEntry[]> =>
+    readIntakeRow((await database.query<IntakeRow>(statement))[0])
+  const answer = send().then((entries) =>
+    register && entries[0]?.sourceId == null ? register().then(send) : entries,
+  )
   answer.catch(() => {}) // a step below may throw while the statement is on its way
   // One statement inserts identities and deliveries and commits: these steps lie while it is in flight.
   await reach('R5')

@@ -32,7 +32,7 @@ export class Ledger {
     this.#context = { installationId: installation.id, policy, tellsEvents }
   }
 
-  lookupNames(tx: Executor, names: readonly SourceName[]): Promise<BoundNames> {
+  lookupNames(tx: Pick<Executor, 'query'>, names: readonly SourceName[]): Promise<BoundNames> {
     return lookupNames(this.#db, tx, names)
   }
 

@@ -13,7 +13,7 @@ export const orderKind = 'order'
 /** Looks names up, without locking them. Names that are only waited for are absent. */
 export async function lookupNames(
   db: Database,
-  tx: Executor,
+  tx: Pick<Executor, 'query'>,
   names: readonly SourceName[],
 ): Promise<BoundNames> {
   const distinct = [...new Map(names.map((name) => [nameKey(name), name])).values()]

@@ -40,7 +40,10 @@ export async function registerShadows(
   return warnings
 }
 
-async function refuseGranting(db: Pick<Database, 'schema' | 'query'>, workflow: string): Promise<void> {
+async function refuseGranting(
+  db: Pick<Database, 'schema' | 'query'>,
+  workflow: string,
+): Promise<void> {
   const [granting] = await db.query<{ order_id: string }>({
     text: `select o.order_id from ${db.schema}entitlements e
       join ${db.schema}orders o on o.order_id = e.order_id

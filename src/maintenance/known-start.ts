@@ -32,7 +32,12 @@ function stampSql(s: string): string {
 }
 
 /** Records, in the transaction that registers a configuration, that it has passed every check. */
-export async function stampStart(s: string, tx: Executor, config: ResolvedConfig, version: string): Promise<void> {
+export async function stampStart(
+  s: string,
+  tx: Executor,
+  config: ResolvedConfig,
+  version: string,
+): Promise<void> {
   await tx.query({
     text: `update ${s}workflow_versions set stamp = ${stampSql(s)} where workflow = '${configurationName}' and version = $1`,
     values: [version, contentsOf(config)],

@@ -104,7 +104,10 @@ export async function reviveVersions(running: Running, tx: Executor): Promise<vo
  * Explains the events that are left to a newer version, and gives the command that releases them. An event
  * of a handled type counts after `forMs`, since it may name a new product. Undefined if there are none.
  */
-export async function describeRollback(running: Running, forMs: number): Promise<string | undefined> {
+export async function describeRollback(
+  running: Running,
+  forMs: number,
+): Promise<string | undefined> {
   const { db } = running
   const s = db.schema
   // Retiring a workflow's version also retires the configurations that contain it.

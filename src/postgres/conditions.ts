@@ -1,11 +1,25 @@
 /** Evaluates the conditions of many background jobs in one round trip. */
-import type { Database } from './executor.ts'
+import type { Database, Row } from './executor.ts'
 import { keyedPlans } from './keyed-plans.ts'
 
-/** Returns those of the boolean SQL expressions that are not false. */
-export async function dueConditions(db: Database, conditions: readonly string[]): Promise<Set<string>> {
+/** The query for some boolean SQL expressions. `read` returns those that are not false. */
+export function conditionsQuery(conditions: readonly string[]): {
+  readonly text: string
+  readonly read: (rows: readonly Row[]) => Set<string>
+} {
   const distinct = [...new Set(conditions)]
   const columns = distinct.map((condition, index) => `(${condition}) as due_${index}`)
-  const [row] = await db.query({ text: `${keyedPlans}; select ${columns.join(', ')}` })
-  return new Set(distinct.filter((_, index) => row?.[`due_${index}`] !== false))
+  return {
+    text: `${keyedPlans}; select ${columns.join(', ')}`,
+    read: ([row]) => new Set(distinct.filter((_, index) => row?.[`due_${index}`] !== false)),
+  }
+}
+
+/** Runs {@link conditionsQuery}. */
+export async function dueConditions(
+  db: Database,
+  conditions: readonly string[],
+): Promise<Set<string>> {
+  const { text, read } = conditionsQuery(conditions)
+  return read(await db.query({ text }))
 }

@@ -86,6 +86,8 @@ export interface TransactionOptions {
   readonly committedFirst?: string
   /** A simple statement that follows a ROLLBACK in the same message. */
   readonly afterRollback?: string
+  /** A read that follows COMMIT in the same round trip. If it fails, `onRows` is not called, and the commit stands. */
+  readonly thenRead?: { readonly text: string; onRows(rows: Row[]): void } | undefined
   /** A failpoint or probe that runs just before COMMIT is sent. */
   readonly beforeCommit?: () => Promise<void>
   /** A failpoint or probe that runs when COMMIT was answered. */

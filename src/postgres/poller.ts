@@ -65,11 +65,13 @@ export class Poller {
     const watchers = [...this.#watchers]
     let due: ReadonlySet<string> | undefined
     try {
-      due = await dueConditions(this.#db, watchers.map(({ condition }) => condition))
+      due = await dueConditions(
+        this.#db,
+        watchers.map(({ condition }) => condition),
+      )
     } finally {
       // If the query fails, each loop checks for itself, so that one bad condition blocks no other role.
-      for (const { condition, onDue } of watchers)
-        if (due?.has(condition) !== false) onDue()
+      for (const { condition, onDue } of watchers) if (due?.has(condition) !== false) onDue()
     }
     const now = performance.now()
     const waitMs = Math.min(this.#idleMs, Math.max(activeMs, (now - this.#activeAt) / 3))

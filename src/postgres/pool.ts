@@ -187,9 +187,9 @@ class PooledDatabase implements Database {
       if (options.beforeCommit !== undefined) await options.beforeCommit()
       if (statusOf(client) === 'I') throw endedInside()
       committing = true
-      const answer = await send(client, 'commit', answerWithinMs)
+      const command = await commit(client, options.thenRead, answerWithinMs)
       // COMMIT of a transaction that failed answers ROLLBACK without an error
-      if (answer.command !== 'COMMIT') throw rolledBack()
+      if (command !== 'COMMIT') throw rolledBack()
       guard.assertDurable()
       guard.settle()
       client.release()
@@ -209,6 +209,30 @@ class PooledDatabase implements Database {
       throw error
     }
   }
+}
+
+/** Sends COMMIT and returns its command tag. */
+async function commit(
+  client: pg.PoolClient,
+  read: TransactionOptions['thenRead'],
+  answerWithinMs: number | undefined,
+): Promise<string | undefined> {
+  const { connection } = client as Partial<pg.Client>
+  if (read === undefined || connection === undefined)
+    return (await send(client, 'commit', answerWithinMs)).command
+  // Only the messages themselves show whether an error came before or after the commit.
+  let command: string | undefined
+  const onComplete = ({ text }: { text: string }): void => void (command ??= text)
+  connection.on('commandComplete', onComplete)
+  try {
+    const text = `commit; ${read.text}`
+    read.onRows((await run<Row>(client, { text }, answerWithinMs, undefined)).rows)
+  } catch (error) {
+    if (command === undefined || !isSound(error)) throw error
+  } finally {
+    connection.off('commandComplete', onComplete)
+  }
+  return command
 }
 
 /** Whether a connection can be reused after a statement of its own transaction failed like this. */

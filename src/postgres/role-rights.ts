@@ -223,7 +223,7 @@ const worker: readonly Right[] = [
   ...usageReads,
   ...usageWrites,
   ...execute('subject_address(text)'),
-  ['insert, delete, update (overdue)', 'table', 'inbox_ready'],
+  ['insert, delete, update (overdue, priority)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],
   [
     'insert, delete, update (overdue, at_deadline, deadline_at, is_searched)',
@@ -356,7 +356,8 @@ const worker: readonly Right[] = [
     'table',
     'repairs',
   ],
-  ['update (payload_days, identity_days, request_minutes, changed_at, ran_at)', 'table', 'retention'],
+  ['update (payload_days, identity_days, request_minutes, changed_at)', 'table', 'retention'],
+  ['update (ran_at)', 'table', 'retention'],
   [
     'insert (operation_id, destination, order_id, effect_type, effect_reference, name, decision_id, request_sha256, request_bytes, while_states, promise, window_ms, trace)',
     'table',

@@ -4,7 +4,7 @@
  */
 import { isWorkerd } from '../runtime/workerd.ts'
 
-const start = /^((?:set local [^;]*;\s*)*\s*)(?:with(\s+recursive)?\s|(?=select\s))/
+const start = /^(\s*(?:set local [^;]*;\s*)*)(?:with(\s+recursive)?\s|(?=select\s))/
 
 /** On Workers, adds a call of `now()` to a query. Its result stays the same. */
 export function uncached(text: string): string {

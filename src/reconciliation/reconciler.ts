@@ -9,6 +9,7 @@ import type { ReconcileReport, RunOptions } from './report.ts'
 import { reconcile } from './run.ts'
 import { runDueCondition } from './schedule/run-records.ts'
 import { openDueRuns } from './schedule/schedule.ts'
+import { startupWait } from './schedule/startup-wait.ts'
 import { createSetup, type ReconcileParts, type ReconcileSetup } from './setup.ts'
 
 /** The reconcile role of a process. Any number of them may share a database. */
@@ -42,6 +43,7 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
   const { db, signals, config } = parts
   const schedule = config.reconcile
   const setup = createSetup(parts)
+  const wait = startupWait(db, schedule?.everyMs ?? 0)
   let stopping = new AbortController()
   const pollMs = Math.min(maxPollMs, Math.max(minPollMs, (schedule?.everyMs ?? 0) / 20))
   const loop = createLoop({
@@ -51,6 +53,8 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
     watch: parts.poller?.when(reconcileCondition(db.schema, config)),
     signals,
     turn: async () => {
+      const waitMs = await wait()
+      if (waitMs > 0) return waitMs
       await reconcileDue(setup, { signal: stopping.signal })
       return false
     },
@@ -77,7 +81,11 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
 }
 
 /** SQL for whether a scheduled run is due. With `resumes`, so is one that ran out of time. */
-export function reconcileCondition(s: string, { reconcile, sources }: ResolvedConfig, resumes?: 'resumes'): string {
+export function reconcileCondition(
+  s: string,
+  { reconcile, sources }: ResolvedConfig,
+  resumes?: 'resumes',
+): string {
   const conditions = [...sources.values()].flatMap(({ name, source }) => {
     if (reconcile === null || source.records === undefined) return []
     const isUnfinished = `exists (select from ${s}reconciliation_continuations where source = ${literal(name)})`

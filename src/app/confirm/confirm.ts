@@ -140,7 +140,7 @@ async function aboutOrder(
   const sourceId = await sourceIdOf(db, namespace)
   const events = made.map((each) => asInboxEvent(ctx, namespace, sourceId, each))
   const context = { ledger, registry, environment: namespace.environment }
-  const [{ resolved }] = await db.transaction((tx) => routeEvents(context, tx, [events]))
+  const [{ resolved }] = await routeEvents(context, db, [events])
   const mine = resolved.flatMap((each) => {
     const event = made[events.indexOf(each.event)]
     return each.kind === 'claim' && each.orderId === order && event !== undefined

@@ -35,7 +35,7 @@ export interface ConfirmParts {
   readonly config: ResolvedConfig
   readonly signals: Signals
   contexts(): Promise<{ readonly work: WorkContext }>
-  workOff(keys: readonly bigint[]): Promise<unknown>
+  workOff(keys: readonly bigint[]): Promise<void>
   /** Whether any workflow asks providers before it decides. */
   readonly asksProviders: boolean
   gatherNow(keys: readonly bigint[], budgetMs: number): Promise<boolean>

@@ -57,7 +57,11 @@ export async function lockBudgets(
   settings: GatherSettings,
 ): Promise<Map<string, BudgetFigures>> {
   const names = [...new Set(budgets)].sort()
-  const lock = { text: `${budgetsStatement(s, '$1::text[]')} for update`, repeated: true, values: [names] }
+  const lock = {
+    text: `${budgetsStatement(s, '$1::text[]')} for update`,
+    repeated: true,
+    values: [names],
+  }
   let rows = await tx.query<BudgetRow>(lock)
   if (rows.length < names.length) {
     await tx.query({

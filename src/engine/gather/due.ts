@@ -7,7 +7,14 @@ import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
 import type { LookedAt } from '../answers.ts'
 import { allowanceOf, type BudgetFigures } from './budget.ts'
-import { accountBudget, budgetsStatement, figuresOf, rulesOf, sourceBudget, type BudgetRow } from './budget-rows.ts'
+import {
+  accountBudget,
+  budgetsStatement,
+  figuresOf,
+  rulesOf,
+  sourceBudget,
+  type BudgetRow,
+} from './budget-rows.ts'
 import type { GatherContext } from './gather-context.ts'
 import type { GatherSettings } from '../../config/gather-options.ts'
 

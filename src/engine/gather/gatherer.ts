@@ -66,7 +66,11 @@ export function createGatherer(ctx: GatherContext, poller?: Poller): Gatherer {
   const rounds = new Rounds(ctx, poller?.when(condition))
   return {
     jobs: [
-      { name: 'gather', condition, turn: async (until) => (await rounds.drain(until)).requests > 0 },
+      {
+        name: 'gather',
+        condition,
+        turn: async (until) => (await rounds.drain(until)).requests > 0,
+      },
       {
         name: 'overdue fetches',
         phase: 'periodic',
@@ -124,7 +128,8 @@ class Rounds {
       const { leased, waitMs } = await leaseFetches(ctx, { most: ctx.settings.concurrency, only })
       if (leased.length > 0) {
         // A result that cannot be written now stays here, and `drain` tries again.
-        for (const finished of await request(ctx, leased, this.#requests)) this.#outcomes.add(finished)
+        for (const finished of await request(ctx, leased, this.#requests))
+          this.#outcomes.add(finished)
         return (await this.#settle()) > 0
       }
       if (waitMs === null || waitMs > soonMs) break

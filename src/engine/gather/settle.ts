@@ -82,7 +82,10 @@ function lockIfHealthy(s: string, finished: readonly FinishedFetch[]): string {
 }
 
 function budgetNames(finished: readonly FinishedFetch[]): string[] {
-  return finished.flatMap(({ fetch }) => [sourceBudget(fetch.source.name), accountBudget(fetch.sourceId)])
+  return finished.flatMap(({ fetch }) => [
+    sourceBudget(fetch.source.name),
+    accountBudget(fetch.sourceId),
+  ])
 }
 
 /** Parts finished requests into what can be written at once and what names an object a second time. */
@@ -112,11 +115,13 @@ async function settleIn(
   const breakers = isLocked ? [] : await settleBudgets(ctx, tx, finished)
   // before anything of the fetches' rows: a worker that asks holds these first
   const fetches = finished.map((each) => each.fetch)
-  const locked = isLocked ? [] : await tx.query<LockedRow & { readonly sent: string }>({
-    text: lockLookedAtStatement(s),
-    repeated: true,
-    values: keyValues(fetches),
-  })
+  const locked = isLocked
+    ? []
+    : await tx.query<LockedRow & { readonly sent: string }>({
+        text: lockLookedAtStatement(s),
+        repeated: true,
+        values: keyValues(fetches),
+      })
   const sent = new Map(locked.map((row) => [lookKey(lookedAtOf(row)), BigInt(row.sent)]))
   const answered = finished.filter((each): each is Answered => each.outcome.kind === 'answered')
   const failed = finished.flatMap((each) => failedFetch(each, ctx))

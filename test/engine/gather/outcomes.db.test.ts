@@ -42,6 +42,7 @@ function refusing(plan: string, code: string, only = ''): GatherContext {
     ...ctx,
     db: {
       ...db,
+      query: (statement) => db.query(statement),
       transaction: (work, options) => db.transaction((tx) => work(guarded(tx)), options),
     },
   }
