@@ -56,6 +56,12 @@ export type Step = Preparation | 'noCredit' | 'noCharge' | 'endNow'
 /** A step, a value of `prorate`, or an optional field of {@link Change}. `items` also covers checkouts. */
 export type Feature = Step | 'next_invoice' | 'none' | 'items' | 'endTrial' | 'coupon'
 
+/** What an action can lose without being asked to. */
+export type LossKind = 'paid_time' | 'usage' | 'proration' | 'schedule' | 'discount'
+
+/** Something that an action loses. `detail` is for your staff, and gives the date, the units or the amount. */
+export type Loss = { readonly kind: LossKind; readonly detail: string }
+
 /** An invoice of a subscription. Amounts are minor units with tax. */
 export interface CurrentBill {
   readonly id: string
@@ -154,6 +160,8 @@ export interface CurrentPrice {
   readonly id: string
   /** Minor units for one unit. Null for tiers and usage. */
   readonly amount: number | null
+  /** What one period of a quantity costs, where `amount` is null. Undefined if that is unknown. */
+  readonly costOf?: ((quantity: number) => number | undefined) | undefined
   readonly currency: string
   readonly interval: Interval | undefined
   readonly isUsage?: boolean | undefined
@@ -224,6 +232,16 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
     change: Change,
     price: CurrentPrice | undefined,
   ): string | undefined
+  /**
+   * What the provider discards when it gets this command. Billing reports a kind only if the
+   * subscription has something of it at stake. It derives the loss of a schedule itself.
+   */
+  forfeits?(current: CurrentSubscription<Subscribed>, command: Command): readonly LossKind[]
+  /**
+   * The prorations that wait for the next invoice, each in minor units and negative for a credit.
+   * Without it, billing estimates them from its own changes with `prorate: 'next_invoice'`.
+   */
+  deferred?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly number[]>
   update(
     api: Api,
     current: CurrentSubscription<Subscribed>,
@@ -266,6 +284,7 @@ export type RefusalCode =
   | 'ending'
   | 'paused'
   | 'no_payment_method'
+  | 'would_lose'
 
 /** A refusal. Its `detail` names the next step. */
 export type Refusal = { readonly code: RefusalCode; readonly detail?: string }

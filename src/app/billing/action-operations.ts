@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type {
   BillingActions,
   Ending,
+  Loss,
   Plan,
   RecordName,
   RefusalCode,
@@ -30,7 +31,11 @@ import { finishRefetch } from './refetch.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from './sellers.ts'
 
 /** The status of an action. Repeat the call with the same key to get the present one. */
-export type Action = { readonly operation: string } & (
+export type Action = {
+  readonly operation: string
+  /** What the action lost, or with `would_lose` what it would lose. Set only if there is any. */
+  readonly losses?: readonly Loss[]
+} & (
   | {
       readonly status: 'done' | 'pending'
       /** Set if a changed subscription is still set to cancel. */

@@ -1,5 +1,5 @@
 /** Actions ask the provider for a change. Access and credits still follow only the provider's facts. */
-import type { Command, Refusal, When } from '../../billing/actions.ts'
+import type { Command, Loss, Refusal, When } from '../../billing/actions.ts'
 import { asPlan, isSameItems, itemsOf, targetOf } from '../../billing/commands/items.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { actionsOf, perform, refuseUnsupported, unsupported } from './action-operations.ts'
@@ -42,6 +42,8 @@ export interface ChangePreview {
   readonly currency: string
   /** Set if `change` would be refused. `amount` is then 0. */
   readonly refusal?: Refusal
+  /** What the change would lose, whether or not `allowLoss` names it. Set only if there is any. */
+  readonly losses?: readonly Loss[]
 }
 
 /** Each action happens once per key. One that the provider cannot do throws `HKL_BILLING_UNSUPPORTED`. */

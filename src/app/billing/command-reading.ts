@@ -1,6 +1,12 @@
 /** Tests a command's postcondition and reads the table, with only the requests that its cell depends on. */
 import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
-import type { CurrentPrice, CurrentSubscription, Ending, Plan } from '../../billing/actions.ts'
+import type {
+  CurrentPrice,
+  CurrentSubscription,
+  Ending,
+  Loss,
+  Plan,
+} from '../../billing/actions.ts'
 import type { Preparation, Refusal, Step, UnbilledChange } from '../../billing/actions.ts'
 import { clockOffsetSql } from '../../billing/clock.ts'
 import * as conditions from '../../billing/commands/conditions.ts'
@@ -51,6 +57,7 @@ export interface Reading {
   /** Set if a change has yet to withdraw the cancellation. */
   readonly resumes: BillingActions['resumes']
   readonly refusal?: Refusal | undefined
+  readonly losses?: readonly Loss[] | undefined
   readonly bills?: readonly CurrentBill[] | undefined
   readonly unbilled?: UnbilledChange | undefined
   readonly price?: CurrentPrice | undefined
@@ -247,8 +254,11 @@ async function costsOf(
     for (const { price: id, quantity } of items) {
       if (quantity === 0) continue
       let amount = id === price?.id ? price.amount : present.find((o) => o.price === id)?.amount
-      if (amount === undefined) amount = (await actions.price(api, id))?.amount ?? null
-      if (amount !== null) sum += amount * quantity
+      const whole =
+        id === price?.id || typeof amount === 'number' ? price : await actions.price(api, id)
+      amount ??= whole?.amount ?? null
+      const cost = amount === null ? whole?.costOf?.(quantity) : amount * quantity
+      if (cost !== undefined) sum += cost
       else if (!others.some((o) => o.price === id && o.quantity === quantity)) return null
     }
     return sum
