@@ -86,6 +86,63 @@ language sql stable security definer set search_path = pg_catalog, pg_temp set e
   order by l.lot_id
 $$;
 
+-- Makes `account` also look for repeated keys in the accounts that a subscription has come from.
+create or replace function /* schema */inherit_keys(account bigint, sources bigint[]) returns void
+language sql set search_path = pg_catalog, pg_temp as $$
+  update /* schema */credit_accounts a set moved_from = (
+    select array_agg(distinct id) from /* schema */credit_accounts s, unnest(s.merged_ids || s.account_id || s.moved_from) id
+    where s.account_id = any (sources || account) and id <> all (a.merged_ids || account))
+  where a.account_id = account
+$$;
+
+-- The lot itself, or the copy that has taken its place after any number of moves.
+create or replace function /* schema */present_lot(id bigint) returns /* schema */credit_lots
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  lot /* schema */credit_lots;
+begin
+  select * into lot from /* schema */credit_lots l where l.lot_id = id;
+  if lot.moved_to is null then return lot; end if;
+  return /* schema */present_lot(lot.moved_to);
+end $$;
+
+-- The spend that another subject made with this key from credits that have since moved to `account`. Its amount is 0 once it is undone.
+create or replace function /* schema */moved_spend(account /* schema */credit_accounts, credit_name text, spend_key text, out subject text, out amount numeric)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  select (select a.subject from /* schema */credit_accounts a where a.account_id = e.account_id), -sum(e.amount) into subject, amount
+  from /* schema */credit_entries e where e.account_id = any (account.moved_from) and e.credit = credit_name and e.key = spend_key and e.kind in ('spend', 'unspend')
+  group by e.account_id having bool_or(e.kind = 'spend' and (/* schema */present_lot(e.lot_id)).account_id = account.account_id) order by e.account_id limit 1;
+end $$;
+
+-- Passes what `unspend` has just returned to moved lots on to their copies. A refund of the sale would not reach it otherwise.
+create or replace function /* schema */forward_unspend(spender bigint, credit_name text, spend_key text) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  part record;
+  copy /* schema */credit_lots;
+begin
+  for part in
+    select e.entry_id, e.amount, l.lot_id, l.account_id from /* schema */credit_entries e,
+      lateral (select * from /* schema */credit_lots x where x.lot_id = e.lot_id and x.moved_to is not null offset 0) l
+    where e.account_id = spender and e.credit = credit_name and e.key = spend_key and e.kind = 'unspend'
+  loop
+    -- The copy can move again until its account is locked.
+    loop
+      copy := /* schema */present_lot(part.lot_id);
+      perform /* schema */lock_credit_account(a.subject, false) from /* schema */credit_accounts a where a.account_id = copy.account_id;
+      exit when copy is not distinct from /* schema */present_lot(part.lot_id);
+    end loop;
+    perform /* schema */settle_credit_debt(copy.account_id);
+    update /* schema */credit_lots l set revoked = l.revoked + part.amount where l.lot_id = part.lot_id;
+    update /* schema */credit_lots l set spent = l.spent - part.amount where l.lot_id = copy.lot_id;
+    insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, key) values
+      (part.account_id, credit_name, part.lot_id, 'revoke', -part.amount, null),
+      (copy.account_id, credit_name, copy.lot_id, 'unspend', part.amount, concat('moved:', copy.lot_id, ':', part.entry_id));
+    perform /* schema */settle_credit_debt(copy.account_id);
+  end loop;
+end $$;
+
 -- Entries are append-only and belong to one account, so a lot cannot change accounts. It stays, emptied and detached
 -- from its sale, and a copy takes its place. The copy counts what was spent, so refunds work as before.
 -- The caller holds the locks of the orders and of all accounts.
@@ -99,6 +156,7 @@ declare
   unspent bigint;
 begin
   perform /* schema */settle_credit_debt(id) from unnest(accounts) id;
+  perform /* schema */inherit_keys(account, accounts);
   for lot in select * from /* schema */movable_credit_lots(orders, target) loop
     -- A negative line has no entries.
     if lot.granted = 0 then
@@ -117,6 +175,7 @@ begin
       lot.closed, lot.per_unit, lot.aliases, lot.sale_total, lot.sale_returned, lot.sale_balance, lot.line_returned, lot.omitted, lot.old_rules,
       lot.ends_with_renewal)
     returning lot_id into copy;
+    update /* schema */credit_lots l set moved_to = copy where l.lot_id = lot.lot_id;
     insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, key, act_id)
     select e.account_id, lot.credit, e.lot_id, e.kind, e.amount, e.key, act from (values
       (lot.account_id, lot.lot_id, 'revoke', -unspent, null),
@@ -136,7 +195,24 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp set enab
 declare
   account constant bigint := (/* schema */lock_credit_account(target, true)).account_id;
 begin
+  perform /* schema */inherit_keys(account, array(select i.account_id from /* schema */usage_items i where i.order_id = subscription));
   update /* schema */usage_items i set account_id = account where i.order_id = subscription;
   update /* schema */usage_periods p set account_id = account
   where p.order_id = subscription and p.ends_at > /* schema */billing_time(statement_timestamp());
+end $$;
+
+-- A subject pays with its newest link. Before it gains links by a move or merge, this dates its present one ahead of them.
+-- A customer whose only checkout was abandoned has no card, so it gives way. `gained` is a link that was just made.
+create or replace function /* schema */keep_paying_customer(asked text, gained text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  names constant text[] := asked || array(select m.from_subject from /* schema */subject_merges m where m.into_subject = asked);
+begin
+  update /* schema */customer_links l set linked_at = clock_timestamp()
+  from (select distinct on (x.source_id) x.source_id, x.customer_id from /* schema */customer_links x join /* schema */sources n using (source_id)
+    where x.subject = any (names) and x.customer_id is distinct from gained and not starts_with(x.customer_id, n.provider || ':')
+    order by x.source_id, x.linked_at desc) newest
+  where (l.source_id, l.customer_id) = (newest.source_id, newest.customer_id)
+    and (exists (select from /* schema */orders o where o.subject = any (names) and o.source_id = l.source_id)
+      or not exists (select from /* schema */operator_acts a where a.act_id = l.act_id and a.actor = 'billing'));
 end $$;

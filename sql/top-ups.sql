@@ -6,7 +6,7 @@ create or replace view /* schema */top_ups as
 select a.subject, r.credit, r.below, r.product, r.quantity, r.max_per_month, p.bought_this_month,
   case when r.stop_reason is not null then 'stopped' when p.operation_id is not null then 'buying'
     when p.bought_this_month >= r.max_per_month then 'at_limit' else 'on' end as state,
-  r.stop_reason, p.operation_id, r.set_at
+  r.stop_reason, p.operation_id, r.set_at, r.add_ons
 from /* schema */top_up_rules r join /* schema */credit_accounts a on a.account_id = r.account_id
 cross join lateral (select
   (select count(*)::integer from /* schema */card_purchases c
@@ -19,10 +19,11 @@ cross join lateral (select
     limit 1) as operation_id offset 0) p;
 
 -- Adds an operation to the purchases of a source. False if the id is taken.
+-- A worker of 0.4.0 would charge without the add-ons. It cannot parse a request that begins with `v2`, and so leaves it.
 create or replace function /* schema */add_purchase_operation(operation uuid, source text, operation_name text, body jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  bytes constant bytea := convert_to(body::text, 'UTF8');
+  bytes constant bytea := convert_to(case when body ? 'addOns' then 'v2 ' else '' end || body::text, 'UTF8');
   target constant text := 'billing:' || source || ':purchases';
 begin
   insert into /* schema */outbox_operations (operation_id, destination, name, request_sha256, request_bytes, promise, window_ms)
@@ -34,15 +35,15 @@ begin
   return true;
 end $$;
 
--- Records `buy`. It does nothing if the operation exists. `item` is {source, customer, product, quantity}.
+-- Records `buy`. It does nothing if the operation exists. `item` is {source, customer, product, quantity, addOns?}.
 create or replace function /* schema */record_purchase(operation uuid, asked text, item jsonb, why text, who text) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, true);
 begin
   if not /* schema */add_purchase_operation(operation, item ->> 'source', 'buy', item - 'customer') then return; end if;
-  insert into /* schema */card_purchases (operation_id, account_id, source, customer_id, product, quantity, is_open)
-  values (operation, account.account_id, item ->> 'source', item ->> 'customer', item ->> 'product', (item ->> 'quantity')::integer, false);
+  insert into /* schema */card_purchases (operation_id, account_id, source, customer_id, product, quantity, add_ons, is_open)
+  values (operation, account.account_id, item ->> 'source', item ->> 'customer', item ->> 'product', (item ->> 'quantity')::integer, item -> 'addOns', false);
   insert into /* schema */operator_acts (act, target, reason, actor, details)
   values ('billing buy', 'subject:' || account.subject, why, who, item || jsonb_build_object('operation', operation));
 end $$;
@@ -65,6 +66,37 @@ begin
   values ('top-up stop', 'subject:' || account.subject, why, 'billing', jsonb_build_object('credit', credit_name));
 end $$;
 
+-- Whether any sale of the subject has an open dispute, or a refund since the buyer's consent has left a debt.
+-- A merge can bring in either, and a dispute does not always change the balance.
+create or replace function /* schema */has_returned_money(account /* schema */credit_accounts, rule /* schema */top_up_rules, balance bigint) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return exists (select from /* schema */orders o, lateral (
+      select distinct on (e.data ->> 'id') e.data ->> 'status' as status from /* schema */fulfillment_effects e
+      where e.order_id = o.order_id and e.effect_type = 'dispute' order by e.data ->> 'id', e.data -> 'turn' desc) d
+    where o.subject = any (account.subject || array(select m.from_subject from /* schema */subject_merges m where m.into_subject = account.subject))
+      and o.workflow like 'billing-%-sale' and d.status = 'open')
+  or (balance < 0 and exists (select from /* schema */credit_lots l
+    where l.account_id = account.account_id and l.credit = rule.credit and l.live and l.remaining < 0 and l.refunded > 0 and exists (
+      select from /* schema */fulfillment_effects e where e.order_id = l.order_id and e.effect_type in ('refund', 'dispute') and e.recorded_at > rule.set_at offset 0))
+    and /* schema */credit_balance_after_refunds(account.subject, rule.credit) < 0);
+end $$;
+
+-- The balances of the credits that have a running rule, by credit. Null if there is none.
+create or replace function /* schema */top_up_balances(account /* schema */credit_accounts) returns jsonb
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select jsonb_object_agg(r.credit, /* schema */credit_balance(account.subject, r.credit))
+  from /* schema */top_up_rules r where r.account_id = account.account_id and r.stop_reason is null
+$$;
+
+-- Stops the rules whose balance has fallen from `before` to below their threshold. Otherwise the buyer would pay the returned money again.
+create or replace function /* schema */stop_drained_top_ups(account /* schema */credit_accounts, before jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform /* schema */stop_top_up(account, r.credit, 'refunded') from /* schema */top_up_rules r
+  where r.account_id = account.account_id and /* schema */credit_balance(account.subject, r.credit) < least(r.below, (before ->> r.credit)::bigint);
+end $$;
+
 -- Records a purchase if the rule asks for one. The caller holds the account's lock, and `balance` is what it leaves.
 create or replace function /* schema */start_top_up(account /* schema */credit_accounts, credit_name text, balance bigint) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -79,13 +111,18 @@ begin
   select t.state into state from /* schema */top_ups t where t.subject = account.subject and t.credit = credit_name;
   if state = 'at_limit' then perform /* schema */stop_top_up(account, credit_name, 'at_limit'); end if;
   if state is distinct from 'on' then return; end if;
+  if /* schema */has_returned_money(account, rule, balance) then
+    perform /* schema */stop_top_up(account, credit_name, 'refunded');
+    return;
+  end if;
   update /* schema */card_purchases c set is_open = false
   where c.account_id = any (account.merged_ids || account.account_id) and c.credit = credit_name and c.is_open;
   operation := gen_random_uuid();
   perform /* schema */add_purchase_operation(operation, rule.source, 'top-up',
-    jsonb_build_object('source', rule.source, 'product', rule.product, 'quantity', rule.quantity, 'credit', credit_name, 'balance', balance));
-  insert into /* schema */card_purchases (operation_id, account_id, credit, source, customer_id, product, quantity, is_open)
-  values (operation, account.account_id, credit_name, rule.source, rule.customer_id, rule.product, rule.quantity, true);
+    jsonb_strip_nulls(jsonb_build_object('source', rule.source, 'product', rule.product, 'quantity', rule.quantity, 'addOns', rule.add_ons,
+      'credit', credit_name, 'balance', balance)));
+  insert into /* schema */card_purchases (operation_id, account_id, credit, source, customer_id, product, quantity, add_ons, is_open)
+  values (operation, account.account_id, credit_name, rule.source, rule.customer_id, rule.product, rule.quantity, rule.add_ons, true);
 end $$;
 
 -- Records how a purchase ended, once, and what follows for its rule.
@@ -108,18 +145,18 @@ begin
   end if;
 end $$;
 
--- `rule` is {source, customer, product, quantity, below, maxPerMonth}, and `allowance` is the credit's rule in the free plan.
+-- `rule` is {source, customer, product, quantity, addOns?, below, maxPerMonth}, and `allowance` is the credit's rule in the free plan.
 create or replace function /* schema */set_top_up(asked text, credit_name text, rule jsonb, allowance jsonb, why text, who text) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, true);
 begin
-  insert into /* schema */top_up_rules as r (account_id, credit, source, customer_id, product, quantity, below, max_per_month)
+  insert into /* schema */top_up_rules as r (account_id, credit, source, customer_id, product, quantity, below, max_per_month, add_ons)
   values (account.account_id, credit_name, rule ->> 'source', rule ->> 'customer', rule ->> 'product', (rule ->> 'quantity')::integer,
-    (rule ->> 'below')::bigint, (rule ->> 'maxPerMonth')::integer)
+    (rule ->> 'below')::bigint, (rule ->> 'maxPerMonth')::integer, rule -> 'addOns')
   on conflict (account_id, credit) do update set source = excluded.source, customer_id = excluded.customer_id, product = excluded.product,
     quantity = excluded.quantity, below = excluded.below, max_per_month = excluded.max_per_month, set_at = excluded.set_at, stop_reason = null,
-    limit_month = case when excluded.max_per_month <= r.max_per_month then r.limit_month end;
+    add_ons = excluded.add_ons, limit_month = case when excluded.max_per_month <= r.max_per_month then r.limit_month end;
   update /* schema */credit_accounts a set has_top_ups = true where a.account_id = account.account_id;
   insert into /* schema */operator_acts (act, target, reason, actor, details)
   values ('top-up set', 'subject:' || account.subject, why, who, rule || jsonb_build_object('credit', credit_name));
@@ -151,10 +188,19 @@ $$;
 -- Without this, the credits that a refund or dispute takes back would buy themselves again.
 create or replace function /* schema */stop_refunded_top_up() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  buyer record;
 begin
   perform /* schema */stop_top_up(/* schema */lock_credit_account(a.subject, false), c.credit, 'refunded')
   from /* schema */card_purchases c join /* schema */credit_accounts a on a.account_id = c.account_id
   where c.order_id = new.order_id and c.credit is not null and (new.effect_type = 'refund' or new.data ->> 'status' <> 'won');
+  if new.effect_type = 'dispute' and new.data ->> 'status' = 'open' then
+    -- A purchase that is already queued has passed the check for disputes. The lock makes a concurrent one visible.
+    select /* schema */lock_credit_account(o.subject, false) as account into buyer from /* schema */orders o
+    where o.order_id = new.order_id and o.workflow like 'billing-%-sale' and (/* schema */find_credit_account(o.subject)).has_top_ups;
+    if not found then return null; end if;
+    perform /* schema */stop_top_up(buyer.account, t.credit, 'refunded') from /* schema */top_ups t where t.subject = (buyer.account).subject and t.state = 'buying';
+  end if;
   return null;
 end $$;
 

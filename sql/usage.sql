@@ -98,7 +98,10 @@ begin
     from unnest(amounts, keys, caps) with ordinality c(amount, key, cap, place)
     -- Two accounts may have used the same key before they were merged.
     left join lateral (select x.amount, x.is_billable from /* schema */usage_records x
-      where x.account_id = any (account.merged_ids || account.account_id) and x.meter = meter_name and x.key = c.key
+      where x.account_id = any (account.merged_ids || account.account_id || account.moved_from) and x.meter = meter_name and x.key = c.key
+        -- A key of the subscription's former subject counts only for the same report.
+        and (x.account_id = any (account.merged_ids || account.account_id)
+          or (x.amount = c.amount and period.order_id = (select p.order_id from /* schema */usage_periods p where p.period_id = x.period_id)))
       order by x.amount <> c.amount limit 1) r on true
     order by c.place
   loop
@@ -162,7 +165,7 @@ begin
   -- cannot see the locked `ctid`, so it leaves that account out instead of deciding from an old snapshot.
   for place, used, billable in with locked as (
     update /* schema */credit_accounts a set merged_ids = a.merged_ids
-    where a.ctid = any (array(select f.ctid from /* schema */credit_accounts f where f.subject = any (subjects) and f.merged_ids = '{}'
+    where a.ctid = any (array(select f.ctid from /* schema */credit_accounts f where f.subject = any (subjects) and f.merged_ids = '{}' and f.moved_from is null
       and not exists (select from /* schema */subject_merges m where m.from_subject = f.subject offset 0) for no key update skip locked))
     returning a.account_id, a.subject, array_position(subjects, a.subject collate "default") as n),
   ordinary as (
@@ -203,6 +206,12 @@ begin
     return query select n, r.* from /* schema */report_usage(subjects[n], meter_name, amounts[n:n], keys[n:n], caps[n:n]) r;
   end loop;
 end $$;
+
+-- Stores a catalogue's meters, by source and id, for workers that still run an older one.
+create or replace function /* schema */register_meters(sale_workflows text[], catalogue text, listed jsonb) returns void
+language sql security definer set search_path = pg_catalog, pg_temp as $$
+  update /* schema */workflow_versions v set meters = listed where v.workflow = any (sale_workflows) and v.version = catalogue and v.meters is null
+$$;
 
 -- Follows a subscription's decision. `terms` is the part `metered` of its latest memo.
 create or replace function /* schema */state_usage(subscription text, subject text, has_ended boolean, terms jsonb) returns void

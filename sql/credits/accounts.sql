@@ -62,7 +62,7 @@ begin
   select k.subject from unnest(array[new.from_subject, new.into_subject]) k(subject) order by k.subject collate "C"
   on conflict (subject) do update set merged_ids = a.merged_ids;
   select * into source from /* schema */credit_accounts a where a.subject = new.from_subject;
-  update /* schema */credit_accounts a set merged_ids = a.merged_ids || source.merged_ids || source.account_id
+  update /* schema */credit_accounts a set merged_ids = a.merged_ids || source.merged_ids || source.account_id, moved_from = a.moved_from || source.moved_from
   where a.subject = new.into_subject returning a.account_id into target;
   perform /* schema */settle_credit_debt(source.account_id), /* schema */settle_credit_debt(target);
   update /* schema */credit_lots l set account_id = target where l.account_id = source.account_id;

@@ -36,7 +36,7 @@ declare
   may_top_up boolean;
 begin
   with accounts as materialized (
-    select a.account_id, a.merged_ids, a.has_holds, a.has_top_ups, lot.lot_id, lot.remaining,
+    select a.account_id, a.merged_ids, a.moved_from, a.has_holds, a.has_top_ups, lot.lot_id, lot.remaining,
       t.balance - case when a.has_holds or a.merged_ids <> '{}' then /* schema */held_credits(a, credit_name, moment) else 0 end as balance,
       -- A hold from before this time may draw on credits that have since expired, been frozen or been taken back.
       case when has_settlements then greatest('-infinity',
@@ -58,7 +58,7 @@ begin
       array_position(keys, c.key) = c.place and c.key <> '' and case c.kind
         when 'settle' then c.amount >= 0 and h.is_open and h.held_at > a.disturbed_at
         else c.amount > 0 and (c.kind = 'spend' or c.ms > 0) and h.amount is null and not exists (select from /* schema */credit_entries e
-          where e.account_id = any (a.merged_ids || a.account_id) and e.credit = credit_name and e.key = c.key offset 0) end
+          where e.account_id = any (a.merged_ids || a.account_id || a.moved_from) and e.credit = credit_name and e.key = c.key offset 0) end
         and (a.merged_ids = '{}' or not exists (select from /* schema */credit_holds m
           where m.account_id = any (a.merged_ids) and m.credit = credit_name and m.key = c.key offset 0)) as has_plain_key
     from unnest(ids, keys, kinds, amounts, hold_ms) with ordinality c(account_id, key, kind, amount, ms, place)

@@ -40,6 +40,19 @@ begin
     where n.account_id = account and n.credit = l.credit and n.subscription_id = subscription and n.granted > 0 and n.period_start >= l.period_end offset 0);
 end $$;
 
+-- Lets the credits of a trial last until its new end. `rules` has the credits that expire with their period, by product.
+-- Free time after a paid period does not bring them back.
+create or replace function /* schema */extend_trial_lots(asked text, subscription text, ends timestamptz, rules jsonb) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  account constant bigint := (/* schema */lock_credit_account(asked, false)).account_id;
+begin
+  update /* schema */credit_lots l set period_end = ends, expires_at = ends + (l.expires_at - l.period_end), closed = false
+  where l.account_id = account and l.subscription_id = subscription and l.trial and l.period_end < ends and isfinite(l.expires_at)
+    and rules -> l.product ? l.credit and not exists (
+      select from /* schema */credit_lots p where p.account_id = account and p.subscription_id = subscription and not p.trial and p.granted > 0);
+end $$;
+
 -- Makes the lots of each sale match its present state. The caller holds the locks of the orders.
 -- Older workers give neither `balance` nor `lines`. What is stored then stays, and their new refunds add to it.
 create or replace function /* schema */state_sale_credits(sales jsonb) returns void
@@ -47,7 +60,9 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   sale record;
+  owner /* schema */credit_accounts;
   account bigint;
+  balances jsonb;
 begin
   -- Lots stay with the account that has them. A sale without any lots needs no account.
   select jsonb_agg(s.value || jsonb_build_object('subject', coalesce(had.subject, s.value ->> 'subject')) order by s.place) into sales
@@ -59,7 +74,9 @@ begin
   for sale in select * from jsonb_to_recordset(sales)
     s("orderId" text, subject text, subscription text, lots jsonb, total numeric, returned numeric, frozen boolean, balance numeric, lines jsonb)
   loop
-    account := (/* schema */lock_credit_account(sale.subject, true)).account_id;
+    owner := /* schema */lock_credit_account(sale.subject, true);
+    account := owner.account_id;
+    balances := case when owner.has_top_ups and (sale.frozen or sale.returned > 0) then /* schema */top_up_balances(owner) end;
     perform /* schema */settle_credit_debt(account);
     perform /* schema */add_credit_lots(account, sale."orderId", sale.subscription, sale.lots);
     if sale.subscription is not null then perform /* schema */end_renewed_lots(account, sale.subscription); end if;
@@ -77,5 +94,6 @@ begin
     where l.order_id = sale."orderId";
     perform /* schema */revoke_credit_lots(account);
     perform /* schema */settle_credit_debt(account);
+    if balances is not null then perform /* schema */stop_drained_top_ups(owner, balances); end if;
   end loop;
 end $$;

@@ -27,7 +27,7 @@ begin
   end if;
   -- Most keys are new, and this probe is much cheaper than the aggregate.
   perform from /* schema */credit_entries e
-  where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name;
+  where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id || account.moved_from) and e.credit = credit_name;
   if found then
     -- Two accounts may have used the same key before they were merged.
     select case when bool_or(e.kind = 'unspend') then 'unspent' when sum(e.amount) = -wanted then 'replayed' else 'used' end
@@ -36,6 +36,10 @@ begin
       and e.account_id is distinct from holder
     group by e.account_id order by 1 limit 1;
     if found then return; end if;
+    if holder is null and (/* schema */moved_spend(account, credit_name, spend_key)).amount = wanted then
+      outcome := 'replayed';
+      return;
+    end if;
   end if;
   if holder is not null or balance < wanted then
     outcome := case when holder is null then 'refused' else 'used' end;
@@ -84,14 +88,24 @@ create or replace function /* schema */unspend_credits(asked text, credit_name t
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, false);
+  account /* schema */credit_accounts := /* schema */find_credit_account(asked);
   spender bigint;
+  earlier text;
 begin
+  -- After a move, the spend concerns several accounts, which must be locked in order.
+  perform /* schema */lock_credit_accounts(jsonb_agg(a.subject) || to_jsonb(asked))
+  from /* schema */credit_entries e, lateral (select * from /* schema */credit_lots x where x.lot_id = e.lot_id and x.moved_to is not null offset 0) l,
+    lateral (select x.subject from /* schema */credit_accounts x where x.account_id = any (array[l.account_id, (/* schema */present_lot(l.lot_id)).account_id]) offset 0) a
+  where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id || account.moved_from) and e.credit = credit_name
+  having count(*) > 0;
+  account := /* schema */lock_credit_account(asked, false);
   select e.account_id into spender from /* schema */credit_entries e join /* schema */credit_accounts a on a.account_id = e.account_id
   where e.key = spend_key and e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name and e.kind = 'spend'
   order by a.subject <> asked, e.entry_id limit 1;
   if not found then
-    outcome := 'unknown';
+    earlier := (/* schema */moved_spend(account, credit_name, spend_key)).subject;
+    outcome := case when earlier is null then 'unknown' else (/* schema */unspend_credits(earlier, credit_name, spend_key)).outcome end;
+    balance := /* schema */credit_balance(asked, credit_name);
     return;
   end if;
   if (select /* schema */would_overflow(account.account_id, credit_name, -sum(e.amount)) and sum(e.amount) < 0 from /* schema */credit_entries e
@@ -107,6 +121,7 @@ begin
     on conflict (account_id, credit, key, kind, part) do nothing returning lot_id, amount)
   update /* schema */credit_lots l set spent = l.spent - r.amount from returned r where l.lot_id = r.lot_id;
   outcome := case when found then 'done' else 'replayed' end;
+  if outcome = 'done' then perform /* schema */forward_unspend(spender, credit_name, spend_key); end if;
   perform /* schema */settle_credit_debt(account.account_id);
   balance := /* schema */credit_balance(asked, credit_name);
 end $$;

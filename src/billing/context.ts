@@ -3,7 +3,7 @@ import type { Database } from '../postgres/executor.ts'
 import { storable } from '../postgres/storable-text.ts'
 import type { Lookup } from '../workflow/built-in.ts'
 import type { Name } from '../workflow/order.ts'
-import type { AnyEvent } from '../workflow/workflow.ts'
+import type { AnyEvent, Workflow } from '../workflow/workflow.ts'
 import { unknownIds } from './catalogue.ts'
 import { clockOffsetSql } from './clock.ts'
 import type { Buyer, Item } from './facts.ts'
@@ -16,6 +16,7 @@ import {
 } from './routing.ts'
 import { claimOf } from './subject.ts'
 import { isSettledSql, memoSql, recalled, type Memo } from './subscription/memo.ts'
+import type { MetersById } from './usage/terms.ts'
 
 /** What an event is about. */
 export interface ContextQuery {
@@ -50,12 +51,30 @@ export interface BillingContext {
   readonly clockOffsetMs: number
   /** The buyer's pseudonym, if the purchase precedes their erasure. */
   readonly erasedAs: string | null
+  /** The meters of a newer catalogue. The app may already report them. */
+  readonly newerMeters?: MetersById | null
 }
 
 /** SQL for when a workflow was first registered, in whole seconds like providers' times. */
 function cutoverSql(s: string, workflow: string): string {
   return `(select floor(extract(epoch from coalesce(min(first_registered_at), now())))::float8 * 1000
     from ${s}workflow_versions where workflow = ${workflow})`
+}
+
+/** SQL for the catalogues `other` that count and are newer than this version. */
+function newerSql(s: string, workflow: string, version: string): string {
+  return `from ${s}workflow_versions mine join ${s}workflow_versions other using (workflow)
+    where workflow = ${workflow} and mine.version = ${version} and other.retired_at is null
+      and other.first_registered_at > mine.first_registered_at`
+}
+
+/** Whether a newer catalogue than that of these sale workflows is deployed. */
+export async function hasNewerCatalogue(db: Database, sales: readonly Workflow[]): Promise<boolean> {
+  const rows = await db.query({
+    text: `select 1 ${newerSql(db.schema, 'any ($1::text[])', 'any ($2::text[])')}`,
+    values: [sales.map(({ name }) => name), sales.map(({ version }) => version)],
+  })
+  return rows.length > 0
 }
 
 /**
@@ -78,10 +97,9 @@ function contextSql(s: string): string {
       case when k.since is not null and exists (select from ${s}erasures)
         then ${s}erased_subject(k.claimed, k.tagged, k.source, k.customer, k.since) end as "erasedAs",
       ${cutoverSql(s, '$2')} as "cutoverMs", ${clockOffsetSql(s)} as "clockOffsetMs",
-      k.received > now() - interval '10 minutes' and exists (
-        select from ${s}workflow_versions mine join ${s}workflow_versions other using (workflow)
-        where workflow = $2 and mine.version = $3 and other.retired_at is null
-          and other.first_registered_at > mine.first_registered_at) as "mayLeave"
+      case when k.own = k.parent then (select other.meters ${newerSql(s, '$2', '$3')}
+        order by other.first_registered_at desc limit 1) end as "newerMeters",
+      k.received > now() - interval '10 minutes' and exists (select ${newerSql(s, '$2', '$3')}) as "mayLeave"
     from jsonb_to_recordset($1::text::jsonb)
       as k(index integer, key bigint, own text, parent text, source integer, names jsonb, payment text, received timestamptz,
         claimed text, tagged boolean, customer text, since timestamptz)`

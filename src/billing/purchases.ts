@@ -6,25 +6,35 @@ export interface CardInvoice {
   /**
    * `advance` leads from `empty` through `draft` and `open` to `paid` or `processing`, which is a
    * bank debit under way. `declined` includes a demand for authentication. An `altered` invoice has
-   * other lines than its one item, or was written off.
+   * other lines than its items, or was written off.
    */
   readonly state:
     'empty' | 'draft' | 'open' | 'processing' | 'paid' | 'declined' | 'altered' | 'void'
 }
 
-/** A purchase to make. */
-export interface CardPurchase {
-  readonly operation: string
-  readonly recordedAt: Date
-  readonly customer: string
+/** Units of a one-time price. */
+export interface CardItem {
   /** The catalogue id to sell. */
   readonly id: string
   readonly quantity: number
+}
+
+/** A purchase to make. */
+export interface CardPurchase extends CardItem {
+  readonly operation: string
+  readonly recordedAt: Date
+  readonly customer: string
+  /** Further items. The invoice is `empty` until it has them all. */
+  readonly addOns?: readonly CardItem[] | undefined
   readonly tag: { readonly hookledger: string }
 }
 
 /** The provider's side of `buy` and top-up. Errors are classified by the `failureOf` of its actions. */
 export interface PurchaseAdapter<Api = unknown> {
+  /** How many add-ons a purchase can have. Default: 0. */
+  readonly mostAddOns?: number | undefined
+  /** If the customer has a card that must not be charged: the cause, then the fix. */
+  cannotCharge?(api: Api, customer: string): Promise<string | undefined>
   /** The invoice that an earlier `create` made for this operation. */
   find(api: Api, purchase: CardPurchase): Promise<CardInvoice | undefined>
   /** Creates an invoice that the provider never collects by itself. Undefined if no card is saved. */

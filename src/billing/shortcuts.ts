@@ -35,7 +35,7 @@ export function subscriptionShortcut({ adapter, catalogue }: BillingSetup): Shor
       const { periodStart, periodEnd } = payload
       const seen = { record: events.snapshot?.(event), subscription: payload }
       const source = event.source.name ?? ''
-      const metered = attempt(() => meteredMemo({ adapter, catalogue }, source, seen, memo))
+      const metered = attempt(() => meteredMemo({ adapter, catalogue }, source, seen, context))
       if (metered === undefined) return undefined
       return withExtras(skip(`it renewed until ${periodEnd}, and nothing else changed`), {
         memo: { ...memo, ...metered, periodStart, periodEnd, afterFetch: settledFetch },

@@ -20,6 +20,8 @@ export interface TopUp<Product extends string = string, Credit extends string = 
   readonly below: number
   readonly product: Product
   readonly quantity: number
+  /** Set only if the rule has any. */
+  readonly addOns?: { readonly [Name in Product]?: number }
   readonly maxPerMonth: number
   /** Purchases of this UTC month that were charged or are under way. */
   readonly boughtThisMonth: number
@@ -31,10 +33,10 @@ export interface TopUp<Product extends string = string, Credit extends string = 
 /** The rules of the subject, or of the one that it was merged into. */
 export async function topUpsOf(s: string, q: Queryable, subject: string): Promise<TopUp[]> {
   const rows = await q.query<Omit<TopUp, 'reason'> & { reason: TopUpStopReason | null }>({
-    text: `select credit, below::float8 as below, product, quantity, max_per_month as "maxPerMonth",
+    text: `select credit, below::float8 as below, product, quantity, nullif(add_ons, '{}') as "addOns", max_per_month as "maxPerMonth",
         bought_this_month as "boughtThisMonth", state, stop_reason as reason
       from ${s}top_ups where subject = ${presentSubject(s, '$1::text')} order by credit`,
     values: [subject],
   })
-  return rows.map(({ reason, ...rule }) => ({ ...rule, ...(reason !== null && { reason }) }))
+  return rows.map(({ reason, addOns, ...rule }) => ({ ...rule, ...(addOns && { addOns }), ...(reason !== null && { reason }) }))
 }

@@ -8,6 +8,7 @@ import type { AnyEvent, AnyHandler, Workflow } from '../workflow/workflow.ts'
 import type { SaleEvents } from './adapter.ts'
 import { contextLookup } from './context.ts'
 import { creditProjection } from './credits/projection.ts'
+import { trialProjection } from './credits/trial-lots.ts'
 import { interruptedStates } from './event-priority.ts'
 import { hookEffectOptions } from './hooks.ts'
 import { billingOrderId, commandOf, orderResolver, workflowName } from './routing.ts'
@@ -18,6 +19,7 @@ import { afterErasure, buyerSearch } from './subject.ts'
 import { withRecordedBills } from './subscription/bills.ts'
 import { decideSubscription, standings } from './subscription/decide.ts'
 import type { SubscriptionInput } from './subscription/input.ts'
+import type { Memo } from './subscription/memo.ts'
 import { meterNames, usageProjection } from './usage/terms.ts'
 
 /** An account has payments that are not sales. Their events are ignored until a sale has their name. */
@@ -190,9 +192,12 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
   )
   const isMetered = kind === 'subscription' && meterNames(catalogue).length > 0
   const refetch = refetchProjection(setup)
+  const followTrials = trialProjection(setup)
   const projectEvery: Projection = async (sql, changes) => {
     await refetch(sql, changes)
-    if (isMetered) await usageProjection(sql, changes)
+    await followTrials(sql, changes)
+    // A memo can have the meters of a newer catalogue.
+    if (isMetered || changes.some(({ outcome }) => (outcome.evidence['memo'] as Memo | undefined)?.metered)) await usageProjection(sql, changes)
   }
   const generated = { schema, project: creditProjection(catalogue), projectEvery }
   return Object.freeze({ ...base, handlers: new Map(handlers), generated })

@@ -46,6 +46,7 @@ export async function writeMerge(
   }
   if (target === from)
     throw invalid(`${into} was merged into ${from}: they are already the same subject`)
+  await tx.query({ text: `select 1 from ${s}keep_paying_customer($1, null)`, values: [target] })
   await tx.query({
     text: `with act as (
         ${insertActions(s)}

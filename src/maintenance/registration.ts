@@ -3,6 +3,7 @@
  * shadows. Decisions name registered states, so that nothing is decided before.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { registerMeters } from '../billing/usage/terms.ts'
 import { HookledgerError } from '../core/errors.ts'
 import type { Signals } from '../core/signals.ts'
 import {
@@ -162,6 +163,7 @@ export class Registration {
         const inside = { schema: db.schema, query: tx.query.bind(tx) }
         await reviveVersions(running, tx)
         const { warnings } = await registerWorkflows(db, tx, workflows, rules, configuration)
+        if (config.billing !== null) await registerMeters(inside, config.billing)
         const shadows = await registerShadows(inside, workflows)
         const unsent = await registerDestinations(inside, destinations)
         await stampStart(db.schema, tx, config, configuration.version)

@@ -1,6 +1,5 @@
 /** Moves a subscription, with its invoices and unspent credits, to another subject. The provider is only read. */
 import { checkedName } from '../../billing/credits/input.ts'
-import { findOpening } from '../../billing/openings.ts'
 import { mergedSubjectsSql } from '../../billing/overview.ts'
 import { billingOrderId } from '../../billing/routing.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -11,11 +10,11 @@ import type { Executor } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { retry } from '../../runtime/retry.ts'
-import { RecordsError } from '../../workflow/records.ts'
 import { checkedActor } from '../../workflow/subject-acts.ts'
 import { linkCustomer } from '../subjects/subjects.ts'
 import { refusePlaceholder } from './checkout/checkout.ts'
 import { checkedSubject, sellersOf, type BillingParts, type Seller } from './sellers.ts'
+import { customerOf } from './subscription-customer.ts'
 
 /** The argument of `billing.previewMove`. */
 export interface MoveTerms {
@@ -102,6 +101,7 @@ export async function moveSubscription(
     if (customer !== null) {
       const link = { source, customer, subject: to, replace: true, ...by }
       await linkCustomer({ db, config: parts.config }, tx, link)
+ await tx.query({ text: `select 1 from ${s}keep_paying_customer($1, $2)`, values: [to, customer] })
     }
     const orders = await ordersOf(s, tx, found)
     await tx.query({
@@ -198,20 +198,6 @@ async function movableCustomer(parts: BillingParts, found: Found): Promise<strin
   if (link === undefined) return null
   for (const other of found.others) if ((await customerOf(seller, other)) === customer) return null
   return customer
-}
-
-async function customerOf(seller: Seller, order: string): Promise<string | null> {
-  const { adapter, records, provider, account } = seller
-  const id = order.slice(billingOrderId(provider, 'subscription', '').length)
-  const record = await records
-    .fetch({ kind: adapter.records.subscription, id, account }, AbortSignal.timeout(30_000))
-    .catch((cause: unknown) => {
-      if (!(cause instanceof RecordsError)) throw cause
-      const code = cause.trouble === 'refused' ? 'HKL_BILLING_REFUSED' : 'HKL_BILLING_UNAVAILABLE'
-      throw new HookledgerError(code, `source "${seller.name}": ${cause.message}`, { cause })
-    })
-  const opening = record && findOpening([adapter.subscriptions], seller, records.eventsOf(record))
-  return opening?.route.customer ?? null
 }
 
 function sellerOf({ config }: BillingParts, { order, account }: Found): Seller {

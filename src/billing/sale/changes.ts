@@ -7,6 +7,7 @@ import { lotsOfLine } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, SaleFacts } from '../facts.ts'
 import type { Announcement } from '../hooks.ts'
 import type { Hook } from '../options.ts'
+import { withLateCredits } from './late-credits.ts'
 import {
   isSplit,
   isTrialLine,
@@ -33,11 +34,12 @@ export class SaleChanges {
     const catalogue = this.#catalogue
     const { sale, items, total, currency } = this.#record
     const { reason, imported } = sale
-    const fresh = sale.lines.flatMap((line): ItemData[] => {
+    const listed = sale.lines.flatMap((line): ItemData[] => {
       const found = productOf(catalogue, source, line)
       if (found === undefined || items.some((item) => item.line === line.id)) return []
       return [itemOfLine(catalogue, sale, line, found)]
     })
+    const fresh = withLateCredits(listed, sale.paidAt)
     const reference = items.length === 0 ? '' : String(items.length)
     items.push(...fresh)
     this.effects.push(...fresh.map((data) => ({ type: 'item', reference: data.line, data })))

@@ -171,7 +171,7 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
   const isNewSubscriber = subject !== undefined && order.subject === null
   const seen = { record: input.current, subscription }
   return withExtras(decision, {
-    memo: { ...memo, ...meteredMemo(setup, source, seen, context?.memo) },
+    memo: { ...memo, ...meteredMemo(setup, source, seen, context) },
     refetches: subscription.isBehind === true ? id : undefined,
     flags:
       values.length > 0 && standing !== undefined

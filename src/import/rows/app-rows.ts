@@ -4,7 +4,7 @@ import { isPlaceholder } from '../../billing/subject.ts'
 import { nearest } from '../../core/nearest.ts'
 import { maxKeyBytes } from '../../workflow/checked-text.ts'
 import type { FileRecord } from '../adopt/json-records.ts'
-import { flagCell, isEmpty, nameCell, numberCell } from './cells.ts'
+import { flagCell, isEmpty, nameCell, numberCell, timeCell } from './cells.ts'
 import { CsvRow } from './read-rows.ts'
 
 /** What is wrong with the rows. `row` is the line of a file, or the position in a query's result. */
@@ -30,9 +30,11 @@ export interface AppProduct {
   readonly product: string
   readonly quantity: number
   readonly grant: string | undefined
+  /** When the manual grant ends. */
+  readonly until?: Date | undefined
 }
 
-const columns = ['subject', 'customer', 'product', 'quantity', 'manual']
+const columns = ['subject', 'customer', 'product', 'quantity', 'manual', 'until']
 const none = [] as const
 
 /** One row's values by column, and how to report a problem with one. */
@@ -102,6 +104,8 @@ export class AppRows {
     const name = read('product', nameCell)
     const quantity = number('quantity') ?? 1
     const isManual = read('manual', flagCell) === true
+    const until = read('until', timeCell)
+    if (until !== undefined && !isManual) refuse('until', 'only a manual product has an end: set manual, or leave it empty')
     if (quantity < 0) refuse('quantity', 'it must not be negative')
     if (name === undefined) return isManual ? refuse('manual', 'it needs a product') : undefined
     const product = products.get(name)
@@ -112,11 +116,14 @@ export class AppRows {
       refuse('manual', `"${name}" has no entitlements to grant: its credits go in the balance`)
     if (grant !== undefined && Buffer.byteLength(grant) > maxKeyBytes)
       refuse('subject', `the id of its manual grant would be longer than ${maxKeyBytes} bytes`)
+    if (until !== undefined && until.getTime() <= Date.now()) return
     const known = own.products.find((each) => each.product === name && each.grant === grant)
     if (known !== undefined && known.quantity !== quantity)
       refuse('quantity', `an earlier row has ${known.quantity} of "${name}": give the total once`)
+    else if (known !== undefined && known.until?.getTime() !== until?.getTime())
+ refuse('until', `an earlier row has another end of "${name}": give the latest once`)
     else if (known === undefined && quantity > 0)
-      own.products = own.products.concat({ product: product.name, quantity, grant })
+      own.products = own.products.concat({ product: product.name, quantity, grant, until })
   }
 
   #rowOf(record: FileRecord): Row | undefined {

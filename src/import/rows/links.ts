@@ -113,11 +113,13 @@ export async function applyLinks(
         where source_id = ${sourceSql(db.schema)} and customer_id = any ($4::text[])`,
       values: [seller.provider, seller.account, seller.environment, some],
     })
-  for (const { subject, grant: id = '', ...product } of grants) {
+  for (const { subject, grant: id = '', until, ...product } of grants) {
+ // It can run out during a long import, and a grant that has ended would be refused.
+ if (until !== undefined && until.getTime() < Date.now() + 1000) continue
     const entitlements = [...entitlementsOfProduct(billingOf(config).catalogue, product)].map(
       ([entitlement, quantity]) => ({ entitlement, quantity }),
     )
-    const grant = checkedGrant({ subject, entitlements, ...by }, () => id)
+    const grant = checkedGrant({ subject, entitlements, until, ...by }, () => id)
     await db.transaction((tx) => writeGrant(db, tx, grant))
   }
 }

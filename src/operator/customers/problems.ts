@@ -112,7 +112,7 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   usage_late: { cause: '{units} {meter} were not sent in time for the invoice.', fix: null },
   usage_withheld: {
     cause:
-      '{units} {meter} were not billed, because two subscriptions have this meter or the customer is not linked.',
+      '{units} {meter} were not billed, because two subscriptions have this meter, the customer is not linked, or the subscription was recorded without the meter.',
     fix: null,
   },
   mirror_differs: {
@@ -126,6 +126,8 @@ function diagnosisOf(kind: string, evidence: object): Diagnosis | undefined {
     return { cause: 'The customer paid {paid_for}, but still has no access: {fix}.', fix: null }
   if (kind !== 'paid_twice' || !('earlier_order' in evidence))
     return Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
+  if ('fix' in evidence && String(evidence.fix).startsWith('the purchase replaces'))
+    return { cause: 'The customer bought lasting access, and still pays for a subscription. Cancel it.', fix: null }
   const cause = String(evidence.earlier_order).includes(':subscription:')
     ? 'The customer pays for two subscriptions to the same thing. Cancel and refund one.'
     : 'The customer bought something that they already had. Refund the second payment.'

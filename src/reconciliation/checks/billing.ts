@@ -48,6 +48,12 @@ export async function checkBillingOrders(
       ...row,
       fix: 'cancel and refund one of the subscriptions, or dismiss this finding if both are intended',
     })
+  const replaced = await tx.query<Record<'order' | 'earlier_order', string>>({
+    text: replacedSql(db.schema),
+    values: [...values, JSON.stringify(Object.fromEntries(plans))],
+  })
+  for (const row of replaced.filter(({ order }) => !twice.some((each) => each.order === order)))
+    twice.push({ ...row, fix: 'the purchase replaces this subscription, which still renews: cancel it' })
   const running = await tx.query<{ order: string; subscription: string }>({
     text: runningSql(db.schema),
     values,
@@ -139,6 +145,29 @@ function sameProductSql(s: string): string {
       and (p.opened_at, p.order_id) < (o.opened_at, o.order_id) offset 0) p
     ${renewing('p')} ${renewing('o')}
     where ${sold('o')} = ${sold('p')} group by o.order_id, o.subject`
+}
+
+/**
+ * Purchases of lasting access beside a renewing subscription that they replace: an earlier one of their
+ * plan, or one that gives nothing more. $3 maps products to plans.
+ */
+function replacedSql(s: string): string {
+  const plan = (item: string): string => `$3::text::jsonb ->> ('product ' || (${item} ->> 'product'))`
+  const given = (order: string, e: string): string => `select from ${s}entitlements ${e} where ${e}.order_id = ${order}.order_id and ${e}.active`
+  return `select o.order_id as "order", min(p.order_id) as earlier_order
+    from unnest($1::text[]) k(id) cross join lateral (select * from ${s}orders o where order_id = k.id collate "C"
+      and workflow = any ($2::text[]) and state = 'paid' and exists (${given('o', 'e')} offset 0) offset 0) o
+    ${ofOrder(`${s}fulfillment_effects`, 'o.order_id', 'sale')}
+    cross join lateral (select p.order_id, p.opened_at, ${memoSql(s, 'p.order_id')} as memo from ${s}orders p
+      where p.subject = any (${mergedSubjectsSql(s, 'o.subject')}) and p.workflow = any ($2::text[])
+        and p.state in ('active', 'trialing', 'past_due') offset 0) p
+    where sale.effect_type = 'sale' and sale.data ->> 'subscription' is null and not p.memo ? 'endsAt' and (
+      p.opened_at <= o.opened_at and exists (select from ${s}fulfillment_effects i, jsonb_array_elements(p.memo -> 'items') item
+        where i.order_id = o.order_id and i.effect_type = 'item' and ${plan('i.data')} = ${plan('item')} offset 0)
+      or p.memo -> 'givesOnlyAccess' = 'true' and exists (${given('p', 'e')} offset 0) and not exists (${given('p', 'e')} and not exists (
+        ${given('o', 'own')} and own.entitlement = e.entitlement and own.quantity >= e.quantity
+          and not exists (select from ${s}entitlement_rules r where r.entitlement = e.entitlement and r.combine = 'sum') offset 0) offset 0))
+    group by o.order_id`
 }
 
 /** Refunded or lost invoices whose subscription still runs. Imported past periods do not count. */

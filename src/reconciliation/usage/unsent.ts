@@ -1,5 +1,5 @@
 /** Finds usage that may never be billed. Only an operator, or an invoice that is right, ends these findings. */
-import { lateUsage, withheldUsage, type UsageTrouble } from '../../billing/usage/troubles.ts'
+import { lateUsage, unmeteredUsage, withheldUsage, type UsageTrouble } from '../../billing/usage/troubles.ts'
 import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
 import type { CheckDeps, CheckResult } from '../checks/check.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
@@ -20,5 +20,6 @@ export async function checkUnsentUsage({ db, billing }: CheckDeps): Promise<Chec
     }
   const late = await lateUsage(db.schema, db)
   const withheld = await withheldUsage(db.schema, db)
+  withheld.push(...(await unmeteredUsage(db.schema, db, billing.catalogue)))
   return { found: [...late.map(as('usage_late')), ...withheld.map(as('usage_withheld'))] }
 }

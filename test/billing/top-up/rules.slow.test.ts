@@ -68,7 +68,7 @@ describe('a purchase starts', () => {
       const { store, settle, started, balance } = await withRule()
       const refused = () => store.billing[call]({ ...tokens, key: 'job', amount: 501 })
       expect([(await refused()).ok, await started()]).toEqual([false, 0])
-      store.stripe.refund({ paymentIntent: store.stripe.all('checkout.session')[0].payment_intent })
+      await store.billing.takeBackCredits({ ...tokens, amount: 500, key: 'k', ...by })
       await settle()
       expect([await balance(), await started()]).toEqual([0, 0])
       expect([(await refused()).ok, await started()]).toEqual([false, 1])
@@ -153,7 +153,7 @@ describe('the rule stops', () => {
     ['Stripe rejects the item', { path: '/v1/invoiceitems' }],
     ['Stripe rejects the payment', pay],
     ['the product is gone', { bundle: products.bundle }],
-    ['the product grants too little', { pack: { ...products.pack, credits: { tokens: 200 } } }],
+    ['the product grants too little', { pack: { ...products.pack, credits: { tokens: 199 } } }],
   ])('with a finding if %s', async (_, cause) => {
     const { store, billing, spend, settle, statuses, reasons } = await withRule()
     if ('path' in cause)
@@ -183,6 +183,57 @@ describe('the rule stops', () => {
     await settle()
     expect([statuses(), reasons()]).toEqual([['paid'], ['refunded']])
   })
+})
+
+describe('after money of another sale is returned', () => {
+  it.each([
+    ['a refund causes the shortage', 'solo', 'refund', 1200, [0, ['refunded']]],
+    ['a chargeback causes it', 'solo', 'lose', 1200, [0, ['refunded']]],
+    ['a refund leaves enough', 'solo', 'refund', 200, [1, []]],
+    ['a sale without credits is disputed', 'lifetime', 'open', 200, [0, ['refunded']]],
+    ['it is disputed while a purchase is queued', 'lifetime', 'open', 400, [0, ['refunded']]],
+    ['its dispute was won', 'lifetime', 'win', 200, [1, []]],
+  ])('%s', async (_, product, event, spent, expected) => {
+    const { store, spend, settle, statuses, reasons } = await withRule()
+    const { paymentIntent } = product === 'solo' ? store.paymentOf(store.subscribe('solo')) : store.buy(product)
+    await settle()
+    await spend(spent)
+    if (event === 'refund') store.stripe.refund({ paymentIntent })
+    else {
+      const { id } = store.stripe.openDispute({ paymentIntent })
+      if (event !== 'open') store.stripe.closeDispute(id, event === 'win' ? 'won' : 'lost')
+    }
+    await settle()
+    await spend(150)
+    await settle()
+    expect([statuses().length, reasons()]).toEqual(expected)
+  })
+
+  it('a merge brings in its debt', async () => {
+    const { store, spend, settle, statuses, reasons } = await withRule()
+    await (await withCard(store, 'bob', { quantity: 2 })).spend(1000, { key: 'all' })
+    store.stripe.refund({ paymentIntent: store.stripe.all('checkout.session')[1].payment_intent })
+    await settle()
+    const { db } = store.bench
+    await db.transaction((tx) => mergeSubjects(db, tx, { from: 'bob', into: subject, ...by }))
+    await spend(1)
+    await settle()
+    expect([statuses(), reasons()]).toEqual([[], ['refunded']])
+  })
+})
+
+it('is left alone by a worker whose catalogue lacks the product', async () => {
+  const { store, billing, spend, set, settle, shown, balance, reasons } = await withRule()
+  const old = store.hookledger
+  const large = { ids: { stripe: 'workshop' }, credits: { tokens: 5000 } }
+  await store.deploy({ billing: { ...billing, products: { ...products, large } } })
+  await set({ product: 'large' })
+  await spend(400)
+  await store.work(old)
+  expect([(await shown()).state, await store.findings()]).toEqual(['buying', []])
+  await later(store)
+  await settle()
+  expect([await balance(), reasons()]).toEqual([5100, []])
 })
 
 it('stays on if it was set again and the dispute is then won', async () => {

@@ -79,3 +79,18 @@ it('lists every problem with its row and column', async () => {
 it('names the cause if there is no header', async () => {
   await expect(read('t:1,cus_1\n')).rejects.toThrow('a column named "subject"')
 })
+
+it.each([
+  ['true,2099-01-31', ['2099-01-31T00:00:00.000Z'], []],
+  ['true,2099-01-31 12:00:00.123456+02', ['2099-01-31T10:00:00.123Z'], []],
+  ['true,2020-01-31T12:00:00Z', [], []],
+  ['true,2099-02-30', [undefined], ['until']],
+  ['true,01/02/2099', [undefined], ['until']],
+  ['false,2020-01-31', [], ['until']],
+])('reads the end of a manual grant from %s', async (cells, ends, problems) => {
+  const rows = new AppRows(catalogue)
+  const file = writeTemporary(`subject,product,manual,until\nt:1,pro,${cells}\n`, 'rows.csv')
+  await readRows(undefined, file, (record) => rows.add(record))
+  expect(rows.subjects.get('t:1').products.map(({ until }) => until?.toISOString())).toEqual(ends)
+  expect(rows.problems.map(({ column }) => column)).toEqual(problems)
+})

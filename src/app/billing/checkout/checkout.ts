@@ -19,6 +19,7 @@ import { checkedAddOns, checkoutAddOns, type AddOns } from '../add-ons.ts'
 import { checkEligibility, planOf } from './eligibility.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts, type Seller } from '../sellers.ts'
+import { customerOf } from '../subscription-customer.ts'
 
 /** The argument of `billing.checkout`. */
 export interface CheckoutRequest<Product extends string = string> {
@@ -56,6 +57,8 @@ export interface PortalRequest {
   readonly returnUrl: string
   /** The id of a Stripe portal configuration, `bpc_…`. Default: the account's default. */
   readonly configuration?: string | undefined
+  /** Opens the portal of this subscription's customer, by its id. Default: the customer that the subject pays with. */
+  readonly subscription?: string | undefined
   /** Opens Stripe's page for the card, and then returns. Other providers open their portal. */
   readonly flow?: 'payment_method' | undefined
   /** Stripe's `flow_data`, `locale` and `on_behalf_of`. */
@@ -65,7 +68,7 @@ export interface PortalRequest {
 }
 
 const confirmMs = 5000
-const portalFields = ['subject', 'returnUrl', 'configuration', 'flow', 'params', 'source']
+const portalFields = ['subject', 'returnUrl', 'configuration', 'flow', 'subscription', 'params', 'source']
 const checkoutFields = [
   'subject',
   'product',
@@ -129,10 +132,10 @@ export async function checkout(
     catalogue,
     subject,
     sold,
-    replaced && orderOf(replaced),
+    { upgrades: replaced && orderOf(replaced), isOneTime: () => isOneTime(seller, id) },
   )
   const isRecorded = (subscription: string): boolean => orders.includes(orderOf(subscription))
-  const customer = await linkedCustomer(db, seller, subject)
+  const [customer] = await linkedCustomers(db, seller, subject)
   const customerKey = permanentId((await parts.installation()).id, [
     'customer',
     subject,
@@ -158,6 +161,11 @@ export async function checkout(
       isRecorded,
     }),
   )
+}
+
+async function isOneTime(seller: Seller, id: string): Promise<boolean> {
+  const price = await seller.call(async (api) => seller.adapter.actions?.price(api, id))
+  return price != null && price.interval === undefined
 }
 
 function savesCard({ name, adapter }: Seller, { saveCard = false }: CheckoutRequest): boolean {
@@ -200,7 +208,7 @@ export async function portal(
     throw invalid("flow must be 'payment_method': pass any other as params.flow_data")
   requireUrl('returnUrl', returnUrl)
   for (const seller of sellersOf(parts.config, request.source)) {
-    const customer = await linkedCustomer(parts.database(), seller, subject)
+    const customer = await portalCustomer(parts.database(), seller, subject, request.subscription)
     if (customer === undefined) continue
     if (configuration !== undefined && seller.provider !== 'stripe')
       throw new HookledgerError(
@@ -217,6 +225,16 @@ export async function portal(
     'HKL_BILLING_NO_CUSTOMER',
     'no customer is linked with the subject: offer the portal only after a purchase; for an earlier customer, call linkCustomer or run "hookledger billing import --link"',
   )
+}
+
+/** After a move or merge, a subscription can have another customer than the subject's purchases. */
+async function portalCustomer(db: Database, seller: Seller, subject: string, subscription: unknown): Promise<string | undefined> {
+  const linked = await linkedCustomers(db, seller, subject)
+  if (typeof subscription !== 'string' || linked.length < 2) return linked[0]
+  const id = checkedName(subscription, 'subscription', 'HKL_BILLING_INVALID')
+  const order = id.includes(':') ? id : billingOrderId(seller.provider, 'subscription', id)
+  const billed = await customerOf(seller, order)
+  return linked.find((each) => each === billed)
 }
 
 /** Finds the checkout, then confirms its subscription and its sale. */
@@ -281,21 +299,21 @@ async function confirmOrders(
   }
 }
 
-/** The most recently linked customer. Links of guests' orders are not customers. */
-export async function linkedCustomer(
+/** The subject's customers. It pays with the first. Links of guests' orders are not customers. */
+export async function linkedCustomers(
   db: Database,
   { provider, account, environment }: Seller,
   subject: string,
-): Promise<string | undefined> {
+): Promise<string[]> {
   const s = db.schema
-  const [row] = await db.query<{ customer_id: string }>({
+  const rows = await db.query<{ customer_id: string }>({
     text: `select l.customer_id from ${s}customer_links l join ${s}sources n using (source_id)
       where l.subject = any (${mergedSubjectsSql(s, '$4::text')}) and not starts_with(l.customer_id, n.provider || ':')
         and n.provider = $1 and n.provider_account = $2 and n.environment = $3
-      order by l.linked_at desc limit 1`,
+      order by l.linked_at desc`,
     values: [provider, account, environment, subject],
   })
-  return row?.customer_id
+  return rows.map((row) => row.customer_id)
 }
 
 function requireUrl(field: string, value: unknown): void {

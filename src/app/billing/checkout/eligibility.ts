@@ -34,6 +34,7 @@ export function planOf({ name, group }: CatalogueProduct): string {
 
 /**
  * `upgrades` is the order of a free subscription that the checkout turns into a paid one.
+ * A subscriber may buy a one-time price of the plan, such as a lifetime deal, because `change` cannot sell it.
  *
  * @throws HookledgerError HKL_BILLING_SUBSCRIBED, HKL_BILLING_INVALID or HKL_ERASE_UNFINISHED
  */
@@ -42,7 +43,7 @@ export async function checkEligibility(
   catalogue: Catalogue,
   subject: string,
   product: CatalogueProduct,
-  upgrades?: string,
+  { upgrades, isOneTime }: { readonly upgrades?: string | undefined; readonly isOneTime: () => Promise<boolean> },
 ): Promise<Eligibility> {
   const [row] = await db.query<History>({ text: historySql(db.schema), values: [subject] })
   const { isBeingErased, erasures, subscriptions } = row as History
@@ -71,6 +72,7 @@ export async function checkEligibility(
     // Its first payment failed, and the portal cannot collect a voided invoice.
     const isNeverPaid = state === 'unpaid' && memo?.needsBills === true
     if (standings[state] === undefined || isNeverPaid || order === upgrades) continue
+    if (await isOneTime()) break
     const group = held === product ? '' : ` of the group "${held.group}"`
     throw new HookledgerError(
       'HKL_BILLING_SUBSCRIBED',

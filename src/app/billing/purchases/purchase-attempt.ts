@@ -14,6 +14,8 @@ import { presentSubject } from '../../../postgres/present-subject.ts'
 export interface PurchaseAttempt {
   readonly db: Database
   readonly catalogue: Catalogue
+  /** Whether another process runs a newer catalogue. */
+  readonly isOutdated: () => Promise<boolean>
   readonly provider: string
   readonly adapter: PurchaseAdapter
   readonly api: unknown
@@ -32,6 +34,7 @@ interface Stored {
   readonly customer: string
   readonly product: string
   readonly quantity: number
+  readonly addOns: Readonly<Record<string, number>> | null | undefined
   readonly invoice: string | null
   readonly outcome: Outcome | null
   readonly recordedMs: number
@@ -42,16 +45,25 @@ interface Stored {
 }
 
 type Outcome = 'paid' | 'declined' | 'no_payment_method' | 'failed' | 'expired' | 'superseded'
-type Stop = { readonly outcome: Exclude<Outcome, 'paid'>; readonly detail?: string }
+type Stop = { readonly outcome: Exclude<Outcome, 'paid'>; readonly detail?: string | undefined
+/** True if another catalogue might allow the purchase. */
+readonly isOfCatalogue?: boolean }
+type Basket = Pick<Stored, 'product' | 'quantity' | 'addOns'>
+
+function itemsOf({ product, quantity, addOns }: Basket): [product: string, quantity: number][] {
+ return [[product, quantity], ...Object.entries(addOns ?? {})]
+}
 
 /** The credits that one purchase grants. */
 export function creditsOfPurchase(
   { products }: Catalogue,
-  { product, quantity }: Pick<Stored, 'product' | 'quantity'>,
+  basket: Basket,
   credit: string,
 ): number {
+  return itemsOf(basket).reduce((sum, [product, quantity]) => {
   const rule = products.get(product)?.credits[credit] ?? 0
-  return (typeof rule === 'number' ? rule : rule.amount) * quantity
+  return sum + (typeof rule === 'number' ? rule : rule.amount) * quantity
+}, 0)
 }
 
 /** Takes steps until the purchase has ended or must wait. The rule is read again before each. */
@@ -70,7 +82,7 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
           : adapter.fetch(api, stored.invoice))
       else if (before !== undefined) invoice = await adapter.advance(api, before, purchase)
       else invoice = await adapter.create(api, purchase)
-      if (!isFirst && invoice === undefined) stop = { outcome: 'no_payment_method' }
+      if (!isFirst && invoice === undefined) stop = { outcome: 'no_payment_method', detail: await adapter.cannotCharge?.(api, stored.customer) }
     } catch (cause) {
       const kind = cause instanceof HookledgerError ? 'refused' : attempt.failureOf(cause)
       const failure =
@@ -85,7 +97,7 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
       else {
         // An earlier attempt that was still running may have taken this step.
         invoice = before && (await adapter.fetch(api, before.id))
-        if (invoice?.state === before?.state) stop = { outcome: 'failed', detail: failure.error }
+        if (invoice?.state === before?.state) stop = { outcome: 'failed', detail: failure.error, isOfCatalogue: cause instanceof HookledgerError }
       }
     }
     if (invoice !== undefined && stored.invoice === null) invoice = await bind(attempt, invoice)
@@ -97,6 +109,9 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
     if (invoice?.state === 'processing')
       return { kind: 'retry', error: `the payment of ${invoice.id} is still being processed` }
     stop ??= stopOf(attempt, stored, invoice)
+    // If no newer worker takes it within the hour, it expires, and its rule stays on.
+    if (stop?.isOfCatalogue === true && (await attempt.isOutdated()))
+      return { kind: 'retry', error: `left to a worker with the newer catalogue: ${stop.detail}` }
     if (stop !== undefined)
       return { kind: 'sent', receipt: await giveUp(attempt, stored, invoice, stop) }
     if (!isFirst && invoice?.state === before?.state)
@@ -106,9 +121,10 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
 
 function purchaseOf({ catalogue, operation }: PurchaseAttempt, stored: Stored): CardPurchase {
   const { customer, quantity, product, source, subject, recordedMs } = stored
-  const id = catalogue.products.get(product)?.ids.get(source)?.[0] ?? ''
+  const idOf = (name: string): string => catalogue.products.get(name)?.ids.get(source)?.[0] ?? ''
+  const addOns = Object.entries(stored.addOns ?? {}).map(([name, units]) => ({ id: idOf(name), quantity: units }))
   const tag = { hookledger: `${catalogue.app}:${subject}` }
-  return { operation, customer, id, quantity, tag, recordedAt: new Date(recordedMs) }
+  return { operation, customer, id: idOf(product), quantity, addOns, tag, recordedAt: new Date(recordedMs) }
 }
 
 /** Why the purchase must not be charged, if there is a reason. */
@@ -121,13 +137,12 @@ function stopOf(attempt: PurchaseAttempt, stored: Stored, invoice?: CardInvoice)
   if (stored.isLate || invoice?.state === 'void' || invoice?.state === 'altered')
     return { outcome: 'expired' }
   if (!stored.isLinked) return { outcome: 'no_payment_method' }
-  if (purchaseOf(attempt, stored).id === '')
-    return { outcome: 'failed', detail: `the catalogue no longer has the product "${product}"` }
-  if (credit !== null && creditsOfPurchase(attempt.catalogue, stored, credit) <= (below ?? 0))
-    return {
-      outcome: 'failed',
-      detail: `"${product}" no longer grants more than ${below} ${credit}`,
-    }
+  const failed = { outcome: 'failed', isOfCatalogue: true } as const
+  for (const [name] of itemsOf(stored))
+    if (attempt.catalogue.products.get(name)?.ids.has(stored.source) !== true)
+      return { ...failed, detail: `the catalogue no longer has the product "${name}"` }
+  if (credit !== null && creditsOfPurchase(attempt.catalogue, stored, credit) < (below ?? 0))
+    return { ...failed, detail: `"${product}" no longer grants at least ${below} ${credit}` }
   return undefined
 }
 
@@ -176,14 +191,14 @@ async function bind(attempt: PurchaseAttempt, invoice: CardInvoice): Promise<Car
 async function read({ db, operation }: PurchaseAttempt): Promise<Stored> {
   const s = db.schema
   const [row] = await db.query<Stored>({
-    text: `select ${presentSubject(s, 'a.subject')} as subject, c.credit, c.source, c.customer_id as customer, c.product, c.quantity,
+    text: `select ${presentSubject(s, 'a.subject')} as subject, c.credit, c.source, c.customer_id as customer, c.product, c.quantity, c.add_ons as "addOns",
         regexp_replace(c.order_id, '^[^:]+:sale:', '') as invoice, c.outcome, r.below::float8 as below,
         extract(epoch from o.created_at)::float8 * 1000 as "recordedMs", o.created_at < now() - interval '1 hour' as "isLate",
         exists (select from ${s}customer_links l
           where l.customer_id = c.customer_id and l.subject = any (${mergedSubjectsSql(s, 'a.subject')})) as "isLinked"
       from ${s}card_purchases c join ${s}credit_accounts a using (account_id) join ${s}outbox_operations o using (operation_id)
       left join ${s}top_up_rules r on r.account_id = c.account_id and r.credit = c.credit and r.stop_reason is null
-        and (r.customer_id, r.product, r.quantity) = (c.customer_id, c.product, c.quantity)
+        and (r.customer_id, r.product, r.quantity, coalesce(r.add_ons, '{}')) = (c.customer_id, c.product, c.quantity, coalesce(c.add_ons, '{}'))
       where c.operation_id = $1::uuid`,
     values: [operation],
   })

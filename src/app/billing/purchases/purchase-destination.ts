@@ -1,4 +1,5 @@
 /** The outbox destination of purchases. The SQL of top-up also queues a stopped rule's hook there. */
+import { hasNewerCatalogue } from '../../../billing/context.ts'
 import { hookDestinationName } from '../../../billing/hooks.ts'
 import type { TopUpStopped } from '../../../billing/top-ups.ts'
 import { isPseudonym } from '../../../core/recorded-text.ts'
@@ -35,12 +36,15 @@ export function purchaseDestinations(parts: AttemptParts): [string, Destination]
     const describe: PurchaseAttempt['describe'] = (cause) => failureOf(calls, cause)
     const call: Destination['call'] = async ({ operationId: operation, request }, signal) => {
       try {
-        const { stopped } = JSON.parse(Buffer.from(request).toString()) as { stopped?: Stopped }
+        // See add_purchase_operation for the prefix.
+        const body = Buffer.from(request).toString().replace(/^v2 /, '')
+        const { stopped } = JSON.parse(body) as { stopped?: Stopped }
         if (stopped !== undefined) return await queueHook(parts, operation, stopped)
         return await attemptPurchase({
           ...{ provider, adapter, operation, describe },
           db: parts.database(),
           catalogue: billing.catalogue,
+          isOutdated: () => hasNewerCatalogue(parts.database(), billing.providers.map(({ sale }) => sale)),
           api: calls.client(account, signal),
           failureOf: (error) => actions.failureOf(error),
           reportFailure: (credit, detail) =>

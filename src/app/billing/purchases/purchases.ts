@@ -1,6 +1,6 @@
 /** `buy`, `setTopUp` and `removeTopUp`. A purchase grants nothing itself: its paid invoice does. */
 import type { Ending } from '../../../billing/actions.ts'
-import { creditNames } from '../../../billing/catalogue.ts'
+import { creditNames, type CatalogueProduct } from '../../../billing/catalogue.ts'
 import { checkedName } from '../../../billing/credits/input.ts'
 import type { AllowanceRule } from '../../../billing/credits/reads.ts'
 import { joinedTransaction } from '../../../billing/joined-transaction.ts'
@@ -14,7 +14,8 @@ import { presentSubject } from '../../../postgres/present-subject.ts'
 import { createConfirm } from '../../confirm/create-confirm.ts'
 import { actionsOf, dispatch, invalid, note, report, unsupported } from '../action-operations.ts'
 import type { Action } from '../action-operations.ts'
-import { linkedCustomer } from '../checkout/checkout.ts'
+import { addOnsOf, checkedAddOns, idsOf, type AddOns } from '../add-ons.ts'
+import { linkedCustomers } from '../checkout/checkout.ts'
 import { creditsOfPurchase } from './purchase-attempt.ts'
 import { purchaseDestinations } from './purchase-destination.ts'
 import { checkFields } from '../request-fields.ts'
@@ -26,6 +27,8 @@ interface Item<Product extends string> {
   readonly product: Product
   /** Default: 1. */
   readonly quantity?: number | undefined
+  /** Further one-time products with their quantities, such as a fee. Their first ids are sold. */
+  readonly addOns?: AddOns<Product> | undefined
   /** For the audit log. Default: `requested in the app`. */
   readonly reason?: string | undefined
 }
@@ -51,7 +54,7 @@ export interface RemoveTopUpRequest<Credit extends string = string> {
 /** The argument of `billing.setTopUp`. */
 export interface SetTopUpRequest<Product extends string = string, Credit extends string = string>
   extends Item<Product>, RemoveTopUpRequest<Credit> {
-  /** A purchase starts when a spend leaves fewer credits than this. One purchase must grant more. */
+  /** A purchase starts when a spend leaves fewer credits than this. One purchase must grant at least as many. */
   readonly below: number
   /** The most purchases in a UTC month. */
   readonly maxPerMonth: number
@@ -77,7 +80,7 @@ interface Recorded {
 }
 
 const defaultReason = 'requested in the app'
-const itemFields = ['subject', 'product', 'quantity', 'reason', 'actor']
+const itemFields = ['subject', 'product', 'quantity', 'addOns', 'reason', 'actor']
 const mostUnits = 999_999_999
 
 /** Creates them. `allowanceOf` throws for an unknown credit. */
@@ -96,12 +99,16 @@ export function createPurchases(
       const below = checkedCount('below', request.below, Number.MAX_SAFE_INTEGER)
       const maxPerMonth = checkedCount('maxPerMonth', request.maxPerMonth, mostUnits)
       const granted = creditsOfPurchase(billingOf(parts.config).catalogue, item, credit)
-      const offer = await prepare(parts, item)
-      if (granted <= below)
+      const { seller, offer } = await prepare(parts, item)
+      if (granted < below)
         throw invalid(
-          `one purchase of "${item.product}" grants ${granted} ${credit}, which must be more than below: lower it, raise quantity, or choose another product`,
+          `one purchase of "${item.product}" grants ${granted} ${credit}, which must be at least below: lower it, raise quantity, or choose another product`,
         )
-      const rule = JSON.stringify({ ...offer, below, maxPerMonth })
+      const obstacle = await seller.call(async (api) => seller.adapter.purchases?.cannotCharge?.(api, offer.customer))
+      if (obstacle !== undefined) throw invalid(obstacle)
+      // A worker of 0.4.0 would stop a rule that grants exactly `below`. It leaves one that lists add-ons, even none.
+      const addOns = offer.addOns ?? (granted === below ? {} : undefined)
+      const rule = JSON.stringify({ ...offer, addOns, below, maxPerMonth })
       const call = 'set_top_up($1, $2, $3::text::jsonb, $4::text::jsonb, $5, $6)'
       await write(parts, call, [item.subject, credit, rule, allowance, ...by])
     },
@@ -136,7 +143,7 @@ async function buy(parts: BillingParts, request: BuyRequest): Promise<Action> {
   const operation = permanentId((await parts.installation()).id, ['billing action', key])
   const find = (): Promise<Recorded | undefined> => findRecorded(parts, operation, item)
   if ((await find()) === undefined) {
-    const offer = JSON.stringify(await prepare(parts, item))
+    const offer = JSON.stringify((await prepare(parts, item)).offer)
     const call = 'record_purchase($1::uuid, $2, $3::text::jsonb, $4, $5)'
     await write(parts, call, [operation, item.subject, offer, ...by])
   }
@@ -149,7 +156,8 @@ async function buy(parts: BillingParts, request: BuyRequest): Promise<Action> {
   }
 }
 
-type Checked = Pick<Item<string>, 'subject' | 'product'> & { readonly quantity: number }
+type Checked = Pick<Item<string>, 'subject' | 'product'> & { readonly quantity: number; readonly addOns: Readonly<Record<string, number>> | undefined }
+type Offer = Omit<Checked, 'subject'> & { readonly source: string; readonly customer: string }
 
 function checkedItem({ config }: BillingParts, name: string, request: Item<string>): Checked {
   if (joinedTransaction(billingOf(config).options) !== undefined)
@@ -158,7 +166,11 @@ function checkedItem({ config }: BillingParts, name: string, request: Item<strin
     )
   const subject = checkedSubject(request?.subject)
   const quantity = checkedCount('quantity', request.quantity ?? 1, mostUnits)
-  return { subject, product: String(request.product), quantity }
+  const product = checkedName(String(request.product), 'product', 'HKL_CONFIG_UNKNOWN_NAME')
+  const entries = checkedAddOns(request.addOns).filter(([, units]) => units > 0)
+  for (const [addOn, units] of entries)
+    checkedCount(`addOns.${checkedName(addOn, 'add-on', 'HKL_CONFIG_UNKNOWN_NAME')}`, units, mostUnits)
+  return { subject, product, quantity, addOns: entries.length > 0 ? Object.fromEntries(entries) : undefined }
 }
 
 function checkedCount(field: string, value: number, most: number): number {
@@ -169,26 +181,32 @@ function checkedCount(field: string, value: number, most: number): number {
 /** Checks that the subject can buy the product, and returns what the SQL records of it. */
 async function prepare(
   parts: BillingParts,
-  { subject, product, quantity }: Checked,
-): Promise<object> {
-  const { products } = billingOf(parts.config).catalogue
+  { subject, product, quantity, addOns }: Checked,
+): Promise<{ readonly seller: Seller; readonly offer: Offer }> {
+  const { catalogue } = billingOf(parts.config)
+  const { products } = catalogue
   requireKnown('product', product, products.keys())
-  const idAt = ({ name }: Seller): string | undefined => products.get(product)?.ids.get(name)?.[0]
-  const selling = sellersOf(parts.config).filter((each) => idAt(each) !== undefined)
+  const sold = products.get(product) as CatalogueProduct
+  const further = [...addOnsOf(catalogue, sold, Object.entries(addOns ?? {})).keys()]
+  const selling = sellersOf(parts.config).filter(({ name }) => sold.ids.has(name))
   const able = selling.filter(({ adapter }) => adapter.purchases !== undefined)
   if (able.length === 0)
     throw unsupported(selling[0] as Seller, 'it cannot charge a saved card: use billing.checkout')
   await parts.registration.ensure()
   for (const seller of able) {
-    const customer = await linkedCustomer(parts.database(), seller, subject)
+    const [customer] = await linkedCustomers(parts.database(), seller, subject)
     if (customer === undefined) continue
-    const price = await seller.call((api) => actionsOf(seller).price(api, idAt(seller) as string))
-    if (price === null || price.interval !== undefined || price.amount === 0)
+    const most = seller.adapter.purchases?.mostAddOns ?? 0
+    if (further.length > most) throw unsupported(seller, `a saved card buys at most ${most} addOns: use billing.checkout`)
+    for (const each of [sold, ...further]) {
+    const price = await seller.call((api) => actionsOf(seller).price(api, idsOf(each, seller)[0] as string))
+    if (price === null || price.interval !== undefined || (each === sold && price.amount === 0))
       throw invalid(
-        `the first id of product "${product}" is no one-time price above zero: a saved card buys only those`,
+        `the first id of product "${each.name}" is no one-time price above zero: a saved card buys only those`,
       )
+    }
     await registerDestinations(parts.database(), new Map(purchaseDestinations(parts)))
-    return { source: seller.name, customer, product, quantity }
+    return { seller, offer: { source: seller.name, customer, product, quantity, addOns } }
   }
   throw new HookledgerError(
     'HKL_BILLING_NO_CUSTOMER',
@@ -213,16 +231,17 @@ async function write(
 async function findRecorded(
   parts: BillingParts,
   operation: string,
-  { subject, product, quantity }: Checked,
+  { subject, product, quantity, addOns = {} }: Checked,
 ): Promise<Recorded | undefined> {
   const s = parts.database().schema
   const [row] = await parts.database().query<Recorded>({
     text: `select c.source, p.destination, p.state, p.receipt,
         case when p.state = 'sending' then 0 else extract(epoch from p.next_attempt_at - now())::float8 * 1000 end as "dueInMs",
-        ${presentSubject(s, 'a.subject')} = ${presentSubject(s, '$2::text')} and c.product = $3 and c.quantity = $4::integer as "isSame"
+        ${presentSubject(s, 'a.subject')} = ${presentSubject(s, '$2::text')} and c.product = $3 and c.quantity = $4::integer
+          and coalesce(c.add_ons, '{}') = $5::text::jsonb as "isSame"
       from ${s}outbox_operations p left join ${s}card_purchases c using (operation_id) left join ${s}credit_accounts a using (account_id)
       where p.operation_id = $1::uuid`,
-    values: [operation, subject, product, quantity],
+    values: [operation, subject, product, quantity, JSON.stringify(addOns)],
   })
   if (row === undefined || row.isSame === true) return row
   throw new HookledgerError(

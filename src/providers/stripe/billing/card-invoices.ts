@@ -1,9 +1,9 @@
 /**
  * Charges a saved card with a one-off invoice. Only the payment has an idempotency key: a second
- * draft is never finalized, and a second item makes the invoice `altered`.
+ * draft is never finalized, and a repeated item makes the invoice `altered`.
  */
 import type Stripe from 'stripe'
-import type { CardInvoice, CardPurchase, PurchaseAdapter } from '../../../billing/purchases.ts'
+import type { CardInvoice, CardItem, CardPurchase, PurchaseAdapter } from '../../../billing/purchases.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
 import { idIn, recordIn } from '../records/json-fields.ts'
@@ -15,21 +15,35 @@ import { invoiceSettings } from './saved-card.ts'
 
 /** How far Stripe's clock may be behind the database's. */
 const skewSeconds = 3600
+/** The metadata entry with the number of items, if there are several. */
+const itemCount = 'hookledger_items'
+/** Stripe's smallest charges in minor units, where they are above or below 50. */
+const smallestCharges: Readonly<Record<string, number>> = {
+  ...{ aed: 200, czk: 1500, dkk: 250, gbp: 30, hkd: 400, huf: 17_500, mxn: 1000 },
+  ...{ myr: 200, nok: 300, pln: 200, ron: 200, sek: 300, thb: 1000 },
+}
 
 async function read(api: Stripe, invoice: Stripe.Invoice): Promise<CardInvoice> {
   const { status, lines } = invoice
   const id = required(invoice.id, 'id')
   if (status === 'paid' || status === 'void')
     return { id, state: status === 'paid' ? 'paid' : 'void' }
-  if (status === 'draft' && lines.data.length < 2)
-    return { id, state: lines.data.length === 0 ? 'empty' : 'draft' }
-  if (status !== 'open' || lines.data.length !== 1) return { id, state: 'altered' }
+  const missing = Number(invoice.metadata?.[itemCount] ?? 1) - lines.data.length
+  if (missing < 0 || new Set(lines.data.map(priceOf)).size < lines.data.length)
+    return { id, state: 'altered' }
+  if (status === 'draft') return { id, state: missing > 0 ? 'empty' : 'draft' }
+  if (status !== 'open' || missing > 0) return { id, state: 'altered' }
   const intent = await intentOf(api, invoice)
   if (intent?.status === 'processing' || intent?.status === 'succeeded')
     return { id, state: 'processing' }
   const hasFailed =
     invoice.attempted || intent?.status === 'requires_action' || Boolean(intent?.last_payment_error)
   return { id, state: hasFailed ? 'declined' : 'open' }
+}
+
+/** Before 2025-03-31, a line has `price` instead of `pricing`. */
+function priceOf(line: Stripe.InvoiceLineItem): string | null {
+  return idIn({ ...(line.pricing?.price_details ?? line) }, 'price')
 }
 
 async function intentOf(
@@ -59,18 +73,41 @@ async function oneTimePrice(api: Stripe, id: string): Promise<Stripe.Price> {
   )
 }
 
-/** The buyer's usual currency if the price has it, and otherwise the price's own. */
-async function currencyFor(api: Stripe, price: Stripe.Price, usual?: string): Promise<string> {
-  if (usual === undefined || usual === price.currency) return price.currency
-  const { currency_options } = await api.prices.retrieve(price.id, { expand: ['currency_options'] })
-  return currency_options?.[usual] === undefined ? price.currency : usual
+function itemsOf({ id, quantity, addOns = [] }: CardPurchase): readonly CardItem[] {
+  return [{ id, quantity }, ...addOns]
 }
 
-async function addItem(api: Stripe, invoice: string, purchase: CardPurchase): Promise<void> {
-  const { customer, quantity } = purchase
-  const { id: price } = await oneTimePrice(api, purchase.id)
-  const priced = hasInvoicePayments(api) ? { pricing: { price } } : { price }
-  await api.invoiceItems.create({ customer, invoice, quantity, ...priced })
+/** The buyer's usual currency if every price has it, and otherwise the first price's own. */
+async function currencyFor(api: Stripe, purchase: CardPurchase, usual?: string): Promise<string> {
+  const prices = await Promise.all(itemsOf(purchase).map(({ id }) => oneTimePrice(api, id)))
+  const { currency: own } = required(prices[0], 'price')
+  if (usual === undefined) return own
+  for (const { id } of prices.filter(({ currency }) => currency !== usual)) {
+    const { currency_options } = await api.prices.retrieve(id, { expand: ['currency_options'] })
+    if (currency_options?.[usual] === undefined) return own
+  }
+  return usual
+}
+
+async function addItems(api: Stripe, invoice: string, purchase: CardPurchase): Promise<void> {
+  const { lines, currency } = await api.invoices.retrieve(invoice)
+  for (const { id, quantity } of itemsOf(purchase).slice(lines.data.length)) {
+    const { id: price } = await oneTimePrice(api, id)
+    const priced = hasInvoicePayments(api) ? { pricing: { price } } : { price }
+    await api.invoiceItems.create({ customer: purchase.customer, invoice, currency, quantity, ...priced })
+  }
+}
+
+/** Stripe marks a smaller invoice paid without a charge, and the customer may never get another. */
+async function finalize(api: Stripe, id: string): Promise<Stripe.Invoice> {
+  const { total, currency, starting_balance: balance } = await api.invoices.retrieve(id)
+  const least = smallestCharges[currency] ?? 50
+  if (total < least && total + balance > 0)
+    throw new HookledgerError(
+      'HKL_BILLING_INVALID',
+      `the total of ${total} minor units of ${currency} is below Stripe's smallest charge of ${least}: raise quantity`,
+    )
+  return api.invoices.finalizeInvoice(id, { auto_advance: false })
 }
 
 /** Stripe replays a key's server error for a day. The invoice was just seen unattempted, so the next key is safe. */
@@ -87,6 +124,8 @@ async function pay(api: Stripe, id: string, operation: string, round = 1): Promi
 
 /** The purchases of every Stripe source. */
 export const stripePurchases: PurchaseAdapter<Stripe> = {
+  // An invoice embeds ten lines.
+  mostAddOns: 9,
   async find(api, { customer, operation, recordedAt }) {
     const created = { gte: Math.floor(recordedAt.getTime() / 1000) - skewSeconds }
     const own: Stripe.Invoice[] = []
@@ -95,19 +134,25 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
     const found = own.find(({ status }) => status !== 'draft') ?? own[0]
     return found && read(api, found)
   },
-  async create(api, { customer, id, operation, tag }) {
+  async cannotCharge(api, customer) {
     const settings = await invoiceSettings(api, customer)
-    if (settings === undefined) return undefined
+    return typeof settings === 'string' ? settings : undefined
+  },
+  async create(api, purchase) {
+    const { customer, operation, tag } = purchase
+    const { length } = itemsOf(purchase)
+    const settings = await invoiceSettings(api, customer)
+    if (typeof settings !== 'object') return undefined
     const invoice = await api.invoices.create({
       ...settings,
       customer,
-      currency: await currencyFor(api, await oneTimePrice(api, id), settings.currency),
+      currency: await currencyFor(api, purchase, settings.currency),
       auto_advance: false,
       collection_method: 'charge_automatically',
       pending_invoice_items_behavior: 'exclude',
       // A coupon that makes the invoice free would leave no sale, and so no credits.
       discounts: '',
-      metadata: { ...tag, [operationMetadata]: operation },
+      metadata: { ...tag, [operationMetadata]: operation, ...(length > 1 && { [itemCount]: length }) },
     })
     return read(api, invoice)
   },
@@ -115,8 +160,8 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
   async advance(api, { id, state }, purchase) {
     if (state === 'open') return read(api, await pay(api, id, purchase.operation))
     if (state === 'draft')
-      return read(api, await api.invoices.finalizeInvoice(id, { auto_advance: false }))
-    await addItem(api, id, purchase)
+      return read(api, await finalize(api, id))
+    await addItems(api, id, purchase)
     return fetch(api, id)
   },
   async withdraw(api, id) {

@@ -25,6 +25,7 @@ export async function createCheckout(
     customer_account: _account,
     ...params
   } = input.params as Params
+  if (!String(params.ui_mode ?? 'hosted').startsWith('hosted')) throw withoutUrl()
   await refuseOtherPrice(api, input, price)
   const open = (all: Params & { customer: string }): Promise<Stripe.Checkout.Session> =>
     price.recurring && plan !== undefined
@@ -37,8 +38,8 @@ export async function createCheckout(
       customer,
       mode: price.recurring ? 'subscription' : 'payment',
       line_items: [
-        { price: price.id, ...(price.recurring?.usage_type !== 'metered' && { quantity }) },
-        ...(input.addOns ?? []).map(itemParams),
+        { ...lineSettings(params, [price.id, price.lookup_key, undefined]), price: price.id, ...(price.recurring?.usage_type !== 'metered' && { quantity }) },
+        ...(input.addOns ?? []).map((each) => ({ ...lineSettings(params, [each.price]), ...itemParams(each) })),
       ],
       ...(input.saveCard === true &&
         !price.recurring && {
@@ -63,14 +64,22 @@ export async function createCheckout(
   const session =
     (input.customer !== undefined && (await create(input.customer).catch(unlessCustomerDeleted))) ||
     (await create(await createCustomer(api, input, email)))
-  if (typeof session.url !== 'string')
-    throw invalid(
-      'the session has no URL: for an embedded checkout, create it yourself with billing.tag',
-    )
+  if (typeof session.url !== 'string') throw withoutUrl()
   return { url: session.url, id: session.id }
 }
 
-/** `line_items` is ignored, so a caller who names another price there would not sell it. */
+function withoutUrl(): HookledgerError {
+  return invalid('the session has no URL: for an embedded checkout, create it yourself with billing.tag')
+}
+
+/** What the caller's line for one of these prices sets beside the item, such as `adjustable_quantity`. */
+function lineSettings({ line_items: lines }: Params, prices: readonly unknown[]): object {
+  const line = [lines ?? []].flat().find((each) => prices.includes(each?.price))
+  const { price: _price, price_data: _data, quantity: _quantity, ...settings } = line ?? {}
+  return settings
+}
+
+/** `line_items` chooses no price, so a caller who names another one there would not sell it. */
 async function refuseOtherPrice(
   api: Stripe,
   { params, isListed = () => false, addOns = [] }: CheckoutInput,

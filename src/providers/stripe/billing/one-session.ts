@@ -21,10 +21,11 @@ export async function oneSession(
   const { customer } = params
   const prefix = `${fingerprint([plan])}:`
   const mark = `${prefix}${fingerprint([JSON.stringify(params)])}`
-  const { data } = await api.checkout.sessions.list({ customer, limit: 20 })
-  const earlier = data.filter(
+  const list = async (): Promise<Stripe.Checkout.Session[]> =>
+    (await api.checkout.sessions.list({ customer, limit: 20 })).data.filter(
     (each) => each.customer === customer && each.metadata?.[markKey]?.startsWith(prefix),
   )
+  const earlier = await list()
   // Its webhook may not have been processed yet.
   const paid = idOf(earlier.find(({ status }) => status === 'complete')?.subscription)
   if (paid !== null && isNew(paid)) {
@@ -37,16 +38,18 @@ export async function oneSession(
       each.metadata?.[markKey] === mark && each.expires_at > Date.now() / 1000 + leastSeconds,
   )
   for (const each of open) if (each !== same) await expire(api, each.id)
+  if (same !== undefined) return same
   // Concurrent requests saw the same earlier session, so they share the key. Stripe also replays a
   // key's failure, which is why it changes every minute.
   const idempotencyKey = `${customer}-${mark}-${earlier[0]?.id ?? 'first'}-${Math.floor(Date.now() / 60_000)}`
-  return (
-    same ??
-    api.checkout.sessions.create(
+  const created = await api.checkout.sessions.create(
       { ...params, metadata: { ...params.metadata, [markKey]: mark } },
       { idempotencyKey, maxNetworkRetries: 2 },
     )
-  )
+  // Of two concurrent requests, at least the later sees both sessions here. Both keep the newest.
+  const fresh = (await list()).filter(({ id, status }) => status !== 'expired' && !earlier.some((each) => each.id === id))
+  for (const { id } of fresh.slice(1)) await expire(api, id)
+  return created
 }
 
 async function expire(api: Stripe, id: string): Promise<void> {

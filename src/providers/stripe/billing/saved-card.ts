@@ -9,16 +9,24 @@ type Settings = Pick<
 >
 type Card = Pick<Settings, 'default_payment_method' | 'default_source'>
 
-const running: readonly string[] = ['active', 'trialing', 'past_due']
+/** What a customer has bought, newest first. */
+interface History {
+  readonly customer: Stripe.Customer
+  readonly subscriptions: readonly Stripe.Subscription[]
+  readonly sessions: readonly Stripe.Checkout.Session[]
+}
 
-/** Tax and currency are those of the customer's latest checkout, or else of a subscription. Undefined without a card. */
-export async function invoiceSettings(api: Stripe, id: string): Promise<Settings | undefined> {
+const onlyManaged =
+  "the customer's card is known only from a sale with Managed Payments, which allows no other charge: sell through billing.checkout, or save a card there with saveCard and params.managed_payments.enabled set to false"
+const noDefault =
+  "the customer has several payment methods and no default: send the buyer to billing.portal with flow: 'payment_method'"
+
+/** Without a card to charge, it returns undefined, or the reason if the customer has one that cannot be used. */
+export async function invoiceSettings(api: Stripe, id: string): Promise<Settings | string | undefined> {
   const customer = await unlessMissing(api.customers.retrieve(id))
   if (customer === null || customer.deleted === true) return undefined
-  const [subscriptions, { data: sessions }] = await Promise.all([
-    api.subscriptions
-      .list({ customer: id, limit: 100 })
-      .then(({ data }) => data.filter(({ status }) => running.includes(status))),
+  const [{ data: subscriptions }, { data: sessions }] = await Promise.all([
+    api.subscriptions.list({ customer: id, status: 'all', limit: 100 }),
     api.checkout.sessions.list({
       customer: id,
       status: 'complete',
@@ -26,19 +34,49 @@ export async function invoiceSettings(api: Stripe, id: string): Promise<Settings
       expand: ['data.payment_intent'],
     }),
   ])
-  const card =
-    [{ ...customer, ...customer.invoice_settings }, ...subscriptions].map(cardOf).find(Boolean) ??
-    (await savedAtCheckout(api, id, sessions))
-  if (card === undefined) return undefined
-  const latest = sessions.find(({ mode }) => mode !== 'setup') ?? subscriptions[0]
-  const rates = subscriptions[0]?.default_tax_rates?.map((rate) => rate.id) ?? []
+  const card = await chooseCard(api, { customer, subscriptions, sessions })
+  if (typeof card !== 'object') return card
+  const running = subscriptions.filter(isOwnRunning)
+  const latest = sessions.find((each) => each.mode !== 'setup' && !isManaged(each)) ?? running[0]
+  const rates = running[0]?.default_tax_rates?.map((rate) => rate.id) ?? []
   return {
     ...card,
     ...(latest?.currency && { currency: latest.currency }),
-    ...(latest?.automatic_tax.enabled === true
+    // A seller who registers for tax turns it on for subscriptions whose checkout had none.
+    ...([latest, ...running].some((each) => each?.automatic_tax.enabled)
       ? { automatic_tax: { enabled: true } }
       : rates.length > 0 && { default_tax_rates: rates }),
   }
+}
+
+/** Stripe is the merchant of a managed sale, and its buyer has authorized no charge by the seller. */
+function isManaged(sale: Stripe.Subscription | Stripe.Checkout.Session): boolean {
+  return sale.managed_payments?.enabled === true
+}
+
+function isOwnRunning(subscription: Stripe.Subscription): boolean {
+  return ['active', 'trialing', 'past_due'].includes(subscription.status) && !isManaged(subscription)
+}
+
+async function chooseCard(api: Stripe, { customer, subscriptions, sessions }: History): Promise<Card | string | undefined> {
+  const usual = cardOf({ ...customer, ...customer.invoice_settings })
+  const methodOf = (sale: Stripe.Subscription | Stripe.Checkout.Session): unknown =>
+    sale.object === 'subscription'
+      ? (cardOf(sale) ?? usual)?.default_payment_method
+      : idOf(intentOf(sale)?.payment_method)
+  const sales = [...subscriptions, ...sessions]
+  const managed = sales.filter(isManaged).map(methodOf)
+  if (usual !== undefined && !managed.includes(usual.default_payment_method)) return usual
+  const subscribed = subscriptions.filter(isOwnRunning).map((each) => cardOf(each) ?? usual).find(Boolean)
+  if (subscribed !== undefined) return subscribed
+  const { data: attached } = await api.customers.listPaymentMethods(customer.id, { limit: 100 })
+  const [saved] = sessions.filter((each) => !isManaged(each)).flatMap((each) => savedBy(each, attached) ?? [])
+  if (saved !== undefined) return { default_payment_method: saved }
+  if (managed.length > 0) return onlyManaged
+  // What a SetupIntent has left. The card of an ended subscription was saved only for that.
+  const used = sales.map(methodOf)
+  const [only, another] = attached.filter(({ id }) => !used.includes(id))
+  return another === undefined ? only && { default_payment_method: only.id } : noDefault
 }
 
 function cardOf(
@@ -50,19 +88,17 @@ function cardOf(
   return source === null ? undefined : { default_source: source }
 }
 
-/** The newest card that a checkout saved, unless the buyer has removed it since. */
-async function savedAtCheckout(
-  api: Stripe,
-  customer: string,
-  sessions: readonly Stripe.Checkout.Session[],
-): Promise<Card | undefined> {
-  const saved = sessions
-    .map((session) => session.payment_intent as Stripe.PaymentIntent | null)
-    .flatMap((intent) =>
-      intent?.setup_future_usage === 'off_session' ? (idOf(intent.payment_method) ?? []) : [],
-    )
-  if (saved.length === 0) return undefined
-  const { data: attached } = await api.customers.listPaymentMethods(customer, { limit: 100 })
-  const method = saved.find((each) => attached.some(({ id }) => id === each))
-  return method === undefined ? undefined : { default_payment_method: method }
+function intentOf(session: Stripe.Checkout.Session): Stripe.PaymentIntent | null {
+  return session.payment_intent as Stripe.PaymentIntent | null
+}
+
+/** What a checkout saved, unless the buyer has removed it since. Bancontact and iDEAL save a SEPA debit. */
+function savedBy(session: Stripe.Checkout.Session, attached: readonly Stripe.PaymentMethod[]): string | undefined {
+  const intent = intentOf(session)
+  if (intent?.setup_future_usage !== 'off_session') return undefined
+  const charge = idOf(intent.latest_charge)
+  return attached.find(
+    ({ id, sepa_debit: debit }) =>
+      id === idOf(intent.payment_method) || (charge !== null && idOf(debit?.generated_from?.charge) === charge),
+  )?.id
 }

@@ -4,12 +4,12 @@ import { nested, requiredText, text } from './parameter-readers.ts'
 import type { Transaction } from './transaction.ts'
 import { endpoint, type WriteEndpoint } from './write-parameters.ts'
 
-/** Creates one. Older API versions name the coupon directly. */
+/** Creates one. */
 export const promotionCodeEndpoint: WriteEndpoint = endpoint(
   'POST /v1/promotion_codes',
-  'code coupon promotion',
+  'code promotion',
   (given) => (tx) => {
-    const coupon = text(given, 'coupon') ?? requiredText(nested(given, 'promotion'), 'coupon')
+    const coupon = requiredText(nested(given, 'promotion'), 'coupon')
     const id = tx.id('promotion_code')
     return tx.create<Stripe.PromotionCode>({
       ...{ id, object: 'promotion_code', active: true, created: tx.now, livemode: tx.livemode },
