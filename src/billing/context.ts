@@ -69,7 +69,10 @@ function newerSql(s: string, workflow: string, version: string): string {
 }
 
 /** Whether a newer catalogue than that of these sale workflows is deployed. */
-export async function hasNewerCatalogue(db: Database, sales: readonly Workflow[]): Promise<boolean> {
+export async function hasNewerCatalogue(
+  db: Database,
+  sales: readonly Workflow[],
+): Promise<boolean> {
   const rows = await db.query({
     text: `select 1 ${newerSql(db.schema, 'any ($1::text[])', 'any ($2::text[])')}`,
     values: [sales.map(({ name }) => name), sales.map(({ version }) => version)],

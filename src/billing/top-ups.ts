@@ -38,5 +38,9 @@ export async function topUpsOf(s: string, q: Queryable, subject: string): Promis
       from ${s}top_ups where subject = ${presentSubject(s, '$1::text')} order by credit`,
     values: [subject],
   })
-  return rows.map(({ reason, addOns, ...rule }) => ({ ...rule, ...(addOns && { addOns }), ...(reason !== null && { reason }) }))
+  return rows.map(({ reason, addOns, ...rule }) => ({
+    ...rule,
+    ...(addOns && { addOns }),
+    ...(reason !== null && { reason }),
+  }))
 }

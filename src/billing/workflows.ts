@@ -197,7 +197,11 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
     await refetch(sql, changes)
     await followTrials(sql, changes)
     // A memo can have the meters of a newer catalogue.
-    if (isMetered || changes.some(({ outcome }) => (outcome.evidence['memo'] as Memo | undefined)?.metered)) await usageProjection(sql, changes)
+    if (
+      isMetered ||
+      changes.some(({ outcome }) => (outcome.evidence['memo'] as Memo | undefined)?.metered)
+    )
+      await usageProjection(sql, changes)
   }
   const generated = { schema, project: creditProjection(catalogue), projectEvery }
   return Object.freeze({ ...base, handlers: new Map(handlers), generated })

@@ -12,7 +12,9 @@ it.each([
   ['gives more', undefined, { entitlements: ['pro', 'support'] }, []],
 ])('sells a lifetime deal beside a subscription that %s', async (_, group, more, findings) => {
   const solo = { ids: { stripe: 'solo' }, entitlements: ['pro'], group, ...more }
-  const store = await open({ billing: { products: { solo, lifetime: { ...products.lifetime, group } } } })
+  const store = await open({
+    billing: { products: { solo, lifetime: { ...products.lifetime, group } } },
+  })
   for (const product of ['solo', 'lifetime']) await withCard(store, subject, { product })
   await store.reconcile()
   expect(await store.findings()).toEqual(findings)
@@ -25,11 +27,22 @@ it.each([
 it('leaves one of several simultaneous checkouts of a group open', async () => {
   const plans = ['solo', 'team', 'annual']
   const grouped = plans.map((name) => [name, { ...products[name], group: 'plan' }])
-  const store = await open({ billing: { products: { ...products, ...Object.fromEntries(grouped) } } })
+  const store = await open({
+    billing: { products: { ...products, ...Object.fromEntries(grouped) } },
+  })
   await withCard(store)
-  store.stripe.fault({ match: { method: 'POST', path: '/v1/checkout/sessions' }, phase: 'before', delayMs: 100 })
+  store.stripe.fault({
+    match: { method: 'POST', path: '/v1/checkout/sessions' },
+    phase: 'before',
+    delayMs: 100,
+  })
   await Promise.all(plans.map((product) => store.billing.checkout({ ...sale, product })))
-  expect(store.stripe.all('checkout.session').map(({ status }) => status)).toEqual(['complete', 'expired', 'expired', 'open'])
+  expect(store.stripe.all('checkout.session').map(({ status }) => status)).toEqual([
+    'complete',
+    'expired',
+    'expired',
+    'open',
+  ])
 })
 
 it("passes a line's settings and the portal's flows on, and explains an embedded checkout", async () => {
@@ -41,8 +54,12 @@ it("passes a line's settings and the portal's flows on, and explains an embedded
   const store = await open({ adapter: { checkout }, billing: { strict: true } })
   const adjustable = { adjustable_quantity: { enabled: true } }
   await withCard(store, subject, { quantity: 2, params: { line_items: [adjustable] } })
-  expect(create.mock.calls[0][0].line_items).toEqual([{ price: 'price_pack', quantity: 2, ...adjustable }])
-  await expect(withCard(store, subject, { params: { ui_mode: 'embedded_page' } })).rejects.toThrow('billing.tag')
+  expect(create.mock.calls[0][0].line_items).toEqual([
+    { price: 'price_pack', quantity: 2, ...adjustable },
+  ])
+  await expect(withCard(store, subject, { params: { ui_mode: 'embedded_page' } })).rejects.toThrow(
+    'billing.tag',
+  )
 
   const portal = (more) => store.billing.portal({ subject, returnUrl: 'https://a.test', ...more })
   await portal({ flow: 'payment_method' })

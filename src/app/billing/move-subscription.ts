@@ -101,7 +101,10 @@ export async function moveSubscription(
     if (customer !== null) {
       const link = { source, customer, subject: to, replace: true, ...by }
       await linkCustomer({ db, config: parts.config }, tx, link)
- await tx.query({ text: `select 1 from ${s}keep_paying_customer($1, $2)`, values: [to, customer] })
+      await tx.query({
+        text: `select 1 from ${s}keep_paying_customer($1, $2)`,
+        values: [to, customer],
+      })
     }
     const orders = await ordersOf(s, tx, found)
     await tx.query({

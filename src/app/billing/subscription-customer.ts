@@ -19,4 +19,3 @@ export async function customerOf(seller: Seller, order: string): Promise<string 
   const opening = record && findOpening([adapter.subscriptions], seller, records.eventsOf(record))
   return opening?.route.customer ?? null
 }
-

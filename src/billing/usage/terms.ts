@@ -20,7 +20,10 @@ export type MetersById = readonly Readonly<Record<'source' | 'id' | 'meter', str
 /** Stores the catalogue's meters, so that a worker with an older one opens their periods too. */
 export async function registerMeters(
   db: Pick<Database, 'schema' | 'query'>,
-  { catalogue, providers }: { readonly catalogue: Catalogue; readonly providers: readonly { readonly sale: Workflow }[] },
+  {
+    catalogue,
+    providers,
+  }: { readonly catalogue: Catalogue; readonly providers: readonly { readonly sale: Workflow }[] },
 ): Promise<void> {
   const meters: MetersById = [...catalogue.byId].flatMap(([source, products]) =>
     [...products].flatMap(([id, { meter }]) => (meter === undefined ? [] : { source, id, meter })),
@@ -28,7 +31,11 @@ export async function registerMeters(
   if (meters.length === 0) return
   await db.query({
     text: `select 1 from ${db.schema}register_meters($1::text[], $2, $3::text::jsonb)`,
-    values: [providers.map(({ sale }) => sale.name), providers[0]?.sale.version ?? '', JSON.stringify(meters)],
+    values: [
+      providers.map(({ sale }) => sale.name),
+      providers[0]?.sale.version ?? '',
+      JSON.stringify(meters),
+    ],
   })
 }
 
@@ -43,12 +50,15 @@ export function meteredMemo(
   context: { readonly memo?: Memo | null; readonly newerMeters?: MetersById | null } | undefined,
 ): Pick<Memo, 'metered'> {
   const newer = context?.newerMeters?.filter((each) => each.source === source) ?? []
-  if (adapter.usage === undefined || meterNames(catalogue, source).length + newer.length === 0) return {}
+  if (adapter.usage === undefined || meterNames(catalogue, source).length + newer.length === 0)
+    return {}
   const { status, endsAt, endedAt } = seen.subscription
   const { customer, items: all } = adapter.usage.items(seen.record)
   const counted = all.map((item) => ({ ...item, quantity: 0 }))
   const items = recalled(counted, context?.memo).flatMap((item) => {
-    const meter = productOf(catalogue, source, item)?.meter ?? newer.find(({ id }) => item.ids.includes(id))?.meter
+    const meter =
+      productOf(catalogue, source, item)?.meter ??
+      newer.find(({ id }) => item.ids.includes(id))?.meter
     const { price, periodStart: start, periodEnd: end, interval } = item
     const every = interval && `${interval.count} ${interval.unit}`
     return meter === undefined ? [] : { meter, price, start, end, every }

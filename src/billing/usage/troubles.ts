@@ -40,7 +40,11 @@ export function withheldUsage(s: string, q: Queryable): Promise<UsageTrouble[]> 
 }
 
 /** Units that counted as free while the subject had a metered subscription that was recorded without its meter. */
-export async function unmeteredUsage(s: string, q: Queryable, { products }: Catalogue): Promise<UsageTrouble[]> {
+export async function unmeteredUsage(
+  s: string,
+  q: Queryable,
+  { products }: Catalogue,
+): Promise<UsageTrouble[]> {
   const meters = [...products.values()].flatMap(({ name, meter }) => (meter ? [[name, meter]] : []))
   if (meters.length === 0) return []
   return q.query<UsageTrouble>({

@@ -105,7 +105,8 @@ export class AppRows {
     const quantity = number('quantity') ?? 1
     const isManual = read('manual', flagCell) === true
     const until = read('until', timeCell)
-    if (until !== undefined && !isManual) refuse('until', 'only a manual product has an end: set manual, or leave it empty')
+    if (until !== undefined && !isManual)
+      refuse('until', 'only a manual product has an end: set manual, or leave it empty')
     if (quantity < 0) refuse('quantity', 'it must not be negative')
     if (name === undefined) return isManual ? refuse('manual', 'it needs a product') : undefined
     const product = products.get(name)
@@ -121,7 +122,7 @@ export class AppRows {
     if (known !== undefined && known.quantity !== quantity)
       refuse('quantity', `an earlier row has ${known.quantity} of "${name}": give the total once`)
     else if (known !== undefined && known.until?.getTime() !== until?.getTime())
- refuse('until', `an earlier row has another end of "${name}": give the latest once`)
+      refuse('until', `an earlier row has another end of "${name}": give the latest once`)
     else if (known === undefined && quantity > 0)
       own.products = own.products.concat({ product: product.name, quantity, grant, until })
   }

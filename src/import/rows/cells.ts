@@ -36,8 +36,10 @@ export function flagCell(value: unknown): boolean {
 
 /** A date or time as ISO 8601 or PostgreSQL writes it. Without an offset it is UTC. `01/02/2027` could mean two days. */
 export function timeCell(value: unknown): Date {
-  const pattern = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(?: ?(?:Z|UTC|([+-]\d\d)(?::?(\d\d))?))?)?$/
-  const [, day = '', time = '00:00', hours = '+00', minutes = '00'] = pattern.exec(typeof value === 'string' ? value.trim() : '') ?? []
+  const pattern =
+    /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(?: ?(?:Z|UTC|([+-]\d\d)(?::?(\d\d))?))?)?$/
+  const [, day = '', time = '00:00', hours = '+00', minutes = '00'] =
+    pattern.exec(typeof value === 'string' ? value.trim() : '') ?? []
   const date = new Date(`${day}T${time}${hours}:${minutes}`)
   // JavaScript reads February 30 as a day in March.
   if (Number.isNaN(date.getTime()) || !new Date(day).toISOString().startsWith(day))

@@ -114,8 +114,8 @@ export async function applyLinks(
       values: [seller.provider, seller.account, seller.environment, some],
     })
   for (const { subject, grant: id = '', until, ...product } of grants) {
- // It can run out during a long import, and a grant that has ended would be refused.
- if (until !== undefined && until.getTime() < Date.now() + 1000) continue
+    // It can run out during a long import, and a grant that has ended would be refused.
+    if (until !== undefined && until.getTime() < Date.now() + 1000) continue
     const entitlements = [...entitlementsOfProduct(billingOf(config).catalogue, product)].map(
       ([entitlement, quantity]) => ({ entitlement, quantity }),
     )

@@ -127,7 +127,10 @@ function diagnosisOf(kind: string, evidence: object): Diagnosis | undefined {
   if (kind !== 'paid_twice' || !('earlier_order' in evidence))
     return Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
   if ('fix' in evidence && String(evidence.fix).startsWith('the purchase replaces'))
-    return { cause: 'The customer bought lasting access, and still pays for a subscription. Cancel it.', fix: null }
+    return {
+      cause: 'The customer bought lasting access, and still pays for a subscription. Cancel it.',
+      fix: null,
+    }
   const cause = String(evidence.earlier_order).includes(':subscription:')
     ? 'The customer pays for two subscriptions to the same thing. Cancel and refund one.'
     : 'The customer bought something that they already had. Refund the second payment.'

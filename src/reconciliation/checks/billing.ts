@@ -53,7 +53,10 @@ export async function checkBillingOrders(
     values: [...values, JSON.stringify(Object.fromEntries(plans))],
   })
   for (const row of replaced.filter(({ order }) => !twice.some((each) => each.order === order)))
-    twice.push({ ...row, fix: 'the purchase replaces this subscription, which still renews: cancel it' })
+    twice.push({
+      ...row,
+      fix: 'the purchase replaces this subscription, which still renews: cancel it',
+    })
   const running = await tx.query<{ order: string; subscription: string }>({
     text: runningSql(db.schema),
     values,
@@ -152,8 +155,10 @@ function sameProductSql(s: string): string {
  * plan, or one that gives nothing more. $3 maps products to plans.
  */
 function replacedSql(s: string): string {
-  const plan = (item: string): string => `$3::text::jsonb ->> ('product ' || (${item} ->> 'product'))`
-  const given = (order: string, e: string): string => `select from ${s}entitlements ${e} where ${e}.order_id = ${order}.order_id and ${e}.active`
+  const plan = (item: string): string =>
+    `$3::text::jsonb ->> ('product ' || (${item} ->> 'product'))`
+  const given = (order: string, e: string): string =>
+    `select from ${s}entitlements ${e} where ${e}.order_id = ${order}.order_id and ${e}.active`
   return `select o.order_id as "order", min(p.order_id) as earlier_order
     from unnest($1::text[]) k(id) cross join lateral (select * from ${s}orders o where order_id = k.id collate "C"
       and workflow = any ($2::text[]) and state = 'paid' and exists (${given('o', 'e')} offset 0) offset 0) o

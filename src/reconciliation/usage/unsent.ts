@@ -1,5 +1,10 @@
 /** Finds usage that may never be billed. Only an operator, or an invoice that is right, ends these findings. */
-import { lateUsage, unmeteredUsage, withheldUsage, type UsageTrouble } from '../../billing/usage/troubles.ts'
+import {
+  lateUsage,
+  unmeteredUsage,
+  withheldUsage,
+  type UsageTrouble,
+} from '../../billing/usage/troubles.ts'
 import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
 import type { CheckDeps, CheckResult } from '../checks/check.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'

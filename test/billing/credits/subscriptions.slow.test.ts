@@ -7,8 +7,17 @@ const tokens = { subject: 'ada', credit: 'tokens' }
 const by = { reason: 'asked', actor: 'grace' }
 
 function plans(expires?, more = {}) {
-  const plan = (id, amount) => ({ ids: { stripe: id }, group: 'plan', credits: { tokens: { amount, expires, trial: 50 } } })
-  return { billing: { products: { solo: plan('solo', 1000), team: plan('team', 4000), events: products.events }, ...more } }
+  const plan = (id, amount) => ({
+    ids: { stripe: id },
+    group: 'plan',
+    credits: { tokens: { amount, expires, trial: 50 } },
+  })
+  return {
+    billing: {
+      products: { solo: plan('solo', 1000), team: plan('team', 4000), events: products.events },
+      ...more,
+    },
+  }
 }
 
 it.each([
@@ -16,40 +25,51 @@ it.each([
   ['period', 1, [{ product: 'team' }], 5500],
   ['renewal', 1000, [{ quantity: 2 }, { quantity: 3 }], 4000],
   ['renewal', 1, [{ product: 'team' }, { product: 'solo' }], 1000],
-])('grants what a renewal charges for half a past period (%s, %i spent, %j)', async (expires, amount, changes, balance) => {
-  const shop = await open(plans(expires, { grace: { days: 0 } }))
-  const made = await shop.subscribe()
-  await shop.billing.spend({ ...tokens, amount, key: 'work' })
-  await shop.skip((Date.parse(shop.periodOf(made).periodEnd) - shop.store.clockMs) / 2)
-  for (const [key, change] of changes.entries())
-    await shop.billing.change({ subject: 'ada', key: `${key}`, prorate: 'next_invoice', ...change })
-  await shop.closePeriod(made)
-  await shop.skip(10 * day)
-  expect(await shop.billing.balance('ada', 'tokens')).toBeCloseTo(balance, -1)
-  await shop.store.hookledger.reconcile()
-  expect([await shop.store.findings(), await shop.store.failedChecks()]).toEqual([[], []])
-  shop.stripe.refund(shop.store.paymentOf(shop.stripe.find('subscription', made.id)))
-  await shop.store.deliver()
-  expect(await shop.billing.balance('ada', 'tokens')).toBe(0)
-})
+])(
+  'grants what a renewal charges for half a past period (%s, %i spent, %j)',
+  async (expires, amount, changes, balance) => {
+    const shop = await open(plans(expires, { grace: { days: 0 } }))
+    const made = await shop.subscribe()
+    await shop.billing.spend({ ...tokens, amount, key: 'work' })
+    await shop.skip((Date.parse(shop.periodOf(made).periodEnd) - shop.store.clockMs) / 2)
+    for (const [key, change] of changes.entries())
+      await shop.billing.change({
+        subject: 'ada',
+        key: `${key}`,
+        prorate: 'next_invoice',
+        ...change,
+      })
+    await shop.closePeriod(made)
+    await shop.skip(10 * day)
+    expect(await shop.billing.balance('ada', 'tokens')).toBeCloseTo(balance, -1)
+    await shop.store.hookledger.reconcile()
+    expect([await shop.store.findings(), await shop.store.failedChecks()]).toEqual([[], []])
+    shop.stripe.refund(shop.store.paymentOf(shop.stripe.find('subscription', made.id)))
+    await shop.store.deliver()
+    expect(await shop.billing.balance('ada', 'tokens')).toBe(0)
+  },
+)
 
 it.each([
   ['renewal', 'in time', 50],
   ['period', 'late', 50],
   [{ days: 10 }, 'in time', 0],
-])('follows an extended trial with expires: %j if its invoice arrives %s', async (expires, when, left) => {
-  const shop = await open(plans(expires))
-  const { id, trial_end } = shop.store.subscribe('solo', { trialDays: 7 })
-  const late = when === 'late' ? shop.store.take(/^invoice/) : []
-  await shop.store.deliver()
-  shop.stripe.changeSubscription(id, { trialEnd: trial_end + 14 * 86_400 })
-  await shop.store.deliver()
-  await shop.store.deliver(late)
-  await shop.skip(20 * day)
-  expect(await shop.billing.balance('ada', 'tokens')).toBe(left)
-  await shop.skip(5 * day)
-  expect(await shop.billing.balance('ada', 'tokens')).toBe(0)
-})
+])(
+  'follows an extended trial with expires: %j if its invoice arrives %s',
+  async (expires, when, left) => {
+    const shop = await open(plans(expires))
+    const { id, trial_end } = shop.store.subscribe('solo', { trialDays: 7 })
+    const late = when === 'late' ? shop.store.take(/^invoice/) : []
+    await shop.store.deliver()
+    shop.stripe.changeSubscription(id, { trialEnd: trial_end + 14 * 86_400 })
+    await shop.store.deliver()
+    await shop.store.deliver(late)
+    await shop.skip(20 * day)
+    expect(await shop.billing.balance('ada', 'tokens')).toBe(left)
+    await shop.skip(5 * day)
+    expect(await shop.billing.balance('ada', 'tokens')).toBe(0)
+  },
+)
 
 it.each(['ada', 'team'])('keeps keys over two moves, with unspend by %s', async (subject) => {
   const shop = await open(plans())
@@ -58,14 +78,23 @@ it.each(['ada', 'team'])('keeps keys over two moves, with unspend by %s', async 
   const job = { ...tokens, key: 'job' }
   await billing.spend({ ...job, amount: 400 })
   await shop.report(30, { key: 'job' })
-  for (const to of ['bob', 'team']) await billing.moveSubscription({ subscription: made.id, to, ...by })
+  for (const to of ['bob', 'team'])
+    await billing.moveSubscription({ subscription: made.id, to, ...by })
   const retries = [1, 2, 3].map(() => billing.spend({ ...job, subject: 'team', amount: 400 }))
-  for (const each of await Promise.all(retries)) expect(each).toEqual({ ok: true, replayed: true, balance: 600 })
-  expect(await shop.report(30, { subject: 'team', key: 'job' })).toMatchObject({ replayed: true, used: 30 })
+  for (const each of await Promise.all(retries))
+    expect(each).toEqual({ ok: true, replayed: true, balance: 600 })
+  expect(await shop.report(30, { subject: 'team', key: 'job' })).toMatchObject({
+    replayed: true,
+    used: 30,
+  })
   // What the old subject reports afterwards has nothing to do with the subscription.
   await shop.report(5, { key: 'next' })
-  expect(await shop.report(5, { subject: 'team', key: 'next' })).toMatchObject({ replayed: false, used: 35 })
-  const balances = () => Promise.all(['ada', 'bob', 'team'].map((each) => billing.balance(each, 'tokens')))
+  expect(await shop.report(5, { subject: 'team', key: 'next' })).toMatchObject({
+    replayed: false,
+    used: 35,
+  })
+  const balances = () =>
+    Promise.all(['ada', 'bob', 'team'].map((each) => billing.balance(each, 'tokens')))
   for (const each of [subject, 'ada', 'team']) {
     await billing.unspend({ ...job, subject: each })
     expect(await balances()).toEqual([0, 0, 1000])
@@ -77,25 +106,34 @@ it.each(['ada', 'team'])('keeps keys over two moves, with unspend by %s', async 
 
 const { meter: _, ...unmetered } = products.events
 
-it.each([{}, { minutes: products.minutes }])('bills usage although an older catalogue decides (%j)', async (more) => {
-  const shop = await open({ billing: { products: { solo: products.solo, events: unmetered, ...more } } })
-  const old = shop.store.hookledger
-  await shop.store.deploy({ billing: { products } })
-  const made = shop.store.subscribe('solo', { more: [{ price: 'price_events' }] })
-  await shop.store.link(String(made.customer), 'ada')
-  await shop.store.receive(shop.store.take())
-  await shop.store.work(old)
-  expect(await shop.report(40)).toMatchObject({ billable: true })
-  await shop.closePeriod(made)
-  expect([shop.invoiced(), await shop.reconciled()]).toEqual([40, []])
-})
+it.each([{}, { minutes: products.minutes }])(
+  'bills usage although an older catalogue decides (%j)',
+  async (more) => {
+    const shop = await open({
+      billing: { products: { solo: products.solo, events: unmetered, ...more } },
+    })
+    const old = shop.store.hookledger
+    await shop.store.deploy({ billing: { products } })
+    const made = shop.store.subscribe('solo', { more: [{ price: 'price_events' }] })
+    await shop.store.link(String(made.customer), 'ada')
+    await shop.store.receive(shop.store.take())
+    await shop.store.work(old)
+    expect(await shop.report(40)).toMatchObject({ billable: true })
+    await shop.closePeriod(made)
+    expect([shop.invoiced(), await shop.reconciled()]).toEqual([40, []])
+  },
+)
 
 it('reports the units of a subscription that was recorded without its meter', async () => {
   const shop = await open()
   await shop.report(7)
   await shop.store.deploy({ billing: { products: { ...products, events: unmetered } } })
   await shop.subscribe()
-  await shop.store.deploy({ billing: { products: { solo: products.solo, events: products.events } } })
+  await shop.store.deploy({
+    billing: { products: { solo: products.solo, events: products.events } },
+  })
   expect(await shop.report(40)).toMatchObject({ billable: false })
-  expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_withheld', evidence: { units: '40' } }])
+  expect(await shop.reconciled()).toMatchObject([
+    { kind: 'usage_withheld', evidence: { units: '40' } },
+  ])
 })

@@ -16,7 +16,11 @@ it('buys add-ons once, also after a lost response, and in a rule that grants exa
   const { store, invoices, set, spend, settle, shown, balance } = await openShop(open)
   const request = { ...pack, addOns: { bundle: 2, lifetime: 0 } }
   const respond = failure(503, { 'retry-after': '60' })
-  const fault = store.stripe.fault({ match: { path: '/v1/invoiceitems' }, phase: 'answer', respond })
+  const fault = store.stripe.fault({
+    match: { path: '/v1/invoiceitems' },
+    phase: 'answer',
+    respond,
+  })
   expect(await store.billing.buy(request)).toMatchObject({ status: 'pending' })
   fault.remove()
   await later(store)
@@ -25,7 +29,10 @@ it('buys add-ons once, also after a lost response, and in a rule that grants exa
   await set({ addOns: { bundle: 1 }, below: 600 })
   await spend(700)
   await settle()
-  expect([invoices().map(({ amount_paid }) => amount_paid), await balance()]).toEqual([[7000, 4000], 1100])
+  expect([invoices().map(({ amount_paid }) => amount_paid), await balance()]).toEqual([
+    [7000, 4000],
+    1100,
+  ])
   expect(await shown()).toMatchObject({ state: 'on', addOns: { bundle: 1 } })
   expect([await store.findings(), await store.failedChecks()]).toEqual([[], []])
 })
@@ -75,30 +82,50 @@ it("takes tax that was turned on later, and the buyer's currency", async () => {
     store.stripe.all('subscription')[0].id,
     { automatic_tax: { enabled: true } },
   )
-  store.stripe.updatePrice('price_pack', { currency_options: { eur: { unit_amount: 900 } as never } })
+  store.stripe.updatePrice('price_pack', {
+    currency_options: { eur: { unit_amount: 900 } as never },
+  })
   store.buy('lifetime', { customer, currency: 'eur' })
   await store.billing.buy(pack)
-  expect(invoices().at(-1)).toMatchObject({ amount_paid: 900, currency: 'eur', automatic_tax: { enabled: true } })
+  expect(invoices().at(-1)).toMatchObject({
+    amount_paid: 900,
+    currency: 'eur',
+    automatic_tax: { enabled: true },
+  })
 })
 
 it('refuses a total that Stripe would not charge', async () => {
   const cent = { ids: { stripe: 'cent' }, credits: { tokens: 1 } }
-  const { store, statuses, balance } = await openShop(open, { billing: { products: { ...products, cent } } })
+  const { store, statuses, balance } = await openShop(open, {
+    billing: { products: { ...products, cent } },
+  })
   store.stripe.createPrice({ lookupKey: 'cent', unitAmount: 1 })
-  const buy = (quantity) => store.billing.buy({ subject, product: 'cent', quantity, key: `${quantity}` })
-  expect(await buy(49)).toMatchObject({ status: 'refused', detail: expect.stringContaining('raise quantity') })
+  const buy = (quantity) =>
+    store.billing.buy({ subject, product: 'cent', quantity, key: `${quantity}` })
+  expect(await buy(49)).toMatchObject({
+    status: 'refused',
+    detail: expect.stringContaining('raise quantity'),
+  })
   await buy(50)
   expect([statuses(), await balance()]).toEqual([['paid'], 550])
 })
 
 it("gives Stripe's reason for a refusal, and names a missing card", async () => {
   const store = await open()
-  const params = { payment_method_collection: 'if_required', subscription_data: { trial_period_days: 7 } }
+  const params = {
+    payment_method_collection: 'if_required',
+    subscription_data: { trial_period_days: 7 },
+  }
   await withCard(store, subject, { product: 'solo', params })
-  expect(await store.billing.change({ subject, key: 'up', product: 'team', endTrial: true })).toMatchObject(noCard)
+  expect(
+    await store.billing.change({ subject, key: 'up', product: 'team', endTrial: true }),
+  ).toMatchObject(noCard)
   await withCard(store)
   store.stripe.fault({ match: { method: 'POST' }, respond: failure(400) })
-  expect(await store.billing.buy(pack)).toMatchObject({ code: 'provider', detail: expect.stringMatching(/: no$/) })
+  expect(await store.billing.buy(pack)).toMatchObject({
+    code: 'provider',
+    detail: expect.stringMatching(/: no$/),
+  })
 })
 
 it.each([
@@ -115,7 +142,10 @@ it.each([
   if (how === 'move') await store.billing.moveSubscription({ subscription, to: subject, ...by })
   else await db.transaction((tx) => mergeSubjects(db, tx, { from: 'bob', into: subject, ...by }))
   await store.billing.buy(pack)
-  expect(store.stripe.all('invoice').at(-1)).toMatchObject({ total: 1000, customer: hasPaid ? own : bob.customer })
+  expect(store.stripe.all('invoice').at(-1)).toMatchObject({
+    total: 1000,
+    customer: hasPaid ? own : bob.customer,
+  })
   await store.billing.portal({ subject, subscription, returnUrl: 'https://a.test' })
   expect(store.stripe.all('billing_portal.session')).toMatchObject([{ customer: bob.customer }])
 })

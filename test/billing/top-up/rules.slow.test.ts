@@ -195,7 +195,8 @@ describe('after money of another sale is returned', () => {
     ['its dispute was won', 'lifetime', 'win', 200, [1, []]],
   ])('%s', async (_, product, event, spent, expected) => {
     const { store, spend, settle, statuses, reasons } = await withRule()
-    const { paymentIntent } = product === 'solo' ? store.paymentOf(store.subscribe('solo')) : store.buy(product)
+    const { paymentIntent } =
+      product === 'solo' ? store.paymentOf(store.subscribe('solo')) : store.buy(product)
     await settle()
     await spend(spent)
     if (event === 'refund') store.stripe.refund({ paymentIntent })

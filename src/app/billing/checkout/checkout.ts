@@ -68,7 +68,15 @@ export interface PortalRequest {
 }
 
 const confirmMs = 5000
-const portalFields = ['subject', 'returnUrl', 'configuration', 'flow', 'subscription', 'params', 'source']
+const portalFields = [
+  'subject',
+  'returnUrl',
+  'configuration',
+  'flow',
+  'subscription',
+  'params',
+  'source',
+]
 const checkoutFields = [
   'subject',
   'product',
@@ -127,13 +135,10 @@ export async function checkout(
   const db = parts.database()
   const replaced = seller.adapter.upgradedBy?.(params)
   const orderOf = (of: string): string => billingOrderId(seller.provider, 'subscription', of)
-  const { trialDays, erasures, orders } = await checkEligibility(
-    db,
-    catalogue,
-    subject,
-    sold,
-    { upgrades: replaced && orderOf(replaced), isOneTime: () => isOneTime(seller, id) },
-  )
+  const { trialDays, erasures, orders } = await checkEligibility(db, catalogue, subject, sold, {
+    upgrades: replaced && orderOf(replaced),
+    isOneTime: () => isOneTime(seller, id),
+  })
   const isRecorded = (subscription: string): boolean => orders.includes(orderOf(subscription))
   const [customer] = await linkedCustomers(db, seller, subject)
   const customerKey = permanentId((await parts.installation()).id, [
@@ -228,7 +233,12 @@ export async function portal(
 }
 
 /** After a move or merge, a subscription can have another customer than the subject's purchases. */
-async function portalCustomer(db: Database, seller: Seller, subject: string, subscription: unknown): Promise<string | undefined> {
+async function portalCustomer(
+  db: Database,
+  seller: Seller,
+  subject: string,
+  subscription: unknown,
+): Promise<string | undefined> {
   const linked = await linkedCustomers(db, seller, subject)
   if (typeof subscription !== 'string' || linked.length < 2) return linked[0]
   const id = checkedName(subscription, 'subscription', 'HKL_BILLING_INVALID')

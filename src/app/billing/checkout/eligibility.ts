@@ -43,7 +43,10 @@ export async function checkEligibility(
   catalogue: Catalogue,
   subject: string,
   product: CatalogueProduct,
-  { upgrades, isOneTime }: { readonly upgrades?: string | undefined; readonly isOneTime: () => Promise<boolean> },
+  {
+    upgrades,
+    isOneTime,
+  }: { readonly upgrades?: string | undefined; readonly isOneTime: () => Promise<boolean> },
 ): Promise<Eligibility> {
   const [row] = await db.query<History>({ text: historySql(db.schema), values: [subject] })
   const { isBeingErased, erasures, subscriptions } = row as History

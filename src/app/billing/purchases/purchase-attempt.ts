@@ -45,25 +45,24 @@ interface Stored {
 }
 
 type Outcome = 'paid' | 'declined' | 'no_payment_method' | 'failed' | 'expired' | 'superseded'
-type Stop = { readonly outcome: Exclude<Outcome, 'paid'>; readonly detail?: string | undefined
-/** True if another catalogue might allow the purchase. */
-readonly isOfCatalogue?: boolean }
+type Stop = {
+  readonly outcome: Exclude<Outcome, 'paid'>
+  readonly detail?: string | undefined
+  /** True if another catalogue might allow the purchase. */
+  readonly isOfCatalogue?: boolean
+}
 type Basket = Pick<Stored, 'product' | 'quantity' | 'addOns'>
 
 function itemsOf({ product, quantity, addOns }: Basket): [product: string, quantity: number][] {
- return [[product, quantity], ...Object.entries(addOns ?? {})]
+  return [[product, quantity], ...Object.entries(addOns ?? {})]
 }
 
 /** The credits that one purchase grants. */
-export function creditsOfPurchase(
-  { products }: Catalogue,
-  basket: Basket,
-  credit: string,
-): number {
+export function creditsOfPurchase({ products }: Catalogue, basket: Basket, credit: string): number {
   return itemsOf(basket).reduce((sum, [product, quantity]) => {
-  const rule = products.get(product)?.credits[credit] ?? 0
-  return sum + (typeof rule === 'number' ? rule : rule.amount) * quantity
-}, 0)
+    const rule = products.get(product)?.credits[credit] ?? 0
+    return sum + (typeof rule === 'number' ? rule : rule.amount) * quantity
+  }, 0)
 }
 
 /** Takes steps until the purchase has ended or must wait. The rule is read again before each. */
@@ -82,7 +81,11 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
           : adapter.fetch(api, stored.invoice))
       else if (before !== undefined) invoice = await adapter.advance(api, before, purchase)
       else invoice = await adapter.create(api, purchase)
-      if (!isFirst && invoice === undefined) stop = { outcome: 'no_payment_method', detail: await adapter.cannotCharge?.(api, stored.customer) }
+      if (!isFirst && invoice === undefined)
+        stop = {
+          outcome: 'no_payment_method',
+          detail: await adapter.cannotCharge?.(api, stored.customer),
+        }
     } catch (cause) {
       const kind = cause instanceof HookledgerError ? 'refused' : attempt.failureOf(cause)
       const failure =
@@ -97,7 +100,12 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
       else {
         // An earlier attempt that was still running may have taken this step.
         invoice = before && (await adapter.fetch(api, before.id))
-        if (invoice?.state === before?.state) stop = { outcome: 'failed', detail: failure.error, isOfCatalogue: cause instanceof HookledgerError }
+        if (invoice?.state === before?.state)
+          stop = {
+            outcome: 'failed',
+            detail: failure.error,
+            isOfCatalogue: cause instanceof HookledgerError,
+          }
       }
     }
     if (invoice !== undefined && stored.invoice === null) invoice = await bind(attempt, invoice)
@@ -122,9 +130,20 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
 function purchaseOf({ catalogue, operation }: PurchaseAttempt, stored: Stored): CardPurchase {
   const { customer, quantity, product, source, subject, recordedMs } = stored
   const idOf = (name: string): string => catalogue.products.get(name)?.ids.get(source)?.[0] ?? ''
-  const addOns = Object.entries(stored.addOns ?? {}).map(([name, units]) => ({ id: idOf(name), quantity: units }))
+  const addOns = Object.entries(stored.addOns ?? {}).map(([name, units]) => ({
+    id: idOf(name),
+    quantity: units,
+  }))
   const tag = { hookledger: `${catalogue.app}:${subject}` }
-  return { operation, customer, id: idOf(product), quantity, addOns, tag, recordedAt: new Date(recordedMs) }
+  return {
+    operation,
+    customer,
+    id: idOf(product),
+    quantity,
+    addOns,
+    tag,
+    recordedAt: new Date(recordedMs),
+  }
 }
 
 /** Why the purchase must not be charged, if there is a reason. */

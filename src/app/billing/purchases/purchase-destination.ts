@@ -44,7 +44,11 @@ export function purchaseDestinations(parts: AttemptParts): [string, Destination]
           ...{ provider, adapter, operation, describe },
           db: parts.database(),
           catalogue: billing.catalogue,
-          isOutdated: () => hasNewerCatalogue(parts.database(), billing.providers.map(({ sale }) => sale)),
+          isOutdated: () =>
+            hasNewerCatalogue(
+              parts.database(),
+              billing.providers.map(({ sale }) => sale),
+            ),
           api: calls.client(account, signal),
           failureOf: (error) => actions.failureOf(error),
           reportFailure: (credit, detail) =>

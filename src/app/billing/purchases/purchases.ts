@@ -104,7 +104,9 @@ export function createPurchases(
         throw invalid(
           `one purchase of "${item.product}" grants ${granted} ${credit}, which must be at least below: lower it, raise quantity, or choose another product`,
         )
-      const obstacle = await seller.call(async (api) => seller.adapter.purchases?.cannotCharge?.(api, offer.customer))
+      const obstacle = await seller.call(async (api) =>
+        seller.adapter.purchases?.cannotCharge?.(api, offer.customer),
+      )
       if (obstacle !== undefined) throw invalid(obstacle)
       // A worker of 0.4.0 would stop a rule that grants exactly `below`. It leaves one that lists add-ons, even none.
       const addOns = offer.addOns ?? (granted === below ? {} : undefined)
@@ -156,7 +158,10 @@ async function buy(parts: BillingParts, request: BuyRequest): Promise<Action> {
   }
 }
 
-type Checked = Pick<Item<string>, 'subject' | 'product'> & { readonly quantity: number; readonly addOns: Readonly<Record<string, number>> | undefined }
+type Checked = Pick<Item<string>, 'subject' | 'product'> & {
+  readonly quantity: number
+  readonly addOns: Readonly<Record<string, number>> | undefined
+}
 type Offer = Omit<Checked, 'subject'> & { readonly source: string; readonly customer: string }
 
 function checkedItem({ config }: BillingParts, name: string, request: Item<string>): Checked {
@@ -169,8 +174,17 @@ function checkedItem({ config }: BillingParts, name: string, request: Item<strin
   const product = checkedName(String(request.product), 'product', 'HKL_CONFIG_UNKNOWN_NAME')
   const entries = checkedAddOns(request.addOns).filter(([, units]) => units > 0)
   for (const [addOn, units] of entries)
-    checkedCount(`addOns.${checkedName(addOn, 'add-on', 'HKL_CONFIG_UNKNOWN_NAME')}`, units, mostUnits)
-  return { subject, product, quantity, addOns: entries.length > 0 ? Object.fromEntries(entries) : undefined }
+    checkedCount(
+      `addOns.${checkedName(addOn, 'add-on', 'HKL_CONFIG_UNKNOWN_NAME')}`,
+      units,
+      mostUnits,
+    )
+  return {
+    subject,
+    product,
+    quantity,
+    addOns: entries.length > 0 ? Object.fromEntries(entries) : undefined,
+  }
 }
 
 function checkedCount(field: string, value: number, most: number): number {
@@ -197,13 +211,16 @@ async function prepare(
     const [customer] = await linkedCustomers(parts.database(), seller, subject)
     if (customer === undefined) continue
     const most = seller.adapter.purchases?.mostAddOns ?? 0
-    if (further.length > most) throw unsupported(seller, `a saved card buys at most ${most} addOns: use billing.checkout`)
+    if (further.length > most)
+      throw unsupported(seller, `a saved card buys at most ${most} addOns: use billing.checkout`)
     for (const each of [sold, ...further]) {
-    const price = await seller.call((api) => actionsOf(seller).price(api, idsOf(each, seller)[0] as string))
-    if (price === null || price.interval !== undefined || (each === sold && price.amount === 0))
-      throw invalid(
-        `the first id of product "${each.name}" is no one-time price above zero: a saved card buys only those`,
+      const price = await seller.call((api) =>
+        actionsOf(seller).price(api, idsOf(each, seller)[0] as string),
       )
+      if (price === null || price.interval !== undefined || (each === sold && price.amount === 0))
+        throw invalid(
+          `the first id of product "${each.name}" is no one-time price above zero: a saved card buys only those`,
+        )
     }
     await registerDestinations(parts.database(), new Map(purchaseDestinations(parts)))
     return { seller, offer: { source: seller.name, customer, product, quantity, addOns } }

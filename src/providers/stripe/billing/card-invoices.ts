@@ -3,7 +3,12 @@
  * draft is never finalized, and a repeated item makes the invoice `altered`.
  */
 import type Stripe from 'stripe'
-import type { CardInvoice, CardItem, CardPurchase, PurchaseAdapter } from '../../../billing/purchases.ts'
+import type {
+  CardInvoice,
+  CardItem,
+  CardPurchase,
+  PurchaseAdapter,
+} from '../../../billing/purchases.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
 import { idIn, recordIn } from '../records/json-fields.ts'
@@ -94,7 +99,13 @@ async function addItems(api: Stripe, invoice: string, purchase: CardPurchase): P
   for (const { id, quantity } of itemsOf(purchase).slice(lines.data.length)) {
     const { id: price } = await oneTimePrice(api, id)
     const priced = hasInvoicePayments(api) ? { pricing: { price } } : { price }
-    await api.invoiceItems.create({ customer: purchase.customer, invoice, currency, quantity, ...priced })
+    await api.invoiceItems.create({
+      customer: purchase.customer,
+      invoice,
+      currency,
+      quantity,
+      ...priced,
+    })
   }
 }
 
@@ -152,15 +163,18 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
       pending_invoice_items_behavior: 'exclude',
       // A coupon that makes the invoice free would leave no sale, and so no credits.
       discounts: '',
-      metadata: { ...tag, [operationMetadata]: operation, ...(length > 1 && { [itemCount]: length }) },
+      metadata: {
+        ...tag,
+        [operationMetadata]: operation,
+        ...(length > 1 && { [itemCount]: length }),
+      },
     })
     return read(api, invoice)
   },
   fetch,
   async advance(api, { id, state }, purchase) {
     if (state === 'open') return read(api, await pay(api, id, purchase.operation))
-    if (state === 'draft')
-      return read(api, await finalize(api, id))
+    if (state === 'draft') return read(api, await finalize(api, id))
     await addItems(api, id, purchase)
     return fetch(api, id)
   },

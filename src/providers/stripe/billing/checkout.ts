@@ -38,8 +38,15 @@ export async function createCheckout(
       customer,
       mode: price.recurring ? 'subscription' : 'payment',
       line_items: [
-        { ...lineSettings(params, [price.id, price.lookup_key, undefined]), price: price.id, ...(price.recurring?.usage_type !== 'metered' && { quantity }) },
-        ...(input.addOns ?? []).map((each) => ({ ...lineSettings(params, [each.price]), ...itemParams(each) })),
+        {
+          ...lineSettings(params, [price.id, price.lookup_key, undefined]),
+          price: price.id,
+          ...(price.recurring?.usage_type !== 'metered' && { quantity }),
+        },
+        ...(input.addOns ?? []).map((each) => ({
+          ...lineSettings(params, [each.price]),
+          ...itemParams(each),
+        })),
       ],
       ...(input.saveCard === true &&
         !price.recurring && {
@@ -69,7 +76,9 @@ export async function createCheckout(
 }
 
 function withoutUrl(): HookledgerError {
-  return invalid('the session has no URL: for an embedded checkout, create it yourself with billing.tag')
+  return invalid(
+    'the session has no URL: for an embedded checkout, create it yourself with billing.tag',
+  )
 }
 
 /** What the caller's line for one of these prices sets beside the item, such as `adjustable_quantity`. */

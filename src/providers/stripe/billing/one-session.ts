@@ -23,8 +23,8 @@ export async function oneSession(
   const mark = `${prefix}${fingerprint([JSON.stringify(params)])}`
   const list = async (): Promise<Stripe.Checkout.Session[]> =>
     (await api.checkout.sessions.list({ customer, limit: 20 })).data.filter(
-    (each) => each.customer === customer && each.metadata?.[markKey]?.startsWith(prefix),
-  )
+      (each) => each.customer === customer && each.metadata?.[markKey]?.startsWith(prefix),
+    )
   const earlier = await list()
   // Its webhook may not have been processed yet.
   const paid = idOf(earlier.find(({ status }) => status === 'complete')?.subscription)
@@ -43,11 +43,13 @@ export async function oneSession(
   // key's failure, which is why it changes every minute.
   const idempotencyKey = `${customer}-${mark}-${earlier[0]?.id ?? 'first'}-${Math.floor(Date.now() / 60_000)}`
   const created = await api.checkout.sessions.create(
-      { ...params, metadata: { ...params.metadata, [markKey]: mark } },
-      { idempotencyKey, maxNetworkRetries: 2 },
-    )
+    { ...params, metadata: { ...params.metadata, [markKey]: mark } },
+    { idempotencyKey, maxNetworkRetries: 2 },
+  )
   // Of two concurrent requests, at least the later sees both sessions here. Both keep the newest.
-  const fresh = (await list()).filter(({ id, status }) => status !== 'expired' && !earlier.some((each) => each.id === id))
+  const fresh = (await list()).filter(
+    ({ id, status }) => status !== 'expired' && !earlier.some((each) => each.id === id),
+  )
   for (const { id } of fresh.slice(1)) await expire(api, id)
   return created
 }

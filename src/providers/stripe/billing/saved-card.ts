@@ -22,7 +22,10 @@ const noDefault =
   "the customer has several payment methods and no default: send the buyer to billing.portal with flow: 'payment_method'"
 
 /** Without a card to charge, it returns undefined, or the reason if the customer has one that cannot be used. */
-export async function invoiceSettings(api: Stripe, id: string): Promise<Settings | string | undefined> {
+export async function invoiceSettings(
+  api: Stripe,
+  id: string,
+): Promise<Settings | string | undefined> {
   const customer = await unlessMissing(api.customers.retrieve(id))
   if (customer === null || customer.deleted === true) return undefined
   const [{ data: subscriptions }, { data: sessions }] = await Promise.all([
@@ -55,10 +58,15 @@ function isManaged(sale: Stripe.Subscription | Stripe.Checkout.Session): boolean
 }
 
 function isOwnRunning(subscription: Stripe.Subscription): boolean {
-  return ['active', 'trialing', 'past_due'].includes(subscription.status) && !isManaged(subscription)
+  return (
+    ['active', 'trialing', 'past_due'].includes(subscription.status) && !isManaged(subscription)
+  )
 }
 
-async function chooseCard(api: Stripe, { customer, subscriptions, sessions }: History): Promise<Card | string | undefined> {
+async function chooseCard(
+  api: Stripe,
+  { customer, subscriptions, sessions }: History,
+): Promise<Card | string | undefined> {
   const usual = cardOf({ ...customer, ...customer.invoice_settings })
   const methodOf = (sale: Stripe.Subscription | Stripe.Checkout.Session): unknown =>
     sale.object === 'subscription'
@@ -67,10 +75,15 @@ async function chooseCard(api: Stripe, { customer, subscriptions, sessions }: Hi
   const sales = [...subscriptions, ...sessions]
   const managed = sales.filter(isManaged).map(methodOf)
   if (usual !== undefined && !managed.includes(usual.default_payment_method)) return usual
-  const subscribed = subscriptions.filter(isOwnRunning).map((each) => cardOf(each) ?? usual).find(Boolean)
+  const subscribed = subscriptions
+    .filter(isOwnRunning)
+    .map((each) => cardOf(each) ?? usual)
+    .find(Boolean)
   if (subscribed !== undefined) return subscribed
   const { data: attached } = await api.customers.listPaymentMethods(customer.id, { limit: 100 })
-  const [saved] = sessions.filter((each) => !isManaged(each)).flatMap((each) => savedBy(each, attached) ?? [])
+  const [saved] = sessions
+    .filter((each) => !isManaged(each))
+    .flatMap((each) => savedBy(each, attached) ?? [])
   if (saved !== undefined) return { default_payment_method: saved }
   if (managed.length > 0) return onlyManaged
   // What a SetupIntent has left. The card of an ended subscription was saved only for that.
@@ -93,12 +106,16 @@ function intentOf(session: Stripe.Checkout.Session): Stripe.PaymentIntent | null
 }
 
 /** What a checkout saved, unless the buyer has removed it since. Bancontact and iDEAL save a SEPA debit. */
-function savedBy(session: Stripe.Checkout.Session, attached: readonly Stripe.PaymentMethod[]): string | undefined {
+function savedBy(
+  session: Stripe.Checkout.Session,
+  attached: readonly Stripe.PaymentMethod[],
+): string | undefined {
   const intent = intentOf(session)
   if (intent?.setup_future_usage !== 'off_session') return undefined
   const charge = idOf(intent.latest_charge)
   return attached.find(
     ({ id, sepa_debit: debit }) =>
-      id === idOf(intent.payment_method) || (charge !== null && idOf(debit?.generated_from?.charge) === charge),
+      id === idOf(intent.payment_method) ||
+      (charge !== null && idOf(debit?.generated_from?.charge) === charge),
   )?.id
 }
