@@ -1,6 +1,6 @@
 /**
  * The inbox's door. 200 means that the exact bytes, their identity and a delivery row of this very
- * request are committed and flushed, and nothing else; whatever is not provably so is 503, and the
+ * request are committed and flushed, or that the source found nothing to store; whatever is not provably so is 503, and the
  * provider delivers again. Nothing is parsed, queried or stored before the signature was verified.
  */
 import type { ErrorCode } from '../core/errors.ts'
@@ -102,7 +102,7 @@ export class Receiver {
       return this.refuse(request.source, 'too_large', tooLarge)
     }
     const delivery = { headers: headerLookup(request.headers), rawBody: request.rawBody }
-    let bodies: readonly Uint8Array[] = []
+    let bodies: readonly Uint8Array[] | null = []
     try {
       if (source.prepare) await source.prepare(delivery, AbortSignal.timeout(this.#fetchMs))
       const verdict = source.verify(delivery, this.#now())
@@ -120,6 +120,15 @@ export class Receiver {
         unavailable('unavailable'),
         failure?.message,
       )
+    }
+    if (bodies === null) {
+      // It is counted, because an API key of the wrong account has the same result as a forged request.
+      const nothing = {
+        status: 200,
+        events: [],
+        ...(source.reply && { reply: source.reply }),
+      } as const
+      return this.refuse(request.source, 'unknown_object', nothing)
     }
     const store = (rawBody: Uint8Array): Promise<IngestOutcome> => {
       const incoming = toIncoming(source, { headers: delivery.headers, rawBody })

@@ -39,7 +39,7 @@ export interface InboxSource {
     | ((
         delivery: RawDelivery,
         signal: AbortSignal,
-      ) => readonly Uint8Array[] | Promise<readonly Uint8Array[]>)
+      ) => readonly Uint8Array[] | null | Promise<readonly Uint8Array[] | null>)
     | undefined
   readonly reply?: string | undefined
   readonly invalidSignatureStatus?: 400 | 401 | undefined

@@ -47,6 +47,8 @@ export interface PaymentQuery {
 export interface PaymentPage {
   readonly payments: readonly ProviderPayment[]
   readonly next: string | null
+  /** Payments that could not be translated. They open a finding, and the scan continues. */
+  readonly unreadable?: readonly { readonly id: string; readonly reason: string }[] | undefined
 }
 
 /** Requests a refund of all or part of a payment. */

@@ -87,6 +87,8 @@ async function listPayments(
         unusable.push(malformed(String(payment.id), error))
       }
     }
+    for (const { id, reason } of page.unreadable ?? [])
+      unusable.push(new MalformedRecord(kind, id, reason))
     return { records: [...records.values()], next: page.next, malformed: unusable }
   } catch (error) {
     throw failure('list', error)

@@ -130,7 +130,8 @@ function secretsOf(
   return [...signingSecrets] as [string, ...string[]]
 }
 
-function nameEvent(request: RawRequest, describe: SourceDefinition['describe']): NamedEvent {
+/** Names the event of a verified delivery. */
+export function nameEvent(request: RawRequest, describe: SourceDefinition['describe']): NamedEvent {
   let body: unknown
   const { id, type, time, environment, account } = describe({
     ...request,

@@ -47,9 +47,13 @@ export interface HmacOptions extends SignedSourceOptions, HmacScheme {
 export function hmac(options: HmacOptions): Source<'hmac'> {
   return defineSource('hmac', options, (settings) => ({
     ...hmacSigning(settings, options),
+    warning: () => (options.describe ? undefined : hashedBodies),
     describe: options.describe ?? (({ field }) => ({ type: field('type') ?? field('event') })),
   }))
 }
+
+const hashedBodies =
+  "events are identified by a hash of the body, so a retry with a changed body runs again: set describe to return the sender's event id"
 
 const choices = {
   algorithm: ['sha1', 'sha256', 'sha512'],

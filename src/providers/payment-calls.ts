@@ -1,5 +1,6 @@
 /** What the built-in `payments` share: the meaning of a failed call, and strict readers. */
 import { isPermanent, PermanentError } from '../core/errors.ts'
+import type { PaymentPage, ProviderPayment } from '../orders/payments.ts'
 import { NotDone } from '../outbox/destinations/not-done.ts'
 import type { ProviderApi } from '../workflow/provider-api.ts'
 import { KeyRefused, RecordsError } from '../workflow/records.ts'
@@ -38,4 +39,28 @@ export function meaningOf<const Meaning>(
   if (typeof value === 'string' && Object.hasOwn(meanings, value)) return meanings[value] as Meaning
   const shown = typeof value === 'string' && /^\w{1,60}$/.test(value) ? ` "${value}"` : ''
   throw new PermanentError(`${field}${shown} is unknown: update Hookledger, then replay the event`)
+}
+
+/** Reads the payments of a page. One that cannot be translated is reported, and does not stop the others. */
+export async function pageOf(
+  readers: Iterable<readonly [id: string, read: () => Promise<ProviderPayment | null>]>,
+  next: string | null,
+): Promise<PaymentPage> {
+  const payments: ProviderPayment[] = []
+  const unreadable: { id: string; reason: string }[] = []
+  for (const [id, read] of new Map(readers)) {
+    try {
+      const payment = await read()
+      if (payment) payments.push(payment)
+    } catch (error) {
+      if (!isPermanent(error)) throw error
+      unreadable.push({ id, reason: (error as Error).message })
+    }
+  }
+  return { payments, next, unreadable }
+}
+
+/** Reconciliation's signal has no deadline, so each read gets its own. */
+export function readDeadline(signal: AbortSignal): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(30_000)])
 }

@@ -66,11 +66,13 @@ export interface Source<Name extends string = string, Events = unknown> {
   readonly allowsAccount: (account: string) => boolean
   /** What is wrong with its options; such a source verifies nothing, and the start refuses it. */
   readonly problem?: HookledgerError | undefined
+  /** A risk in its options that does not stop the start. `doctor` reports it. */
+  readonly warning?: ((use: { readonly hasOrders: boolean }) => string | undefined) | undefined
   /** Judges signature and age on the bytes; `nowMs` is the receiver's clock, in milliseconds. */
   verify(request: RawRequest, nowMs: number): Verdict
   /** Fetches what `verify` needs, such as a certificate. If it fails, the response is 503. */
   readonly prepare?: InboxSource['prepare']
-  /** The bodies to store in place of a verified delivery's own, one per event. None: store its own. */
+  /** The bodies to store in place of a verified delivery's own, one per event. `[]` stores its own, and null nothing. */
   readonly unpack?: InboxSource['unpack']
   /** The plain-text body of a 200 response, where the sender expects one. */
   readonly reply?: string | undefined

@@ -76,7 +76,7 @@ function checkPayments(maker: string, payments: Payments): void {
     read,
     ...(fetch && { fetch }),
     ...(list && { list }),
-    ...(refund && { 'refund.call': refund.call }),
+    ...(refund && { 'refund.call': typeof refund === 'object' && refund.call }),
   }
   for (const [name, value] of Object.entries(functions))
     if (typeof value !== 'function') throw invalid(maker, `payments.${name}`, 'must be a function')

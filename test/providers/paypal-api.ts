@@ -8,13 +8,13 @@ import { crc32 } from 'node:zlib'
 const request =
   'req -x509 -newkey rsa:2048 -nodes -keyout - -subj /CN=messageverificationcerts.sandbox.paypal.com'
 const pem = execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' })
+export const certificate = pem.slice(pem.indexOf('-----BEGIN CERT'))
 
 /** Serves these events to the key `id:secret`. */
 export async function servePayPal(events) {
   const api = createServer(({ url, headers: { authorization } }, response) => {
     const event = events.find(({ id }) => url === `/v1/notifications/webhooks-events/${id}`)
-    if (url === '/v1/notifications/certs/CERT-1')
-      response.end(pem.slice(pem.indexOf('-----BEGIN CERT')))
+    if (url === '/v1/notifications/certs/CERT-1') response.end(certificate)
     else if (url === '/v1/oauth2/token' && authorization === `Basic ${btoa('id:secret')}`)
       response.end('{"access_token":"T","expires_in":3600}')
     else if (event && authorization === 'Bearer T') response.end(JSON.stringify(event))

@@ -76,6 +76,10 @@ const reasons: Readonly<Record<string, { means: string; next: string }>> = {
     means: "The provider's API does not have the event yet.",
     next: 'Normal for a first delivery. If retries fail too, check that apiKey belongs to the app that owns the webhook.',
   },
+  unknown_object: {
+    means: 'The provider does not have the object that the request names. The response was 200.',
+    next: 'Harmless if it was forged. If payments are missing, check that apiKey belongs to the profile that creates them.',
+  },
   unknown_source: {
     means: 'No source of this name is configured.',
     next: 'Compare the address at the provider with the names in the configuration.',

@@ -5,16 +5,18 @@
 import { Buffer } from 'node:buffer'
 import { verify, X509Certificate } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { VerificationFailure } from '../inbox/source.ts'
+import type { Environment } from '../../workflow/event.ts'
 import {
   defineSource,
   fieldOf,
   parseJson,
   unknownShape,
   type SignedSourceOptions,
-} from './define-source.ts'
-import type { RawRequest, Source, Verdict } from './provider.ts'
-import { invalid } from './source-options.ts'
+} from '../define-source.ts'
+import type { RawRequest, Source, Verdict } from '../provider.ts'
+import { invalid } from '../source-options.ts'
+import { download, PayPalLogin } from './login.ts'
+import { paypalPaymentEvents, paypalPayments } from './payments.ts'
 
 /** Options of `paypal()`. `signingSecrets` holds the webhook's id. */
 export interface PayPalOptions extends SignedSourceOptions {
@@ -22,11 +24,14 @@ export interface PayPalOptions extends SignedSourceOptions {
   readonly apiKey?: string | undefined
   /** Replaces PayPal's hosts, for API calls and certificates. */
   readonly apiBase?: string | undefined
+  /** Your account's merchant id. With it, `orders` refuses a payment that went to another payee. */
+  readonly merchantId?: string | undefined
 }
 
 const certificateUrl =
   /^https:\/\/api(?:-m)?(\.sandbox)?\.paypal\.com(\/v1\/notifications\/[\w/-]{1,200})$/
 const signer = /^CN=messageverificationcerts\.(?:sandbox\.)?paypal\.com$/m
+const anyPayee = 'a payment to another PayPal account can fulfill an order: set merchantId'
 const unconfirmed = 'unconfirmed'
 /** Bounds both the cache and the downloads that unauthenticated requests can have running. */
 const mostCertificates = 16
@@ -36,14 +41,26 @@ const isSandbox = (request: RawRequest): boolean => urlOf(request).includes('.sa
 
 /** PayPal webhooks. */
 export function paypal(options: PayPalOptions): Source<'paypal'> {
-  return defineSource('paypal', options, ({ secrets, apiKey, apiBase }) => {
+  const merchantId = options.merchantId || undefined
+  const payments = paypalPaymentEvents(merchantId)
+  const source = defineSource('paypal', options, ({ secrets, apiKey, apiBase }) => {
     if (apiKey && !apiKey.includes(':'))
       throw invalid('paypal', 'apiKey', 'must be "<client id>:<secret>"')
     if (apiBase && !URL.canParse(apiBase)) throw invalid('paypal', 'apiBase', 'must be a URL')
     const certificates = new Map<string, X509Certificate>()
     const downloads = new Map<string, Promise<Buffer>>()
-    const fetchEvent = apiKey ? eventFetcher(apiKey) : undefined
+    const login = apiKey ? new PayPalLogin(apiKey) : undefined
+    const baseOf = (isLive: boolean): string =>
+      apiBase || `https://api-m${isLive ? '' : '.sandbox'}.paypal.com`
+    const apiIn = (environment: Environment | undefined): Pick<Source, 'payments'> => ({
+      payments: login
+        ? paypalPayments(login, baseOf(environment === 'live'), merchantId)
+        : payments,
+    })
     return {
+      ...apiIn(options.environment),
+      apiIn,
+      warning: ({ hasOrders }) => (hasOrders && merchantId === undefined ? anyPayee : undefined),
       async prepare(request, signal) {
         const [url, , path = ''] = certificateUrl.exec(urlOf(request)) ?? []
         if (url === undefined || certificates.has(url)) return
@@ -62,15 +79,14 @@ export function paypal(options: PayPalOptions): Source<'paypal'> {
         verifyDelivery(request, certificates.get(urlOf(request)), secrets, nowMs),
       async unpack(request, signal) {
         const id = eventId(fieldOf(parseJson(request.rawBody), 'id'))
-        const base = apiBase || `https://api-m${isSandbox(request) ? '.sandbox' : ''}.paypal.com`
-        return fetchEvent && id ? [await fetchEvent(base, id, signal)] : []
+        return login && id ? [await fetchEvent(login, baseOf(!isSandbox(request)), id, signal)] : []
       },
       describe(delivery) {
         const { field } = delivery
         const environment = isSandbox(delivery) ? 'test' : 'live'
         const id = eventId(field('id'))
         // An unconfirmed body must not take the id of the real event.
-        if (!id || !fetchEvent) return { type: id && unconfirmed, environment }
+        if (!id || !login) return { type: id && unconfirmed, environment }
         return { id, type: field('event_type'), time: field('create_time'), environment }
       },
       unusable: (type) =>
@@ -79,6 +95,7 @@ export function paypal(options: PayPalOptions): Source<'paypal'> {
           : unknownShape(type),
     }
   })
+  return source.problem ? Object.freeze({ payments, ...source }) : source
 }
 
 function eventId(value: unknown): string | undefined {
@@ -110,58 +127,18 @@ function verifyDelivery(
     : { ok: false, reason: 'too_old' }
 }
 
-function eventFetcher(
-  apiKey: string,
-): (base: string, id: string, signal: AbortSignal) => Promise<Buffer> {
-  let token: { base: string; value: string; until: number } | undefined
-  return async (base, id, signal) => {
-    if (token?.base !== base || token.until < Date.now()) {
-      const granted = parseJson(
-        await download('token', new URL('/v1/oauth2/token', base), {
-          method: 'POST',
-          headers: { authorization: `Basic ${btoa(apiKey)}` },
-          body: new URLSearchParams({ grant_type: 'client_credentials' }),
-          signal,
-        }),
-      ) as { access_token: string; expires_in: number }
-      token = {
-        base,
-        value: granted.access_token,
-        until: Date.now() + (granted.expires_in - 60) * 1000,
-      }
-    }
-    const headers = { authorization: `Bearer ${token.value}` }
-    return download('event', new URL(`/v1/notifications/webhooks-events/${id}`, base), {
-      headers,
-      signal,
-    }).catch((error: unknown) => {
-      token = undefined
-      throw error
-    })
-  }
-}
-
-async function download(
-  step: 'certificate' | 'token' | 'event',
-  url: URL,
-  init: RequestInit,
+async function fetchEvent(
+  login: PayPalLogin,
+  base: string,
+  id: string,
+  signal: AbortSignal,
 ): Promise<Buffer> {
-  const request = `PayPal's ${step} request`
-  let status: number
-  try {
-    // Cloudflare Workers reject redirect: 'error'.
-    const response = await fetch(url, { ...init, redirect: 'manual' })
-    const bytes = Buffer.from(await response.arrayBuffer())
-    if (response.ok) return bytes
-    status = response.status
-  } catch {
-    throw new VerificationFailure('verify_failed', `${request} got no response`)
-  }
-  const text = `${request} returned ${status}`
-  // A 401 for the event only means that the token was revoked. The retry gets a new one.
-  if ((step === 'token' && status === 401) || (step !== 'certificate' && status === 403))
-    throw new VerificationFailure('api_key_refused', `${text}: check apiKey and its environment`)
-  if (step === 'event' && status === 404)
-    throw new VerificationFailure('event_not_ready', `${text}: PayPal will deliver the event again`)
-  throw new VerificationFailure('verify_failed', text)
+  const headers = { authorization: `Bearer ${await login.token(base, signal)}` }
+  return download('event', new URL(`/v1/notifications/webhooks-events/${id}`, base), {
+    headers,
+    signal,
+  }).catch((error: unknown) => {
+    login.forget()
+    throw error
+  })
 }

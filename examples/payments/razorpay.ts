@@ -1,0 +1,170 @@
+/** Razorpay's payments for `orders`. Put `hookledger.orders.tag(id)` in the `notes` of the payment. */
+import {
+  money,
+  NotDone,
+  PermanentError,
+  RecordsError,
+  type Payments,
+  type ProviderPayment,
+} from 'hookledger'
+
+/** A payment, a refund or a dispute. */
+interface Entity {
+  id: string
+  amount: number
+  currency: string
+  status: string
+  created_at: number
+  payment_id?: string
+  captured?: boolean
+  amount_refunded?: number
+  phase?: string
+  notes?: Record<string, string>
+}
+
+interface RazorpayEvent {
+  payload: {
+    payment: { entity: Entity }
+    refund?: { entity: Entity }
+    dispute?: { entity: Entity }
+  }
+}
+
+const types = [
+  'payment.authorized',
+  'payment.captured',
+  'payment.failed',
+  'refund.processed',
+  'refund.failed',
+  'payment.dispute.created',
+  'payment.dispute.won',
+  'payment.dispute.lost',
+  'payment.dispute.closed',
+]
+
+/** A closed dispute took no money. If it ended with a refund, that refund is reported too. */
+const disputeStatuses = {
+  open: 'open',
+  under_review: 'open',
+  won: 'won',
+  closed: 'won',
+  lost: 'lost',
+} as const
+const refundStatuses = { pending: 'pending', processed: 'succeeded', failed: 'failed' } as const
+/** Razorpay also calls an authorization `refunded` when it lapses without a capture. */
+const uncapturedStatuses = {
+  created: 'open',
+  authorized: 'processing',
+  failed: 'failed',
+  refunded: 'failed',
+} as const
+
+function statusOf<Status>({ status }: Entity, known: Record<string, Status>): Status {
+  if (Object.hasOwn(known, status)) return known[status] as Status
+  throw new PermanentError('Razorpay sent an unknown status')
+}
+
+function translate(payment: Entity, refunds: Entity[], disputes: Entity[]): ProviderPayment {
+  return {
+    id: payment.id,
+    // Empty notes arrive as an array.
+    metadata: { ...payment.notes },
+    status: payment.captured ? 'paid' : statusOf(payment, uncapturedStatuses),
+    amount: money(payment.amount, payment.currency),
+    paidAt: new Date(payment.created_at * 1000),
+    refunds: refunds.map((each) => ({
+      id: each.id,
+      amount: money(each.amount, each.currency),
+      status: statusOf(each, refundStatuses),
+    })),
+    disputes: disputes
+      .filter((each) => each.payment_id === payment.id)
+      .filter(
+        ({ phase, status }) => status === 'lost' || (phase !== 'fraud' && phase !== 'retrieval'),
+      )
+      .map((each) => ({ id: each.id, status: statusOf(each, disputeStatuses) })),
+  }
+}
+
+/** `apiKey` is `<key id>:<key secret>`. */
+export function razorpayPayments(
+  apiKey: string,
+  apiBase = 'https://api.razorpay.com',
+): Payments<RazorpayEvent> {
+  const headers = { authorization: `Basic ${btoa(apiKey)}`, 'content-type': 'application/json' }
+  const api = reader(apiBase, headers)
+  return {
+    types,
+    read: ({ payload: { payment, refund, dispute } }) =>
+      translate(payment.entity, refund ? [refund.entity] : [], dispute ? [dispute.entity] : []),
+    async fetch(id, signal) {
+      const payment = await api.payment(id, signal)
+      return payment && api.complete(payment, await api.all('disputes?', signal), signal)
+    },
+    async list({ from, to, signal }) {
+      const window = `from=${Math.floor(+from / 1000)}&to=${Math.ceil(+to / 1000)}`
+      const created = await api.all(`payments?${window}`, signal)
+      const refunds = await api.all(`refunds?${window}`, signal)
+      // Disputes have no time filter, and a verdict can come months later.
+      const disputes = await api.all('disputes?', signal)
+      const recent = disputes.filter((each) => each.created_at > +from / 1000 - 180 * 86_400)
+      const payments = new Map<string, ProviderPayment>()
+      for (const each of [...created, ...refunds, ...recent]) {
+        if (payments.has(each.payment_id ?? each.id)) continue
+        const payment = each.payment_id ? await api.payment(each.payment_id, signal) : each
+        if (payment) payments.set(payment.id, await api.complete(payment, disputes, signal))
+      }
+      return { payments: [...payments.values()], next: null }
+    },
+    refund: {
+      contract: { idempotency: 'key', retentionMs: 3_600_000 },
+      async call({ id, amount, key, signal }) {
+        const response = await fetch(`${apiBase}/v1/payments/${encodeURIComponent(id)}/refund`, {
+          method: 'POST',
+          headers: { ...headers, 'x-refund-idempotency': key.replaceAll(':', '_') },
+          body: JSON.stringify({ amount: Number(amount.amount) }),
+          signal,
+        })
+        const text = `Razorpay returned ${response.status}`
+        if (response.status === 429) throw new NotDone(text)
+        if ([400, 401].includes(response.status)) throw new PermanentError(text)
+        if (!response.ok) throw new Error(text)
+        return { id: ((await response.json()) as Entity).id }
+      },
+    },
+  }
+}
+
+function reader(apiBase: string, headers: Record<string, string>) {
+  async function get(path: string, signal: AbortSignal): Promise<unknown> {
+    const response = await fetch(`${apiBase}/v1/${path}`, { headers, signal })
+    if (response.ok) return response.json()
+    // An unknown id gets 400.
+    if (response.status === 400 && !path.includes('?')) return null
+    throw new RecordsError(
+      response.status === 401 ? 'refused' : 'unavailable',
+      `Razorpay returned ${response.status}`,
+    )
+  }
+  async function all(path: string, signal: AbortSignal): Promise<Entity[]> {
+    for (const found: Entity[] = []; ;) {
+      const { items } = (await get(`${path}&count=100&skip=${found.length}`, signal)) as {
+        items: Entity[]
+      }
+      found.push(...items)
+      if (items.length < 100) return found
+    }
+  }
+  return {
+    all,
+    // The id can come from the buyer's browser, so it must not change the path.
+    payment: async (id: string, signal: AbortSignal) =>
+      /^pay_\w+$/.test(id) ? ((await get(`payments/${id}`, signal)) as Entity | null) : null,
+    async complete(payment: Entity, disputes: Entity[], signal: AbortSignal) {
+      const refunds = payment.amount_refunded
+        ? await all(`payments/${payment.id}/refunds?`, signal)
+        : []
+      return translate(payment, refunds, disputes)
+    },
+  }
+}

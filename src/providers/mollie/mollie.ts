@@ -1,0 +1,124 @@
+/**
+ * Mollie's classic webhook is unsigned and holds only a payment's id. Nothing of a request is stored: the event
+ * is the copy that Mollie's API returns.
+ */
+import { Buffer } from 'node:buffer'
+import { hash } from 'node:crypto'
+import { VerificationFailure } from '../../inbox/source.ts'
+import type { ProviderApi } from '../../workflow/provider-api.ts'
+import { withDeferredProblem } from '../deferred-problem.ts'
+import { environmentOf, nameEvent } from '../define-source.ts'
+import type { RawRequest, Source } from '../provider.ts'
+import { restCalls } from '../seller/rest-api.ts'
+import {
+  badSecret,
+  givenMembers,
+  invalid,
+  requireSecret,
+  resolveSourceOptions,
+  type SourceOptions,
+} from '../source-options.ts'
+import { fetchPayment, molliePaymentEvents, molliePayments, type MollieEvent } from './payments.ts'
+import type { MolliePayment } from './translate.ts'
+
+/** Options of `mollie()`. */
+export interface MollieOptions extends Omit<SourceOptions, 'toleranceSeconds'> {
+  /** The profile's API key, `live_…` or `test_…`. It determines the environment. */
+  readonly apiKey: string | undefined
+  /** Replaces `https://api.mollie.com`. */
+  readonly apiBase?: string | undefined
+  /** The most fetches that webhooks can cause in each process. Other reads have the same limit. Default: 1,200. */
+  readonly callsPerMinute?: number | undefined
+}
+
+type MollieSource = Source<'mollie', { 'payment.updated': MollieEvent }>
+
+/** Further requests get 503 at once, so that a flood cannot pile up behind the rate limit. */
+const mostFetches = 100
+
+/** Mollie's payment webhooks. An invalid option is reported at startup. */
+export function mollie(options: MollieOptions): MollieSource {
+  const kept = { payments: molliePaymentEvents, ...givenMembers(options) }
+  return withDeferredProblem<MollieSource>('mollie', () => makeMollie(options), kept)
+}
+
+function makeMollie(options: MollieOptions): MollieSource {
+  const { account, environment: expected } = resolveSourceOptions('mollie', options)
+  const apiKey = requireSecret('mollie', 'apiKey', options.apiKey)
+  // A key of the other mode finds no payment, so every webhook would be dropped.
+  const environment = environmentOf(apiKey.slice(0, 5), 'live_', 'test_')
+  if (environment === undefined || environment !== (expected ?? environment))
+    throw badSecret('mollie', 'apiKey', `must start with ${expected ?? 'live_ or test'}_`)
+  const { callsPerMinute = 1200 } = options
+  const settings = { base: options.apiBase || 'https://api.mollie.com', callsPerMinute }
+  if (!URL.canParse(settings.base) || !/^https?:/.test(settings.base))
+    throw invalid('mollie', 'apiBase', 'must be an http or https URL')
+  if (!(callsPerMinute > 0)) throw invalid('mollie', 'callsPerMinute', 'must be a positive number')
+  return Object.freeze<MollieSource>({
+    provider: 'mollie',
+    account,
+    environment,
+    sends: molliePaymentEvents.types,
+    allowsAccount: (other) => other === account,
+    verify: (request) =>
+      idIn(request) ? { ok: true, secret: 0 } : { ok: false, reason: 'malformed' },
+    // Anyone can cause these fetches, so they cannot use up the budget of reconciliation and `confirm`.
+    unpack: unpacker(restCalls(apiKey, settings)),
+    name: (request) => [
+      nameEvent(request, ({ field }) => ({
+        id: field('id'),
+        type: field('type'),
+        time: lastChange(field('data') as MolliePayment),
+        environment: environmentOf(field('data.mode'), 'live', 'test'),
+      })),
+    ],
+    payments: molliePayments(apiKey, settings),
+    ...givenMembers(options),
+  })
+}
+
+function idIn({ rawBody }: RawRequest): string {
+  if (rawBody.byteLength > 1024) return ''
+  return new URLSearchParams(Buffer.from(rawBody).toString()).get('id') ?? ''
+}
+
+function unpacker(calls: ProviderApi): Source['unpack'] {
+  let running = 0
+  return async (request, signal) => {
+    if (running >= mostFetches)
+      throw new VerificationFailure('verify_failed', 'too many requests are waiting for Mollie')
+    running++
+    try {
+      const payment = await fetchPayment(calls, idIn(request), signal)
+      return payment && [Buffer.from(JSON.stringify(eventOf(payment)))]
+    } catch (error) {
+      const { kind, text } = calls.failureOf(error)
+      throw new VerificationFailure(kind === 'refused' ? 'api_key_refused' : 'verify_failed', text)
+    } finally {
+      running--
+    }
+  }
+}
+
+/** The id covers only the facts, so a repeated request is a duplicate even if a link or a settlement has changed. */
+function eventOf(data: MolliePayment): MollieEvent {
+  const { refunds = [], chargebacks = [] } = data['_embedded'] ?? {}
+  const returns = [...refunds, ...chargebacks].map(({ id, status, reversedAt }) =>
+    [id, status, reversedAt].join(),
+  )
+  const facts = [data.status, data.amount, data.amountCaptured, data.metadata, returns.sort()]
+  return {
+    id: `${data.id}:${hash('sha256', JSON.stringify(facts)).slice(0, 24)}`,
+    type: 'payment.updated',
+    data,
+  }
+}
+
+/** Orders two copies of a payment that were stored in the wrong sequence. Mollie's times are all in UTC. */
+function lastChange(payment: MolliePayment): string | undefined {
+  const { refunds = [], chargebacks = [] } = payment['_embedded'] ?? {}
+  const times = [...refunds, ...chargebacks].map(
+    ({ reversedAt, createdAt }) => reversedAt ?? createdAt,
+  )
+  return [payment.paidAt ?? payment.createdAt, ...times].sort().at(-1)
+}

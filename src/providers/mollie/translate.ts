@@ -1,0 +1,106 @@
+/** Translates a payment of Mollie's API v2. */
+import type { Money } from '../../core/money.ts'
+import type { ProviderPayment } from '../../orders/payments.ts'
+import { decimalMoney } from '../decimal-amounts.ts'
+import { dateOfText } from '../event-naming.ts'
+import { meaningOf } from '../payment-calls.ts'
+
+interface Amount {
+  readonly value: string
+  readonly currency: string
+}
+
+/** A refund or a chargeback. */
+export interface MollieReturn {
+  readonly id: string
+  readonly paymentId: string
+  readonly amount: Amount
+  readonly createdAt: string
+  readonly status?: string
+  readonly reversedAt?: string | null
+}
+
+/** A payment as Mollie's API returns it, with its refunds and chargebacks embedded. */
+export interface MolliePayment {
+  readonly id: string
+  readonly mode: string
+  readonly status: string
+  readonly amount: Amount
+  readonly amountCaptured?: Amount | null
+  readonly amountRefunded?: Amount | null
+  readonly amountChargedBack?: Amount | null
+  readonly captureMode?: string | null
+  readonly metadata?: unknown
+  readonly createdAt: string
+  readonly paidAt?: string | null
+  readonly _embedded?: {
+    readonly refunds?: readonly MollieReturn[]
+    readonly chargebacks?: readonly MollieReturn[]
+  }
+  readonly [field: string]: unknown
+}
+
+export function translate(payment: MolliePayment): ProviderPayment {
+  const { refunds = [], chargebacks = [] } = payment['_embedded'] ?? {}
+  return {
+    id: payment.id,
+    metadata: metadataOf(payment.metadata),
+    ...captureOf(payment),
+    refunds: refunds.map(({ id, amount, status }) => ({
+      id,
+      amount: moneyOf(amount),
+      // A refund can be canceled until it is `processing`, and can then only fail.
+      status: meaningOf("Mollie's refund status", status, {
+        queued: 'pending',
+        pending: 'pending',
+        processing: 'succeeded',
+        refunded: 'succeeded',
+        failed: 'failed',
+        canceled: 'failed',
+      }),
+    })),
+    // Mollie reports a chargeback only once the money is gone.
+    disputes: chargebacks.map(({ id, reversedAt }) => ({
+      id,
+      status: reversedAt ? 'won' : 'lost',
+    })),
+  }
+}
+
+function captureOf(payment: MolliePayment): Pick<ProviderPayment, 'status' | 'amount' | 'paidAt'> {
+  const status = meaningOf<ProviderPayment['status']>("Mollie's payment status", payment.status, {
+    open: 'open',
+    pending: 'processing',
+    authorized: 'processing',
+    paid: 'paid',
+    canceled: 'failed',
+    expired: 'failed',
+    failed: 'failed',
+  })
+  const { amount, amountCaptured, captureMode } = payment
+  const paidAt = dateOfText(payment.paidAt)
+  // While a payment is authorized, further captures can raise the amount.
+  if (status !== 'processing' && isPositive(amountCaptured))
+    return { status: 'paid', amount: moneyOf(amountCaptured), paidAt }
+  if (status !== 'paid') return { status }
+  if (captureMode === 'manual' && amountCaptured) return { status: 'processing' }
+  return { status, amount: moneyOf(amount), paidAt }
+}
+
+export function isPositive(amount: Amount | null | undefined): boolean {
+  return Number(amount?.value) > 0
+}
+
+function moneyOf(amount: Amount | null | undefined): Money {
+  return decimalMoney(amount?.value, amount?.currency)
+}
+
+/** Mollie accepts any JSON as metadata. Anything but an object appears under the key `value`. */
+function metadataOf(given: unknown): Record<string, string> {
+  const object = typeof given === 'object' && !Array.isArray(given) ? given : { value: given }
+  return Object.fromEntries(
+    Object.entries(object ?? {})
+      .filter(([, value]) => value != null)
+      .map(([key, value]) => [key, typeof value === 'string' ? value : JSON.stringify(value)]),
+  )
+}
