@@ -118,11 +118,17 @@ begin
           'isUsage', case when o ->> 'billing_reason' = 'subscription_meter_cycle' then true
             when price is not null then price ->> 'amount_type' like 'metered%'
             when (l ->> 'end_timestamp')::timestamptz > (o ->> 'created_at')::timestamptz then false end,
+          -- Counts outrank the amount. But a charge for fewer seats may restart the period, and then bills them all.
+          'sign', case when l -> 'proration' = 'false' then null when counts[2] > counts[1] then 1
+            when l ->> 'label' like 'Remaining time on %' and (l ->> 'amount')::numeric <= 0 or (l ->> 'amount')::numeric < 0 then -1
+            when counts is null then 1
+            when (l ->> 'start_timestamp')::timestamptz > (o #>> '{subscription,current_period_start}')::timestamptz then -1 else 0 end,
           'isRecurring', o ->> 'subscription' is not null, 'isProration', l -> 'proration' = 'true',
           'isTrial', case when o ->> 'total_amount' <> '0' then false
             when o ->> 'billing_reason' = 'subscription_create' and not o @? '$.items[*] ? (@.product_price_id != null)' then true end)))
       into sale
       from jsonb_path_query(o, '$.items[*]') l
+      cross join lateral (select regexp_match(l ->> 'label', '[(]([0-9]+) [^()]*\u2192 ([0-9]+) [^()]+[)][^()]*$')::numeric[]) labeled(counts)
       left join lateral (select p from (select jsonb_path_query(fetched, '$.prices[*]') union all select jsonb_path_query(fetched, '$.products[*].prices[*]')) listed(p)
         where p -> 'id' = l -> 'product_price_id' limit 1) prices(price) on true
       where coalesce(o ->> 'product_id', o ->> 'subscription') is not null;

@@ -46,6 +46,8 @@ export interface Line extends Item {
   readonly trial?: boolean | undefined
   /** Signed and before discounts. Copy it from the provider: the checks compare it with `share`. */
   readonly amount?: number | undefined
+  /** True if `share` rightly has the other sign than `amount`, as when added seats reach a cheaper tier. */
+  readonly isAgainstAmount?: boolean | undefined
   /** One unit for one period, on the basis of `amount`. Omit it for tiers, usage and discounted prorations. */
   readonly unitAmount?: number | undefined
   /** Its part of the sale's `total`. A refund that names the line is measured against it. */

@@ -16,7 +16,8 @@ import {
   type Period,
 } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
-import { quantityOf } from './seats.ts'
+import { price, type Price } from './prices.ts'
+import { countsOf, followCounts, isCredit, type Entry } from './seats.ts'
 
 const recurrence = z.object({
   recurring_interval: optional(intervalUnit),
@@ -57,13 +58,6 @@ const shape = z.object({
       trial_end: optional(time),
     }),
   ),
-})
-const price = z.object({
-  id,
-  product_id: optional(id),
-  amount_type: z.string(),
-  price_amount: optional(z.int()),
-  seat_tiers: optional(z.object({ tiers: z.array(z.object({ price_per_seat: z.int() })) })),
 })
 const lookup = z.object({
   prices: optional(z.array(price)),
@@ -106,8 +100,10 @@ interface Charge {
   readonly item: OrderItem
   readonly kind: 'flat' | 'counted' | 'plan' | 'usage' | undefined
   readonly product: string | undefined
-  readonly unitAmount: number | undefined
+  readonly price: Price | undefined
 }
+
+type Group = Entry & Charge
 
 function periodOfItem({
   start_timestamp: start,
@@ -147,31 +143,33 @@ function kindWithoutPrice(context: Context, item: OrderItem): Charge['kind'] {
 function ownsPrice({ items, billing_reason }: Order, priceId: string | undefined): boolean {
   const starts = items.map((each) => each.start_timestamp ?? '').sort()
   return items.some(
-    ({ product_price_id, proration, amount = 0, start_timestamp }) =>
-      product_price_id === priceId &&
-      (!proration ||
+    (each) =>
+      each.product_price_id === priceId &&
+      (!each.proration ||
         (billing_reason === 'subscription_update' &&
-          amount > 0 &&
-          start_timestamp === starts.at(-1))),
+          !isCredit(each) &&
+          each.start_timestamp === starts.at(-1))),
   )
 }
 
 function chargeOf(context: Context, item: OrderItem): Charge {
   const { order, plan, reason, known, words } = context
   const { prices = [], products = [], orders = [] } = known
-  const listed = [...prices, ...products.flatMap((each) => each.prices)].find(
-    (each) => each.id === item.product_price_id,
-  )
-  const [tier, another] = listed?.seat_tiers?.tiers ?? []
+  const all = [...prices, ...products.flatMap((each) => each.prices)]
+  const listed = all.find((each) => each.id === item.product_price_id)
+  // A switch has no item for seats that are free, so the product's fixed price stands for them.
+  const hasFreeSeats =
+    item.proration &&
+    all.some((each) => each.product === listed?.product && each.isCounted && each.unitAmount === 0)
   const owner = [order, ...orders].find((each) => ownsPrice(each, item.product_price_id))
   const kind = listed
-    ? words.meaning('amount_type', listed.amount_type, priceTypes)
+    ? words.meaning('amount_type', listed.type, priceTypes)
     : kindWithoutPrice(context, item)
   return {
     item,
-    kind: reason === 'usage' ? 'usage' : kind,
-    product: listed?.product_id ?? (owner && (owner.product_id ?? plan.product_id)),
-    unitAmount: listed?.price_amount ?? (another ? undefined : tier?.price_per_seat),
+    kind: reason === 'usage' ? 'usage' : hasFreeSeats ? 'plan' : kind,
+    product: listed?.product ?? (owner && (owner.product_id ?? plan.product_id)),
+    price: listed,
   }
 }
 
@@ -214,15 +212,55 @@ function partOf(context: Context, product: string, { start, end }: Period): numb
     : Math.min(1, lengthOf({ start, end }) / lengthOf({ start: from, end }))
 }
 
-function lineOf(context: Context, group: readonly Charge[], index: number): Line {
-  const { order, plan, reason, known } = context
-  const [{ item, kind, product: found, unitAmount }] = group as [Charge]
+/** A product with a flat and a seat price has two items for one period, and must grant once. */
+function groupsOf(context: Context): Group[] {
+  const { order, known } = context
+  const groups = new Map<string, Charge[]>()
+  for (const item of order.items) {
+    const charge = chargeOf(context, item)
+    const kind = item.product_price_id === undefined ? undefined : charge.kind
+    const role = kind === 'usage' || kind === undefined ? kind : 'plan'
+    const time = [item.proration, item.start_timestamp, item.end_timestamp]
+    const key = String([charge.product, role, time, isCredit(item), countsOf(item)?.from])
+    groups.set(key, [...(groups.get(key) ?? []), { ...charge, kind }])
+  }
+  // A proration's amount is already discounted, by the discount that applied at the change.
+  const hasDiscount = [order, ...(known.orders ?? [])].some((each) => each.discount_id)
+  return [...groups.values()].map((charges) => {
+    const [first] = charges as [Charge]
+    const { item, product } = first
+    const period = periodOfItem(item)
+    const isPlaced = product !== undefined && period !== undefined && item.amount !== undefined
+    const part = item.proration ? (isPlaced ? partOf(context, product, period) : undefined) : 1
+    return { ...first, order, charges, part, isDiscounted: item.proration && hasDiscount }
+  })
+}
+
+/** The seats that each of the order's groups adds. Those of a proration depend on the orders before it. */
+function seatsAdded(context: Context, own: readonly Group[]): Map<Group, number | undefined> {
+  const { order, known } = context
+  const listed = own.some(({ item }) => item.proration) ? (known.orders ?? []) : []
+  const earlier = listed
+    .slice(listed.findIndex(({ id }) => id === order.id) + 1)
+    .filter((each) => each.created_at <= order.created_at && each.status !== 'draft')
+    .reverse()
+    .flatMap((each) => {
+      const words = new Vocabulary()
+      const reason = words.meaning('billing_reason', each.billing_reason, reasons)
+      return groupsOf({ ...context, order: each, reason, words })
+    })
+  return followCounts([...earlier, ...own].filter(({ kind }) => kind !== 'usage'))
+}
+
+function lineOf(context: Context, group: Group, added: number | undefined, index: number): Line {
+  const { order, plan, reason } = context
+  const { item, kind, product: found, charges, part } = group
   const product = found ?? order.product_id ?? plan.product_id
   const given = periodOfItem(item)
   const amount =
     item.amount === undefined
       ? undefined
-      : group.reduce((sum, each) => sum + (each.item.amount ?? 0), 0)
+      : charges.reduce((sum, each) => sum + (each.item.amount ?? 0), 0)
   const line = {
     id: item.id ?? String(index),
     ids: [product],
@@ -231,13 +269,9 @@ function lineOf(context: Context, group: readonly Charge[], index: number): Line
     amount,
   }
   if (kind === 'usage') return { ...line, quantity: 0, isUsage: true, share: 1, period: given }
-  const isPlaced = found !== undefined && given !== undefined && amount !== undefined
-  const part = item.proration ? (isPlaced ? partOf(context, product, given) : undefined) : 1
-  // A proration's amount is already discounted, by the discount that applied at the change.
-  const isDiscounted =
-    item.proration && [order, ...(known.orders ?? [])].some((each) => each.discount_id)
-  const listed = group.length === 1 && !isDiscounted ? unitAmount : undefined
-  const stated = quantityOf(order, group, part === 1)
+  const listed = charges.length === 1 && !group.isDiscounted ? group.price?.unitAmount : undefined
+  const stated = added && Math.abs(added)
+  const sign = Math.sign(added ?? 0) || (isCredit(item) ? -1 : 1)
   const quantity =
     stated ?? wholeNumber(Math.abs(amount ?? NaN) / ((listed ?? NaN) * (part ?? NaN)))
   const isKnown = reason && kind && part !== undefined && quantity !== undefined
@@ -247,7 +281,8 @@ function lineOf(context: Context, group: readonly Charge[], index: number): Line
     ...line,
     quantity: quantity ?? 1,
     period: given ?? assumedPeriod(context, product),
-    share: isKnown ? ((amount ?? 0) < 0 ? -part : part) : null,
+    share: isKnown ? sign * part : null,
+...(sign * (amount ?? 0) < 0 && { isAgainstAmount: true }),
     unitAmount: (stated && unit) || undefined,
   }
 }
@@ -293,23 +328,9 @@ function linesOf(order: Order, known: Lookup, words: Vocabulary): Line[] {
     const period = periodOfItem(items[0] as OrderItem) ?? assumedPeriod(context, id)
     return [{ id, ids: [id], quantity, recurring: true, trial: true, share: 1, amount: 0, period }]
   }
-  // A product with a flat and a seat price has two items for one period, and must grant once.
-  const groups = new Map<string, Charge[]>()
-  for (const charge of items.map((each) => chargeOf(context, each))) {
-    const { proration, start_timestamp, end_timestamp, amount = 0, product_price_id } = charge.item
-    const kind = product_price_id === undefined ? undefined : charge.kind
-    const role = kind === 'usage' || kind === undefined ? kind : 'plan'
-    const key = String([
-      charge.product,
-      role,
-      proration,
-      start_timestamp,
-      end_timestamp,
-      amount < 0,
-    ])
-    groups.set(key, [...(groups.get(key) ?? []), { ...charge, kind }])
-  }
-  return [...groups.values()].map((group, index) => lineOf(context, group, index))
+  const groups = groupsOf(context)
+  const added = seatsAdded(context, groups)
+  return groups.map((group, index) => lineOf(context, group, added.get(group), index))
 }
 
 /** Whether the order's lines need more than `fetched`: its `prices`, `orders` and `products`. */

@@ -2,12 +2,8 @@
 import type { SimulatedSale } from '../../billing/simulator.ts'
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
-import {
-  daysOf,
-  SimulatedAccount,
-  type Row,
-  type ScheduledWork,
-} from '../seller/simulated-account.ts'
+import { daysOf, type Row, type ScheduledWork } from '../seller/simulated-account.ts'
+import { SimulatedOrders, type Item } from './simulated-orders.ts'
 
 /** The days from a failed attempt to the next. The last failure revokes the subscription. */
 const retryDays = [2, 5, 7, 7]
@@ -20,10 +16,7 @@ export function returned(order_id: string, total: number): Json {
 }
 
 /** An empty organization. Each product has a seat price, and a price of one minor unit for the event `usage`. */
-export class SimulatedOrganization extends SimulatedAccount {
-  /** How long an event takes to become billable. Polar takes up to 15 minutes. */
-  usageDelayMs = 0
-
+export class SimulatedOrganization extends SimulatedOrders {
   addPrice(id: string, interval: string): void {
     const is_recurring = interval !== 'once'
     // The first plan has the short price ids, which tests pass to `bill`.
@@ -32,7 +25,7 @@ export class SimulatedOrganization extends SimulatedAccount {
     const seat_tiers = { tiers: [{ min_seats: 1, price_per_seat: 800 }] }
     const prices = [
       { id: `seat${suffix}`, product_id: id, amount_type: 'seat_based', seat_tiers },
-      { id: `usage${suffix}`, product_id: id, amount_type: 'metered_unit', meter_id: 'meter' },
+      { id: `usage${suffix}`, product_id: id, amount_type: 'metered_unit', meter_id: 'meter', unit_amount: '1' },
     ].map((price) => ({ ...price, price_currency: 'usd' }))
     const filter = { clauses: [{ property: 'name', operator: 'eq', value: 'usage' }] }
     const aggregation = { func: 'sum', property: 'units' }
@@ -45,22 +38,9 @@ export class SimulatedOrganization extends SimulatedAccount {
   /** The rest of the period is credited at the old price and billed at the new one. */
   changeProduct(id: string, product_id: string): void {
     const subscription = this.get('subscriptions', id)
-    const product = this.get('products', product_id)
-    const { prices, recurring_interval, trial_interval_count: trialDays } = product
-    const before = Number(subscription['seats'] ?? 1)
-    const seats = subscription['seats'] ?? fieldOf(prices, '0.seat_tiers.tiers.0.min_seats')
-    this.#prorate(subscription, subscription['product_id'], -before, String(before))
-    const isNewInterval = recurring_interval !== subscription['recurring_interval']
-    if (isNewInterval && subscription['status'] !== 'trialing')
-      Object.assign(subscription, this.#period(product_id))
-    this.#prorate(subscription, product_id, Number(seats ?? 1), String(seats ?? 1))
-    this.#change(subscription, {
-      product_id,
-      prices,
-      seats,
-      recurring_interval,
-      pending_update: null,
-    })
+    const { trial_interval_count: trialDays } = this.get('products', product_id)
+    this.collectUsage(subscription)
+    this.#change(subscription, this.switchTo(subscription, product_id))
     if (subscription['status'] !== 'trialing') return
     // The new product's own trial replaces the present one. Its interval is days here.
     const startMs = Date.parse(String(subscription['trial_start']))
@@ -75,21 +55,27 @@ export class SimulatedOrganization extends SimulatedAccount {
     this.renew(id, this.cardsWork)
   }
 
-  #prorate(subscription: Row, product: unknown, seats: number, label: string): void {
-    if (subscription['status'] === 'trialing') return
-    const item = this.#item(product, subscription, seats, label)
-    const left = this.shareLeft(item['start_timestamp'], item['end_timestamp'])
-    const amount = Math.trunc(item.amount * left)
-    this.addUnbilled(subscription.id, [
-      { ...item, proration: true, start_timestamp: this.now(), amount },
-    ])
+  /** The fields that a change of the product sets. Another interval starts a new period. */
+  protected switchTo(subscription: Row, product_id: string): Json {
+    const { prices, recurring_interval } = this.get('products', product_id)
+    const seats = subscription['seats'] ?? fieldOf(prices, '0.seat_tiers.tiers.0.min_seats')
+    const isNewInterval = recurring_interval !== subscription['recurring_interval']
+    const period = isNewInterval && subscription['status'] !== 'trialing' && this.#period(product_id)
+    return { product_id, prices, seats, recurring_interval, pending_update: null, ...period }
   }
 
+  /** A new period is always billed at once. */
   #change(subscription: Row, changes: Json): void {
+    const added = this.prorations(subscription, { ...subscription, ...changes })
+    this.addUnbilled(subscription.id, added)
     this.emit('subscription.updated', subscription, changes)
-    if (this.proratesLater || subscription['status'] === 'trialing') return
+    if (added.length === 0 || (this.proratesLater && !changes['current_period_end'])) return
     const items = this.takeUnbilled(subscription.id)
     this.bill(subscription, { subscription, billing_reason: 'subscription_update', items })
+  }
+
+  protected customerWith(email: unknown): Row | undefined {
+    return this.all('customers').find((each) => email && each['email'] === email && !each['deleted_at'])
   }
 
   removeCustomer(id: string): void {
@@ -98,9 +84,12 @@ export class SimulatedOrganization extends SimulatedAccount {
 
   pay(checkout_id: string, free: boolean, trial_end: string | null = null): SimulatedSale {
     const checkout = this.get<{ products: [string] }>('checkouts', checkout_id)
-    const { products, seats, metadata, customer_id = `c${checkout_id}` } = checkout
+    // Polar has one customer per address, whoever opened the checkout.
+    const known = this.customerWith(checkout['customer_email'])
+    const { products, seats, metadata, customer_id = known?.id ?? `c${checkout_id}` } = checkout
+    const discount_id = free && !trial_end ? 'first_period_free' : null
     const customer = { email: 'buyer@example.com' }
-    const bought = { product_id: products[0], seats, metadata, customer_id, customer }
+    const bought = { product_id: products[0], seats, metadata, customer_id, customer, discount_id }
     const buyer = seats ? this.find('customers', String(customer_id)) : undefined
     if (buyer && buyer['type'] !== 'team') {
       buyer['type'] = 'team'
@@ -141,7 +130,17 @@ export class SimulatedOrganization extends SimulatedAccount {
   }
 
   requestRefund(sale: string, amount: number, status = 'pending'): string {
-    return this.emit('refund.created', this.add('refunds', { ...returned(sale, amount), status }))
+    return this.addRefund({ ...returned(sale, amount), status }).id
+  }
+
+  /** A refund also takes its amount from the customer's balance. */
+  protected addRefund(fields: Json): Row {
+    const { order_id, amount, tax_amount, status } = fields
+    const customer = this.find('orders', String(order_id))?.['customer_id']
+    if (status === 'succeeded') this.addBalance(customer, -Number(amount) - Number(tax_amount))
+    const refund = this.add('refunds', fields)
+    this.emit('refund.created', refund)
+    return refund
   }
 
   refund(sale: string, amount: number): string {
@@ -160,24 +159,30 @@ export class SimulatedOrganization extends SimulatedAccount {
       { order_id },
     )
     Object.assign(dispute, { status, modified_at: this.now() })
+    // Polar revokes the subscription whoever wins.
+    const billed = this.find('subscriptions', String(this.get('orders', order_id)['subscription_id']))
+    if (billed && billed['status'] !== 'canceled' && ['won', 'lost'].includes(status))
+      this.end(billed.id)
   }
 
-  renew(id: string, paid: boolean): void {
+  /** A scheduled change applies first, so the usage of the earlier product is left out. */
+  renew(id: string, cardWorks: boolean): void {
     const subscription = this.get('subscriptions', id)
-    const status = paid ? { status: 'active' } : { status: 'past_due', past_due_at: this.now() }
-    const usage = this.#takeUsage(subscription)
-    const next = { ...(subscription['pending_update'] as Json), pending_update: null }
-    const { product_id } = next as Json
+    this.collectUsage(subscription)
+    const next: Record<string, unknown> = { ...(subscription['pending_update'] as Json), pending_update: null }
+    const { product_id } = next
+    if (product_id) next['prices'] = this.get('products', String(product_id))['prices']
     const period = this.#period(product_id ?? subscription['product_id'])
-    if (product_id) subscription['prices'] = this.get('products', String(product_id))['prices']
-    this.emit('subscription.updated', subscription, { ...period, ...status, ...next })
+    Object.assign(subscription, next, period, { discount_id: null })
+    const items = [...this.takeUnbilled<Item>(id), this.item(subscription), ...this.takeUsage(subscription)]
+    const paid = cardWorks || !this.needsCard(subscription, items)
+    const status = paid ? { status: 'active' } : { status: 'past_due', past_due_at: this.now() }
+    this.emit('subscription.updated', subscription, status)
     const pending = !paid && {
       status: 'pending',
       paid: false,
       next_payment_attempt_at: this.now(retryDays[0]),
     }
-    const whole = this.#item(subscription['product_id'], subscription, subscription['seats'])
-    const items = [...this.takeUnbilled(id), whole, ...usage]
     const billing_reason = 'subscription_cycle'
     this.bill(subscription, { subscription, billing_reason, items, ...pending })
   }
@@ -193,11 +198,7 @@ export class SimulatedOrganization extends SimulatedAccount {
 
   /** One item bills the difference, and only its label has the counts. A failed payment changes nothing. */
   changeQuantity(id: string, seats: number, paid: boolean): void {
-    if (!paid) return
-    const subscription = this.get('subscriptions', id)
-    const before = Number(subscription['seats'] ?? 1)
-    this.#prorate(subscription, subscription['product_id'], seats - before, `${before} → ${seats}`)
-    this.#change(subscription, { seats })
+    if (paid) this.#change(this.get('subscriptions', id), { seats })
   }
 
   schedulePause(id: string): void {
@@ -223,17 +224,34 @@ export class SimulatedOrganization extends SimulatedAccount {
     this.emit('subscription.canceled', subscription, { ...scheduled, ...noPause })
   }
 
-  /** Unpaid orders become void, and the closing order bills only usage. */
+  /** A revocation voids the unpaid orders, and bills neither usage nor deferred prorations. */
   end(id: string): void {
     const subscription = this.get('subscriptions', id)
     const ended = { status: 'canceled', ended_at: this.now(), ...noPause }
     this.emit('subscription.revoked', subscription, ended)
-    for (const order of this.filter('orders', { subscription_id: id, status: 'pending' }))
+    this.collectUsage(subscription)
+    this.takeUnbilled(id)
+    this.#voidOrders(id)
+  }
+
+  #voidOrders(subscription_id: string): void {
+    for (const order of this.filter('orders', { subscription_id, status: 'pending' })) {
       Object.assign(order, { status: 'void', next_payment_attempt_at: null })
-    const [, price] = subscription['prices'] as Row[]
-    const none = { proration: false, product_price_id: price?.id, amount: 0 }
-    const [usage = none] = this.#takeUsage(subscription)
-    this.bill(subscription, { subscription, billing_reason: 'subscription_cycle', items: [usage] })
+      const used = -Number(order['applied_balance_amount'] ?? 0)
+      this.addBalance(order['customer_id'], used - Number(order['total_amount']))
+      this.addBalance(order['customer_id'], used)
+    }
+  }
+
+  /** Only an end at the period's end has a closing order. */
+  #close(subscription: Row): void {
+    const items = [...this.takeUnbilled<Item>(subscription.id), ...this.takeUsage(subscription)]
+    this.end(subscription.id)
+    if (items.length === 0) return
+    const fails = !this.cardsWork && this.needsCard(subscription, items)
+    const unpaid = fails && { status: 'pending', paid: false }
+    this.bill(subscription, { subscription, billing_reason: 'subscription_cycle', items, ...unpaid })
+    this.#voidOrders(subscription.id)
   }
 
   protected nextWork(subscription: Row): ScheduledWork | undefined {
@@ -246,7 +264,7 @@ export class SimulatedOrganization extends SimulatedAccount {
       this.renew(id, this.cardsWork)
     }
     if (status === 'paused') return { at: resumes_at, run: renew }
-    if (subscription['cancel_at_period_end']) return { at, run: () => this.end(id) }
+    if (subscription['cancel_at_period_end']) return { at, run: () => this.#close(subscription) }
     return { at, run: subscription['pause_at_period_end'] ? () => this.pause(id) : renew }
   }
 
@@ -257,75 +275,9 @@ export class SimulatedOrganization extends SimulatedAccount {
     Object.assign(order, { retries, next_payment_attempt_at: this.now(retryDays[retries]) })
   }
 
-  /** The item for the customer's unbilled events. Its period runs from the first to the last of them. */
-  #takeUsage({ customer_id, prices, trial_end }: Row): Json[] {
-    const due = this.filter('events', { customer_id, name: 'usage', isBilled: undefined }).filter(
-      ({ created_at }) =>
-        created_at >= String(trial_end ?? '') &&
-        Date.parse(created_at) + this.usageDelayMs <= Date.parse(this.now()),
-    )
-    if (due.length === 0) return []
-    for (const event of due) event['isBilled'] = true
-    const amount = due.reduce((sum, each) => sum + Number(fieldOf(each, 'metadata.units')), 0)
-    const times = due.map(({ timestamp }) => String(timestamp)).sort()
-    const item = {
-      label: `Usage — (${amount.toLocaleString('en-US')} consumed units) × $0.01`,
-      product_price_id: fieldOf(prices, '1.id'),
-      start_timestamp: times[0],
-      end_timestamp: times.at(-1),
-    }
-    return [{ ...item, amount, proration: false }]
-  }
-
   #period(product: unknown): Json {
     const { recurring_interval = 'month' } = this.get('products', String(product))
     const current_period_end = this.now(daysOf(recurring_interval))
     return { recurring_interval, current_period_start: this.now(), current_period_end }
-  }
-
-  /** Adds an order for what was bought. Only the order of a checkout has `seats`. */
-  bill({ metadata, customer, customer_id, product_id, seats }: Json, fields: Json): string {
-    const whole = this.#item(product_id, fields['subscription'] as Json | null, seats)
-    const items = (fields['items'] ?? [whole]) as { amount?: number }[]
-    const net = items.reduce((sum, { amount = whole.amount }) => sum + amount, 0)
-    const order = this.add('orders', {
-      metadata,
-      customer,
-      customer_id,
-      product_id,
-      subscription_id: (fields['subscription'] as Json | null)?.['id'],
-      status: 'paid',
-      paid: true,
-      currency: 'usd',
-      total_amount: Math.round(net * 1.25),
-      items,
-      ...fields,
-    })
-    return this.emit(order.paid ? 'order.paid' : 'order.created', order)
-  }
-
-  #item(
-    product: unknown,
-    subscription: Json | null | undefined,
-    seats: unknown,
-    label = String(seats ?? 1),
-  ): Json & { readonly amount: number } {
-    const [price] = this.get<{ prices: Row[] }>('products', String(product)).prices
-    const perSeat =
-      fieldOf(price, 'seat_tiers.tiers.0.price_per_seat') ?? price?.['price_amount'] ?? 800
-    return {
-      label: `Plan (${label} seats)`,
-      amount: Number(perSeat) * Number(seats ?? 1),
-      proration: false,
-      product_price_id: price?.id,
-      start_timestamp: subscription?.['current_period_start'],
-      end_timestamp: subscription?.['current_period_end'],
-    }
-  }
-
-  protected emit(type: string, object: Row, changes: Json = {}): string {
-    const data = Object.assign(object, changes, { modified_at: this.now() })
-    this.send({ type, timestamp: this.now(), data })
-    return object.id
   }
 }

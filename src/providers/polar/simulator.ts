@@ -3,6 +3,7 @@ import type { SellerSimulator, SimulatedRequest } from '../../billing/simulator.
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { partsOfRequest, Rejection, type Row } from '../seller/simulated-account.ts'
+import type { Item } from './simulated-orders.ts'
 import { returned, SimulatedOrganization } from './simulated-organization.ts'
 
 function rejection(field: string, msg: string): Rejection {
@@ -62,7 +63,7 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
   }
 
   #changePlan(subscription: Row, { proration_behavior: proration, seats, product_id }: Json): void {
-    const { id, status, pending_update: pending } = subscription
+    const { id, pending_update: pending } = subscription
     const { prices } = this.get('products', String(product_id ?? subscription['product_id']))
     const least = fieldOf(prices, '0.seat_tiers.tiers.0.min_seats')
     if (subscription['seats'] && !fieldOf(prices, '0.seat_tiers'))
@@ -74,7 +75,12 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
       const pending_update = { ...(pending as Json), ...(seats ? { seats } : { product_id }) }
       return void this.emit('subscription.updated', subscription, { pending_update })
     }
-    if (proration === 'invoice' && status !== 'trialing' && !this.cardsWork)
+    const changes: Json = seats ? { seats } : this.switchTo(subscription, String(product_id))
+    const added = this.prorations(subscription, { ...subscription, ...changes })
+    const waiting = this.takeUnbilled<Item>(id)
+    this.addUnbilled(id, waiting)
+    const isBilled = added.length > 0 && (proration === 'invoice' || 'current_period_end' in changes)
+    if (isBilled && !this.cardsWork && this.needsCard(subscription, [...waiting, ...added]))
       throw new Rejection(402, { error: 'PaymentFailed', detail: 'The card was declined.' })
     // A change of seats keeps a scheduled change of the product.
     const next = fieldOf(pending, 'product_id')
@@ -114,9 +120,7 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
     const tax_amount =
       amount === left ? taxLeft : Math.min(taxLeft, Math.round(Number(amount) * rate))
     const money = { order_id, amount, tax_amount, currency: 'usd' }
-    const refund = this.add('refunds', { ...money, status: 'succeeded', metadata })
-    this.emit('refund.created', refund)
-    return refund
+    return this.addRefund({ ...money, status: 'succeeded', metadata })
   }
 
   #ingest({ events }: { events: Json[] }): Json {
@@ -136,6 +140,8 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
     if (customer?.['deleted_at']) throw rejection('customer_id', 'Customer does not exist.')
     if (Number(this.find('subscriptions', String(body['subscription_id']))?.['amount'] ?? 0) > 0)
       throw rejection('subscription_id', 'Only free subscriptions can be upgraded.')
+    if (list === 'customers' && this.customerWith(body['email']))
+ throw rejection('email', 'A customer with this email address already exists.')
     if (list === 'customer-sessions') {
       if (customer?.['type'] === 'team' && !member_id)
         throw rejection('member_id', 'member_id is required for team customers.')

@@ -30,8 +30,8 @@ export function creditMismatches({ sales, lots }: Account): Mismatch[] {
   const priced = new Set<string>()
   const credited = new Set<string>()
   for (const sale of sales.filter(({ imported }) => !imported)) {
-    for (const { id, amount = 0 } of sale.lines)
-      if (amount < 0) credited.add(`${sale.orderId} ${id}`)
+    for (const { id, amount = 0, isAgainstAmount } of sale.lines)
+      if (amount < 0 && !isAgainstAmount) credited.add(`${sale.orderId} ${id}`)
     for (const line of sale.lines.filter((each) => isPriced(each, sale))) {
       for (const [credit, rate] of Object.entries(line.rates ?? {})) {
         const tally = tallies.get(credit) ?? {

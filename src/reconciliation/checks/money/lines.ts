@@ -27,8 +27,8 @@ export function covers({ period }: Line, nowMs: number): boolean {
 }
 
 /** The amount decides, because billing goes by the share. */
-export function signOf({ amount, share }: Line): number {
-  return Math.sign(amount || (share ?? 1))
+export function signOf({ amount, share, isAgainstAmount }: Line): number {
+  return Math.sign(amount || (share ?? 1)) * (isAgainstAmount === true ? -1 : 1)
 }
 
 export function addUnits(units: Units, product: string, quantity: number): void {

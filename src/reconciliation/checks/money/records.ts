@@ -28,6 +28,8 @@ export interface Line {
   readonly trial?: boolean
   readonly isUsage?: boolean
   readonly amount?: number
+  /** True if more units cost less, or fewer cost more. */
+  readonly isAgainstAmount?: boolean
   readonly unitAmount?: number
   readonly total?: number
   /** The credits per unit that the catalogue listed at the time of the sale. */

@@ -90,7 +90,7 @@ function shareDifferences(
   if (stated.rate !== undefined)
     return differs(Number(stated.rate) * (Number(stated.quantity) < 0 ? -1 : 1))
   if (!line.recurring) return differs(1)
-  if (share * Number(stated.amount) < 0) return differs(-share)
+  if (share * Number(stated.sign ?? stated.amount) < 0) return differs(-share)
   if (stated.isProration === undefined || line.isUsage === true) return []
   // The credit check compares the share of a line that has a unit price with its amount.
   if (stated.isProration && (line.unitAmount !== undefined || line.amount === 0)) return []

@@ -16,6 +16,8 @@ export interface StatedLine {
   readonly total?: Figure
   /** The share of its period, without a sign. */
   readonly rate?: Figure
+  /** Whether it adds units or takes them away, or 0 if it may do either. Default: the sign of `amount`. */
+  readonly sign?: Figure
   readonly start?: Figure
   readonly end?: Figure
   readonly isUsage?: boolean

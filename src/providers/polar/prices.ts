@@ -1,0 +1,78 @@
+/** Polar's prices. A product can have a fixed price, one for seats or units, and metered ones. */
+import * as z from 'zod'
+import { id, optional } from '../seller/translate.ts'
+import { tieredCost } from '../tiers.ts'
+
+/** A price, whatever its `amount_type` is. */
+export interface Price {
+  readonly id: string | undefined
+  readonly product: string | undefined
+  readonly type: string
+  readonly currency: string | undefined
+  readonly meter: string | undefined
+  readonly isCounted: boolean
+  readonly minQuantity: number
+  /** Undefined if it has several tiers. */
+  readonly unitAmount: number | undefined
+  /** One period of a quantity. Undefined if the buyer chooses the amount. */
+  costOf(quantity: number): number | undefined
+}
+
+const decimal = z.coerce.number()
+const seatTier = z.object({
+  price_per_seat: z.int(),
+  min_seats: optional(z.int()),
+  max_seats: optional(z.int()),
+})
+const unitTier = z.object({ bound: optional(z.number()), unit_amount: decimal })
+
+/** Reads a price. */
+export const price: z.ZodType<Price> = z
+  .object({
+    id: optional(id),
+    product_id: optional(id),
+    meter_id: optional(id),
+    amount_type: z.string(),
+    price_currency: optional(z.string()),
+    price_amount: optional(z.int()),
+    unit_amount: optional(decimal),
+    cap_amount: optional(z.int()),
+    minimum_units: optional(z.int()),
+    seat_tiers: optional(
+      z.object({ seat_tier_type: optional(z.string()), tiers: z.array(seatTier) }),
+    ),
+    // Tiers of another shape leave the cost unknown, and must not stop a sale.
+    tiers: optional(z.object({ type: z.string(), tiers: z.array(unitTier) })).catch(undefined),
+  })
+  .transform((given) => {
+    const { amount_type: type, seat_tiers: seats, unit_amount: unit } = given
+    const mode = seats?.seat_tier_type ?? given.tiers?.type ?? 'volume'
+    const tiers =
+      seats?.tiers.map((each) => ({ upTo: each.max_seats, unit: each.price_per_seat })) ??
+      given.tiers?.tiers.map((each) => ({ upTo: each.bound, unit: each.unit_amount })) ??
+      (unit === undefined ? [] : [{ upTo: undefined, unit }])
+    const flat = type === 'free' ? 0 : given.price_amount
+    return {
+      id: given.id,
+      product: given.product_id,
+      type,
+      currency: given.price_currency,
+      meter: given.meter_id,
+      isCounted: type === 'seat_based' || type === 'unit_based',
+      minQuantity: seats?.tiers[0]?.min_seats ?? given.minimum_units ?? 1,
+      unitAmount: flat ?? (tiers.length === 1 ? tiers[0]?.unit : undefined),
+      costOf(quantity) {
+        const cost = flat ?? tieredCost(mode, tiers, quantity)
+        return cost && Math.min(cost, given.cap_amount ?? Infinity)
+      },
+    }
+  })
+
+/** What these prices cost together for one period. Undefined if one of them is unknown. */
+export function totalCost(
+  prices: readonly (Price | undefined)[],
+  quantity: number,
+): number | undefined {
+  const total = prices.reduce((sum, each) => sum + (each?.costOf(quantity) ?? NaN), 0)
+  return Number.isNaN(total) ? undefined : total
+}
