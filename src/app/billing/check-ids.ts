@@ -1,6 +1,7 @@
 /** `doctor`'s check that the providers know every id in the catalogue. */
 import type { ResolvedConfig } from '../../config/options.ts'
 import { HookledgerError } from '../../core/errors.ts'
+import { switchWarning } from './check-meters.ts'
 import { sellersOf } from './sellers.ts'
 
 /** One line per unknown or unsellable id, and per source that could not be checked. Remarks that are no problem go to `notes`. */
@@ -19,7 +20,8 @@ export async function catalogueProblems(
         )
   for (const [source, products] of config.billing?.catalogue.byId ?? []) {
     try {
-      for (const { call, adapter, provider } of sellersOf(config, source)) {
+      for (const seller of sellersOf(config, source)) {
+        const { call, adapter, provider } = seller
         for (const [id, { name, credits }] of products) {
           const at = `billing.products.${name}`
           const [monthly] =
@@ -32,6 +34,10 @@ export async function catalogueProblems(
             problems.push(
               `${at}.credits.${monthly}.every: "${id}" is a one-time price, so it grants these credits only once; remove every, or sell a recurring price`,
             )
+          else {
+            const warning = await switchWarning(config, seller, id)
+            if (warning !== undefined) notes.push(`${at}.meter: ${warning}`)
+          }
         }
         const firstIds = [...products].flatMap(([id, { ids }]) =>
           ids.get(source)?.[0] === id ? id : [],

@@ -40,6 +40,30 @@ async function check(config: ResolvedConfig, { name, adapter, call }: Seller): P
   return problems
 }
 
+/** What a buyer gains by switching between this price and another plan. */
+export async function switchWarning(
+  config: ResolvedConfig,
+  { name, adapter: { usage }, call }: Seller,
+  id: string,
+): Promise<string | undefined> {
+  const listed = billingOf(config).catalogue.byId.get(name)
+  const own = listed?.get(id)
+  const meter = own?.meter
+  if (meter === undefined) return undefined
+  const others = [...(listed ?? [])].flatMap(([each, product]) => (each === id ? [] : product))
+  if (usage?.atSwitch === 'discards' && others.length > 0)
+    return `the provider never bills the period's usage of "${id}" if the buyer switches to another plan: turn off plan changes in its customer portal`
+  const hasRival = others.some((each) => each !== own && each.meter === meter)
+  if (usage?.atSwitch !== 'restarts' || !hasRival) return undefined
+  const rate = await call(async (api) => {
+    const found = await usage.meter(api, id, meter)
+    return found ? usage.rate?.(api, id, found) : undefined
+  }, 10_000)
+  return rate?.costOf(1) !== undefined && rate.costOf(1) === rate.costOf(0)
+    ? `the free units of "${id}" start again each time a buyer switches to it, without limit: give the plans one metered price, or change them only with when: 'period_end'`
+    : undefined
+}
+
 /** Whether workers, or `runOnce`, run often enough. */
 export async function sendingProblems(db: Database): Promise<string[]> {
   const [{ minutes = 0 } = {}] = await db.query<{ minutes: number }>({

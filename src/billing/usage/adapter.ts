@@ -30,14 +30,22 @@ export interface UsageBatch {
   readonly at: string
 }
 
-/** A line of an invoice that can no longer change. */
+/** A line of an invoice. */
 export interface InvoicedUsage {
   readonly invoice: string
   readonly price: string
-  /** The time whose usage it bills. With `billsOnArrival`, the timestamps of its first and last events. */
+  /** The time whose usage it bills. With `billsOnArrival`, it may run from its first to its last event. */
   readonly period: { readonly start: string; readonly end: string }
   /** Including free units. Null if the line does not state it. */
   readonly quantity: number | null
+  /** The most units that the provider may have deducted from `quantity` as included. */
+  readonly credited?: number | undefined
+  /** In minor units. It shows what is unpaid if the quantity is unknown. */
+  readonly amount?: number | undefined
+  /** When the invoice was created. */
+  readonly issuedAt?: string | undefined
+  /** `open` is still being collected. `stopped` can be paid, but nothing will charge it. Default: paid. */
+  readonly unpaid?: 'open' | 'stopped' | 'void' | undefined
 }
 
 /** Usage support of a billing adapter. Without it, a product's `meter` is refused at startup. */
@@ -67,9 +75,21 @@ export interface BillingUsage<Api = unknown, Raw = unknown> {
     meter: ProviderMeter<Raw>,
     of: { readonly customer: string; readonly start: string; readonly end: string },
   ): Promise<number>
-  /** The lines of the subscription's invoices since that time, without drafts. Lines of other prices are ignored. */
+  /** The lines of the subscription's invoices since that time, without drafts that are still to be issued. A line of another price only shows that its invoice exists. */
   invoiced(
     api: Api,
-    of: { readonly subscription: string; readonly since: string },
+    of: {
+      readonly subscription: string
+      readonly since: string
+      readonly meter?: ProviderMeter<Raw>
+    },
   ): Promise<readonly InvoicedUsage[]>
+  /** What one period's units cost at a price, in minor units before discounts. It sets a finding's severity. */
+  rate?(
+    api: Api,
+    id: string,
+    meter: ProviderMeter<Raw>,
+  ): Promise<{ readonly currency: string; costOf(units: number): number | undefined } | undefined>
+  /** What a switch between plans with their own metered prices does to the period's usage. `doctor` warns of it. */
+  readonly atSwitch?: 'restarts' | 'discards' | undefined
 }

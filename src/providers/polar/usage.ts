@@ -7,9 +7,11 @@ import { allPages, type Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
 import { id, intervalUnit, optional, read, time } from '../seller/translate.ts'
 import { pages } from './lists.ts'
+import { price } from './prices.ts'
 
 const prices = z.array(z.object({ id: optional(id), meter_id: optional(id) }))
 const product = z.object({ id, prices })
+const rated = z.object({ prices: z.array(price), benefits: optional(z.array(z.unknown())) })
 const subscription = z.object({
   customer_id: id,
   product_id: id,
@@ -38,6 +40,7 @@ const orders = z.array(
   z.object({
     id,
     status: z.string(),
+    billing_reason: z.string(),
     created_at: time,
     customer_id: id,
     product_id: optional(id),
@@ -46,7 +49,12 @@ const orders = z.array(
 )
 
 /** The event that a meter counts, and the key in its metadata that the meter adds up. */
-type Counted = { readonly event: string; readonly property: string }
+type Counted = {
+  readonly event: string
+  readonly property: string
+  /** Set if the product has other meters too. The labels of this one's items start with it. */
+  readonly name?: string
+}
 
 /** Hourly batches fill 8 pages a month. Far more events are another sender's, which a part of them already shows. */
 const mostEvents = 5000
@@ -78,10 +86,20 @@ function unitsOf(label = ''): number | undefined {
   return units === undefined ? undefined : Number(units.replaceAll(',', ''))
 }
 
-/** A line's period runs from the first to the last event that it bills, and includes both. */
+/** The units that a benefit or an event credits to a meter. */
+function creditTo(meter: string | undefined, fields: unknown): number {
+  const isOwn = meter === undefined || fieldOf(fields, 'meter_id') === meter
+  return isOwn ? Math.max(0, Number(fieldOf(fields, 'units')) || 0) : 0
+}
+
+/** Only the order of a cycle bills usage. */
 async function invoiced(
   api: RestApi,
-  { subscription: subscription_id, since }: { subscription: string; since: string },
+  {
+    subscription: subscription_id,
+    since,
+    meter,
+  }: { subscription: string; since: string; meter?: ProviderMeter<Counted> },
 ): Promise<InvoicedUsage[]> {
   const listed = await allPages(
     api,
@@ -89,24 +107,44 @@ async function invoiced(
     ['subscription_id', subscription_id],
     (each) => Date.parse(String(each['created_at'])) < Date.parse(since),
   )
-  const recent = read(orders, listed).filter((o) => o.created_at >= since && o.status !== 'draft')
+  const recent = read(orders, listed).filter(
+    (o) => o.created_at >= since && o.status !== 'draft' && o.billing_reason.endsWith('cycle'),
+  )
   const customer_id = recent[0]?.customer_id
   if (customer_id === undefined) return []
   // After a change, an order also bills the prices of the earlier product.
   const products = read(z.array(product), (await pages('product', {})(api, undefined)).items)
   // A label shows the units less those that Polar has credited to the customer.
-  const credited = { customer_id, source: 'system', name: 'meter.credited' }
-  const hasCredits = (await pages('event', credited)(api, undefined)).items.length > 0
-  return recent.flatMap((order) =>
-    order.items.flatMap((each) => {
-      const { product_price_id: sold, start_timestamp: start, end_timestamp: end } = each
+  const filter = { customer_id, source: 'system', name: 'meter.credited' }
+  const credits = read(
+    events,
+    await allPages(
+      api,
+      pages('event', filter),
+      undefined,
+      (each) => String(each['timestamp']) < since,
+    ),
+  )
+  return recent.flatMap(({ id: invoice, created_at: issuedAt, status, product_id, items }) =>
+    items.map(({ product_price_id: sold, label, ...times }): InvoicedUsage => {
+      // An item without dates bills the period before its order, which may be the one before `since`.
+      const before = new Date(Date.parse(since) - 1).toISOString()
+      const { start_timestamp: start = before, end_timestamp: end = issuedAt } = times
       const owner = products.find(({ prices }) => prices.some(({ id }) => id === sold))
-      const isMetered = owner?.prices.some(({ id, meter_id }) => id === sold && meter_id)
-      const units = unitsOf(each.label)
-      const price = owner?.id ?? order.product_id
-      if (!(isMetered ?? units !== undefined) || !price || !start || !end) return []
-      const quantity = hasCredits ? null : (units ?? null)
-      return { invoice: order.id, price, period: { start, end }, quantity }
+      const listed = owner?.prices.find(({ id }) => id === sold)
+      const quantity = unitsOf(label) ?? null
+      const name = meter?.raw.name
+      const isOwn = listed
+        ? listed.meter_id !== undefined && (name === undefined || listed.meter_id === meter?.id)
+        : quantity !== null && (name === undefined || label?.startsWith(`${name} — `))
+      const credited = credits
+        .filter(({ timestamp }) => timestamp >= start && timestamp <= end)
+        .reduce((sum, { metadata }) => sum + creditTo(meter?.id, metadata), 0)
+      return {
+        ...{ invoice, issuedAt, quantity, credited, period: { start, end } },
+        price: (isOwn && (owner?.id ?? product_id)) || '',
+        unpaid: status === 'void' ? 'void' : status === 'pending' ? 'open' : undefined,
+      }
     }),
   )
 }
@@ -119,6 +157,7 @@ export const polarUsage: BillingUsage<RestApi, Counted> = {
   // Half of the 500 requests a minute are left to everything else.
   ratePerSecond: 4,
   billsOnArrival: true,
+  atSwitch: 'discards',
   items(object) {
     const current = read(subscription, object)
     const { product_id: price, customer_id: customer } = current
@@ -135,13 +174,14 @@ export const polarUsage: BillingUsage<RestApi, Counted> = {
     const sold = read(optional(product), await orMissing(api.get(path`/v1/products/${id}`)))
     const meters = []
     for (const each of new Set(sold?.prices.flatMap(({ meter_id }) => meter_id ?? [])))
-      meters.push(meterOf(read(meter, await api.get(path`/v1/meters/${each}`))))
-    const [first, another] = meters
+      meters.push(read(meter, await api.get(path`/v1/meters/${each}`)))
+    const [first, another] = meters.map(meterOf)
     if (first === undefined || another === undefined) return first ?? null
     const problem = `the Polar product has several meters, and none counts only events named "${name}": name the product's meter after one of their events`
-    const own = meters.find(({ raw }) => raw.event === name) ?? { ...first, problem }
-    // The lines of its other meters would be taken for this one's.
-    return { ...own, transformsQuantity: true }
+    const named = meters.find(({ filter }) => eventOf(filter) === name)
+    if (named === undefined) return { ...first, problem }
+    const own = meterOf(named)
+    return { ...own, raw: { ...own.raw, name: named.name } }
   },
   async send(api, { raw }, { id, customer, amount, at }) {
     const metadata = { [raw.property]: amount }
@@ -169,4 +209,17 @@ export const polarUsage: BillingUsage<RestApi, Counted> = {
       .reduce((sum, each) => sum + (Number(fieldOf(each.metadata, raw.property)) || 0), 0)
   },
   invoiced,
+  async rate(api, id, meter) {
+    const sold = read(optional(rated), await orMissing(api.get(path`/v1/products/${id}`)))
+    const metered = sold?.prices.find((each) => each.meter === meter.id)
+    if (metered?.currency === undefined) return undefined
+    const included = (sold?.benefits ?? []).reduce<number>(
+      (sum, each) => sum + creditTo(meter.id, fieldOf(each, 'properties')),
+      0,
+    )
+    return {
+      currency: metered.currency,
+      costOf: (units) => metered.costOf(Math.max(0, units - included)),
+    }
+  },
 }

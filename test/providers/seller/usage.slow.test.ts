@@ -75,14 +75,15 @@ it('bills each unit once: after a lost response, late in a period and before a c
 
   seller.usageDelayMs = 0
   await report(4)
-  expect(await billing.cancel({ subject, key: 'end', when: 'now' })).toMatchObject({
+  expect(await billing.cancel({ subject, key: 'end' })).toMatchObject({
     status: 'done',
   })
   await pass(1)
+  await pass(29)
   expect([shop.billed(), await shop.reconcile()]).toEqual([[1200, 34], []])
 })
 
-it('bills each unit once if the process is killed at any request of a cancellation', async () => {
+it('sends each unit once if the process is killed at any request of a cancellation', async () => {
   const shop = await meteredShop()
   const { seller, billing } = shop
   const source = { signingSecrets: [simulatedSecret], apiKey: 'key', apiBase: seller.apiBase }
@@ -121,8 +122,7 @@ it('bills each unit once if the process is killed at any request of a cancellati
     for (const wait of [0, 11, 0]) await later(shop, wait)
     expect(await billing.cancel(request)).toMatchObject({ status: 'done' })
   }
-  await shop.pass(1)
-  expect(shop.billed()).toEqual(faults.map(() => 17))
+  expect(seller.all('events').map(({ metadata }) => metadata.units)).toEqual(faults.map(() => 17))
 })
 
 it("reports another sender's units on the order", async () => {

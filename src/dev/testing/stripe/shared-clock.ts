@@ -54,7 +54,12 @@ export class SharedClock {
       const leftMs = Math.max(0, targetMs - this.#aheadMs)
       const stepMs = Math.max(
         0,
-        Math.min(dueMs, untilLastBatch(stripe, this.now()), await untilAccessEnds(db)),
+        Math.min(
+          dueMs,
+          untilLastBatch(stripe, this.now()),
+          await untilAccessEnds(db),
+          await untilUsageAges(db),
+        ),
       )
       await this.#moveBy(db, Math.min(stepMs, leftMs))
       for (const due of timeline(stripe)) if (due.at * 1000 <= this.now()) due.run()
@@ -89,6 +94,16 @@ async function untilAccessEnds(db: Database): Promise<number> {
   const [row] = await db.query<{ ms: number | null }>({
     text: `select ceil(extract(epoch from min(valid_until) - ${db.schema}billing_time()) * 1000)::float8 as ms
       from ${db.schema}entitlements where active and valid_until > ${db.schema}billing_time()`,
+  })
+  return row?.ms ?? Infinity
+}
+
+/** Milliseconds until usage has been due for 30 days. It must be sent by then, because Stripe rejects events after 35. */
+async function untilUsageAges(db: Database): Promise<number> {
+  const since = `${db.schema}billing_time() - interval '720 hours'`
+  const [row] = await db.query<{ ms: number | null }>({
+    text: `select ceil(extract(epoch from min(due_at) - (${since})) * 1000)::float8 as ms
+      from ${db.schema}usage_due where due_at > ${since}`,
   })
   return row?.ms ?? Infinity
 }

@@ -51,7 +51,8 @@ function priceOf(line: Stripe.InvoiceLineItem): string | null {
   return idIn({ ...(line.pricing?.price_details ?? line) }, 'price')
 }
 
-async function intentOf(
+/** The PaymentIntent that collects an open invoice. */
+export async function intentOf(
   api: Stripe,
   invoice: Stripe.Invoice,
 ): Promise<Stripe.PaymentIntent | undefined> {

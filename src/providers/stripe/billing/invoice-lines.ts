@@ -42,7 +42,9 @@ export function readInvoiceLine(
   subscription: Json,
 ): Line {
   const price = recordIn(line, 'price') ?? {}
-  const quantity = wholeNumber(line['quantity'] ?? 1, 'quantity')
+  // After a billing threshold, a metered line deducts the earlier units, so its quantity may be negative.
+  const isDeduction = isMetered(price) && Number(line['quantity']) < 0
+  const quantity = isDeduction ? 0 : wholeNumber(line['quantity'] ?? 1, 'quantity')
   const isProration = prorates(line, invoice)
   const billedUnit = isProration ? undefined : recordIn(line, 'pricing')?.['unit_amount_decimal']
   const common = {

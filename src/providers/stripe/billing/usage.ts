@@ -2,6 +2,7 @@
 import type Stripe from 'stripe'
 import type { BillingUsage, InvoicedUsage } from '../../../billing/usage/adapter.ts'
 import { idOf } from '../../../workflow/resolution.ts'
+import { tieredCost } from '../../tiers.ts'
 import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
 import { allOf, unlessMissing } from '../subscription/pages.ts'
 import { termsOf, type LookedSubscription } from '../subscription/period.ts'
@@ -10,6 +11,7 @@ import { stripeActions } from './actions.ts'
 import { priceToSell } from './checkout.ts'
 import { required, timeIn } from './fields.ts'
 import { integerIn } from './line-amounts.ts'
+import { intentOf } from './card-invoices.ts'
 
 const secondsOf = (time: string): number => Math.floor(Date.parse(time) / 1000)
 
@@ -19,6 +21,7 @@ export const stripeUsage: BillingUsage<Stripe, Stripe.Billing.Meter> = {
   keyRetentionMs: 24 * 3_600_000,
   // Half of the limit for meter events in live mode.
   ratePerSecond: 500,
+  atSwitch: 'restarts',
   items(current) {
     const subscription = current as LookedSubscription
     const terms = termsOf(subscription)
@@ -77,11 +80,45 @@ export const stripeUsage: BillingUsage<Stripe, Stripe.Billing.Meter> = {
     })
     const found: InvoicedUsage[] = []
     for (const invoice of invoices) {
-      if (invoice['status'] === 'draft' || invoice['status'] === 'void') continue
-      for (const line of await invoiceLines(api, invoice)) found.push(...usageOf(invoice, line))
+      if (invoice['status'] === 'draft' && invoice['auto_advance'] !== false) continue
+      const unpaid = await collectionOf(api, invoice)
+      for (const line of await invoiceLines(api, invoice))
+        found.push(...usageOf(invoice, line).map((each) => ({ ...each, unpaid })))
     }
     return found
   },
+  async rate(api, id) {
+    const withTiers = (price: string): Promise<Stripe.Price> =>
+      api.prices.retrieve(price, { expand: ['tiers'] })
+    const price =
+      (await unlessMissing(withTiers(id))) ?? (await withTiers((await priceToSell(api, id)).id))
+    const tiers = (price.tiers_mode ? (price.tiers ?? []) : [price]).map(
+      (tier: Partial<Stripe.Price.Tier>) => ({
+        upTo: tier.up_to ?? undefined,
+        unit: Number(String(tier.unit_amount_decimal ?? tier.unit_amount ?? 0)),
+        flat: Number(String(tier.flat_amount_decimal ?? tier.flat_amount ?? 0)),
+      }),
+    )
+    const { divide_by: size = 1, round } = price.transform_quantity ?? {}
+    const whole = round === 'down' ? Math.floor : Math.ceil
+    return {
+      currency: price.currency,
+      costOf: (units) => tieredCost(price.tiers_mode ?? 'volume', tiers, whole(units / size)),
+    }
+  },
+}
+
+/** Ending a subscription turns off `auto_advance` on its invoices. A sent one is the buyer's to pay in any case. */
+async function collectionOf(api: Stripe, invoice: Json): Promise<InvoicedUsage['unpaid']> {
+  const { status, auto_advance: advances } = invoice
+  if (status === 'paid') return undefined
+  if (status !== 'open') return status === 'void' ? 'void' : 'stopped'
+  const isPlanned = invoice['next_payment_attempt'] != null || invoice['attempted'] !== true
+  if (invoice['collection_method'] === 'send_invoice' || (advances !== false && isPlanned))
+    return 'open'
+  // A bank debit that is under way has no further attempt planned either.
+  const intent = await intentOf(api, invoice as unknown as Stripe.Invoice)
+  return intent?.status === 'processing' || intent?.status === 'succeeded' ? 'open' : 'stopped'
 }
 
 function problemOf(meter: Stripe.Billing.Meter): string | undefined {
@@ -101,9 +138,17 @@ function usageOf(invoice: Json, line: Json): InvoicedUsage[] {
   const price = idIn(details, 'price')
   const period = recordIn(line, 'period')
   if (price === null || period === null) return []
-  const quantity = integerIn(line, 'quantity') ?? null
+  const amount = integerIn(line, 'amount')
+  const stated = integerIn(line, 'quantity') ?? null
+  // After a billing threshold, a line deducts what was billed before. Stripe does not document its quantity.
+  const isDeduction = Number(amount) < 0 || Number(stated) < 0
+  const quantity = isDeduction ? null : stated
   // The invoice that starts a period lists its metered price in advance, without units.
-  if (!quantity && Number(period['end']) > Number(invoice['created']) + 3600) return []
+  if (!quantity && !isDeduction && Number(period['end']) > Number(invoice['created']) + 3600)
+    return []
   const [start, end] = [timeIn(period, 'start'), timeIn(period, 'end')]
-  return [{ invoice: String(invoice['id']), price, period: { start, end }, quantity }]
+  const issuedAt = timeIn(invoice, 'created')
+  return [
+    { invoice: String(invoice['id']), price, period: { start, end }, quantity, amount, issuedAt },
+  ]
 }
