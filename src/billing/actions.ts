@@ -165,6 +165,8 @@ export interface CurrentPrice {
   readonly currency: string
   readonly interval: Interval | undefined
   readonly isUsage?: boolean | undefined
+  /** The price's own trial, if the prices of one checkout must all have the same. */
+  readonly trial?: Interval | undefined
   /** The product's name at the provider. It is needed only `withName`. */
   readonly name?: string | undefined
   /** The provider raises a lower quantity to this one. Default: 1. */

@@ -164,6 +164,8 @@ export type EventKind = 'start' | 'recovery' | 'renewal' | 'change'
 export interface BillingAdapter<Api = unknown> {
   readonly sales: readonly SaleEvents<Api>[]
   readonly subscriptions: SubscriptionEvents<Api>
+  /** Event types that only Hookledger makes, so that `doctor` does not ask the endpoint to send them. */
+  readonly internalTypes?: readonly string[] | undefined
   /** Runs on the unvalidated body as a delivery arrives. It affects only the order of work. Default: `change`. */
   readonly kindOf?: ((type: string, body: unknown) => EventKind) | undefined
   /** The events that attach a `payment_intent` to its sale. Called once if a refund or dispute names an unknown one. */

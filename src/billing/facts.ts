@@ -138,6 +138,8 @@ export interface Bill<L extends Line = Line> {
   /** `failed` needs a failed attempt. `waived` was written off without one. */
   readonly status: 'paid' | 'pending' | 'failed' | 'waived'
   readonly createdAt: string
+  /** When the buyer must have paid an invoice that was sent. */
+  readonly dueAt?: string | undefined
   /** `start` created the subscription. */
   readonly reason: 'start' | 'period' | 'change'
   /** From the function that translates the sale's lines. */

@@ -44,7 +44,10 @@ async function start({ apiVersion, signingSecret, products, steps }) {
   vi.useFakeTimers({ toFake: ['Date'], now: 0, shouldAdvanceTime: true })
   async function moveTo(time) {
     vi.setSystemTime(Math.max(Date.now(), Date.parse(time)))
-    await rows(`update shift set ahead = make_interval(secs => $1 - extract(epoch from real_now()))`, [Date.now() / 1000])
+    await rows(
+      `update shift set ahead = make_interval(secs => $1 - extract(epoch from real_now()))`,
+      [Date.now() / 1000],
+    )
   }
   await moveTo(steps[0].at)
   await partsOf(hookledger).register()
@@ -60,14 +63,20 @@ async function call({ billing }, { name, args }, { result: accepted, orRefused }
     const allowLoss = result.losses.map(({ kind }) => kind)
     result = await billing[name]({ ...args, key: `${args.key} again`, allowLoss })
   }
-  const outcome = result instanceof Error ? result.code : (result.code ?? result.status ?? 'returns')
+  const outcome =
+    result instanceof Error
+      ? result.code
+      : (result.code ?? result.status ?? result.outcome ?? 'returns')
   expect(accepted, `${name}: ${result.message ?? JSON.stringify(result)}`).toContain(outcome)
   return result
 }
 
 async function checkHoldings(rows, { at, expected: { access, credits } = {} }) {
   if (access) {
-    const held = await rows('select entitlement, quantity::int from current_entitlements where subject = $1', [subject])
+    const held = await rows(
+      'select entitlement, quantity::int from current_entitlements where subject = $1',
+      [subject],
+    )
     expect(Object.fromEntries(held.map(Object.values)), at).toEqual(access)
   }
   if (!credits) return
@@ -90,13 +99,14 @@ test.each(files)('%s', async (file) => {
     const webhooks = step.lost ? [] : (step.webhooks ?? [])
     for (const { headers, body } of webhooks)
       await hookledger.ingest({ source: 'polar', headers, rawBody: Buffer.from(body) })
-    for (const _ of step.reconcile ? [1, 2] : []) await reconciler.run({ how: 'manual', actor: 'test' })
+    for (const _ of step.reconcile ? [1, 2] : [])
+      await reconciler.run({ how: 'manual', actor: 'test' })
     if (step.requests || webhooks.length > 0) await settle()
     await checkHoldings(rows, step)
   }
   expect([api.unexpected, api.unsent()]).toEqual([[], []])
   expect(await rows(`select error from reconciliation_runs where error is not null`)).toEqual([])
   const open = await rows(`select kind, evidence from findings where state = 'open' order by kind`)
-  const kinds = open.map(({ kind }) => kind).filter((kind) => !life.allowedFindings?.includes(kind))
+  const kinds = open.map(({ kind }) => kind)
   expect(kinds, JSON.stringify(open)).toEqual(life.findings)
 })

@@ -68,20 +68,23 @@ export function idsOf(product: CatalogueProduct, { name }: Seller): readonly str
   throw invalid(`product "${product.name}" has no id for source "${name}": add one to its ids`)
 }
 
-/** The prices of these ids, up to the first that has the interval. */
+/** The prices of these ids, up to the first that has the interval. One that `isPreferred` comes before the others. */
 export async function pricesUpTo(
   seller: Seller,
   ids: readonly string[],
   interval: Interval | undefined,
+  isPreferred: (price: CurrentPrice) => boolean = () => true,
 ): Promise<{ readonly match?: CurrentPrice; readonly others: readonly CurrentPrice[] }> {
   const others: CurrentPrice[] = []
   for (const id of ids) {
     const price = await seller.call((api) => actionsOf(seller).price(api, id))
     if (price === null) continue
-    if (isSameInterval(price.interval, interval)) return { match: price, others }
+    if (isSameInterval(price.interval, interval) && isPreferred(price))
+      return { match: price, others }
     others.push(price)
   }
-  return { others }
+  const match = others.find((price) => isSameInterval(price.interval, interval))
+  return { others, ...(match && { match }) }
 }
 
 /** A new item with the plan's interval. Without a quantity it is one unit, or metered. */
@@ -90,8 +93,9 @@ export async function newItem(
   product: CatalogueProduct,
   interval: Interval | undefined,
   quantity: number | undefined,
+  isPreferred?: (price: CurrentPrice) => boolean,
 ): Promise<Plan> {
-  const { match } = await pricesUpTo(seller, idsOf(product, seller), interval)
+  const { match } = await pricesUpTo(seller, idsOf(product, seller), interval, isPreferred)
   if (match === undefined)
     throw invalid(
       `product "${product.name}" has no price with the plan's interval: add one to its ids`,
@@ -121,5 +125,8 @@ export async function checkoutAddOns(
   requireFeature(seller, 'items', 'addOns or with')
   const plan = await seller.call((api) => actionsOf(seller).price(api, id))
   if (plan === null) throw invalid(`"${id}" is no price of source "${seller.name}": check the id`)
-  return Promise.all(products.map((each) => newItem(seller, each, plan.interval, named.get(each))))
+  const hasSameTrial = ({ trial }: CurrentPrice): boolean => isSameInterval(trial, plan.trial)
+  return Promise.all(
+    products.map((each) => newItem(seller, each, plan.interval, named.get(each), hasSameTrial)),
+  )
 }

@@ -88,6 +88,7 @@ function rememberedBills(
           share,
           trial,
           amount,
+          isAgainstAmount: line.isAgainstAmount,
           isUsage,
           product,
         }

@@ -26,7 +26,7 @@ export function sourceNeeds({ sources, registry, billing }: ResolvedConfig): Sou
     const metering = isMetered ? adapter?.usage?.permissions : undefined
     return {
       source: name,
-      event_types: types,
+      event_types: types.filter((type) => !source.billing?.internalTypes?.includes(type)),
       read_permissions: [...permissions, ...(selling?.read ?? [])],
       ...(selling && { write_permissions: selling.write }),
       ...(acting && { action_permissions: acting }),

@@ -138,7 +138,17 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Sold> 
     const { item, unitAmount, cost } = planOf({ variant_id: id, product_id }, undefined, newest)
     const amount = cost === 0 ? 0 : (unitAmount ?? null)
     const { interval, isUsage } = item
-    return { id, amount, currency, interval, isUsage, ...(typeof name === 'string' && { name }) }
+    const costOf = (quantity: number): number | undefined =>
+      planOf({ variant_id: id, product_id }, { quantity }, newest).cost
+    return {
+      id,
+      amount,
+      costOf,
+      currency,
+      interval,
+      isUsage,
+      ...(typeof name === 'string' && { name }),
+    }
   },
   subscription: fetchSubscription,
   async bills(api, current, needsReturns) {
@@ -165,6 +175,8 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Sold> 
     to.price !== plan.price && to.quantity > 1
       ? 'Lemon Squeezy would drop all seats but one: change the quantity to 1, then the product, then the quantity again'
       : undefined,
+  // Only a renewal bills a deferred proration.
+  forfeits: (_, { kind }) => (kind === 'cancel' ? ['proration'] : []),
   update(api, { id, plan, raw }, command) {
     const patch = (type: string, of: string, attributes: Json): Promise<unknown> =>
       api.patch(path`/v1/${type}/${of}`, body(type, of, attributes))

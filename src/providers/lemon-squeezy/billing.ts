@@ -70,6 +70,7 @@ async function checkout(api: RestApi, input: CheckoutInput): Promise<{ id: strin
 export const lemonSqueezyBilling: BillingAdapter<RestApi> = {
   sales,
   subscriptions,
+  internalTypes: ['subscription_item_changed'],
   kindOf: lemonSqueezyEventKind,
   records: { sales: ['order', 'subscription-invoice'], subscription: 'subscription' },
   trialBelongsToPrice: true,

@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import type { Item } from '../../billing/facts.ts'
 import { id, intervalUnit, optional, read } from '../seller/translate.ts'
+import { tieredCost } from '../tiers.ts'
 
 /** A JSON:API object with its id among its attributes. */
 export function resource<T extends object>(
@@ -42,21 +43,15 @@ export interface Plan {
 
 function costOf(found: z.infer<typeof price>, quantity: number): number | undefined {
   const { scheme = 'standard', unit_price, package_size, tiers = [] } = found
-  const charge = (
-    { unit_price = 0, fixed_fee = 0 }: z.infer<typeof tier>,
-    units: number,
-  ): number => (units > 0 ? units * unit_price + fixed_fee : 0)
   if (scheme === 'standard') return unit_price && unit_price * quantity
   if (scheme === 'package')
     return unit_price && unit_price * Math.ceil(quantity / (package_size || 1))
-  const reached = tiers.find((each) => quantity <= each.last_unit)
-  if (scheme === 'volume') return reached && charge(reached, quantity)
-  if (scheme !== 'graduated' || !reached) return undefined
-  return tiers.reduce(
-    (sum, each, n) =>
-      sum + charge(each, Math.min(quantity, each.last_unit) - (tiers[n - 1]?.last_unit ?? 0)),
-    0,
-  )
+  const priced = tiers.map((each) => ({
+    upTo: each.last_unit,
+    unit: each.unit_price ?? 0,
+    flat: each.fixed_fee,
+  }))
+  return tieredCost(scheme, priced, quantity)
 }
 
 /** Variant and product ids can be the same number, so a product is listed as `product:<id>`. */

@@ -22,6 +22,7 @@ import { amount, currentBillsOf, cycle, period } from './transactions.ts'
 const price = z.object({
   id,
   billing_cycle: cycle,
+  trial_period: cycle,
   unit_price: z.object({ amount, currency_code: z.string() }),
   product: optional(z.object({ name: z.string() })),
 })
@@ -96,17 +97,21 @@ function changeTo(current: Current, to: Plan, change: Partial<Change> = {}): Jso
   }
 }
 
-/** The prorations of this period that wait for the renewal, as one bill. */
-async function accruedBills(api: RestApi, id: string): Promise<CurrentBill[]> {
+/** The prorations of this period that wait for the renewal. */
+async function deferred(api: RestApi, { id }: Pick<Current, 'id'>): Promise<number[]> {
   const request = api.get(path`/subscriptions/${id}`, { include: 'next_transaction' })
   const { billing_period: next, details } =
     read(upcoming, await dataOf(request)).next_transaction ?? {}
-  const total = (details?.line_items ?? [])
+  return (details?.line_items ?? [])
     .filter(
       ({ proration }) =>
         next && proration?.billing_period && proration.billing_period.start < next.start,
     )
-    .reduce((sum, { totals }) => sum + totals.total, 0)
+    .map(({ totals }) => totals.total)
+}
+
+async function accruedBills(api: RestApi, id: string): Promise<CurrentBill[]> {
+  const total = (await deferred(api, { id })).reduce((sum, each) => sum + each, 0)
   return total === 0 ? [] : [{ id: 'next_transaction', reason: 'change', status: 'pending', total }]
 }
 
@@ -136,7 +141,8 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
     const found = read(optional(price), await dataOf(orMissing(request)))
     if (found === undefined) return null
     const { amount, currency_code: currency } = found.unit_price
-    return { id, amount, currency, interval: found.billing_cycle, name: found.product?.name }
+    const { billing_cycle: interval, trial_period: trial } = found
+    return { id, amount, currency, interval, trial, name: found.product?.name }
   },
   async subscription(api, id) {
     const current = read(subscription, await dataOf(api.get(path`/subscriptions/${id}`)))
@@ -181,6 +187,9 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
       ? 'Paddle has no next invoice for a subscription that is set to cancel or pause: omit prorate, or resume it first'
       : undefined
   },
+  deferred,
+  // Paddle makes no closing transaction.
+  forfeits: (_, { kind }) => (kind === 'cancel' ? ['proration'] : []),
   update(api, current, command) {
     if (command.kind === 'resume') return unschedule(api, current)
     if (command.kind === 'cancel') return cancel(api, current, command.when)

@@ -2,7 +2,12 @@
 import * as z from 'zod'
 import type { BillingAdapter, CheckoutInput } from '../../billing/adapter.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { checkoutIdPlaceholder, remarksOn, withCustomer } from '../seller/checkout.ts'
+import {
+  checkoutIdPlaceholder,
+  missingPermissions,
+  remarksOn,
+  withCustomer,
+} from '../seller/checkout.ts'
 import { paddleEventKind } from '../seller/event-kinds.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
@@ -95,13 +100,20 @@ export const paddleBilling: BillingAdapter<RestApi> = {
     (await find(api, isProduct(id) ? 'products' : 'prices', id)) !== undefined,
   isOneTime: async (api, id) =>
     !isProduct(id) && (await find(api, 'prices', id))?.['billing_cycle'] === null,
-  checkSetup: (api, ids) =>
-    remarksOn(ids, async (id) => {
+  checkSetup: async (api, ids) => [
+    ...(await missingPermissions(api, {
+      'adjustment.read': '/adjustments',
+      'notification.read': '/events',
+      'subscription.read': '/subscriptions',
+      'transaction.read': '/transactions',
+    })),
+    ...(await remarksOn(ids, async (id) => {
       if (isProduct(id)) return { text: `checkout cannot sell product "${id}": list a price first` }
       if ((await find(api, 'prices', id))?.['status'] !== 'archived') return undefined
       return {
         text: `Paddle price "${id}" is archived, so checkout fails: list an active price first`,
         isProblem: true,
       }
-    }),
+    })),
+  ],
 }

@@ -15,6 +15,8 @@ const fixes = {
     "the charge is below Paddle's minimum, so pass prorate: 'next_invoice'",
   subscription_update_when_past_due:
     "have the buyer pay in billing.portal, or cancel with when: 'now'",
+  transaction_price_different_trial_period:
+    "give each add-on a price with the plan's interval and trial, and list it in the add-on's ids",
 }
 
 /** Paddle Billing. It calls the sandbox unless the environment or the API key is live. */

@@ -194,6 +194,7 @@ export function billsOf(
   const reason = words.meaning('origin', transaction.origin, origins)
   if (!status || reason === undefined || reason === 'charge' || reason === 'method') return []
   const terms = billing_details?.payment_terms ?? { unit: 'day', count: 0 }
+  const dueAt = periodFrom(billed_at ?? created_at, terms).end
   return [
     {
       id,
@@ -202,9 +203,8 @@ export function billsOf(
       createdAt: created_at,
       lines: linesOf(transaction, reason),
       isReturned: (details.totals.total ?? 0) > 0 && details.adjusted_totals?.total === 0,
-      ...(transaction.status === 'past_due' && {
-        overdueSince: periodFrom(billed_at ?? created_at, terms).end,
-      }),
+      ...(transaction.status === 'past_due' && { overdueSince: dueAt }),
+      ...(terms.count > 0 && { dueAt }),
     },
   ]
 }

@@ -10,19 +10,12 @@ import { id, intervalUnit, optional, periodFrom, read, time } from '../seller/tr
 import { Vocabulary } from '../vocabulary.ts'
 import { returnsOf, statuses } from './events.ts'
 import { pages } from './lists.ts'
+import { price, totalCost } from './prices.ts'
 import { polarRefunds, type Sold } from './refunds.ts'
 
 const recurrence = z.object({
   recurring_interval: optional(intervalUnit),
   recurring_interval_count: optional(z.int()),
-})
-const tier = z.object({ price_per_seat: z.int(), min_seats: optional(z.int()) })
-const price = z.object({
-  amount_type: z.string(),
-  price_currency: optional(z.string()),
-  price_amount: optional(z.int()),
-  minimum_units: optional(z.int()),
-  seat_tiers: optional(z.object({ tiers: z.array(tier) })),
 })
 const product = recurrence.extend({
   name: optional(z.string()),
@@ -42,6 +35,7 @@ const subscription = recurrence.extend({
   customer_id: id,
   current_period_start: optional(time),
   current_period_end: optional(time),
+  current_meter_period_end: optional(time),
   trial_start: optional(time),
   cancel_at_period_end: optional(z.boolean()),
   pause_at_period_end: optional(z.boolean()),
@@ -61,6 +55,8 @@ type Current = CurrentSubscription<{
   /** The field that holds the quantity, if the product has one. */
   readonly field: 'seats' | 'units' | undefined
   readonly trialStart: string | undefined
+  /** True if its meters have a cycle of their own. */
+  readonly hasMeterCycle: boolean
 }>
 
 /** A change may wait this long before it is sent. */
@@ -157,23 +153,21 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
   resumes: 'before',
   async price(api, id) {
     const found = read(optional(product), await orMissing(api.get(path`/v1/products/${id}`)))
-    const currency = found?.prices[0]?.price_currency
+    const currency = found?.prices[0]?.currency
     if (found === undefined || currency === undefined) return null
     const fixed = found.prices.filter(
-      (each) => each.price_currency === currency && !each.amount_type.startsWith('metered_'),
+      (each) => each.currency === currency && !each.type.startsWith('metered_'),
     )
     const [base, another] = fixed
-    const [tier, nextTier] = base?.seat_tiers?.tiers ?? []
-    const flat = base?.amount_type === 'free' ? 0 : (base?.price_amount ?? tier?.price_per_seat)
-    const least = fixed.map((each) => each.seat_tiers?.tiers[0]?.min_seats ?? each.minimum_units)
     const { trial_interval: unit, trial_interval_count: count } = found
     return {
       id,
-      amount: another === undefined && nextTier === undefined ? (flat ?? null) : null,
+      amount: another === undefined ? (base?.unitAmount ?? null) : null,
+      costOf: (quantity) => totalCost(fixed, quantity),
       currency,
       interval: intervalOf(found),
       name: found.name,
-      minQuantity: Math.max(1, ...least.map((each) => each ?? 1)),
+      minQuantity: Math.max(1, ...fixed.map((each) => each.minQuantity)),
       raw: unit && count ? { unit, count } : undefined,
     }
   },
@@ -202,6 +196,7 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
       raw: {
         field: seats !== undefined ? 'seats' : units !== undefined ? 'units' : undefined,
         trialStart: current.trial_start,
+        hasMeterCycle: current.current_meter_period_end !== undefined,
       },
     }
   },
@@ -213,6 +208,13 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
     !change.endTrial && endsTrial(current, change, price)
       ? "Polar would end the trial and charge at once, because the new product's own trial does not last: pass when: 'period_end', or endTrial: true"
       : undefined,
+  forfeits({ plan, raw }, command) {
+    // A revocation has no closing order.
+    if (command.kind === 'cancel') return command.when === 'now' ? ['usage', 'proration'] : []
+    if (command.kind !== 'change' || command.to.price === plan.price) return []
+    // An order bills only the present prices. Polar settles a meter cycle first, but not for a scheduled change.
+    return raw.hasMeterCycle && command.when === 'now' ? [] : ['usage']
+  },
   async update(api, current, command) {
     const { id, plan, scheduled } = current
     const patch = (body: Json): Promise<unknown> => api.patch(path`/v1/subscriptions/${id}`, body)

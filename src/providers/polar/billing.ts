@@ -2,14 +2,19 @@
 import * as z from 'zod'
 import type { BillingAdapter, CheckoutInput } from '../../billing/adapter.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { checkoutIdPlaceholder, remarksOn, withCustomer } from '../seller/checkout.ts'
+import {
+  checkoutIdPlaceholder,
+  missingPermissions,
+  remarksOn,
+  withCustomer,
+} from '../seller/checkout.ts'
 import { polarEventKind } from '../seller/event-kinds.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { orMissing, path, RestError, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
 import { polarActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
-import { pages } from './lists.ts'
+import { listings, pages } from './lists.ts'
 import { polarUsage } from './usage.ts'
 
 const order = z.object({ id, subscription: optional(z.object({ id })) })
@@ -87,6 +92,7 @@ async function portal(
 export const polarBilling: BillingAdapter<RestApi> = {
   sales,
   subscriptions,
+  internalTypes: ['dispute.updated', 'subscription.refresh'],
   kindOf: polarEventKind,
   records: { sales: ['order'], subscription: 'subscription' },
   permissions: {
@@ -126,6 +132,8 @@ export const polarBilling: BillingAdapter<RestApi> = {
         isProblem: true,
       }
     })
+    const lists = listings.map(({ kind }) => [`${kind}s:read`, `/v1/${kind}s/`] as const)
+    remarks.push(...(await missingPermissions(api, Object.fromEntries(lists))))
     const { requested, served } = api.version?.() ?? {}
     if (requested === served) return remarks
     const text = `Polar has no API version ${requested}, so requests use ${served}: update Hookledger, or check a purchase and set apiVersion to '${served}'`

@@ -282,7 +282,7 @@ function lineOf(context: Context, group: Group, added: number | undefined, index
     quantity: quantity ?? 1,
     period: given ?? assumedPeriod(context, product),
     share: isKnown ? sign * part : null,
-...(sign * (amount ?? 0) < 0 && { isAgainstAmount: true }),
+    ...(sign * (amount ?? 0) < 0 && { isAgainstAmount: true }),
     unitAmount: (stated && unit) || undefined,
   }
 }

@@ -20,6 +20,7 @@ const fixes = {
   AboveMaximumSeats: "pass at most the price's maximum as quantity",
   AboveMaximumUnits: "pass at most the price's maximum as quantity",
   PaymentFailed: 'have the buyer add a working card in billing.portal',
+  'body.customer_email': 'pass a valid address as params.customer_email',
   'body.product_id':
     "choose an active product in the subscription's currency, and one with seats or units if the present one has them",
   'body.proration_behavior': "a change to a product with seats or units needs when: 'now'",

@@ -59,7 +59,8 @@ export const polarRefunds: Pick<
     const tax = pending.reduce((rest, each) => rest - each.tax_amount, left.refundable_tax_amount)
     return {
       raw: { ...left, id, net },
-      rest: net + tax,
+      // An order that the balance paid still shows its tax as refundable.
+      rest: net > 0 ? net + tax : 0,
       isDisputed: (await list('dispute')).some(({ status }) =>
         ['needs_response', 'under_review', 'lost'].includes(String(status)),
       ),

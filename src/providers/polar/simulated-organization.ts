@@ -25,7 +25,13 @@ export class SimulatedOrganization extends SimulatedOrders {
     const seat_tiers = { tiers: [{ min_seats: 1, price_per_seat: 800 }] }
     const prices = [
       { id: `seat${suffix}`, product_id: id, amount_type: 'seat_based', seat_tiers },
-      { id: `usage${suffix}`, product_id: id, amount_type: 'metered_unit', meter_id: 'meter', unit_amount: '1' },
+      {
+        id: `usage${suffix}`,
+        product_id: id,
+        amount_type: 'metered_unit',
+        meter_id: 'meter',
+        unit_amount: '1',
+      },
     ].map((price) => ({ ...price, price_currency: 'usd' }))
     const filter = { clauses: [{ property: 'name', operator: 'eq', value: 'usage' }] }
     const aggregation = { func: 'sum', property: 'units' }
@@ -60,7 +66,8 @@ export class SimulatedOrganization extends SimulatedOrders {
     const { prices, recurring_interval } = this.get('products', product_id)
     const seats = subscription['seats'] ?? fieldOf(prices, '0.seat_tiers.tiers.0.min_seats')
     const isNewInterval = recurring_interval !== subscription['recurring_interval']
-    const period = isNewInterval && subscription['status'] !== 'trialing' && this.#period(product_id)
+    const period =
+      isNewInterval && subscription['status'] !== 'trialing' && this.#period(product_id)
     return { product_id, prices, seats, recurring_interval, pending_update: null, ...period }
   }
 
@@ -75,7 +82,9 @@ export class SimulatedOrganization extends SimulatedOrders {
   }
 
   protected customerWith(email: unknown): Row | undefined {
-    return this.all('customers').find((each) => email && each['email'] === email && !each['deleted_at'])
+    return this.all('customers').find(
+      (each) => email && each['email'] === email && !each['deleted_at'],
+    )
   }
 
   removeCustomer(id: string): void {
@@ -160,7 +169,10 @@ export class SimulatedOrganization extends SimulatedOrders {
     )
     Object.assign(dispute, { status, modified_at: this.now() })
     // Polar revokes the subscription whoever wins.
-    const billed = this.find('subscriptions', String(this.get('orders', order_id)['subscription_id']))
+    const billed = this.find(
+      'subscriptions',
+      String(this.get('orders', order_id)['subscription_id']),
+    )
     if (billed && billed['status'] !== 'canceled' && ['won', 'lost'].includes(status))
       this.end(billed.id)
   }
@@ -169,12 +181,19 @@ export class SimulatedOrganization extends SimulatedOrders {
   renew(id: string, cardWorks: boolean): void {
     const subscription = this.get('subscriptions', id)
     this.collectUsage(subscription)
-    const next: Record<string, unknown> = { ...(subscription['pending_update'] as Json), pending_update: null }
+    const next: Record<string, unknown> = {
+      ...(subscription['pending_update'] as Json),
+      pending_update: null,
+    }
     const { product_id } = next
     if (product_id) next['prices'] = this.get('products', String(product_id))['prices']
     const period = this.#period(product_id ?? subscription['product_id'])
     Object.assign(subscription, next, period, { discount_id: null })
-    const items = [...this.takeUnbilled<Item>(id), this.item(subscription), ...this.takeUsage(subscription)]
+    const items = [
+      ...this.takeUnbilled<Item>(id),
+      this.item(subscription),
+      ...this.takeUsage(subscription),
+    ]
     const paid = cardWorks || !this.needsCard(subscription, items)
     const status = paid ? { status: 'active' } : { status: 'past_due', past_due_at: this.now() }
     this.emit('subscription.updated', subscription, status)
@@ -250,7 +269,12 @@ export class SimulatedOrganization extends SimulatedOrders {
     if (items.length === 0) return
     const fails = !this.cardsWork && this.needsCard(subscription, items)
     const unpaid = fails && { status: 'pending', paid: false }
-    this.bill(subscription, { subscription, billing_reason: 'subscription_cycle', items, ...unpaid })
+    this.bill(subscription, {
+      subscription,
+      billing_reason: 'subscription_cycle',
+      items,
+      ...unpaid,
+    })
     this.#voidOrders(subscription.id)
   }
 

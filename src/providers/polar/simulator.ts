@@ -79,7 +79,8 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
     const added = this.prorations(subscription, { ...subscription, ...changes })
     const waiting = this.takeUnbilled<Item>(id)
     this.addUnbilled(id, waiting)
-    const isBilled = added.length > 0 && (proration === 'invoice' || 'current_period_end' in changes)
+    const isBilled =
+      added.length > 0 && (proration === 'invoice' || 'current_period_end' in changes)
     if (isBilled && !this.cardsWork && this.needsCard(subscription, [...waiting, ...added]))
       throw new Rejection(402, { error: 'PaymentFailed', detail: 'The card was declined.' })
     // A change of seats keeps a scheduled change of the product.
@@ -141,7 +142,7 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
     if (Number(this.find('subscriptions', String(body['subscription_id']))?.['amount'] ?? 0) > 0)
       throw rejection('subscription_id', 'Only free subscriptions can be upgraded.')
     if (list === 'customers' && this.customerWith(body['email']))
- throw rejection('email', 'A customer with this email address already exists.')
+      throw rejection('email', 'A customer with this email address already exists.')
     if (list === 'customer-sessions') {
       if (customer?.['type'] === 'team' && !member_id)
         throw rejection('member_id', 'member_id is required for team customers.')

@@ -1,6 +1,6 @@
 /** The steps of a checkout that the adapters share. */
 import type { CheckoutInput, SetupRemark } from '../../billing/adapter.ts'
-import { RestError } from './rest-api.ts'
+import { RestError, type RestApi } from './rest-api.ts'
 
 /** The placeholder for the checkout's id in a success URL, in Stripe's or Polar's spelling. */
 export const checkoutIdPlaceholder: RegExp = /(?:\{|%7B)CHECKOUT_(?:SESSION_)?ID(?:\}|%7D)/gi
@@ -51,5 +51,20 @@ export async function remarksOn(
     const remark = await check(id)
     if (remark !== undefined) remarks.push({ id, ...remark })
   }
+  return remarks
+}
+
+/** A problem for each list that the key may not read. `lists` has their paths by permission. */
+export async function missingPermissions(
+  api: RestApi,
+  lists: Readonly<Record<string, string>>,
+): Promise<SetupRemark[]> {
+  const remarks: SetupRemark[] = []
+  for (const [permission, list] of Object.entries(lists))
+    await api.get(list).catch((error: unknown) => {
+      if (!(error instanceof RestError && error.status === 403)) throw error
+      const text = `the API key cannot read ${list}, so reconciliation fails: give it ${permission}`
+      remarks.push({ text, isProblem: true })
+    })
   return remarks
 }

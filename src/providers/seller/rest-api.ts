@@ -62,7 +62,13 @@ export class RestError extends Error {
 function reasonOf(text: string): string {
   const body = parseJson(Buffer.from(text))
   const reason = ['errors.0.source.pointer', 'detail.0.loc', 'error.code', 'error']
-    .map((path) => [fieldOf(body, path)].flat().join('.'))
+    // Polar's path to a field can also name its validators, as in `function-after[check(), Checkout]`.
+    .map((path) =>
+      [fieldOf(body, path)]
+        .flat()
+        .filter((part) => !String(part).includes('['))
+        .join('.'),
+    )
     .find((each) => /^[\w./-]{1,100}$/.test(each))
   return reason ?? ''
 }

@@ -68,6 +68,7 @@ const holding = (quantity, days) =>
     untilMs: days === null ? null : ms(days),
   }))
 const subscription = (state, held, memo = {}, sales = []) => ({
+  orderId: 'stripe:subscription:1',
   state,
   held,
   sales,
@@ -122,6 +123,8 @@ describe('balance_unbacked', () => {
     ['paid before the installation', [downgrade], [], []],
     ['paid, but not recorded yet', [earlier, downgrade], [bill('paid', [seats(4)])], []],
     ['pending', [downgrade], [bill('pending', [seats(4)])], []],
+    ['not due yet', [downgrade], [{ ...bill('pending', [seats(4)]), dueAt: at(2) }], []],
+    ['overdue', [downgrade], [{ ...bill('pending', [seats(4)]), dueAt: at(0) }], ['60.00']],
     ['failed', [downgrade], [bill('failed', [seats(4)])], ['60.00']],
     ['waived', [downgrade], [bill('waived', [seats(4)])], ['60.00']],
     ['never paid', [earlier, downgrade], [], ['60.00']],
@@ -129,6 +132,18 @@ describe('balance_unbacked', () => {
   ])('a downgrade in a period that is %s', (_, sales, bills, expected) =>
     expect(unbacked(sales, bills)).toEqual(expected),
   )
+
+  it.each([
+    ['after the downgrade clears the balance', '3', 0],
+    ['before the downgrade finds no balance to clear', '1', 1],
+  ])('a refund on Polar %s', (_, decision, count) => {
+    const sales = [
+      paid({ returns: [{ amount: 12_000, decision }] }),
+      { ...downgrade, decision: '2' },
+    ]
+    const of = { ...subscription('active', [], {}, sales), orderId: 'polar:subscription:1' }
+    expect(balanceMismatches(of, ms(1))).toHaveLength(count)
+  })
 
   it('stops waiting for a pending bill after 60 days', () =>
     expect(unbacked([downgrade], [bill('pending', [seats(4)])], 51)).toEqual(['60.00']))

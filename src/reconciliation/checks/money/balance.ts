@@ -3,7 +3,7 @@ import { formatMoney } from '../../../core/money.ts'
 import { covers, returnedFraction, sum } from './lines.ts'
 import { dayMs, type Line, type Mismatch, type Sale, type Subscription } from './records.ts'
 
-/** A sent invoice or a bank debit counts as paid for this long. */
+/** A pending bill without a due date, such as a bank debit, counts as paid for this long. */
 const pendingMs = 60 * dayMs
 
 /** One mismatch for each period that gave back more than was paid for it. */
@@ -19,6 +19,13 @@ export function balanceMismatches(of: Subscription, nowMs: number): Mismatch[] {
       if (amount > (worst.get(period.end)?.amount ?? 0)) worst.set(period.end, { amount, sale })
     }
   }
+  let cleared = worst.size > 0 ? clearedByRefunds(of) : 0
+  for (const [end, each] of worst) {
+    const taken = Math.min(cleared, each.amount)
+    cleared -= taken
+    each.amount -= taken
+    if (each.amount === 0) worst.delete(end)
+  }
   return [...worst].map(([end, { amount, sale }]) => ({
     kind: 'balance_unbacked',
     key: end,
@@ -27,8 +34,25 @@ export function balanceMismatches(of: Subscription, nowMs: number): Mismatch[] {
   }))
 }
 
+/** Polar takes each refund from the balance that the customer has at that time. */
+function clearedByRefunds({ orderId, sales }: Subscription): number {
+  if (!orderId.startsWith('polar:')) return 0
+  return sales
+    .flatMap(({ returns }) => returns.filter(({ decision }) => decision !== undefined))
+    .sort((a, b) => Number(a.decision) - Number(b.decision))
+    .reduce((cleared, { decision, amount }) => {
+      const earlier = sales.filter((sale) => Number(sale.decision) < Number(decision))
+      const balance = sum(earlier.map((sale) => sale.balance ?? 0)) - cleared
+      return cleared + Math.max(0, Math.min(balance, amount))
+    }, 0)
+}
+
 /** By how much the credits for the time around `atMs` exceed its payments. 0 if those are not all known. */
-function shortfall({ sales, memo }: Subscription, atMs: number, nowMs: number): number {
+function shortfall(
+  { sales, memo, startedUnpaid }: Subscription,
+  atMs: number,
+  nowMs: number,
+): number {
   const isThen = (line: Line): boolean => line.isUsage !== true && covers(line, atMs)
   const billed = sales.flatMap((sale) => sale.lines.filter(isThen).map((line) => ({ sale, line })))
   if (billed.some(({ sale, line }) => sale.imported || line.amount === undefined)) return 0
@@ -36,12 +60,15 @@ function shortfall({ sales, memo }: Subscription, atMs: number, nowMs: number): 
     ({ id, lines }) => lines.some(isThen) && sales.every((sale) => sale.id !== id),
   )
   const countsAsKept = unrecorded.some(
-    ({ status, createdAt }) =>
-      status === 'paid' || (status === 'pending' && Date.parse(createdAt) > nowMs - pendingMs),
+    ({ status, createdAt, dueAt }) =>
+      status === 'paid' ||
+      (status === 'pending' &&
+        nowMs < (dueAt ? Date.parse(dueAt) : Date.parse(createdAt) + pendingMs)),
   )
-  // A period without a sale is unpaid only if its bill says so, or if earlier sales were recorded.
+  // A period without a sale is unpaid only if its bill says so, or if its payment would have been recorded.
   const isKnown =
     unrecorded.length > 0 ||
+    startedUnpaid === true ||
     sales.some(
       ({ imported, reason, paidAt }) =>
         !imported && reason !== 'change' && Date.parse(paidAt) <= atMs,

@@ -53,6 +53,8 @@ export async function readAccounts(
     text: `select o.order_id as "orderId", o.subject, o.state, ${ms('o.opened_at')} as "openedMs",
         (select d.evidence -> 'memo' from ${s}ledger_decisions d
           where o.workflow like '%-subscription' and d.order_id = o.order_id and d.evidence ? 'memo' order by ${newestMemoFirst} limit 1) as memo,
+        exists (select from ${s}ledger_decisions d
+          where o.workflow like '%-subscription' and d.order_id = o.order_id and d.evidence #> '{memo,needsBills}' = 'true' offset 0) as "startedUnpaid",
         (select coalesce(json_agg(json_build_object('entitlement', e.entitlement, 'quantity', e.quantity, 'untilMs', round(${ms('e.valid_until')}))), '[]')
           from ${s}entitlements e where e.order_id = o.order_id and e.active) as held,
         exists (select from ${s}fetches g where g.order_id = o.order_id offset 0) or exists (select from ${s}findings f
@@ -162,11 +164,11 @@ function saleOf(row: SaleRow, statements: readonly Statement[] = []): Sale {
   })
   // A cumulative refund and a dispute add an effect with each change, of which the last counts.
   const returns = new Map<string, Return>()
-  for (const { reference, amount, data: refund } of standing('refund')) {
+  for (const { reference, amount, decision, data: refund } of standing('refund')) {
     const split = standing('split').find((each) => each.reference === reference)?.data
     const key = refund.cumulative === true ? `total ${refund.payment}` : reference
     if ((amount ?? 0) > (returns.get(key)?.amount ?? 0))
-      returns.set(key, { ...refund, ...split, amount: amount ?? 0 })
+      returns.set(key, { ...refund, ...split, decision, amount: amount ?? 0 })
   }
   const disputes = standing('dispute').sort((a, b) => (a.data.turn ?? 0) - (b.data.turn ?? 0))
   const latest = [...new Map(disputes.map((each) => [each.data.id, each])).values()]
@@ -179,7 +181,7 @@ function saleOf(row: SaleRow, statements: readonly Statement[] = []): Sale {
     effects.every((each) => !/^(?:refund|dispute)/.test(each.type) || statementOf(each.decision))
   return {
     ...data,
-    ...{ orderId, state, total, currency, lines, returns: [...returns.values()] },
+    ...{ orderId, state, decision, total, currency, lines, returns: [...returns.values()] },
     openDisputes: latest.filter((each) => each.data.status === 'open').length,
     stated: statementOf(decision)?.sale,
     statedReturns: areReturnsStated ? statements.flatMap((each) => each.returns ?? []) : undefined,

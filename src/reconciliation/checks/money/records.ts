@@ -39,6 +39,8 @@ export interface Line {
 /** A refund that succeeded, or a dispute that is lost. */
 export interface Return {
   readonly amount: number
+  /** The decision that recorded a refund. Decisions are numbered in their order. */
+  readonly decision?: string
   readonly tax?: number
   readonly lines?: readonly { line: string; amount: number; isFull?: boolean }[]
 }
@@ -47,6 +49,7 @@ export interface Sale {
   readonly id: string
   readonly orderId: string
   readonly state: string
+  readonly decision: string
   readonly reason: string
   readonly paidAt: string
   readonly imported: boolean
@@ -67,6 +70,7 @@ export interface Bill {
   readonly id: string
   readonly status: 'paid' | 'pending' | 'failed' | 'waived'
   readonly createdAt: string
+  readonly dueAt?: string
   readonly lines: readonly Line[]
   readonly isReturned?: boolean
   readonly isEstimate?: boolean
@@ -111,6 +115,8 @@ export interface Account {
 export interface Subscription extends Account {
   readonly state: string
   readonly openedMs: number
+  /** True if it was seen before its first payment, so that none predates the installation. */
+  readonly startedUnpaid?: boolean
   /** True while a fetch is pending, or an unknown price or status keeps access as it was. */
   readonly isUnsettled: boolean
   readonly held: readonly Held[]
