@@ -13,6 +13,7 @@ import { benchImportRows } from './import-rows.ts'
 import { benchLatency } from './latency.ts'
 import { benchLockedAccount } from './locked-account.ts'
 import { benchProcess } from './process.ts'
+import { benchQuietDay } from './quiet-day/quiet-day.ts'
 import { benchReconcile } from './reconcile.ts'
 import { benchRenewalDay } from './renewal-day/renewal-day.ts'
 import { belowFloor, type BenchContext, type BenchOptions, type Report } from './report.ts'
@@ -27,6 +28,7 @@ import { benchSlowHandler } from './slow-handler.ts'
 const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report>>> = {
   'end-to-end': benchEndToEnd,
   idle: benchIdle,
+  'quiet-day': benchQuietDay,
   workers: benchWorkers,
   'cold-import': benchColdImport,
   accept: benchAccept,

@@ -3,7 +3,13 @@ import type pg from 'pg'
 import type Stripe from 'stripe'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import type { SimulatedStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
-import { createHookledger, handle, stripe, type Hookledger } from '../../src/index.ts'
+import {
+  createHookledger,
+  handle,
+  stripe,
+  type Hookledger,
+  type OrdersOptions,
+} from '../../src/index.ts'
 import { createBenchPool } from '../server.ts'
 
 /** Where a host runs. The schema must be migrated. */
@@ -11,6 +17,22 @@ export interface Site {
   readonly url: string
   readonly schema: string
   readonly simulated: SimulatedStripe
+  /** Whether the app has its own table of orders instead of a catalogue. */
+  readonly hasOrders?: boolean
+}
+
+const products = {
+  pack: { ids: { stripe: 'pack' }, credits: { tokens: 500 } },
+  pro: { ids: { stripe: 'pro_month' }, entitlements: ['pro'], credits: { tokens: 5000 } },
+}
+
+function ownOrders(table: string): OrdersOptions {
+  return {
+    app: 'shop',
+    rows: `select id, 4900 as total, 'usd' as currency, state from ${table}`,
+    fulfill: ({ db, order }) =>
+      db.query(`update ${table} set state = 'paid' where id = $1`, [order.id]),
+  }
 }
 
 /** One instance of the app, with a pool of its own. */
@@ -21,7 +43,7 @@ export class Host {
   readonly hookledger: Hookledger
   readonly #secret: string
 
-  constructor({ url, schema, simulated }: Site) {
+  constructor({ url, schema, simulated, hasOrders }: Site) {
     this.#secret = simulated.double.signingSecret
     this.pool = createBenchPool(url, 10).on('connect', (client) => this.#count(client))
     this.hookledger = createHookledger({
@@ -34,12 +56,9 @@ export class Host {
           await db.query(`insert into ${schema}_app.coupons values ($1)`, [event.id])
         }),
       ],
-      billing: {
-        products: {
-          pack: { ids: { stripe: 'pack' }, credits: { tokens: 500 } },
-          pro: { ids: { stripe: 'pro_month' }, entitlements: ['pro'], credits: { tokens: 5000 } },
-        },
-      },
+      ...(hasOrders === true
+        ? { orders: ownOrders(`${schema}_app.orders`) }
+        : { billing: { products } }),
     }) as Hookledger
   }
 

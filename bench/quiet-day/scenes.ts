@@ -27,11 +27,13 @@ export class Shop {
     const { pool, hookledger } = this.#office
     await pool.query(`create schema ${schema}_app;
       create table ${schema}_app.coupons (id text primary key);
+      create table ${schema}_app.orders (id text primary key, state text default 'open');
       create table ${schema}_app.events (id text primary key)`)
-    simulated.connect(hookledger, {
-      pro: { amount: 5000, interval: 'month' },
-      pack: { amount: 1000 },
-    })
+    if (this.#site.hasOrders !== true)
+      simulated.connect(hookledger, {
+        pro: { amount: 5000, interval: 'month' },
+        pack: { amount: 1000 },
+      })
     await hookledger.runOnce({ budgetMs: 60_000 })
   }
 
@@ -89,6 +91,24 @@ export class Shop {
     return { invocations: this.#deliveries(events), check: () => this.#expect(subject, 10_000) }
   }
 
+  async order(): Promise<Scene> {
+    const { pool, hookledger } = this.#office
+    const { double } = this.#site.simulated
+    const [table, id] = [`${this.#site.schema}_app.orders`, randomUUID()]
+    await pool.query(`insert into ${table} values ($1)`, [id])
+    const session = double.createSession({
+      amount: 4900,
+      currency: 'usd',
+      metadata: hookledger.orders.tag(id),
+    })
+    const { events } = double.hold(() => double.completeSession(session.id))
+    const text = `select from ${table} where id = $1 and state = 'paid'`
+    return {
+      invocations: this.#deliveries(events),
+      check: async () => strictEqual((await pool.query(text, [id])).rowCount, 1),
+    }
+  }
+
   async #buy(product: string): Promise<Scene & Record<'subject' | 'id', string>> {
     const { double } = this.#site.simulated
     const subject = `user:${randomUUID()}`
@@ -114,12 +134,13 @@ export class Shop {
 /** The most round trips that each scene may take, on a warm instance and on cold ones. */
 export const budgets = {
   has: [1, 2],
-  idle: [10, 16],
-  handler: [7, 12],
-  pack: [40, 45],
-  confirm: [45, 50],
-  subscriber: [130, 155],
-  renewal: [34, 49],
+  idle: [3, 7],
+  handler: [6, 8],
+  pack: [26, 28],
+  confirm: [38, 40],
+  subscriber: [92, 102],
+  renewal: [34, 40],
+  order: [18, 24],
 } as const
 
 /** The name of a scene. */
@@ -138,4 +159,28 @@ export async function play(site: Site, scene: Scene, warm?: Host): Promise<numbe
   }
   await scene.check?.()
   return roundTrips
+}
+
+/** The round trips of each scene that the site has, warm and cold. */
+export async function countScenes(
+  site: Site,
+  shop: Shop,
+): Promise<{ name: SceneName; warm: number; cold: number }[]> {
+  const names = (Object.keys(budgets) as SceneName[]).filter(
+    (name) => (name === 'order') === (site.hasOrders === true),
+  )
+  return withHost(site, async (host) => {
+    await play(site, shop.idle(), host)
+    const counts = []
+    for (const name of names) {
+      // A receiver runs retention once an hour, at a random moment. That can fall into only one of two plays.
+      const least = async (warm?: Host): Promise<number> =>
+        Math.min(
+          await play(site, await shop[name](), warm),
+          await play(site, await shop[name](), warm),
+        )
+      counts.push({ name, warm: await least(host), cold: await least() })
+    }
+    return counts
+  })
 }

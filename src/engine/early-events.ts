@@ -7,20 +7,20 @@ import type { Executor } from '../postgres/executor.ts'
 import type { Resolved } from '../workflow/resolve-event.ts'
 import type { Selection } from './claim.ts'
 
-/** Takes those events out of a full batch. Each moves only once, so it is deferred if its invoice does not come. */
-export async function withoutEarly(
+/** Moves such events of a full batch, and returns their keys. Each moves only once, and is deferred the next time. */
+export async function moveEarly(
   schema: string,
   tx: Executor,
   selection: Selection,
   resolved: readonly Resolved[],
-): Promise<readonly Resolved[]> {
-  if (selection.kind !== 'ranked' || resolved.length < selection.limit) return resolved
+): Promise<ReadonlySet<bigint>> {
+  if (selection.kind !== 'ranked' || resolved.length < selection.limit) return new Set()
   const keys = resolved.flatMap((each) =>
     each.kind === 'waiting' && each.waits.every(({ candidate }) => candidate.workflow.generated)
       ? String(each.event.key)
       : [],
   )
-  if (keys.length === 0) return resolved
+  if (keys.length === 0) return new Set()
   // `+ 0` keeps the planner from walking the whole class by its index.
   const rows = await tx.query<{ event_key: string }>({
     text: `update ${schema}inbox_ready set priority = ${priority.background}
@@ -28,6 +28,5 @@ export async function withoutEarly(
     repeated: true,
     values: [keys],
   })
-  const moved = new Set(rows.map((row) => BigInt(row.event_key)))
-  return resolved.filter(({ event }) => !moved.has(event.key))
+  return new Set(rows.map((row) => BigInt(row.event_key)))
 }

@@ -36,7 +36,7 @@ import { inboxParts, waitedNames, type Retried, type Settled } from './outcome-p
 import { deadOutcome, orderlessOutcome, type Orderless } from '../workflow/orderless-outcome.ts'
 import type { BoundNames } from '../workflow/plan-batch.ts'
 import { readClaimed, type ClaimedEvent, type EventReading } from './read-claimed.ts'
-import { withoutEarly } from './early-events.ts'
+import { moveEarly } from './early-events.ts'
 import { hasEffectSql } from './run-user-sql.ts'
 import { BatchSteps, rowsOf } from './batch-steps.ts'
 import type { PlannedBatch, StepContext } from './batch-steps.ts'
@@ -157,7 +157,8 @@ class Batch {
     const mayIgnore = asks && (await this.#ctx.mayIgnore(tx))
     const events = open.map(({ event }) => event)
     const [routed] = await routeEvents(this.#ctx, tx, [events], { mayIgnore })
-    const resolved = await withoutEarly(db.schema, tx, this.#selection, routed.resolved)
+    const moved = await moveEarly(db.schema, tx, this.#selection, routed.resolved)
+    const resolved = routed.resolved.filter(({ event }) => !moved.has(event.key))
     const decided = await this.#decide(tx, open, { ...routed, resolved })
     await reach('W2')
     const isOpen = new Set(open.map((each) => each.row))
@@ -171,7 +172,7 @@ class Batch {
       settled: this.tracer?.traced(settled) ?? settled,
       retried: written.flatMap((part) => part.retried).filter(({ isWait }) => !isWait),
       asked: written.flatMap((part) => part.asking).map((each) => each.row.key),
-      left: [...isOpen].map((row) => row.key),
+      left: [...isOpen].map((row) => row.key).filter((key) => !moved.has(key)),
       unopened: decided.unopened,
     }
   }

@@ -98,17 +98,7 @@ export class Registration {
   }
 
   #remember(registering: Promise<Registered>): Promise<Registered> {
-    const {
-      config: { orders },
-      database,
-      signals,
-    } = this.#parts
-    const withOrders = async ({ warnings }: Registered): Promise<Registered> => {
-      const more = orders === null ? [] : await startOrders(database(), orders.rows)
-      for (const message of more) signals.emit('config.warned', { message })
-      return { warnings: [...warnings, ...more] }
-    }
-    this.#registered = registering.then(withOrders).catch((error: unknown) => {
+    this.#registered = registering.catch((error: unknown) => {
       this.#registered = undefined
       throw error
     })
@@ -125,6 +115,7 @@ export class Registration {
       const declared = workflow.shadowOf ?? workflow
       warnings.push(...checkWorkflow(declared, sends, outbox).map((each) => each.message))
     }
+    warnings.push(...(await this.#startOrders()))
     // Processes that start at once on a new schema conflict on rows that neither has seen yet.
     return this.#done([...warnings, ...(await retryOnLocks(() => this.#write()))])
   }
@@ -141,7 +132,7 @@ export class Registration {
         onInstallation(known.installed)
         return this.#done(warnings ?? known.warnings)
       }
-      warnings ??= await this.#requireHealthy()
+      warnings ??= [...(await this.#requireHealthy()), ...(await this.#startOrders())]
       try {
         return this.#done([...warnings, ...(await this.#write('nowait'))])
       } catch (error) {
@@ -150,6 +141,12 @@ export class Registration {
       await sleep(30 * (check + Math.random()))
     }
     return this.#done([...(warnings ?? []), ...(await retryOnLocks(() => this.#write()))])
+  }
+
+  /** It must succeed before a start is stamped, because later instances skip it. */
+  async #startOrders(): Promise<string[]> {
+    const { config, database } = this.#parts
+    return config.orders === null ? [] : startOrders(database(), config.orders.rows)
   }
 
   /** Registers everything in one transaction, and returns the warnings. */

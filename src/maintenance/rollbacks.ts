@@ -106,7 +106,7 @@ export async function reviveVersions(running: Running, tx: Executor): Promise<vo
  */
 export async function describeRollback(
   running: Running,
-  forMs: number,
+  forMs: number = 60_000,
 ): Promise<string | undefined> {
   const { db } = running
   const s = db.schema

@@ -58,12 +58,26 @@ export function resolveSourceOptions(maker: string, options: SourceOptions): Res
   return { account, environment, toleranceSeconds }
 }
 
-/** The members of a source that its options replace. */
-export function givenMembers({ payments, records }: SourceOptions = {}): Pick<
+/**
+ * The members of a source that come straight from its options. A source with a problem keeps them, because
+ * the first `migrate` often runs before there is a signing secret, and it fixes the environment.
+ */
+export function givenMembers({
+  payments,
+  records,
+  environment,
+  apiKey,
+}: SourceOptions & { readonly apiKey?: unknown } = {}): Pick<
   SourceOptions,
-  'payments' | 'records'
-> {
-  return { ...(payments && { payments }), ...(records && { records }) }
+  'payments' | 'records' | 'environment'
+> & { readonly hasLiveKey?: true } {
+  return {
+    ...(payments && { payments }),
+    ...(records && { records }),
+    ...((environment === 'live' || environment === 'test') && { environment }),
+    ...(typeof apiKey === 'string' &&
+      /^(?:[a-z]+_(?:org_)?)?live_/.test(apiKey.trim()) && { hasLiveKey: true }),
+  }
 }
 
 function checkPayments(maker: string, payments: Payments): void {

@@ -41,6 +41,7 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   effect_without_event: { class: 'contradiction', severity: 'medium' },
   source_silent: { class: 'lag', severity: 'medium' },
   endpoint_unfit: { class: 'contradiction', severity: 'high' },
+  catalogues_compete: { class: 'contradiction', severity: 'high' },
   environment_differs: { class: 'contradiction', severity: 'high' },
   key_refused: { class: 'contradiction', severity: 'high' },
   thin_events: { class: 'contradiction', severity: 'high' },
@@ -107,6 +108,7 @@ export type FindingKind =
   | 'effect_without_event'
   | 'source_silent'
   | 'endpoint_unfit'
+  | 'catalogues_compete'
   | 'environment_differs'
   | 'key_refused'
   | 'thin_events'

@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { bundleBudgetMb, bundleMb } from '../../bench/quiet-day/bundle.ts'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
@@ -93,6 +94,10 @@ describe('with the newest pg and stripe', () => {
     })
     expect(warnings).toEqual([])
     await expectAppToWork(empty, ['node', outfile])
+  })
+
+  it('keeps a webhook route within its size budget', async () => {
+    expect(await bundleMb(project.dir)).toBeLessThan(bundleBudgetMb)
   })
 
   it('gives require() and import the same module', async () => {

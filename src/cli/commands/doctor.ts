@@ -4,6 +4,8 @@ import { allDestinations } from '../../app/billing/action-destinations.ts'
 import { catalogueProblems } from '../../app/billing/check-ids.ts'
 import { meterProblems, sendingProblems } from '../../app/billing/check-meters.ts'
 import { fenceFileProblem } from '../../maintenance/fence-file.ts'
+import { runningOf } from '../../maintenance/registration.ts'
+import { describeRollback } from '../../maintenance/rollbacks.ts'
 import type { Diagnosis } from '../../postgres/diagnosis.ts'
 import { diagnose } from '../../postgres/doctor.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -48,6 +50,10 @@ export const doctorCommand: CommandDef = command(
     try {
       const { limits, environment, acceptDurability: accepted } = project.parts.config
       const found = await diagnose(db, { lockTimeoutMs: limits.lockTimeoutMs, environment })
+      const [message] = await asked(db, async () => [
+        await describeRollback(runningOf(db, project.parts.config)),
+      ])
+      if (message !== undefined) found.push({ code: 'advice', message })
       const open = found.filter((each) => each.acceptable !== true || accepted === undefined)
       const destinations = await diagnoseDestinations(db, project)
       const [wentBack] = await asked(db, async () => [await wentBackProblems(db)])

@@ -3,11 +3,13 @@
  * beside a running older version of the same major.
  */
 import type { CommandDef } from 'citty'
+import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
   migrate,
   newestMigration,
   pendingMigrations,
+  schemaEnvironment,
   schemaVersion,
 } from '../../postgres/migrate.ts'
 import { adviseRoles } from '../../postgres/role-advice.ts'
@@ -64,12 +66,26 @@ export const migrateCommand: CommandDef = command(
       if (args.print === true) return await print(db, out)
       if (args['dry-run'] === true) return await plan(db, out)
       if (args.retire !== undefined) return await retire(db, out, args.retire, actorOf(world))
+      if (args.environment === undefined) await refuseTestByDefault(db, project)
       return await run(db, out, project, args.roles === true)
     } finally {
       await close()
     }
   },
 )
+
+/** The environment is permanent, and a test schema would ignore every real sale. */
+async function refuseTestByDefault(db: Database, { parts }: Project): Promise<void> {
+  const sources = [...parts.config.sources.values()]
+  const live = sources.find(({ source }) => source.hasLiveKey)
+  const isStated = parts.options.environment ?? sources.some(({ source }) => source.environment)
+  if (live === undefined || isStated) return
+  if ((await schemaVersion(db)) > 0 && (await schemaEnvironment(db)) !== null) return
+  throw new HookledgerError(
+    'HKL_CONFIG_ENVIRONMENT',
+    `source "${live.name}" has a live API key, but the schema would become a test schema permanently: set environment: 'live' in the configuration, or pass --environment test`,
+  )
+}
 
 async function run(
   db: Database,

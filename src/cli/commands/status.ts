@@ -1,5 +1,7 @@
 /** `hookledger status`: counts and ages, and what deserves a look first. */
 import type { CommandDef } from 'citty'
+import { runningOf } from '../../maintenance/registration.ts'
+import { describeRollback } from '../../maintenance/rollbacks.ts'
 import { statusAdvice } from '../../operator/status/status-advice.ts'
 import { status, type StatusReport } from '../../operator/status/status.ts'
 import { command } from '../command.ts'
@@ -18,13 +20,20 @@ export const statusCommand: CommandDef = command(
   async ({ args, out, world }) =>
     withDatabase(world, args.config, async (db, { parts }) => {
       const report = { ...(await status(db)), never_run: await neverRun(db, parts.config) }
-      out.result(report, withNeverRun(statusText))
+      const rollback = await describeRollback(runningOf(db, parts.config))
+      out.result(
+        { ...report, ...(rollback !== undefined && { rollback }) },
+        withNeverRun(statusText),
+      )
       return 0
     }),
 )
 
 /** The report for a person. */
-export function statusText(report: StatusReport, style: Style): string {
+export function statusText(
+  report: StatusReport & { readonly rollback?: string },
+  style: Style,
+): string {
   const { events, pending, waiting, deliveries, workers } = report
   const age = pending.oldest_age_ms === null ? '' : `oldest ${duration(pending.oldest_age_ms)}`
   const late = waiting.overdue === 0 ? '' : `${waiting.overdue} overdue`
@@ -37,7 +46,10 @@ export function statusText(report: StatusReport, style: Style): string {
     ['ignored', String(events.ignored), ''],
     ['dead', String(events.dead), ''],
   ]
-  const advice = statusAdvice(report)
+  const advice = [
+    ...(report.rollback === undefined ? [] : [report.rollback]),
+    ...statusAdvice(report),
+  ]
   const last =
     deliveries.last_new_event_at === null
       ? ''

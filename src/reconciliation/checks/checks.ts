@@ -10,6 +10,7 @@ import type { WrittenFindings } from '../findings/write.ts'
 import { checkApiVersions } from './api-versions.ts'
 import { checkUnsentUsage } from '../usage/unsent.ts'
 import type { Check, CheckDeps, CheckResult, CheckWindow } from './check.ts'
+import { checkCatalogues } from './catalogues.ts'
 import { checkCreditDebt } from './credit-debt.ts'
 import { checkDuplicates } from './duplicates.ts'
 import { checkOverdueWaits, closeDecidedEvents } from './events.ts'
@@ -26,6 +27,7 @@ const checks: readonly Check[] = [
   checkDuplicates,
   checkSilence,
   checkApiVersions,
+  checkCatalogues,
   checkOverdueWaits,
   checkOperations,
   checkSubjects,

@@ -54,6 +54,7 @@ const elsewhere: Readonly<Record<string, string>> = {
   source_silent: 'check the webhook endpoint at the provider; it closes with the next delivery',
   endpoint_unfit:
     'change the endpoint at the provider; it closes when the endpoint matches the configuration',
+  catalogues_compete: 'apply the fix in its evidence; it closes within a day',
   environment_differs: 'apply the fix in its evidence, then: hookledger findings dismiss',
   key_refused: 'correct the API key as its evidence describes, then: hookledger reconcile',
   thin_events: 'send snapshot events to this endpoint, then: hookledger findings dismiss',

@@ -13,14 +13,18 @@ export interface Pooler {
   start(): Promise<void>
 }
 
-export async function openPooler(server: number, connections: number): Promise<Pooler> {
+export async function openPooler(
+  server: number,
+  connections: number,
+  login = 'user=postgres',
+): Promise<Pooler> {
   const directory = makeClusterDir()
   const port = await freePort()
   const file = join(directory, 'pgbouncer.ini')
   writeFileSync(
     file,
     `[databases]
-* = host=127.0.0.1 port=${server} user=postgres
+* = host=127.0.0.1 port=${server} ${login}
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = ${port}

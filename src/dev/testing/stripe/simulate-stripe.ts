@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type Stripe from 'stripe'
 import { HookledgerError } from '../../../core/errors.ts'
 import { partsOf, type Hookledger } from '../../../hookledger.ts'
+import { runningOf } from '../../../maintenance/registration.ts'
+import { describeRollback } from '../../../maintenance/rollbacks.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import type { StripeSource } from '../../../providers/stripe/stripe.ts'
 import { signStripe } from '../sign.ts'
@@ -57,6 +59,7 @@ interface Target {
 export const signingSecret = 'whsec_simulated_0123456789abcdef'
 const apiKey = 'sk_test_simulated_0123456789'
 const settleMs = 60_000
+const newerWorkerMs = 4000
 
 /**
  * Starts a simulated Stripe on a free local port.
@@ -183,6 +186,13 @@ export async function deliver(
     })
     if (idle && !left) return
     if (left?.last_error) throw new Error(`${left.event_type} failed: ${left.last_error}`)
+    // A worker of the newer version may be running, and gets a moment to take its events.
+    if (performance.now() < until - settleMs + newerWorkerMs) continue
+    const rollback = await describeRollback(
+      runningOf(db, partsOf(hookledger).config),
+      newerWorkerMs,
+    )
+    if (rollback !== undefined) throw new Error(rollback)
   }
   throw new Error(
     `the events were not processed within ${settleMs / 1000} s: check for a transaction that is still open`,

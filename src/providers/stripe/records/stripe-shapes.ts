@@ -4,6 +4,8 @@
  * Import this module lazily: it loads zod.
  */
 import * as z from 'zod'
+// `z.core` would put all of zod's locales into an app's bundle.
+import { toDotPath } from 'zod/v4/core'
 import { MalformedRecord } from '../../../workflow/records.ts'
 import { keepableName } from '../../event-naming.ts'
 import { recordIn, textIn, type Json } from './json-fields.ts'
@@ -198,6 +200,6 @@ export function requireShape(kind: string, found: Json & { readonly id: string }
   throw new MalformedRecord(
     kind,
     found.id,
-    `Stripe: ${z.core.toDotPath(path)} of ${kind} ${found.id} has an unexpected shape: check apiVersion and any proxy in front of Stripe`,
+    `Stripe: ${toDotPath(path)} of ${kind} ${found.id} has an unexpected shape: check apiVersion and any proxy in front of Stripe`,
   )
 }
