@@ -40,7 +40,7 @@ async function startProxy(target: string) {
 }
 
 it.each([
-  ['works', { statuses: ['paid'], balance: 600, state: 'on', stops: 0 }],
+  ['works', { statuses: ['paid'], balance: 700, state: 'on', stops: 0 }],
   ['declines', { statuses: ['void'], balance: 100, state: 'stopped', stops: 1 }],
 ])(
   'survives a dropped response and SIGKILL around each request if the card %s',
@@ -58,7 +58,7 @@ it.each([
       const name = `buyer${buyers++}`
       const buyer = await withCard(store, name)
       store.stripe.setCard(buyer.customer, card)
-      await buyer.set()
+      await buyer.set(card === 'works' ? { addOns: { bundle: 1 } } : {})
       await buyer.spend(400)
       Object.assign(proxy, { requests: [], cardAttempts: 0, strike })
       if (strike?.kills) {
@@ -93,7 +93,7 @@ it.each([
     const writes = strikes.filter(
       ({ request, phase }) => request.startsWith('POST') && phase === 'after',
     )
-    expect(writes).toHaveLength(card === 'works' ? 4 : 5)
+    expect(writes).toHaveLength(5)
     const others = strikes.filter((each) => !writes.includes(each))
     for (const strike of [...writes, ...sampled(3, others)]) await play(strike)
     for (const strike of [...sampled(3, writes), ...sampled(1, others)])
