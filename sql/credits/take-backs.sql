@@ -60,15 +60,20 @@ end $$;
 -- Takes `need` credits for the negative line `minus` from the candidate lots, latest first, and returns what it could
 -- not find. `taken` is the total so far, by lot id. Lots of the line's own product give units, so if the line was
 -- priced at 3,000 credits a unit and the lot at 1,000, a need of 1,500 takes 500.
+-- A line that returns only some units, such as 2 of 5 seats, takes at most `per_month` from each month.
 create or replace function /* schema */take_from_lots(minus /* schema */credit_lots, candidates bigint[], own_product_only boolean,
   inout need numeric, inout taken jsonb)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   lot record;
   amount bigint;
+  by_month numeric[];
 begin
   for lot in
     select l.lot_id::text as id, l.granted - l.refunded as kept, coalesce((taken ->> l.lot_id::text)::bigint, 0) as lost,
+      -- Counted back from the period's end in average months. Real ones differ from those by less than a tenth.
+      case when own_product_only and minus.per_month is not null and l.per_unit > 0 and bool_or(isfinite(l.starts_at)) over ()
+        then ceil(extract(epoch from l.period_end - greatest(l.starts_at, l.period_start)) / 2629800 - 0.1)::integer end as month,
       case when own_product_only then coalesce(l.per_unit::numeric / minus.per_unit, 1) else 1 end as rate
     from /* schema */credit_lots l
     where l.lot_id = any (candidates) and l.granted > l.refunded and not l.superseded and (minus.old_rules or not l.trial)
@@ -79,6 +84,10 @@ begin
       greatest(l.starts_at, l.period_start) desc, l.order_id desc, l.lot_key desc
   loop
     amount := least(lot.kept - lot.lost, round(need * lot.rate));
+    if lot.month is not null then
+      amount := least(amount, round((minus.per_month - coalesce(by_month[lot.month], 0)) * lot.rate));
+      by_month[lot.month] := coalesce(by_month[lot.month], 0) + amount / lot.rate;
+    end if;
     taken := taken || jsonb_build_object(lot.id, lot.lost + amount);
     need := case when amount = round(need * lot.rate) then 0 else need - amount / lot.rate end;
     exit when need = 0;

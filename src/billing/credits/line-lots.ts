@@ -27,6 +27,8 @@ export type SaleLot = {
   readonly amount: number
   /** The catalogue's amount when it was sold. A change takes back units, whatever they are worth later. */
   readonly perUnit?: number
+  /** Of a negative amount with monthly credits: what its units get in one month. */
+  readonly perMonth?: number
   readonly trial?: boolean
   readonly startsAt?: string
   readonly expiresAt?: string
@@ -77,6 +79,7 @@ export function lotsOfLine(line: CreditLine): SaleLot[] {
           credit,
           amount: installment.amount,
           perUnit: rule.amount,
+          ...(rule.every && installment.amount < 0 && { perMonth: rule.amount * line.quantity }),
           ...(trial && installment.amount > 0 && { trial }),
           ...(installment.start !== undefined && { startsAt: installment.start }),
           ...(expiresAt !== undefined && { expiresAt }),

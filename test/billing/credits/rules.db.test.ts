@@ -30,6 +30,31 @@ const months = Array.from({ length: 12 }, (_, n) =>
   lot(100, { key: `year/tokens/${n}`, startsAt: day(30 * n - 175) }),
 )
 
+it('takes removed seats from each remaining month', async () => {
+  const a = account(db)
+  const [start, end] = [Date.parse('2097-01-31'), Date.parse('2098-01-31')]
+  const credits = { tokens: { amount: 100, every: 'month' } } as const
+  for (const [id, seats, share] of [
+    ['year', 5, 1],
+    ['more', 1, 10.5 / 12],
+    ['fewer', 3, -9.5 / 12],
+    ['again', 1, -2.5 / 12],
+  ] as const) {
+    const from = new Date(end - (end - start) * Math.abs(share)).toISOString()
+    const period = { start: from, end: new Date(end).toISOString() }
+    const line = { id, product: 'team', credits, quantity: seats, share, period }
+    await a.sale(id, lotsOfLine({ ...line, trial: false, paidAt: from, graceDays: 3 }))
+  }
+  const rows = await db.query<{ left: number }>({
+    text: `select sum(remaining)::int as "left" from hookledger.credit_lots
+      where subscription_id = $1 and isfinite(starts_at) group by starts_at order by starts_at`,
+    values: [`${a.subject}/sub`],
+  })
+  expect(rows.map(({ left }) => left)).toEqual([
+    500, 450, 300, 300, 300, 300, 300, 300, 250, 200, 200,
+  ])
+})
+
 it('counts the payout of a balance once, until later sales use the balance', async () => {
   const a = account(db)
   const period = (returned: number) => a.sale('a', [lot(3600, month)], { total: 120, returned })
