@@ -9,6 +9,8 @@ const varying = [
   /\.duration_ms: \d+ became \d+$/,
   /^(GET \/api\/overview|status) \S+\.(migration|newest): \d+ became \d+$/,
   /^migrate --dry-run \S+\.(version|newest): \d+ became \d+$/,
+  // Each version reads a copy of its own.
+  /^migrate --dry-run \S+\.database: "database t_/,
   // These are column defaults, which do not use the stopped clock.
   /^shadow list \S+_seen_at: "\S+" became "\S+"$/,
 ]
