@@ -24,7 +24,9 @@ export function useReusedBench(): typeof createBench {
     const sequences = await first.rows(`select format('select setval(%L, %s, %L)',
       schemaname || '.' || sequencename, coalesce(last_value, start_value), last_value is not null) as text
       from pg_sequences`)
-    restore.push(...sequences.map(({ text }) => text))
+    // Moving the billing clock redefines this function.
+    const clock = await first.rows(`select pg_get_functiondef('billing_time'::regproc) as text`)
+    restore.push(...[...sequences, ...clock].map(({ text }) => text))
   })
   afterAll(() => first.close())
   return async (options) => {
