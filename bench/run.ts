@@ -15,6 +15,7 @@ import { benchLockedAccount } from './locked-account.ts'
 import { benchProcess } from './process.ts'
 import { benchQuietDay } from './quiet-day/quiet-day.ts'
 import { benchReconcile } from './reconcile.ts'
+import { benchReconcileRows } from './reconcile-rows.ts'
 import { benchRenewalDay } from './renewal-day/renewal-day.ts'
 import { belowFloor, type BenchContext, type BenchOptions, type Report } from './report.ts'
 import { startBenchServer } from './server.ts'
@@ -39,6 +40,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   backlog: benchBacklog,
   'hot-order': benchHotOrder,
   dispatch: benchDispatch,
+  'reconcile-rows': benchReconcileRows,
   reconcile: benchReconcile,
   console: benchConsole,
   support: benchSupport,

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { paddle } from '../../src/providers/paddle/paddle.ts'
 import type { Source } from '../../src/providers/provider.ts'
-import { invoicePaid } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { invoicePaid, paymentIntentSucceeded } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { bodyBytes, filler } from '../checkout-events.ts'
 import { benchSecret } from '../license.ts'
 import { requestBytes, signedBytes } from '../raw-client.ts'
@@ -25,6 +25,10 @@ export function delivery(route: string, account: number, throws: boolean): Buffe
   const unique = randomBytes(8).toString('hex')
   const order = `in_${account}_${throws ? 'throws' : 'ok'}_${unique}`
   const id = `evt_${unique}`
+  if (route.startsWith('orders')) {
+    const event = paymentIntentSucceeded({ order, eventId: id, amount: 4900, metadata: { hookledger_order: `shop:${account}` } })
+    return requestBytes({ id, order, body: Buffer.from(padded(event)) })
+  }
   if (route !== 'billing') {
     const event = invoicePaid({ id: order, eventId: id })
     event.data.object.lines.data = []

@@ -89,12 +89,14 @@ async function measure(
 ): Promise<Measured> {
   const { events, sharedRows, throwsEvery = Infinity } = load
   const s = `${schema}_app`
+  // An order is fulfilled only once, so each burst needs new ones.
+  const first = route.startsWith('orders') ? 1 + (await numberOf(pool, `max(id) from ${s}.accounts`)) : 0
   await pool.query(`truncate ${s}.accounts, ${s}.credits;
-    insert into ${s}.accounts select generate_series(0, ${Math.max(events, sharedRows ?? 0)}); analyze ${s}.accounts`)
+    insert into ${s}.accounts select generate_series(${first}, ${first + Math.max(events, sharedRows ?? 0)}); analyze ${s}.accounts`)
   const requests = Array.from({ length: events }, (_, index) =>
     delivery(
       route,
-      sharedRows === undefined ? index : randomInt(sharedRows),
+      sharedRows === undefined ? first + index : randomInt(sharedRows),
       (index + 1) % throwsEvery === 0,
     ),
   )

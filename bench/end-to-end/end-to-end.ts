@@ -20,15 +20,16 @@ const networks = [
 /** Compares Hookledger and two job queues with a handler that does its work in the request. */
 export async function benchEndToEnd(context: BenchContext): Promise<Report> {
   const { server, options, log } = context
-  const routes = ['baseline']
-  for (const name of options.only ?? [...ours, ...queues])
+  const names = options.only ?? [...ours, 'orders', ...queues]
+  const routes = [...new Set(names.map(baselineOf))]
+  for (const name of names)
     routes.push(queues.includes(name) ? await bestSetting(context, name) : name)
   const runs = new Map<string, Measured[]>()
   for (let round = 0; round < options.rounds; round++) {
     for (const { delayMs, cases } of networks) {
       const loads = cases.map((each) => ({ ...each, events: options.events }))
       for (const route of round % 2 === 0 ? routes : routes.toReversed()) {
-        const { measured } = await measureDeployment(server.url, { route, delayMs }, loads)
+        const { measured } = await measureDeployment(server.url, { route, delayMs }, route.startsWith('orders') ? loads.slice(0, 1) : loads)
         for (const [index, each] of measured.entries()) {
           const name = `${route} ${cases[index]?.name}`
           runs.set(name, [...(runs.get(name) ?? []), each])
@@ -41,12 +42,15 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
   const floors: Record<string, number> = {}
   for (const [name, rounds] of runs) {
     const [route = '', scenario] = name.split(' ')
-    if (route === 'baseline') continue
-    const baseline = runs.get(`baseline ${scenario}`)
+    if (route.endsWith('baseline')) continue
+    const baseline = runs.get(`${baselineOf(route)} ${scenario}`)
     ratios[name] = rounded(
       median(rounds.map(({ rate }, at) => rate / (baseline?.[at]?.rate ?? NaN))),
     )
     if ([...ours, 'billing'].includes(route)) floors[name] = 1
+    if (name !== 'orders 2ms') continue
+    ratios['orders 300MB_vs_memory'] = rounded(300 / summaryOf(rounds).memoryMb)
+    Object.assign(floors, { [name]: 0.8, 'orders 300MB_vs_memory': 1 })
   }
   return {
     bench: 'end-to-end',
@@ -60,6 +64,10 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     ratios,
     floors,
   }
+}
+
+function baselineOf(route: string): string {
+  return route === 'orders' ? 'orders_baseline' : 'baseline'
 }
 
 /** Runs 1, 2 and 4 app processes with the database 10 ms away. */

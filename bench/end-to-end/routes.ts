@@ -1,4 +1,4 @@
-/** The same three queries behind one Express route, run in six ways. */
+/** The same queries behind one Express route, run in several ways. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import express, { type RequestHandler } from 'express'
 import { Logger, run } from 'graphile-worker'
@@ -29,8 +29,27 @@ async function credit(db: Queryable, schema: string, invoice: string): Promise<v
   await db.query(`insert into ${schema}_app.credits values ($1, $2)`, [invoice, account])
 }
 
+/** An order has the id of its account, and is paid once that has a credit. */
+function orderRows(schema: string): string {
+  return `select id, 4900 as total, 'usd' as currency, case credits when 0 then 'open' else 'paid' end as state from ${schema}_app.accounts`
+}
+
+async function markPaid(db: Queryable, schema: string, order: string): Promise<void> {
+  counters.runs++
+  await db.query(`update ${schema}_app.accounts set credits = credits + 1 where id = $1`, [order])
+  await db.query(`insert into ${schema}_app.credits values ($1, $2)`, [order, order])
+}
+
+/** What `orders` replaces: lock the row, compare it with the payment, and fulfill. */
+async function payOrder(client: pg.PoolClient, schema: string, event: Stripe.Event): Promise<void> {
+  const { metadata, amount_received: paid, currency } = event.data.object as Stripe.PaymentIntent
+  const order = metadata['hookledger_order']?.split(':')[1] ?? ''
+  const { rows: [row] } = await client.query<{ total: number; currency: string; state: string }>(`${orderRows(schema)} where id = $1 for no key update`, [order])
+  if (row?.state === 'open' && row.currency === currency && paid >= row.total) await markPaid(client, schema, order)
+}
+
 /** Records the event id and runs the function in one transaction. A failure is not retried. */
-async function creditOnce(pool: pg.Pool, schema: string, event: Paid): Promise<void> {
+async function creditOnce(pool: pg.Pool, schema: string, event: Paid, work = (client: pg.PoolClient) => credit(client, schema, event.data.object.id)): Promise<void> {
   const client = await pool.connect()
   try {
     await client.query('begin')
@@ -38,7 +57,7 @@ async function creditOnce(pool: pg.Pool, schema: string, event: Paid): Promise<v
       `insert into ${schema}_app.events values ($1) on conflict do nothing`,
       [event.id],
     )
-    if (rowCount === 1) await credit(client, schema, event.data.object.id)
+    if (rowCount === 1) await work(client)
     await client.query('commit')
   } catch {
     await client.query('rollback')
@@ -68,6 +87,17 @@ async function mounted(...input: Parameters<typeof migrateInbox>): Promise<Reque
 /** The routes by name. `concurrency` applies to the job queues; Hookledger uses its defaults. */
 export const routes: Readonly<Record<string, Route>> = {
   baseline: (pool, schema) => Promise.resolve(verified((event) => creditOnce(pool, schema, event))),
+
+  orders_baseline: (pool, schema) =>
+    Promise.resolve(verified((event) => creditOnce(pool, schema, event, (client) => payOrder(client, schema, event)))),
+
+  // The source has no API key, so a sale cannot make a request.
+  orders: (pool, schema) =>
+    mounted({ pool, schema }, {
+      workflows: [],
+      orders: { app: 'shop', rows: orderRows(schema), fulfill: ({ db, order }) => markPaid(db, schema, order.id) },
+      reconcile: false,
+    }),
 
   handler(pool, schema) {
     const handler = handle('stripe', 'invoice.paid', ({ event, db }) =>
