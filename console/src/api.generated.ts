@@ -2181,6 +2181,17 @@ interface Responses {
       }[]
       omitted_decisions: number
       order_id: string
+      app_order?: {
+        fulfilled: boolean
+        kept: string | null
+        row: {
+          state: string | null
+          total: string
+          installments: boolean
+        } | null
+        row_error: string | null
+        problems: string[]
+      }
       why: {
         state: string
         since: string | null

@@ -34,6 +34,7 @@ import {
 } from './entitlement-changes-option.ts'
 import { environmentVariable } from './environment.ts'
 import type { OrdersOptions } from '../orders/options.ts'
+import { besideOrders } from './orders-beside-billing.ts'
 import { resolveOrders, withOrderRecords, type ResolvedOrders } from './orders.ts'
 import { resolveGatherOptions } from './gather-options.ts'
 import {
@@ -225,8 +226,8 @@ export function resolveOptions(
   const sources = resolveSources(given, environment)
   const schemaName = given.schema ?? environmentVariable('HOOKLEDGER_SCHEMA') ?? defaultSchema
   const schema = schemaPrefix(schemaName)
-  const { options, billing } = withBilling(given, sources, { schema, database })
   const orders = resolveOrders(given, sources, schema)
+  const { options, billing } = withBilling(given, besideOrders(sources, orders), { schema, database })
   const inShadow = new Set(options.shadow ?? [])
   const workflows = [...(options.workflows ?? []), ...(orders ? [orders.workflow] : [])].map(
     (each) => (inShadow.has(each.name) ? shadowed(each) : each),

@@ -18,6 +18,7 @@ const labels = new Map([
   ['paid_here', 'payment unknown to provider'],
   ['refunded_there', 'refund not recorded'],
   ['dispute_unseen', 'dispute not recorded'],
+  ['row_differs', 'row and payments disagree'],
   ['beyond_reach', 'too old to reconcile'],
   ['endpoint_unfit', 'endpoint misconfigured'],
   ['source_silent', 'no recent webhooks'],

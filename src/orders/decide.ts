@@ -8,7 +8,7 @@ import { withExtras } from '../workflow/extras.ts'
 import type { LedgerPayment } from '../workflow/order.ts'
 import type { DecideInput } from '../workflow/workflow.ts'
 import { hasReturns, type Command, type Report } from './events.ts'
-import { OrderFacts, statusOf } from './facts.ts'
+import { numbered, OrderFacts, statusOf } from './facts.ts'
 import type { RowContext } from './lookup.ts'
 import { tagKey } from './options.ts'
 import { recordPayment } from './record.ts'
@@ -127,7 +127,7 @@ function change(
     payment: captured,
     effects: facts.added,
     subject: subject !== '' && Buffer.byteLength(subject) <= maxKeyBytes ? subject : undefined,
-    reason: `${snapshot.state}, with ${formatMoney(statusOf(order.id, snapshot).kept)} kept${why ? `: ${why}` : ''}`,
+    reason: `${formatMoney(statusOf(order.id, snapshot).kept)} is kept${why ? `, and ${why}` : ''}`,
     evidence: row && { row_state: row.state, row_total: row.total, row_currency: row.currency },
   }
   const settles =
@@ -183,7 +183,7 @@ function nothingNew(facts: OrderFacts, { payment }: Report, source: number): Dec
   }
   if (facts.lastChange === undefined)
     return withExtras(skip('it reports nothing that counts yet'), { unopened: true })
-  return fulfill({ effects: [{ type: 'change', reference: String(facts.all('change').length) }] })
+  return fulfill({ effects: [{ type: 'change', reference: numbered(facts.all('change').length) }] })
 }
 
 /** Whether the app's previous handler has dealt with the payment. A new payment for a settled row is held instead. */

@@ -103,7 +103,7 @@ export class OrderFacts {
 
   /** Adds a fact whose reference is its number. */
   append<Type extends keyof FactData>(type: Type, data: FactData[Type]): void {
-    this.add(type, String(this.all(type).length + 1), data)
+    this.add(type, numbered(this.all(type).length + 1), data)
   }
 
   /** A failure is final, even if the refund's earlier success arrives after it. */
@@ -124,8 +124,13 @@ export class OrderFacts {
   }
 
   get lastChange(): FactData['change'] | undefined {
-    const changes = this.all('change')
-    return changes.find(({ reference }) => reference === String(changes.length))?.data
+    return this.last('change')
+  }
+
+  /** The newest of the facts that `append` added. */
+  last<Type extends keyof FactData>(type: Type): FactData[Type] | undefined {
+    const facts = this.all(type)
+    return facts.find(({ reference }) => reference === numbered(facts.length))?.data
   }
 
   /** The present status of each of a payment's disputes. */
@@ -169,6 +174,11 @@ export class OrderFacts {
       }
     })
   }
+}
+
+/** A bare number would be found by a search for the order with that id. */
+export function numbered(place: number): string {
+  return `no.${place}`
 }
 
 export function statusOf(id: string, { state, fulfilled, kept, currency }: Snapshot): OrderStatus {

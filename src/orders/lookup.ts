@@ -45,11 +45,14 @@ export function rowLookup(rows: AppRows, reportOf: (event: AnyEvent) => Report):
       // The hook of an order's first event may change the row, so the next one must read it again.
       const isUnsure = !locked.has(orderId) || ids.indexOf(orderId) < index
       if (isBatch && found.has(orderId) && isUnsure) return 'leave'
+      // A recovered payment is not new, so its row has had time to commit.
+      const { paidAt } = (event.synthetic && reportOf(event).payment) || {}
+      const sinceMs = Math.min(event.receivedAt.getTime(), paidAt?.getTime() ?? Infinity)
       return {
         row: locked.has(orderId) ? found.get(orderId) : undefined,
         sourceId,
         startedMs: Number(read?.started_ms ?? read?.now_ms),
-        ageMs: isBatch ? Number(read?.now_ms) - event.receivedAt.getTime() : Infinity,
+        ageMs: isBatch ? Number(read?.now_ms) - sinceMs : Infinity,
         isAwaited: isBatch && awaited.includes(index),
         isFollowed: isBatch && ids.lastIndexOf(orderId) > index,
       }

@@ -95,11 +95,8 @@ export function problemsOf(facts: OrderFacts, row: AppRow | undefined): Flag[] {
 
 /** What a fulfilled order may keep. A total that falls afterwards, as before a partial refund, is no overpayment. */
 export function dueOf(facts: OrderFacts, row: AppRow | undefined): bigint {
-  const last = facts
-    .all('latePayment')
-    .sort((a, b) => Number(a.reference) - Number(b.reference))
-    .at(-1)
-  return largest([totalOf(row) ?? 0n, BigInt((last?.data ?? facts.fulfillment)?.total ?? 0)])
+  const last = facts.last('latePayment') ?? facts.fulfillment
+  return largest([totalOf(row) ?? 0n, BigInt(last?.total ?? 0)])
 }
 
 export function hashOf(problems: readonly Flag[]): string {

@@ -2,10 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
+import { createHookledger } from 'hookledger'
 import { createCommitProxy } from '../../src/dev/drill/proxy/commit-proxy.ts'
 import type { Receiver } from '../../src/inbox/receiver.ts'
 import { createPool } from '../../src/postgres/pool.ts'
 import { eventBody, receiverOver, signed, storedEvents } from '../inbox/receiver-bench.ts'
+import { paid } from '../orders/own-scene.ts'
+import { deliver, Provider, shopConfig, shopTables } from '../orders/own-shop.ts'
 import { runUnderUnusualSettings, unusualSql } from '../postgres/unusual-settings.ts'
 import { createCluster } from './support/cluster.ts'
 import { behind, openPooler, type Pooler } from './support/pooler.ts'
@@ -59,6 +62,21 @@ describe('pgbouncer in transaction mode', () => {
     const pool = createPool({ connectionString: behind(pooler), statementTimeoutMs: 60_000 })
     add(() => pool.end())
     await runUnderUnusualSettings(pool, behind(pooler))
+  })
+
+  it("fulfills the app's own orders", async () => {
+    const cluster = keep(await createCluster())
+    await prepare(cluster.url)
+    const pooler = await openPooler(cluster.port, 2)
+    add(() => pooler.kill())
+    await cluster.ask(`create schema if not exists shop; ${shopTables}; insert into shop.carts (id) select generate_series(1, 20)`)
+    const [provider, parcels] = [new Provider(), [] as string[]]
+    const shop = createHookledger({ ...shopConfig(provider, parcels), database: behind(pooler) })
+    add(() => shop.stop())
+    await shop.start()
+    await Promise.all(Array.from({ length: 20 }, (_, at) => deliver(shop, provider.change(paid(4900, `p${at}`, at + 1)))))
+    await expect.poll(() => parcels.length, { timeout: 30_000 }).toBe(20)
+    expect(await shop.reconcile()).toMatchObject({ complete: true, runs: [{ opened: 0 }] })
   })
 
   it('that is killed at a COMMIT leaves one event of the delivery and of its repetition', async () => {

@@ -16,6 +16,7 @@ import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 import { sentence } from '../words.ts'
 import { Answers, OrderActs } from './order/acts.tsx'
+import { AppRow } from './order/app-row.tsx'
 import { OrderGraph } from './order/graph.tsx'
 import { OpenThings, Refused } from './order/open.tsx'
 import { OrderRows } from './order/rows.tsx'
@@ -30,13 +31,14 @@ export function OrderPage({ params }: PageProps): ReactNode {
   const record = read.data
   const order = record?.order ?? null
   const sold = record && soldOf(record)
+  const own = record?.app_order
   const idLine = <Id of={id} label="order id" />
   return (
     <Page
       title={`Order ${visibleText(id)}`}
       kind={
         sold?.kind ??
-        (order === null ? 'Order' : `Order of workflow ${visibleText(order.workflow)}`)
+        (order === null || own ? 'Order' : `Order of workflow ${visibleText(order.workflow)}`)
       }
       heading={sold ? visibleText(sold.products) : idLine}
       lead={sold && idLine}
@@ -44,8 +46,8 @@ export function OrderPage({ params }: PageProps): ReactNode {
       facts={
         order !== null && (
           <>
-            <StateBadge state={order.state} tone={order.entitles ? 'good' : 'calm'} />
-            <span className="muted">{order.entitles ? 'grants access' : 'grants no access'}</span>
+            <StateBadge state={order.state} tone={record && isServed(record) ? 'good' : 'calm'} />
+            <span className="muted">{own ? (own.fulfilled ? 'fulfilled' : 'not fulfilled') : order.entitles ? 'grants access' : 'grants no access'}</span>
           </>
         )
       }
@@ -83,7 +85,7 @@ function soldOf({
 }
 
 function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNode {
-  const { open, refused, timeline, decisions, omitted_decisions: omitted } = record
+  const { open, refused, timeline, decisions, omitted_decisions: omitted, app_order: own } = record
   return (
     <>
       {record.payments
@@ -96,7 +98,10 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
             <Link to={linkTo('subject', { subject: id })}>Open the customer</Link>
           </Banner>
         ))}
-      <Why record={record} />
+      {own?.problems.map((problem) => (
+        <Banner key={problem} tone="bad">{visibleText(problem)}</Banner>
+      ))}
+      {own && record.order === null ? <AppRow of={own} /> : <Why record={record} />}
       {open.length > 0 && <OpenThings open={open} />}
       {record.order !== null && (
         <div className="columns">
@@ -106,7 +111,7 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
             source={record.events[0]?.source}
             subject={record.order.subject ?? record.entitlements[0]?.subject}
           />
-          <OrderGraph id={id} />
+          {own ? <AppRow of={own} /> : <OrderGraph id={id} />}
         </div>
       )}
       <Section title="Timeline" aside={omitted > 0 && `${omitted} older decisions are left out`}>
@@ -133,8 +138,13 @@ function evidence(of: unknown): ReactNode {
   return given ? <JsonView value={of} label="evidence" open={3} /> : undefined
 }
 
+function isServed({ order, app_order: own }: OrderRecord): boolean {
+  return own ? order?.state === 'paid' : order?.entitles === true
+}
+
 /** Why it is in its state, in one sentence. */
-function Why({ record: { why, order } }: { record: OrderRecord }): ReactNode {
+function Why({ record }: { record: OrderRecord }): ReactNode {
+  const { why } = record
   if (why === null) {
     return (
       <div className="banner" data-tone="warn">
@@ -148,8 +158,8 @@ function Why({ record: { why, order } }: { record: OrderRecord }): ReactNode {
   }
   const to = why.event === null ? null : linkOf(why.event.kind, why.event.id)
   return (
-    <div className="banner" data-tone={order?.entitles === true ? 'good' : 'calm'}>
-      <Icon name={order?.entitles === true ? 'check' : 'clock'} />
+    <div className="banner" data-tone={isServed(record) ? 'good' : 'calm'}>
+      <Icon name={isServed(record) ? 'check' : 'clock'} />
       <div className="banner-text">
         <strong>{visibleText(sentence(why.state))}:</strong> {visibleText(why.text)}
         {why.since !== null && (

@@ -7,6 +7,7 @@ import {
   type AuditReport,
   type AuditResult,
 } from '../../operator/audit/audit.ts'
+import { appOrderChecks } from '../../operator/audit/app-orders.ts'
 import { command, usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
@@ -33,6 +34,7 @@ export const auditCommand: CommandDef = command(
       }
       const report = await audit(db, limits, (result) =>
         out.progress(`audit: ${result.promise} ${result.check}`),
+ appOrderChecks(parts.config.orders),
       )
       const warnings = await neverRun(db, parts.config)
       out.result({ ...report, never_run: warnings }, withNeverRun(auditText))

@@ -6,6 +6,8 @@ import { meterProblems, sendingProblems } from '../../app/billing/check-meters.t
 import { fenceFileProblem } from '../../maintenance/fence-file.ts'
 import { runningOf } from '../../maintenance/registration.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import { checkRows } from '../../orders/start.ts'
 import type { Diagnosis } from '../../postgres/diagnosis.ts'
 import { diagnose } from '../../postgres/doctor.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -34,6 +36,8 @@ interface DoctorReport {
   readonly roles: readonly string[]
   /** Ids that their provider does not know. */
   readonly catalogue: readonly string[]
+  /** What is wrong with `orders.rows`. */
+  readonly orders: readonly string[]
   readonly sources: readonly SourceNeeds[]
 }
 
@@ -62,13 +66,15 @@ export const doctorCommand: CommandDef = command(
       const catalogue = await catalogueProblems(project.parts.config, sellerNotes)
       catalogue.push(...(await meterProblems(project.parts.config)))
       destinations.push(...(await asked(db, () => sendingProblems(db))))
+      const orders = await asked(db, () => rowProblems(db, project))
       const report: DoctorReport = {
-        healthy: open.length + destinations.length + fence.length + catalogue.length === 0,
+        healthy: open.length + destinations.length + fence.length + catalogue.length + orders.length === 0,
         accept_durability: accepted ?? null,
         found,
         destinations,
         fence,
         catalogue,
+        orders,
         sources: sourceNeeds(project.parts.config),
         roles: [
           ...(await adviseRoles(db)),
@@ -89,6 +95,16 @@ export const doctorCommand: CommandDef = command(
 /** A schema that is not there yet has nothing to tell of. */
 async function asked<T>(db: Database, ask: () => Promise<readonly T[]>): Promise<readonly T[]> {
   return (await schemaVersion(db)) < newestMigration ? [] : ask()
+}
+
+async function rowProblems(db: Database, { parts }: Project): Promise<string[]> {
+  const { orders } = parts.config
+  try {
+    return orders === null ? [] : await checkRows(db, orders.rows)
+  } catch (error) {
+    if (error instanceof HookledgerError) return [error.message]
+    throw error
+  }
 }
 
 async function fenceNotes(db: Database, { parts }: Project): Promise<string[]> {
@@ -120,12 +136,12 @@ function doctorText(report: DoctorReport, style: Style): string {
           report.found.length +
             report.destinations.length +
             report.fence.length +
-            report.catalogue.length,
+            report.catalogue.length + report.orders.length,
           'finding',
         ),
       )
   const roles = report.roles.map((line) => `${style.faint('note')} ${line}`)
-  const destinations = [...report.destinations, ...report.catalogue].map(
+  const destinations = [...report.destinations, ...report.catalogue, ...report.orders].map(
     (line) => `${style.warning('look at')} ${line}`,
   )
   const fence = report.fence.map((line) => `${style.bad('breaks P1')} ${line}`)

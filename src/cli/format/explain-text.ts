@@ -120,6 +120,7 @@ function saidLine(act: SubjectActView): string {
 function recordText({ asked }: Explanation, record: ExplainedRecord, style: Style): string {
   return [
     ...headline(asked, record, style),
+    ...appOrderLines(record, style),
     '',
     ...(record.omitted_decisions === 0
       ? []
@@ -144,7 +145,7 @@ function headline(asked: Explanation['asked'], record: ExplainedRecord, style: S
     )
     return [style.strong(found[0] ?? asked.id), ...record.events.map(eventLine), ...operations]
   }
-  const state = order.entitles ? style.good(order.state) : style.warning(order.state)
+  const state = order.entitles || (record.app_order && order.state === 'paid') ? style.good(order.state) : style.warning(order.state)
   const facts = [
     order.subject === null ? '' : `for ${order.subject}`,
     order.expected_amount === null
@@ -160,6 +161,17 @@ function headline(asked: Explanation['asked'], record: ExplainedRecord, style: S
     ...(order.names.length === 0
       ? []
       : [`provider ids: ${order.names.map((name) => `${name.kind} ${name.name}`).join(', ')}`]),
+  ]
+}
+
+function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): string[] {
+  if (own === undefined) return []
+  const { row, row_error: error, kept, fulfilled } = own
+  const absence = error === null ? 'is missing' : `cannot be read (${error})`
+  return [
+    `your row ${row === null ? absence : `is ${row.state}, with a total of ${row.total}`}`,
+    kept === null ? 'no payment is recorded' : `${kept} is kept, and fulfill has ${fulfilled ? '' : 'not '}run`,
+    ...own.problems.map((problem) => style.bad(problem)),
   ]
 }
 

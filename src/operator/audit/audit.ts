@@ -71,9 +71,10 @@ export async function audit(
   db: Database,
   limits: AuditLimits = defaultAuditLimits,
   onResult: (result: AuditResult) => void = () => {},
+  configured: readonly AuditCheck[] = [],
 ): Promise<AuditReport> {
   const checks: AuditResult[] = []
-  for (const check of auditChecks) {
+  for (const check of [...auditChecks, ...configured]) {
     const result = await runCheck(db, check, limits)
     checks.push(result)
     onResult(result)

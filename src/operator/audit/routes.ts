@@ -4,6 +4,7 @@ import { cached } from '../shared/cached.ts'
 import { flag, text, time, type View } from '../shared/columns.ts'
 import { defineRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
 import { requiredTime } from '../shared/row-values.ts'
+import { appOrderChecks } from './app-orders.ts'
 import { audit, auditResult, defaultAuditLimits } from './audit.ts'
 import { promiseNames } from './check.ts'
 
@@ -31,7 +32,7 @@ function askPromises({ db, parts }: ApiContext): Promise<View<typeof answer>> {
     cached(60_000, async (asked) => {
       const now = await asked.query<{ at: Date }>({ text: 'select now() as at', values: [] })
       const limits = { ...defaultAuditLimits, pendingMs: parts.config.limits.deferralMs }
-      const { holds, checks } = await audit(asked, limits)
+      const { holds, checks } = await audit(asked, limits, undefined, appOrderChecks(parts.config.orders))
       const promises = Object.entries(promiseNames).map(([promise, name]) => {
         const own = checks.filter((each) => each.promise === promise)
         return { promise, name, holds: own.every((each) => each.holds), checks: own }

@@ -33,6 +33,8 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   currency_differs: { cause: 'Payment rejected: {paid} paid, {expected} expected.', fix: 'accept' },
   overpaid: { cause: 'Overpaid: {paid} paid, {expected} expected.', fix: 'repair' },
   paid_twice: { cause: 'The order was paid twice.', fix: 'repair' },
+  payment_held: { cause: 'Payment held: {reason}. {kept} is kept.', fix: 'repair' },
+  row_differs: { cause: 'The app and the payments disagree: {reason}.', fix: 'repair' },
   paid_there: { cause: 'The provider has a payment that is not recorded here.', fix: 'repair' },
   paid_here: {
     cause: 'A payment is recorded here that the provider does not have.',
@@ -124,6 +126,7 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
 function diagnosisOf(kind: string, evidence: object): Diagnosis | undefined {
   if (kind === 'access_missing' && 'fix' in evidence && String(evidence.fix).startsWith('finalize'))
     return { cause: 'The customer paid {paid_for}, but still has no access: {fix}.', fix: null }
+  if (kind === 'overpaid' && 'kept' in evidence) return { cause: 'Overpaid: {kept} is kept, and {reason}.', fix: 'repair' }
   if (kind !== 'paid_twice' || !('earlier_order' in evidence))
     return Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
   if ('fix' in evidence && String(evidence.fix).startsWith('the purchase replaces'))

@@ -11,6 +11,7 @@ import {
   type CreditEntry,
 } from '../../billing/credits/reads.ts'
 import { subscriptionsOf, type BillingOverview } from '../../billing/overview.ts'
+import type { ResolvedOrders } from '../../config/orders.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { actsAboutSubjects, type SubjectActView } from '../customers/acts-about-subjects.ts'
 import {
@@ -24,6 +25,7 @@ import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
 import { readUsagePeriods, type UsagePeriodView } from '../customers/usage.ts'
 import { findFindings, operationOf } from '../findings/findings.ts'
 import { noneInSequence, type Sequenced } from '../outbox/operations.ts'
+import { readAppOrder, type AppOrderView } from './app-order.ts'
 import { findSubject, type Subject } from './find-subject.ts'
 import { readRecord, type OrderRecord } from './order-record.ts'
 import type { TimelineEntry } from './timeline-entry.ts'
@@ -61,6 +63,8 @@ export const creditEntryLimit = 20
 
 /** A record with its story. */
 export interface ExplainedRecord extends OrderRecord {
+  /** Present for an order in the app's own table. */
+  readonly app_order?: AppOrderView
   readonly timeline: readonly TimelineEntry[]
 }
 
@@ -70,8 +74,11 @@ export async function explain(
   id: string,
   sequenced: Sequenced = noneInSequence,
   catalogue?: Catalogue,
+  own: ResolvedOrders | null = null,
 ): Promise<Explanation | null> {
-  const { asked, customer } = await findAnything(db, id)
+  const { asked: known, customer } = await findAnything(db, id)
+  const asRow: Subject = { kind: 'order', id, order_ids: [id], event_keys: [], operation_ids: [] }
+  const asked = known ?? ((await readAppOrder(db, own, id)) ? asRow : null)
   if (asked === null) return null
   // an event is explained by its order's whole story: what came before is why
   const orders = asked.order_ids.length === 0 ? [null] : asked.order_ids
@@ -80,7 +87,8 @@ export async function explain(
   for (const [index, orderId] of orders.entries()) {
     const eventKeys = index === 0 ? asked.event_keys : []
     const record = await readRecord(db, orderId, eventKeys, operations, sequenced)
-    records.push({ ...record, timeline: timelineOf(record) })
+    const row = orderId === null ? undefined : await readAppOrder(db, own, orderId)
+    records.push({ ...record, ...(row && { app_order: row }), timeline: timelineOf(record) })
   }
   const credits = []
   const history = []

@@ -10,6 +10,7 @@ import { text } from '../shared/columns.ts'
 import { configuredWorkflow, sequencedOf } from '../shared/config.ts'
 import { eventParams, findingParams, idText, operationParams } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { appOrderView, readAppOrder } from './app-order.ts'
 import { eventDetail, eventRecord } from './event-record.ts'
 import { findOrder } from './find-order.ts'
 import { findingDetail, findingStory } from './finding-story.ts'
@@ -31,6 +32,8 @@ const params = z.strictObject({ order_id: idText })
 
 const orderAnswer = recordView.extend({
   order_id: text,
+  /** Present for an order in the app's own table. */
+  app_order: appOrderView.optional(),
   why: stateReasonView.nullable(),
   refused: z.array(refusedChange),
   open: z.array(openThing),
@@ -60,10 +63,12 @@ export const explainRoutes: readonly ApiRoute[] = [
         indexing: z.boolean().optional(),
       }),
     },
-    handle: async ({ db }, { query: { q } }) => {
+    handle: async ({ db, parts }, { query: { q } }) => {
       if (q.includes('\u0000'))
         throw new HookledgerError('HKL_API_INPUT_INVALID', 'q: no id contains NUL')
-      return search(db, q)
+      const found = await search(db, q)
+      if (found.items.length > 0 || !(await readAppOrder(db, parts.config.orders, q))) return found
+      return { ...found, items: [{ kind: 'order' as const, id: q, title: q, where: 'your table' }] }
     },
   }),
   defineRoute({
@@ -74,10 +79,12 @@ export const explainRoutes: readonly ApiRoute[] = [
     shape: { params, answer: orderAnswer },
     handle: async ({ db, parts }, { params: { order_id: id } }) => {
       const found = await findOrder(db, id)
-      if (found === null) throw unknownOrder()
-      const record = await readRecord(db, id, found.event_keys, [], sequencedOf(parts))
+      const own = await readAppOrder(db, parts.config.orders, id)
+      if (found === null && own === undefined) throw unknownOrder()
+      const record = await readRecord(db, id, found?.event_keys ?? [], [], sequencedOf(parts))
       return {
         order_id: id,
+        ...(own && { app_order: own }),
         why: stateReason(record),
         refused: refusedChanges(record),
         open: openThings(record),

@@ -139,6 +139,9 @@ function labeled(s: string): string {
       from (values ('work'), ('dispatch'), ('reconcile'), ('gather')) as r(role)
       left join ${s}processes p on r.role = any (p.roles) and p.seen_at > clock_timestamp() - interval '30 seconds'
       group by r.role`,
+    `select 'orders_waiting', array[state collate "default"], count(*)::double precision
+      from (select (select o.state from ${s}orders o where o.order_id = w.order_id) from ${s}waiting_orders w) o
+      where state in ('processing', 'partly_paid', 'held') group by state`,
     `select 'reconcile_differences', array[kind], count(*)::double precision
       from ${s}findings where state in ('open', 'repairing') group by kind`,
     `select 'findings', array[c.class], count(f.finding_id)::double precision
@@ -168,6 +171,7 @@ const families: readonly Omit<GaugeFigures, 'values'>[] = [
     help: 'Processes with a heartbeat in the last 30 seconds, by role.',
     labels: ['role'],
   },
+  { name: 'orders_waiting', help: 'Orders in your own table that are processing, partly_paid or held. Reconciliation adds new ones.', labels: ['state'] },
   { name: 'reconcile_differences', help: 'Open findings by kind.', labels: ['kind'] },
   {
     name: 'findings',

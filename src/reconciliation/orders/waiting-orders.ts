@@ -8,6 +8,7 @@ import type { InjectedEvent } from '../../inbox/inject.ts'
 import { commandEvent, fetchedEvent } from '../../orders/events.ts'
 import type { PaymentKey } from '../../orders/facts.ts'
 import type { InspectedOrder } from '../../orders/inspect.ts'
+import { tagKey } from '../../orders/options.ts'
 import type { Payments } from '../../orders/payments.ts'
 import { fetchPayment } from '../../orders/records.ts'
 import { isOutdated } from '../../orders/rules.ts'
@@ -136,8 +137,10 @@ export class WaitingOrders {
       for (const { source: sourceId, payment: id } of this.#underWay.get(orderId) ?? []) {
         const signal = AbortSignal.any([this.#run.signal, AbortSignal.timeout(fetchMs)])
         const payment = await fetchPayment(this.#payments.get(sourceId) as Payments, id, signal)
-        if (payment !== null && payment.status !== 'processing')
-          await this.#insert({ sourceId, event: fetchedEvent(payment) })
+        if (payment === null || payment.status === 'processing') continue
+        // The tag may have been on a checkout, and then the payment's id finds the order.
+        const metadata = payment.metadata?.[tagKey] ? payment.metadata : undefined
+          await this.#insert({ sourceId, event: fetchedEvent({ ...payment, metadata }) })
       }
       return null
     } catch (error) {

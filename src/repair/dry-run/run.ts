@@ -16,6 +16,7 @@ export async function runConfiguredDryRun(
   control: DryRunControl,
 ): Promise<DryRunReport> {
   const installed = await installation(db)
+  await config.orders?.rows.shape(db)
   const { environment, findings, limits, registry, sources, destinations } = config
   return dryRun(
     {

@@ -71,6 +71,8 @@ function noAccessCause({
     return `The subscription is ${wordsOf(subscriptions[0].state)} and currently grants no access.`
   const order = orders.find((each) => each.order_id === payments[0]?.order_id)
   if (order === undefined || credits.length > 0) return null
+  // The app's own orders never grant access, so its absence needs no explanation.
+  if (order.workflow === 'app-orders') return null
   const name = `Order ${order.order_id}`
   if (!order.entitles) return `${name} is ${wordsOf(order.state)}, so it grants no access.`
   if (access === null) return `${name} is paid, but names no customer to grant access to.`

@@ -45,14 +45,17 @@ export async function fetchOrderPayments(
     const name = (source && context.source(source)?.name) ?? ''
     const payments = orders.sources.get(name)?.payments
     if (source === undefined || payments === undefined) continue
-    const fetching = payments.fetch && fetchPayment(payments, id, AbortSignal.timeout(callMs))
+    const isRecorded = recorded.some((each) => each.id === id)
+    // The record that reconciliation compared, such as a checkout, may be the only one with the tag.
+    const asked = isRecorded ? id : (finding.reference?.id ?? id)
+    const fetching = payments.fetch && fetchPayment(payments, asked, AbortSignal.timeout(callMs))
     const fetched = await fetching?.catch((cause: Error) => {
       const message = `fetching payment ${id} from source "${name}" failed: ${cause.message}; nothing was changed, try again`
       throw new HookledgerError('HKL_RECONCILE_UNAVAILABLE', message, { cause })
     })
     if (
-      recorded.some((each) => each.id === id) ||
-      (fetched && namedOrder(orders, fetched, name) === orderId)
+      isRecorded ||
+      (fetched?.id === id && namedOrder(orders, fetched, name) === orderId)
     )
       found.push({ id, source, name, fetched, canRefund: payments.refund !== undefined })
   }

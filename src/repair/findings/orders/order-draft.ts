@@ -2,7 +2,7 @@
 import type { ResolvedOrders } from '../../../config/orders.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { commandEvent, fetchedEvent, type Command } from '../../../orders/events.ts'
-import { OrderFacts } from '../../../orders/facts.ts'
+import { numbered, OrderFacts } from '../../../orders/facts.ts'
 import { recordPayment } from '../../../orders/record.ts'
 import { refundedOf } from '../../../orders/records.ts'
 import type { AppRow } from '../../../orders/rows.ts'
@@ -40,7 +40,17 @@ interface Repair extends Input {
 
 type Chosen = Pick<PlannedFrom, 'choice' | 'change' | 'refund' | 'choices'>
 
-export async function chooseOrderRepair(
+/** The plan's notes name the hooks that it runs. */
+export async function chooseOrderRepair(context: RepairContext, orders: ResolvedOrders, tx: Executor, input: Input): Promise<Chosen> {
+  const { change, ...chosen } = await choose(context, orders, tx, input)
+  const hooks = (change?.effects ?? []).flatMap(({ type, data }) => {
+    if (type === 'fulfillment') return 'runs your fulfill hook'
+    return data['runsHook'] === true && orders.options.changed ? 'runs your changed hook' : []
+  })
+  return { ...chosen, change: change && { ...change, notes: [...change.notes, ...hooks] } }
+}
+
+async function choose(
   context: RepairContext,
   { rows, options }: ResolvedOrders,
   tx: Executor,
@@ -166,7 +176,7 @@ function voidPayments({ held, payments, row, asked, choices }: Repair): OrderCha
   const data = { ...snapshot, state, problems: 'unknown', runsHook: row !== undefined }
   const effect = {
     type: 'change',
-    reference: String(facts.all('change').length + 1),
+    reference: numbered(facts.all('change').length + 1),
     amount: null,
     currency: null,
     payment: null,

@@ -1,0 +1,23 @@
+/** The app's own row of an order, as it is now. */
+import type { ReactNode } from 'react'
+import { Facts, Section } from '../../components/page.tsx'
+import { visibleText } from '../../visible-text.ts'
+import type { OrderRecord } from '../types.ts'
+
+export function AppRow({ of }: { of: NonNullable<OrderRecord['app_order']> }): ReactNode {
+  const { row, row_error: error, kept, fulfilled } = of
+  const absence = error === null ? 'No row has this id' : `Cannot be read: ${error}`
+  return (
+    <Section title="Row in your table">
+      <Facts
+        of={[
+          ['State', visibleText(row === null ? absence : String(row.state))],
+          ['Total', row === null ? undefined : visibleText(row.total)],
+          ['Installments', row?.installments === true ? 'Allowed' : undefined],
+          ['Money kept', kept ?? 'No payment is recorded'],
+          ['Fulfilled by Hookledger', fulfilled ? 'Yes' : 'No'],
+        ]}
+      />
+    </Section>
+  )
+}
