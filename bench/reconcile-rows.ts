@@ -15,14 +15,19 @@ export async function benchReconcileRows(context: BenchContext): Promise<Report>
   return {
     bench: 'reconcile-rows',
     unit: 'ms',
-    conditions: { rows: `all paid, a fifth of them with an order in the ledger; ${recent} more have recent payments` },
+    conditions: {
+      rows: `all paid, a fifth of them with an order in the ledger; ${recent} more have recent payments`,
+    },
     results: [small, large],
     ratios: { small_vs_large: rounded(small.runMs / large.runMs) },
     floors: { small_vs_large: 0.5 },
   }
 }
 
-async function measure({ server, options, log }: BenchContext, rows: number): Promise<{ rows: number; migrateAndStartMs: number; runMs: number }> {
+async function measure(
+  { server, options, log }: BenchContext,
+  rows: number,
+): Promise<{ rows: number; migrateAndStartMs: number; runMs: number }> {
   const schema = `bench_${randomBytes(4).toString('hex')}`
   const table = `${schema}_app.orders`
   const pool = createBenchPool(server.url, 10)
@@ -45,16 +50,20 @@ async function measure({ server, options, log }: BenchContext, rows: number): Pr
     await pool.query(`create schema ${schema}_app create table orders (id integer primary key, state text not null);
       insert into ${table} select n, case when n <= ${rows} then 'paid' else 'open' end from generate_series(1, ${rows + recent}) n`)
     const startedAt = performance.now()
-    const hookledger = await migrateInbox({ pool, schema }, {
-      workflows: [],
-      sources: { pay },
-      reconcile: { callsPerSecond: 10_000 },
-      orders: {
-        app: 'shop',
-        rows: `select id, 4900 as total, 'EUR' as currency, state from ${table}`,
-        fulfill: ({ db, order }) => db.query(`update ${table} set state = 'paid' where id = $1`, [order.id]),
+    const hookledger = await migrateInbox(
+      { pool, schema },
+      {
+        workflows: [],
+        sources: { pay },
+        reconcile: { callsPerSecond: 10_000 },
+        orders: {
+          app: 'shop',
+          rows: `select id, 4900 as total, 'EUR' as currency, state from ${table}`,
+          fulfill: ({ db, order }) =>
+            db.query(`update ${table} set state = 'paid' where id = $1`, [order.id]),
+        },
       },
-    })
+    )
     const migrateAndStartMs = Math.round(performance.now() - startedAt)
     await pool.query(`update ${schema}.installation set created_at = now() - interval '30 minutes'`)
     await hookledger.reconcile()
@@ -65,11 +74,15 @@ async function measure({ server, options, log }: BenchContext, rows: number): Pr
       const from = performance.now()
       const { runs } = await hookledger.reconcile()
       times.push(performance.now() - from)
-      if (runs.some(({ error, opened }) => error !== null || opened > 0)) throw new Error(`the run was not routine: ${JSON.stringify(runs)}`)
+      if (runs.some(({ error, opened }) => error !== null || opened > 0))
+        throw new Error(`the run was not routine: ${JSON.stringify(runs)}`)
       log(`${rows} rows: ${Math.round(times.at(-1) ?? 0)} ms`)
     }
     await hookledger.stop()
-    expectAll((await pool.query(`select from ${table} where id > ${rows} and state = 'paid'`)).rows.length, recent)
+    expectAll(
+      (await pool.query(`select from ${table} where id > ${rows} and state = 'paid'`)).rows.length,
+      recent,
+    )
     return { rows, migrateAndStartMs, runMs: Math.round(median(times)) }
   } finally {
     await pool.end()

@@ -26,7 +26,12 @@ export function delivery(route: string, account: number, throws: boolean): Buffe
   const order = `in_${account}_${throws ? 'throws' : 'ok'}_${unique}`
   const id = `evt_${unique}`
   if (route.startsWith('orders')) {
-    const event = paymentIntentSucceeded({ order, eventId: id, amount: 4900, metadata: { hookledger_order: `shop:${account}` } })
+    const event = paymentIntentSucceeded({
+      order,
+      eventId: id,
+      amount: 4900,
+      metadata: { hookledger_order: `shop:${account}` },
+    })
     return requestBytes({ id, order, body: Buffer.from(padded(event)) })
   }
   if (route !== 'billing') {

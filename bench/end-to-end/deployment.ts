@@ -90,7 +90,9 @@ async function measure(
   const { events, sharedRows, throwsEvery = Infinity } = load
   const s = `${schema}_app`
   // An order is fulfilled only once, so each burst needs new ones.
-  const first = route.startsWith('orders') ? 1 + (await numberOf(pool, `max(id) from ${s}.accounts`)) : 0
+  const first = route.startsWith('orders')
+    ? 1 + (await numberOf(pool, `max(id) from ${s}.accounts`))
+    : 0
   await pool.query(`truncate ${s}.accounts, ${s}.credits;
     insert into ${s}.accounts select generate_series(${first}, ${first + Math.max(events, sharedRows ?? 0)}); analyze ${s}.accounts`)
   const requests = Array.from({ length: events }, (_, index) =>

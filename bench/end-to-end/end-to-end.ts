@@ -29,7 +29,11 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     for (const { delayMs, cases } of networks) {
       const loads = cases.map((each) => ({ ...each, events: options.events }))
       for (const route of round % 2 === 0 ? routes : routes.toReversed()) {
-        const { measured } = await measureDeployment(server.url, { route, delayMs }, route.startsWith('orders') ? loads.slice(0, 1) : loads)
+        const { measured } = await measureDeployment(
+          server.url,
+          { route, delayMs },
+          route.startsWith('orders') ? loads.slice(0, 1) : loads,
+        )
         for (const [index, each] of measured.entries()) {
           const name = `${route} ${cases[index]?.name}`
           runs.set(name, [...(runs.get(name) ?? []), each])

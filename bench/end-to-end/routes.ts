@@ -44,12 +44,23 @@ async function markPaid(db: Queryable, schema: string, order: string): Promise<v
 async function payOrder(client: pg.PoolClient, schema: string, event: Stripe.Event): Promise<void> {
   const { metadata, amount_received: paid, currency } = event.data.object as Stripe.PaymentIntent
   const order = metadata['hookledger_order']?.split(':')[1] ?? ''
-  const { rows: [row] } = await client.query<{ total: number; currency: string; state: string }>(`${orderRows(schema)} where id = $1 for no key update`, [order])
-  if (row?.state === 'open' && row.currency === currency && paid >= row.total) await markPaid(client, schema, order)
+  const {
+    rows: [row],
+  } = await client.query<{ total: number; currency: string; state: string }>(
+    `${orderRows(schema)} where id = $1 for no key update`,
+    [order],
+  )
+  if (row?.state === 'open' && row.currency === currency && paid >= row.total)
+    await markPaid(client, schema, order)
 }
 
 /** Records the event id and runs the function in one transaction. A failure is not retried. */
-async function creditOnce(pool: pg.Pool, schema: string, event: Paid, work = (client: pg.PoolClient) => credit(client, schema, event.data.object.id)): Promise<void> {
+async function creditOnce(
+  pool: pg.Pool,
+  schema: string,
+  event: Paid,
+  work = (client: pg.PoolClient) => credit(client, schema, event.data.object.id),
+): Promise<void> {
   const client = await pool.connect()
   try {
     await client.query('begin')
@@ -89,15 +100,26 @@ export const routes: Readonly<Record<string, Route>> = {
   baseline: (pool, schema) => Promise.resolve(verified((event) => creditOnce(pool, schema, event))),
 
   orders_baseline: (pool, schema) =>
-    Promise.resolve(verified((event) => creditOnce(pool, schema, event, (client) => payOrder(client, schema, event)))),
+    Promise.resolve(
+      verified((event) =>
+        creditOnce(pool, schema, event, (client) => payOrder(client, schema, event)),
+      ),
+    ),
 
   // The source has no API key, so a sale cannot make a request.
   orders: (pool, schema) =>
-    mounted({ pool, schema }, {
-      workflows: [],
-      orders: { app: 'shop', rows: orderRows(schema), fulfill: ({ db, order }) => markPaid(db, schema, order.id) },
-      reconcile: false,
-    }),
+    mounted(
+      { pool, schema },
+      {
+        workflows: [],
+        orders: {
+          app: 'shop',
+          rows: orderRows(schema),
+          fulfill: ({ db, order }) => markPaid(db, schema, order.id),
+        },
+        reconcile: false,
+      },
+    ),
 
   handler(pool, schema) {
     const handler = handle('stripe', 'invoice.paid', ({ event, db }) =>

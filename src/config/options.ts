@@ -227,7 +227,10 @@ export function resolveOptions(
   const schemaName = given.schema ?? environmentVariable('HOOKLEDGER_SCHEMA') ?? defaultSchema
   const schema = schemaPrefix(schemaName)
   const orders = resolveOrders(given, sources, schema)
-  const { options, billing } = withBilling(given, besideOrders(sources, orders), { schema, database })
+  const { options, billing } = withBilling(given, besideOrders(sources, orders), {
+    schema,
+    database,
+  })
   const inShadow = new Set(options.shadow ?? [])
   const workflows = [...(options.workflows ?? []), ...(orders ? [orders.workflow] : [])].map(
     (each) => (inShadow.has(each.name) ? shadowed(each) : each),

@@ -23,7 +23,10 @@ export function besideOrders<Configured extends { readonly source: Source }>(
     const { billing } = configured.source
     if (billing === undefined || orders?.sources.has(name) !== true) continue
     const sales = billing.sales.map((events) => yielding(events, orders))
-    adapted.set(name, { ...configured, source: { ...configured.source, billing: { ...billing, sales } } })
+    adapted.set(name, {
+      ...configured,
+      source: { ...configured.source, billing: { ...billing, sales } },
+    })
   }
   return adapted
 }
@@ -37,12 +40,16 @@ function yielding(events: SaleEvents, orders: ResolvedOrders): SaleEvents {
       const fetched = await gather(input)
       const payments = orders.sources.get(input.source)?.payments
       const { opens, subscription, tag } = events.route(input.event)
-      if (payments === undefined || (opens !== undefined && (subscription ?? tag) !== undefined)) return fetched
+      if (payments === undefined || (opens !== undefined && (subscription ?? tag) !== undefined))
+        return fetched
       const { sale, payment } = events.facts(input.event, fetched)
-      if (sale === undefined || payment === undefined || sale.subscription !== undefined) return fetched
+      if (sale === undefined || payment === undefined || sale.subscription !== undefined)
+        return fetched
       const paid = await fetchPayment(payments, payment.id, input.signal)
       const order = paid && namedOrder(orders, paid, input.source)
-      return order ? ({ ownOrder: { id: sale.id, of: `${order} in your orders table` } } satisfies Marked) : fetched
+      return order
+        ? ({ ownOrder: { id: sale.id, of: `${order} in your orders table` } } satisfies Marked)
+        : fetched
     },
     facts(event, fetched) {
       const receipt = (fetched as Marked | null | undefined)?.ownOrder

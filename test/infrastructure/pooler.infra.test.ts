@@ -69,12 +69,18 @@ describe('pgbouncer in transaction mode', () => {
     await prepare(cluster.url)
     const pooler = await openPooler(cluster.port, 2)
     add(() => pooler.kill())
-    await cluster.ask(`create schema if not exists shop; ${shopTables}; insert into shop.carts (id) select generate_series(1, 20)`)
+    await cluster.ask(
+      `create schema if not exists shop; ${shopTables}; insert into shop.carts (id) select generate_series(1, 20)`,
+    )
     const [provider, parcels] = [new Provider(), [] as string[]]
     const shop = createHookledger({ ...shopConfig(provider, parcels), database: behind(pooler) })
     add(() => shop.stop())
     await shop.start()
-    await Promise.all(Array.from({ length: 20 }, (_, at) => deliver(shop, provider.change(paid(4900, `p${at}`, at + 1)))))
+    await Promise.all(
+      Array.from({ length: 20 }, (_, at) =>
+        deliver(shop, provider.change(paid(4900, `p${at}`, at + 1))),
+      ),
+    )
     await expect.poll(() => parcels.length, { timeout: 30_000 }).toBe(20)
     expect(await shop.reconcile()).toMatchObject({ complete: true, runs: [{ opened: 0 }] })
   })

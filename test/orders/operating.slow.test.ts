@@ -27,47 +27,79 @@ it('shows operators a held payment, a row that has none, and a missing index', a
   await shop.reconcile()
   const db = shop.parts.database()
   const config = join(import.meta.dirname, 'unindexed.config.ts')
-  const cli = (...line: string[]) => run([...line, '--config', config], { variables: { DATABASE_URL: shop.database.url } })
+  const cli = (...line: string[]) =>
+    run([...line, '--config', config], { variables: { DATABASE_URL: shop.database.url } })
   const text = async (id: string) => (await cli('explain', id)).stdout
-  expect(await cli('doctor')).toMatchObject({ code: 3, stdout: expect.stringContaining('no index on its id') })
+  expect(await cli('doctor')).toMatchObject({
+    code: 3,
+    stdout: expect.stringContaining('no index on its id'),
+  })
   const [finding = ''] = await shop.column('select finding_id from findings')
-  expect((await cli('repair', 'plan', finding, '--choice', 'accept')).stdout).toContain('runs your fulfill hook')
+  expect((await cli('repair', 'plan', finding, '--choice', 'accept')).stdout).toContain(
+    'runs your fulfill hook',
+  )
   expect((await cli('audit', '--json')).stdout).toContain('row_differs_unreported')
   expect(await text('p1')).toContain(
     'your row is open, with a total of 59.00 EUR\n49.00 EUR is kept, and fulfill has not run\nThe payment is held: the payments do not cover the total of 59.00 EUR.',
   )
   expect(await text('2')).toContain('no payment is recorded')
   expect(await text('user:1')).toMatch(/^Payment held: the payments do not cover/)
-  expect((await gauges(db)).find(({ name }) => name === 'orders_waiting')?.values).toEqual([{ labels: ['held'], value: 1 }])
+  expect((await gauges(db)).find(({ name }) => name === 'orders_waiting')?.values).toEqual([
+    { labels: ['held'], value: 1 },
+  ])
   const api = await startApi(shop.hookledger)
-  expect(await api.get('/search', { q: '2' })).toMatchObject({ items: [{ kind: 'order', id: '2' }] })
+  expect(await api.get('/search', { q: '2' })).toMatchObject({
+    items: [{ kind: 'order', id: '2' }],
+  })
   expect((await api.ask('GET', '/orders/none')).status).toBe(404)
 })
 
 it('passes an audit and a dry run after repairs, and fails each check when it is broken', async () => {
-  const shop = await openShop({ before: `${threeCarts}; insert into shop.carts (id, status) values (4, 'paid')` })
+  const shop = await openShop({
+    before: `${threeCarts}; insert into shop.carts (id, status) values (4, 'paid')`,
+  })
   const [db, { config }] = [shop.parts.database(), shop.parts]
-  const broken = async () => (await audit(db, undefined, undefined, appOrderChecks(config.orders))).checks.flatMap(({ holds, check }) => (holds ? [] : check))
+  const broken = async () =>
+    (await audit(db, undefined, undefined, appOrderChecks(config.orders))).checks.flatMap(
+      ({ holds, check }) => (holds ? [] : check),
+    )
   await shop.play(paid(), refund(100), paid(100, 'p2', 2))
   await shop.repair('payment_held', { choice: 'accept' })
   await shop.play(paid(100, 'p3', 3))
   await shop.repair('payment_held', { choice: 'refund' })
   expect(await broken()).toEqual([])
-  expect(await runConfiguredDryRun(db, config, new Date(0), { onDifference() {} })).toMatchObject({ differences: 0 })
-  await shop.pool.query(`begin; set local session_replication_role = replica; update ledger_payments set amount = 200 where order_id = '1';
+  expect(await runConfiguredDryRun(db, config, new Date(0), { onDifference() {} })).toMatchObject({
+    differences: 0,
+  })
+  await shop.pool
+    .query(`begin; set local session_replication_role = replica; update ledger_payments set amount = 200 where order_id = '1';
     update findings set state = 'closed', closed_at = now(); update shop.carts set status = 'pending' where id = 2; commit`)
-  expect(await broken()).toEqual(expect.arrayContaining(['row_fulfilled_unpaid', 'payment_kept_unreported', 'row_differs_unreported']))
+  expect(await broken()).toEqual(
+    expect.arrayContaining([
+      'row_fulfilled_unpaid',
+      'payment_kept_unreported',
+      'row_differs_unreported',
+    ]),
+  )
 })
 
-it.each(['email:ada@example.com', '4900', '1'])("erases the row's subject %s, and still follows the order's refund", async (subject) => {
-  const shop = await openShop()
-  await shop.play(`buyer = '${subject}'`, paid())
-  await shop.send()
-  expect(await shop.hookledger.erase({ subject, reason: 'asked', actor: 'app' })).toEqual({ status: 'done' })
-  await shop.play(paid(), refund(900), refund(4000))
-  await shop.reconcile()
-  expect([await shop.summary(), await shop.column('select subject from orders')]).toEqual(['refunded fulfilled', [expect.stringMatching(/^erased:/)]])
-})
+it.each(['email:ada@example.com', '4900', '1'])(
+  "erases the row's subject %s, and still follows the order's refund",
+  async (subject) => {
+    const shop = await openShop()
+    await shop.play(`buyer = '${subject}'`, paid())
+    await shop.send()
+    expect(await shop.hookledger.erase({ subject, reason: 'asked', actor: 'app' })).toEqual({
+      status: 'done',
+    })
+    await shop.play(paid(), refund(900), refund(4000))
+    await shop.reconcile()
+    expect([await shop.summary(), await shop.column('select subject from orders')]).toEqual([
+      'refunded fulfilled',
+      [expect.stringMatching(/^erased:/)],
+    ])
+  },
+)
 
 it('runs the transactions of an ORM in fulfill, and a handler of the same event', async () => {
   const seen: unknown[] = []
@@ -77,20 +109,31 @@ it('runs the transactions of an ORM in fulfill, and a handler of the same event'
     orders: {
       fulfill: ({ db, order: { id } }) =>
         id === '1'
-          ? drizzle(db as never).transaction((tx) => tx.execute(`update shop.carts set status = 'paid' where id = 1`))
-          : kysely<{ 'shop.carts': { id: number; status: string } }>(db).updateTable('shop.carts').set({ status: 'paid' }).where('id', '=', Number(id)).execute(),
+          ? drizzle(db as never).transaction((tx) =>
+              tx.execute(`update shop.carts set status = 'paid' where id = 1`),
+            )
+          : kysely<{ 'shop.carts': { id: number; status: string } }>(db)
+              .updateTable('shop.carts')
+              .set({ status: 'paid' })
+              .where('id', '=', Number(id))
+              .execute(),
     },
   })
   await shop.deliver(paid())
   await shop.play(paid(4900, 'p2', 2))
-  expect([await shop.column('select status from shop.carts order by id'), seen.length]).toEqual([['paid', 'paid', 'pending'], 2])
+  expect([await shop.column('select status from shop.carts order by id'), seen.length]).toEqual([
+    ['paid', 'paid', 'pending'],
+    2,
+  ])
 })
 
 it('writes the ledger once for a batch whose hooks use the outbox', async () => {
   const shop = await openShop({ before: threeCarts })
   for (const id of [1, 2, 3]) await shop.deliver(paid(4900, `p${id}`, id))
   await shop.decide()
-  expect(await shop.column('select count(*) from ledger_payments group by cmin::text')).toEqual(['3'])
+  expect(await shop.column('select count(*) from ledger_payments group by cmin::text')).toEqual([
+    '3',
+  ])
 })
 
 it("tells a workflow's functions the new state, also in a repair", async () => {
@@ -103,11 +146,17 @@ it("tells a workflow's functions the new state, also in a repair", async () => {
     transitions: { pending: ['paid'], paid: ['refunded'] },
     effects: { gift: { apply: async ({ order }) => void told.push(`apply ${order.state}`) } },
     changed: async ({ order, from }) => void told.push(`${from} to ${order.state}`),
-  }).on('payment', { order: () => 'gift', decide: () => fulfill({ to: 'paid', effects: [{ type: 'gift' }], flag: { kind: 'odd' } }) })
+  }).on('payment', {
+    order: () => 'gift',
+    decide: () => fulfill({ to: 'paid', effects: [{ type: 'gift' }], flag: { kind: 'odd' } }),
+  })
   const shop = await openShop({ workflows: [workflow] })
   await shop.play({ ...paid(4900, 'p2'), metadata: {} }, paid())
   await shop.repair('odd', { to: 'refunded' })
-  expect([told, await shop.summary()]).toEqual([['apply paid', 'pending to paid', 'paid to refunded'], 'paid refunded fulfilled'])
+  expect([told, await shop.summary()]).toEqual([
+    ['apply paid', 'pending to paid', 'paid to refunded'],
+    'paid refunded fulfilled',
+  ])
 })
 
 it('shares a Stripe account with billing, even for a price in the catalogue', async () => {
@@ -118,28 +167,54 @@ it('shares a Stripe account with billing, even for a price in the catalogue', as
   const price = double.createPrice({ unitAmount: 4900, lookupKey: 'pro' }).id
   const shop = await openShop({
     before: `${threeCarts}; update shop.carts set currency = 'usd'`,
-    sources: { stripe: stripe({ signingSecrets: [secret], apiKey: 'sk_test_ours', apiBase: served.url }) },
-    billing: { products: { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } }, subject: () => 'user:1' },
+    sources: {
+      stripe: stripe({ signingSecrets: [secret], apiKey: 'sk_test_ours', apiBase: served.url }),
+    },
+    billing: {
+      products: { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } },
+      subject: () => 'user:1',
+    },
     gather: { callsPerSecond: 10_000, callsPerSecondPerAccount: 10_000 },
   })
   const { orders } = shop.hookledger
   const play = async (act: () => unknown) => {
     for (const event of double.hold(act).events) {
       const rawBody = Buffer.from(JSON.stringify(event))
-      await shop.hookledger.ingest({ source: 'stripe', headers: signStripe(rawBody, secret), rawBody })
+      await shop.hookledger.ingest({
+        source: 'stripe',
+        headers: signStripe(rawBody, secret),
+        rawBody,
+      })
     }
     await shop.send()
   }
   const lines = [{ price }]
-  const sessions = [{ paymentIntentMetadata: orders.tag(1) }, { paymentIntentMetadata: orders.tag(2), lines }, { metadata: orders.tag(3) }, { lines }]
+  const sessions = [
+    { paymentIntentMetadata: orders.tag(1) },
+    { paymentIntentMetadata: orders.tag(2), lines },
+    { metadata: orders.tag(3) },
+    { lines },
+  ]
   const intents: string[] = []
-  await play(() => intents.push(...sessions.map((each) => double.completeSession(double.createSession(each).id).payment_intent as string)))
-  const states = () => shop.column(`select concat_ws(' ', workflow, state, count(*)) from orders where state <> 'receipt' group by workflow, state order by 1`)
+  await play(() =>
+    intents.push(
+      ...sessions.map(
+        (each) => double.completeSession(double.createSession(each).id).payment_intent as string,
+      ),
+    ),
+  )
+  const states = () =>
+    shop.column(
+      `select concat_ws(' ', workflow, state, count(*)) from orders where state <> 'receipt' group by workflow, state order by 1`,
+    )
   expect(await states()).toEqual(['app-orders paid 3', 'billing-stripe-sale paid 1'])
   await shop.reconcile()
   await play(() => intents.map((intent) => double.refund({ paymentIntent: intent })))
   await shop.reconcile()
-  expect([await states(), await shop.column(`select kind || evidence from findings where kind <> 'endpoint_unfit'`)]).toEqual([['app-orders refunded 3', 'billing-stripe-sale refunded 1'], []])
+  expect([
+    await states(),
+    await shop.column(`select kind || evidence from findings where kind <> 'endpoint_unfit'`),
+  ]).toEqual([['app-orders refunded 3', 'billing-stripe-sale refunded 1'], []])
 })
 
 it('works with separate roles, and names the right that is missing', async () => {
@@ -147,12 +222,17 @@ it('works with separate roles, and names the right that is missing', async () =>
   onTestFinished(() => bench.drop())
   const provider = new Provider()
   const as = (role: keyof typeof bench.as) => {
-    const hookledger = createHookledger({ ...shopConfig(provider), schema: bench.schemaName, database: bench.as[role] })
+    const hookledger = createHookledger({
+      ...shopConfig(provider),
+      schema: bench.schemaName,
+      database: bench.as[role],
+    })
     onTestFinished(() => hookledger.stop())
     return hookledger
   }
   const [worker, role] = [as('worker'), roleName(bench.schemaName, 'worker')]
-  await bench.admin.query(`create schema shop; ${shopTables}; ${threeCarts}; grant usage on schema shop to public;
+  await bench.admin
+    .query(`create schema shop; ${shopTables}; ${threeCarts}; grant usage on schema shop to public;
     grant select, insert on all tables in schema shop to ${role}; grant usage on all sequences in schema shop to ${role}`)
   await expect(partsOf(worker).register()).rejects.toThrow('grant SELECT and UPDATE')
   await bench.admin.query(`grant update (status) on shop.carts to ${role}`)
@@ -161,7 +241,11 @@ it('works with separate roles, and names the right that is missing', async () =>
   await bench.admin.query('update shop.carts set total = 3000')
   expect(await worker.reconcile()).toMatchObject({ complete: true })
   const api = await startApi(as('console'))
-  expect(await api.get('/orders/1')).toMatchObject({ app_order: { fulfilled: true, row_error: expect.stringContaining('permission denied') } })
+  expect(await api.get('/orders/1')).toMatchObject({
+    app_order: { fulfilled: true, row_error: expect.stringContaining('permission denied') },
+  })
   await bench.admin.query('grant select on shop.carts to public')
-  expect(await api.get('/orders/1')).toMatchObject({ app_order: { row: { state: 'paid', total: '30.00 EUR' } } })
+  expect(await api.get('/orders/1')).toMatchObject({
+    app_order: { row: { state: 'paid', total: '30.00 EUR' } },
+  })
 })

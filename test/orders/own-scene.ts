@@ -114,7 +114,9 @@ async function open(
         )),
       ].join(' '),
     async repair(kind: string, asked: { choice?: string; to?: string }) {
-      const [id] = await column(`select finding_id from findings where kind = '${kind}' order by first_seen_at desc`)
+      const [id] = await column(
+        `select finding_id from findings where kind = '${kind}' order by first_seen_at desc`,
+      )
       return (await parts.repairs()).apply(
         id!,
         { reason: 'the buyer wrote in', actor: 'ada' },

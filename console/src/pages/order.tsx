@@ -47,7 +47,15 @@ export function OrderPage({ params }: PageProps): ReactNode {
         order !== null && (
           <>
             <StateBadge state={order.state} tone={record && isServed(record) ? 'good' : 'calm'} />
-            <span className="muted">{own ? (own.fulfilled ? 'fulfilled' : 'not fulfilled') : order.entitles ? 'grants access' : 'grants no access'}</span>
+            <span className="muted">
+              {own
+                ? own.fulfilled
+                  ? 'fulfilled'
+                  : 'not fulfilled'
+                : order.entitles
+                  ? 'grants access'
+                  : 'grants no access'}
+            </span>
           </>
         )
       }
@@ -99,7 +107,9 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
           </Banner>
         ))}
       {own?.problems.map((problem) => (
-        <Banner key={problem} tone="bad">{visibleText(problem)}</Banner>
+        <Banner key={problem} tone="bad">
+          {visibleText(problem)}
+        </Banner>
       ))}
       {own && record.order === null ? <AppRow of={own} /> : <Why record={record} />}
       {open.length > 0 && <OpenThings open={open} />}

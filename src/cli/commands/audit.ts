@@ -32,9 +32,11 @@ export const auditCommand: CommandDef = command(
         pendingMs: parts.config.limits.deferralMs,
         ...(args.bodies === undefined ? {} : { bodies: wholeNumber(args.bodies) }),
       }
-      const report = await audit(db, limits, (result) =>
-        out.progress(`audit: ${result.promise} ${result.check}`),
- appOrderChecks(parts.config.orders),
+      const report = await audit(
+        db,
+        limits,
+        (result) => out.progress(`audit: ${result.promise} ${result.check}`),
+        appOrderChecks(parts.config.orders),
       )
       const warnings = await neverRun(db, parts.config)
       out.result({ ...report, never_run: warnings }, withNeverRun(auditText))

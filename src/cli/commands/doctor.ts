@@ -68,7 +68,8 @@ export const doctorCommand: CommandDef = command(
       destinations.push(...(await asked(db, () => sendingProblems(db))))
       const orders = await asked(db, () => rowProblems(db, project))
       const report: DoctorReport = {
-        healthy: open.length + destinations.length + fence.length + catalogue.length + orders.length === 0,
+        healthy:
+          open.length + destinations.length + fence.length + catalogue.length + orders.length === 0,
         accept_durability: accepted ?? null,
         found,
         destinations,
@@ -136,7 +137,8 @@ function doctorText(report: DoctorReport, style: Style): string {
           report.found.length +
             report.destinations.length +
             report.fence.length +
-            report.catalogue.length + report.orders.length,
+            report.catalogue.length +
+            report.orders.length,
           'finding',
         ),
       )

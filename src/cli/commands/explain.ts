@@ -25,7 +25,13 @@ export const explainCommand: CommandDef = command(
   },
   async ({ args, out, world }) =>
     withDatabase(world, args.config, async (db, { parts }) => {
-      const found = await explain(db, args.id, sequencedOf(parts), parts.config.billing?.catalogue, parts.config.orders)
+      const found = await explain(
+        db,
+        args.id,
+        sequencedOf(parts),
+        parts.config.billing?.catalogue,
+        parts.config.orders,
+      )
       if (found === null) {
         const near = await similarSubject(db, args.id)
         throw new HookledgerError(

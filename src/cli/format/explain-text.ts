@@ -145,7 +145,10 @@ function headline(asked: Explanation['asked'], record: ExplainedRecord, style: S
     )
     return [style.strong(found[0] ?? asked.id), ...record.events.map(eventLine), ...operations]
   }
-  const state = order.entitles || (record.app_order && order.state === 'paid') ? style.good(order.state) : style.warning(order.state)
+  const state =
+    order.entitles || (record.app_order && order.state === 'paid')
+      ? style.good(order.state)
+      : style.warning(order.state)
   const facts = [
     order.subject === null ? '' : `for ${order.subject}`,
     order.expected_amount === null
@@ -170,7 +173,9 @@ function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): strin
   const absence = error === null ? 'is missing' : `cannot be read (${error})`
   return [
     `your row ${row === null ? absence : `is ${row.state}, with a total of ${row.total}`}`,
-    kept === null ? 'no payment is recorded' : `${kept} is kept, and fulfill has ${fulfilled ? '' : 'not '}run`,
+    kept === null
+      ? 'no payment is recorded'
+      : `${kept} is kept, and fulfill has ${fulfilled ? '' : 'not '}run`,
     ...own.problems.map((problem) => style.bad(problem)),
   ]
 }

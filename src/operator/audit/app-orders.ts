@@ -30,7 +30,9 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
       promise: 'P5',
       name: 'payment_kept_unreported',
       holds: 'every paid or held order of your table is fulfilled or has a finding',
-      sql: (s) => `select 'order:' || o.order_id as key, format('it is %s and not fulfilled', o.state) as detail
+      sql: (
+        s,
+      ) => `select 'order:' || o.order_id as key, format('it is %s and not fulfilled', o.state) as detail
         from ${s}orders o where o.workflow = '${workflow}' and o.state in ('paid', 'held') and not ${hasEffect(s, 'fulfillment')}
           and ${unreported(s, 'o.order_id', `'payment_held', 'payment_without_order', 'tampered'`)}`,
     },

@@ -32,7 +32,12 @@ function askPromises({ db, parts }: ApiContext): Promise<View<typeof answer>> {
     cached(60_000, async (asked) => {
       const now = await asked.query<{ at: Date }>({ text: 'select now() as at', values: [] })
       const limits = { ...defaultAuditLimits, pendingMs: parts.config.limits.deferralMs }
-      const { holds, checks } = await audit(asked, limits, undefined, appOrderChecks(parts.config.orders))
+      const { holds, checks } = await audit(
+        asked,
+        limits,
+        undefined,
+        appOrderChecks(parts.config.orders),
+      )
       const promises = Object.entries(promiseNames).map(([promise, name]) => {
         const own = checks.filter((each) => each.promise === promise)
         return { promise, name, holds: own.every((each) => each.holds), checks: own }

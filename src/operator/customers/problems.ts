@@ -126,7 +126,8 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
 function diagnosisOf(kind: string, evidence: object): Diagnosis | undefined {
   if (kind === 'access_missing' && 'fix' in evidence && String(evidence.fix).startsWith('finalize'))
     return { cause: 'The customer paid {paid_for}, but still has no access: {fix}.', fix: null }
-  if (kind === 'overpaid' && 'kept' in evidence) return { cause: 'Overpaid: {kept} is kept, and {reason}.', fix: 'repair' }
+  if (kind === 'overpaid' && 'kept' in evidence)
+    return { cause: 'Overpaid: {kept} is kept, and {reason}.', fix: 'repair' }
   if (kind !== 'paid_twice' || !('earlier_order' in evidence))
     return Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
   if ('fix' in evidence && String(evidence.fix).startsWith('the purchase replaces'))

@@ -26,35 +26,63 @@ export const appOrderView = z.strictObject({
 })
 export type AppOrderView = View<typeof appOrderView>
 
-const leads: Readonly<Record<string, string>> = { overpaid: 'The order is overpaid', paid_twice: 'The order was paid twice' }
+const leads: Readonly<Record<string, string>> = {
+  overpaid: 'The order is overpaid',
+  paid_twice: 'The order was paid twice',
+}
 
 /** Undefined if the id is neither a row's nor that of an order of `orders`. */
-export async function readAppOrder(db: Database, orders: ResolvedOrders | null, id: string): Promise<AppOrderView | undefined> {
+export async function readAppOrder(
+  db: Database,
+  orders: ResolvedOrders | null,
+  id: string,
+): Promise<AppOrderView | undefined> {
   if (orders === null) return undefined
   try {
-    const [found] = await db.transaction((tx) => inspectOrders(db, tx, orders.rows, [id]), { setup: readOnlySetup })
-    return found === undefined || (found.order ?? found.row) === undefined ? undefined : viewOf(found)
+    const [found] = await db.transaction((tx) => inspectOrders(db, tx, orders.rows, [id]), {
+      setup: readOnlySetup,
+    })
+    return found === undefined || (found.order ?? found.row) === undefined
+      ? undefined
+      : viewOf(found)
   } catch (error) {
     // The console's role may have no right on the app's table. The ledger's side is still worth showing.
     if (sqlstateOf(error) === undefined && !(error instanceof HookledgerError)) throw error
     const order = (await readOrders(db.schema, db, [id])).get(id)
     if (order?.workflow !== ordersWorkflowName) return undefined
-    return { ...ledgerSide(id, OrderFacts.of(order)), row: null, row_error: describeDatabaseError(error), problems: [] }
+    return {
+      ...ledgerSide(id, OrderFacts.of(order)),
+      row: null,
+      row_error: describeDatabaseError(error),
+      problems: [],
+    }
   }
 }
 
 function viewOf({ id, row, facts, difference }: InspectedOrder): AppOrderView {
-  const problems = problemsOf(facts, row).map(({ kind, figures }) => `${leads[kind] ?? 'The payment is held'}: ${figures?.['reason']}.`)
+  const problems = problemsOf(facts, row).map(
+    ({ kind, figures }) => `${leads[kind] ?? 'The payment is held'}: ${figures?.['reason']}.`,
+  )
   if (difference !== null) problems.push(`The row and the ledger disagree: ${difference}.`)
-  if (isOutdated(facts, row)) problems.push('The row has changed, so the next reconciliation decides the order again.')
+  if (isOutdated(facts, row))
+    problems.push('The row has changed, so the next reconciliation decides the order again.')
   const shown = row && {
     state: isExternal(facts, row) ? 'external' : row.state,
-    total: flawOf(row) === null ? formatMoney({ amount: totalOf(row) ?? 0n, currency: row.currency ?? '' }) : `${row.total} minor units of ${row.currency}`,
+    total:
+      flawOf(row) === null
+        ? formatMoney({ amount: totalOf(row) ?? 0n, currency: row.currency ?? '' })
+        : `${row.total} minor units of ${row.currency}`,
     installments: row.installments,
   }
   return { ...ledgerSide(id, facts), row: shown ?? null, row_error: null, problems }
 }
 
-function ledgerSide(id: string, { lastChange, fulfillment }: OrderFacts): Pick<AppOrderView, 'fulfilled' | 'kept'> {
-  return { fulfilled: fulfillment !== undefined, kept: lastChange ? formatMoney(statusOf(id, lastChange).kept) : null }
+function ledgerSide(
+  id: string,
+  { lastChange, fulfillment }: OrderFacts,
+): Pick<AppOrderView, 'fulfilled' | 'kept'> {
+  return {
+    fulfilled: fulfillment !== undefined,
+    kept: lastChange ? formatMoney(statusOf(id, lastChange).kept) : null,
+  }
 }

@@ -171,7 +171,11 @@ const families: readonly Omit<GaugeFigures, 'values'>[] = [
     help: 'Processes with a heartbeat in the last 30 seconds, by role.',
     labels: ['role'],
   },
-  { name: 'orders_waiting', help: 'Orders in your own table that are processing, partly_paid or held. Reconciliation adds new ones.', labels: ['state'] },
+  {
+    name: 'orders_waiting',
+    help: 'Orders in your own table that are processing, partly_paid or held. Reconciliation adds new ones.',
+    labels: ['state'],
+  },
   { name: 'reconcile_differences', help: 'Open findings by kind.', labels: ['kind'] },
   {
     name: 'findings',

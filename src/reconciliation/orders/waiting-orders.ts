@@ -140,7 +140,7 @@ export class WaitingOrders {
         if (payment === null || payment.status === 'processing') continue
         // The tag may have been on a checkout, and then the payment's id finds the order.
         const metadata = payment.metadata?.[tagKey] ? payment.metadata : undefined
-          await this.#insert({ sourceId, event: fetchedEvent({ ...payment, metadata }) })
+        await this.#insert({ sourceId, event: fetchedEvent({ ...payment, metadata }) })
       }
       return null
     } catch (error) {

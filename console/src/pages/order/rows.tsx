@@ -51,7 +51,11 @@ export function OrderRows({ record }: { record: OrderRecord }): ReactNode {
 }
 
 /** The order states in which an accepted payment has gone back, or has bought nothing. */
-const returned: Readonly<Record<string, string>> = { refunded: 'refunded', lost: 'charged back', held: 'held' }
+const returned: Readonly<Record<string, string>> = {
+  refunded: 'refunded',
+  lost: 'charged back',
+  held: 'held',
+}
 
 const paymentColumns = (gone: string | undefined): Column<OrderRecord['payments'][number]>[] => [
   {

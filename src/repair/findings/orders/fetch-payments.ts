@@ -53,10 +53,7 @@ export async function fetchOrderPayments(
       const message = `fetching payment ${id} from source "${name}" failed: ${cause.message}; nothing was changed, try again`
       throw new HookledgerError('HKL_RECONCILE_UNAVAILABLE', message, { cause })
     })
-    if (
-      isRecorded ||
-      (fetched?.id === id && namedOrder(orders, fetched, name) === orderId)
-    )
+    if (isRecorded || (fetched?.id === id && namedOrder(orders, fetched, name) === orderId))
       found.push({ id, source, name, fetched, canRefund: payments.refund !== undefined })
   }
   return order !== undefined || found.length > 0 || finding.kind === 'row_differs' ? found : null

@@ -41,7 +41,12 @@ interface Repair extends Input {
 type Chosen = Pick<PlannedFrom, 'choice' | 'change' | 'refund' | 'choices'>
 
 /** The plan's notes name the hooks that it runs. */
-export async function chooseOrderRepair(context: RepairContext, orders: ResolvedOrders, tx: Executor, input: Input): Promise<Chosen> {
+export async function chooseOrderRepair(
+  context: RepairContext,
+  orders: ResolvedOrders,
+  tx: Executor,
+  input: Input,
+): Promise<Chosen> {
   const { change, ...chosen } = await choose(context, orders, tx, input)
   const hooks = (change?.effects ?? []).flatMap(({ type, data }) => {
     if (type === 'fulfillment') return 'runs your fulfill hook'

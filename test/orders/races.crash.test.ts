@@ -1,0 +1,189 @@
+/** Random payments race the app's own writes, with duplicate, late and lost webhooks, while workers are killed. */
+import { fileURLToPath } from 'node:url'
+import { expect, it, onTestFinished } from 'vitest'
+import { appOrderChecks } from '../../src/operator/audit/app-orders.ts'
+import { audit } from '../../src/operator/audit/audit.ts'
+import type { ProviderPayment } from '../../src/orders/payments.ts'
+import { startScript } from '../support/failpoint-process.ts'
+import { seededRandom } from '../support/seeded-random.ts'
+import { attempt, dispute, paid, refund, useOwnShop, type Step } from './own-scene.ts'
+import { deliver } from './own-shop.ts'
+
+const openShop = useOwnShop()
+const worker = fileURLToPath(new URL('own-worker.ts', import.meta.url))
+const seed = Number(process.env['HOOKLEDGER_ROUND'] ?? 1)
+const random = seededRandom(seed)
+const pick = <T>(...choices: T[]): T => choices[Math.floor(random() * choices.length)]!
+const kills = ['W2', 'W4', 'W5', 'W7']
+const perKill = 40
+
+/** What happens to one payment at the provider, in order. */
+function paymentHistory(order: number, id: string): ProviderPayment[] {
+  const amount = pick(4900, 4900, 4900, 1900, 3000, 5900)
+  const sale = paid(amount, id, order)
+  const tried = (status: 'processing' | 'failed') => ({
+    ...attempt(status),
+    metadata: sale.metadata,
+  })
+  const history = pick(
+    [sale],
+    [sale],
+    [tried('processing'), sale],
+    [tried('processing'), tried('failed')],
+    [sale, refund(amount, 'pending'), refund(amount)],
+    [sale, refund(500)],
+    [sale, refund(amount), refund(amount, 'failed')],
+    [sale, dispute('open'), dispute(pick('open', 'won', 'lost'))],
+    [sale, dispute('won'), dispute('lost')],
+  )
+  return history.map((change) => ({ ...change, id }))
+}
+
+function keptOf({ amount, refunds = [], disputes = [] }: ProviderPayment): number {
+  if (disputes.some(({ status }) => status === 'lost')) return 0
+  const returned = refunds.filter(({ status }) => status === 'succeeded')
+  return returned.reduce(
+    (left, each) => left - Number(each.amount.amount),
+    Number(amount?.amount ?? 0),
+  )
+}
+
+type Shop = Awaited<ReturnType<typeof openShop>>
+
+/** Draws an order's life, and returns the function that plays it. */
+function lifeOf(shop: Shop, order: number, canceled: Set<number>): () => Promise<void> {
+  const changes = pick(['a'], ['a'], ['a', 'b']).flatMap((each) =>
+    paymentHistory(order, `${order}${each}`),
+  )
+  const steps = changes.flatMap((change, at) => {
+    shop.provider.change(change)
+    return Array.from({ length: pick(0, 1, 1, 1, 2) }, () => ({
+      step: change as Step,
+      at,
+      place: at + 3 * random(),
+    }))
+  })
+  for (const step of pick(
+    [],
+    [`status = 'canceled'`],
+    [`total = ${pick(3000, 5900)}`],
+    ['total = 1900', `status = 'canceled'`],
+  ))
+    steps.push({ step, at: 0, place: 4 * random() })
+  const start = Date.now() - 60_000
+  return async () => {
+    for (const { step, at } of steps.sort((a, b) => a.place - b.place)) {
+      if (typeof step !== 'string') {
+        await deliver(shop.hookledger, step, {
+          id: `${order}-${at}`,
+          at: new Date(start + 2000 * at),
+        })
+        continue
+      }
+      // The app holds its lock for a moment, so that workers meet it.
+      const written = await shop.rows(
+        `update shop.carts set ${step} where id = $1 and status = 'pending' returning pg_sleep(0.03)`,
+        [order],
+      )
+      if (written.length > 0 && step.includes('canceled')) canceled.add(order)
+    }
+  }
+}
+
+it(`fulfills each order at most once, and reports all other money (seed ${seed})`, async () => {
+  const shop = await openShop({
+    before: `insert into shop.carts (id, installments) select n, n % 4 = 0 from generate_series(1, ${kills.length * perKill}) n`,
+  })
+  const canceled = new Set<number>()
+  const survivor = await shop.parts.worker()
+  onTestFinished(async () => void (await survivor.stop(5000)))
+  for (const [round, step] of kills.entries()) {
+    const lives = Array.from({ length: perKill }, (_, at) =>
+      lifeOf(shop, round * perKill + at + 1, canceled),
+    )
+    const victim = await startScript(
+      worker,
+      { url: shop.database.url },
+      `${step}:${pick(7, 8, 9)}:kill`,
+    )
+    onTestFinished(() => victim.end())
+    const buyer = async () => {
+      for (let life; (life = lives.pop());) await life()
+    }
+    const buying = Promise.all(Array.from({ length: 4 }, buyer))
+    expect((await victim.exited).signal).toBe('SIGKILL')
+    await survivor.start()
+    await buying
+    await expect
+      .poll(() => shop.column(`select count(*) from webhook_inbox where state = 'pending'`), {
+        timeout: 60_000,
+      })
+      .toEqual(['0'])
+    await survivor.stop(5000)
+  }
+  await shop.reconcile()
+  await shop.send()
+  await shop.reconcile()
+
+  const orders = await shop.rows<Outcome>(
+    `select c.id, c.status, c.total::integer, c.installments, o.state,
+      (select coalesce(json_agg(f), '[]') from shop.calls f where f.id = c.id and hook = 'fulfill') as fulfillments,
+      (select kept::integer from shop.calls f where f.id = c.id order by number desc limit 1) as told,
+      array(select kind from findings f where f.order_id = c.id::text and f.state = 'open') as findings
+    from shop.carts c left join orders o on o.order_id = c.id::text`,
+  )
+  expect(
+    orders.flatMap((order) =>
+      faultsOf(shop, order, canceled).map((fault) => `${fault}: ${JSON.stringify(order)}`),
+    ),
+  ).toEqual([])
+  expect(orders.map(({ state }) => state)).toEqual(
+    expect.arrayContaining(['paid', 'held', 'refunded', 'lost', 'unpaid']),
+  )
+  expect(
+    await shop.column(`select kind from findings where state = 'open' and order_id is null`),
+  ).toEqual([])
+  const { checks } = await audit(
+    shop.parts.database(),
+    undefined,
+    undefined,
+    appOrderChecks(shop.parts.config.orders),
+  )
+  expect(checks.filter(({ holds }) => !holds)).toEqual([])
+})
+
+interface Outcome {
+  id: number
+  status: string
+  total: number
+  installments: boolean
+  state: string | null
+  fulfillments: { status: string; total: number; kept: number }[]
+  told: number | null
+  findings: string[]
+}
+
+/** Judges an order by the provider's records and the app's tables. */
+function faultsOf({ provider, parcels }: Shop, order: Outcome, canceled: Set<number>): string[] {
+  const { id, status, total, findings, fulfillments } = order
+  const [fulfilled] = fulfillments
+  const payments = ['a', 'b'].flatMap((each) => provider.held.get(`${id}${each}`) ?? [])
+  const captured = payments.reduce((sum, { amount }) => sum + Number(amount?.amount ?? 0), 0)
+  const kept = payments.reduce((sum, each) => sum + keptOf(each), 0)
+  const isDisputed = payments.some(({ disputes }) => disputes?.[0]?.status === 'open')
+  const sent = parcels.filter((each) => each === String(id)).length
+  const isDeposit = order.installments && status === 'pending' && kept < total
+  const isSettled = kept === 0 || isDeposit || (sent === 1 && status === 'paid' && kept <= total)
+  const faults = {
+    'fulfilled twice': fulfillments.length > 1 || sent > fulfillments.length,
+    'fulfilled after it was closed':
+      fulfilled && (canceled.has(id) || fulfilled.status !== 'pending'),
+    'fulfilled unpaid': fulfilled && Math.min(captured, fulfilled.kept) < total,
+    'paid and not fulfilled': !fulfilled && status === 'pending' && kept >= total && !isDisputed,
+    'shipped after its money was gone': kept === 0 && sent > 0,
+    'money is unreported': !isSettled && !isDisputed && findings.length === 0,
+    'a false finding': isSettled && findings.length > 0,
+    'the app was told another amount': (order.told ?? 0) !== kept,
+  }
+  return Object.entries(faults).flatMap(([name, holds]) => (holds ? [name] : []))
+}
