@@ -26,15 +26,23 @@ export interface RecordedPayment {
   readonly applied: boolean
 }
 
+/** A payment of a custom workflow. */
+export interface CustomPayment extends RecordedPayment {
+  /** Whether the order has changed its state since the payment. */
+  readonly hasMoved: boolean
+}
+
 export interface LedgerView {
   readonly at: AccountSource
   /** Recorded payments of this source, by id. */
   readonly payments: ReadonlyMap<string, RecordedPayment>
+  /** The payments of ignored refunds and disputes, by the id that those name. */
+  readonly custom: ReadonlyMap<string, CustomPayment>
   /** Orders that the record leads to. */
   readonly orders: ReadonlyMap<string, OrderLedger>
   /** Whether the state that an order is in entitles. */
   readonly entitles: (order: OrderLedger) => boolean
-  /** Whether any state of its workflow entitles. If none does, the order expects no payment. */
+  /** Whether any state of its workflow entitles. */
   readonly canEntitle: (order: OrderLedger) => boolean
   /** What the workflow would record now for the payments whose amounts differ. Null until it is previewed. */
   readonly renamed: ReadonlyMap<
@@ -142,14 +150,16 @@ class FactsJudge implements JudgedRecord {
       return this.#found('payment_without_order', about, null, said)
     }
     const order = this.#skippedOrder()
-    if (order === undefined || !this.#view.canEntitle(order) || this.#view.entitles(order)) return
+    if (order === undefined || this.#view.entitles(order)) return
+    // Such an order expects no payment.
+    if (!this.#view.canEntitle(order) && !order.expected) return
     if (order.effects.length > 0 || order.payments.some(({ applied }) => applied)) return
     this.#found('paid_there', about, order.id, { ...figures, order: order.id, state: order.state })
   }
 
   refund(fact: RefundFact): void {
     const about = this.#about('refund', fact.id)
-    const row = fact.payment === null ? undefined : this.#view.payments.get(fact.payment)
+    const row = this.#paymentOf(fact)
     const orderId = row?.orderId ?? this.#orderId()
     const figures = {
       order: orderId,
@@ -164,14 +174,14 @@ class FactsJudge implements JudgedRecord {
     if (fact.standing === 'failed' && this.#stillRevokes(fact.id, orderId))
       return this.#found('over_refunded', about, orderId, figures)
     if (fact.standing !== 'succeeded') return
-    const order = this.#entitledAnyway(fact.id, row)
+    const order = this.#unawareOrder(fact, row)
     if (order === undefined || row === undefined || fact.amount < row.amount) return
     this.#found('refunded_there', about, order.id, { ...figures, state: order.state })
   }
 
   dispute(fact: DisputeFact): void {
     const about = this.#about('dispute', fact.id)
-    const row = fact.payment === null ? undefined : this.#view.payments.get(fact.payment)
+    const row = this.#paymentOf(fact)
     const orderId = row?.orderId ?? this.#orderId()
     const { id: dispute, payment, standing: there } = fact
     const figures = { order: orderId, dispute, payment, there }
@@ -179,7 +189,7 @@ class FactsJudge implements JudgedRecord {
     if (this.#hasTurned(fact, orderId))
       return this.#found('dispute_unseen', about, orderId, figures)
     if (fact.standing === 'won' || fact.isInquiry === true) return
-    const order = this.#entitledAnyway(fact.id, row)
+    const order = this.#unawareOrder(fact, row)
     if (order === undefined) return
     this.#found('dispute_unseen', about, order.id, { ...figures, state: order.state })
   }
@@ -209,12 +219,23 @@ class FactsJudge implements JudgedRecord {
     return recorded.includes('lost') || this.#stillRevokes(id, orderId)
   }
 
-  /** The payment's order, if it still entitles and has no record of this refund or dispute. */
-  #entitledAnyway(id: string, row: RecordedPayment | undefined): OrderLedger | undefined {
-    if (row?.applied !== true || !this.#isIgnored()) return undefined
+  #paymentOf({ payment }: RefundFact | DisputeFact): RecordedPayment | undefined {
+    return this.#view.payments.get(payment ?? '') ?? this.#view.custom.get(payment ?? '')
+  }
+
+  /** The payment's order, if it still counts as paid and has no record of this refund or dispute. */
+  #unawareOrder(fact: RefundFact | DisputeFact, row: RecordedPayment | undefined): OrderLedger | undefined {
+    const payment = this.#view.custom.get(fact.payment ?? '')
+    const isIgnored = payment ? isUnclaimed(this.#previews) : this.#isIgnored()
+    if (row?.applied !== true || !isIgnored) return undefined
     const order = this.#view.orders.get(row.orderId)
-    if (order === undefined || !this.#view.entitles(order)) return undefined
-    return order.effects.some(({ reference }) => reference === id) ? undefined : order
+    if (order === undefined || order.effects.some(({ reference }) => reference === fact.id)) return undefined
+    if (this.#view.canEntitle(order)) return this.#view.entitles(order) ? order : undefined
+    if (payment === undefined) return undefined
+    // No state shows whether the order counts as paid. A workflow that skips the loss may have acted on it already.
+    const isSkipped = this.#previews.some(({ outcome }) => outcome?.kind === 'skipped')
+    const hasActed = payment.hasMoved || order.effects.some(({ reference }) => reference.includes(fact.id))
+    return isSkipped && hasActed ? undefined : order
   }
 
   /** True if the workflow skips or ignores every event of the record. */
@@ -275,6 +296,11 @@ export function wouldChange(preview: PreviewOutcome): boolean {
   if (outcome.kind === 'absorbed')
     return look !== null && (look.hasNews === true || (outcome.orderId !== null && !orderExists))
   return ['fulfilled', 'moved', 'reversed'].includes(outcome.kind)
+}
+
+/** True if no workflow acts on these events. `billing` and `orders` wait a while for every unknown payment. */
+export function isUnclaimed(previews: readonly PreviewOutcome[]): boolean {
+  return previews.every((each) => each.outcome?.kind === 'skipped' || isForeign(each))
 }
 
 /** True if the event is ignored, or will be ignored when its wait ends: it probably belongs to another app. */

@@ -1,11 +1,13 @@
-/** Compares a batch of one account's records with the ledger, in a few read-only queries and no requests. */
+/** Compares a batch of one account's records with the ledger, in read-only queries. Only an ignored loss can cost a request. */
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { mendedEvents } from '../../inbox/mended-event.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Fact, MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { grants, type Workflow } from '../../workflow/workflow.ts'
+import { customPayments } from './ignored-losses.ts'
 import {
   idsOf,
+  isUnclaimed,
   judgeFacts,
   type JudgedRecord,
   type LedgerView,
@@ -66,7 +68,8 @@ export async function judgeRecords(
     considered.map(({ isYoung, events }) => (isYoung ? [] : events)),
     records,
   )
-  const view = await deps.db.transaction((tx) => readView(deps, tx, at, considered, previews), {
+  const custom = await customPayments(deps, at, ignoredLosses(considered, previews))
+  const view = await deps.db.transaction((tx) => readView(deps, tx, { at, custom }, considered, previews), {
     setup: readOnlySetup,
   })
   const judged: JudgedOne[] = []
@@ -150,7 +153,7 @@ async function renamed(
 async function readView(
   deps: CompareDeps,
   tx: Executor,
-  at: AccountSource,
+  { at, custom }: Pick<LedgerView, 'at' | 'custom'>,
   considered: readonly Considered[],
   previews: readonly (readonly PreviewOutcome[])[],
 ): Promise<LedgerView> {
@@ -158,6 +161,7 @@ async function readView(
   const payments = await readPayments(deps.db.schema, tx, at.sourceId, facts.flatMap(paymentIds))
   const orders = await deps.ledger.readOrders(tx, [
     ...considered.flatMap((each, index) => ordersToRead(each, previews[index] ?? [], payments)),
+    ...[...custom.values()].map(({ orderId }) => orderId),
   ])
   const { workflows } = deps.registry
   const canEntitle = ({ workflow: name }: Pick<OrderLedger, 'workflow'>): boolean => {
@@ -166,7 +170,17 @@ async function readView(
       workflow !== undefined && [...workflow.states.keys()].some((each) => grants(workflow, each))
     )
   }
-  return { at, payments, orders, entitles: entitlingIn(workflows), canEntitle, renamed: null }
+  return { at, custom, payments, orders, entitles: entitlingIn(workflows), canEntitle, renamed: null }
+}
+
+/** The refunds and disputes that no workflow acts on, by the id of their payment. */
+function ignoredLosses(considered: readonly Considered[], previews: readonly (readonly PreviewOutcome[])[]): Map<string, ProviderRecord> {
+  const losses = new Map<string, ProviderRecord>()
+  for (const [index, { record, facts, isYoung }] of considered.entries()) {
+    if (isYoung || !isUnclaimed(previews[index] ?? [])) continue
+    for (const fact of facts) if (fact.fact !== 'payment' && fact.payment !== null) losses.set(fact.payment, record)
+  }
+  return losses
 }
 
 /** An order's state matters only if the workflow ignores the record's events. */
@@ -175,14 +189,11 @@ function ordersToRead(
   previews: readonly PreviewOutcome[],
   payments: ReadonlyMap<string, RecordedPayment>,
 ): string[] {
-  const isIgnored = previews.every(({ outcome }) =>
-    ['skipped', 'ignored'].includes(outcome?.kind ?? ''),
-  )
   // a dispute that turned looks like a duplicate to a workflow that keys it by id
   const disputed = facts.some(({ fact }) => fact === 'dispute')
     ? previews.flatMap(({ orderId }) => orderId ?? [])
     : []
-  if (!isIgnored || facts.length === 0) return disputed
+  if (!isUnclaimed(previews) || facts.length === 0) return disputed
   const skipped = previews.flatMap(({ outcome, orderId }) =>
     outcome?.kind === 'skipped' && orderId !== null ? [orderId] : [],
   )

@@ -80,6 +80,7 @@ function view(over: Partial<LedgerView> = {}): LedgerView {
     orders: new Map([['1', order()]]),
     entitles: ({ state }) => state === 'paid',
     canEntitle: () => true,
+    custom: new Map(),
     renamed: null,
     ...over,
   }
@@ -246,6 +247,29 @@ describe('judgeFacts of a refund', () => {
       [],
     )
     expect(found(refund, [preview('skipped')], view({ payments: nothing }))).toEqual([])
+  })
+})
+
+describe('judgeFacts of a workflow without entitling states', () => {
+  const shipping = { entitles: () => false, canEntitle: () => false }
+  const lost = { ...dispute, standing: 'lost' } as const
+
+  it.each([
+    [lost, 'ignored', true, 1],
+    [lost, 'skipped', false, 1],
+    [lost, 'skipped', true, 0],
+    [lost, 'handled', false, 0],
+    // Its verdict comes after the deep window, so it must be reported while it is open.
+    [dispute, 'ignored', false, 1],
+    [refund, 'ignored', false, 1],
+  ] as const)('reports only a loss that it has not acted on (%#)', (fact, outcome, hasMoved, count) => {
+    const custom = new Map([[row.id, { ...row, hasMoved }]])
+    expect(found(fact, [preview(outcome)], view({ ...shipping, custom }))).toHaveLength(count)
+  })
+
+  it('reports a skipped payment of an order that expects one', () => {
+    const orders = new Map([['1', order({ state: 'pending', expected: row })]])
+    expect(found(paid, [preview('skipped')], view({ ...shipping, payments: nothing, orders }))).toEqual(['paid_there payment:7:pay_1 of 1'])
   })
 })
 

@@ -19,6 +19,7 @@ import { RecordsError } from '../../../workflow/records.ts'
 import type { RequestLimits } from '../request-limits.ts'
 import { headerAccount, type ConnectOptions } from './connected.ts'
 import { textIn } from './json-fields.ts'
+import { paymentAliases } from './stripe-aliases.ts'
 import { StripeApi } from './stripe-api.ts'
 import { stripeEventsOf } from './stripe-events-of.ts'
 import { factsOfStripe } from './stripe-facts.ts'
@@ -115,6 +116,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
     referenceOf: (_fact: Fact['fact'], id: string, account: string) => referenceOf(id, account),
     namedBy: (name: { readonly value: string }, account: string) =>
       referenceOf(name.value, account),
+    aliasesOf: ({ object, account }, handled) => paymentAliases(api, object, header(account), handled),
     endpoints: (_own: string, signal: AbortSignal): Promise<readonly EndpointState[]> =>
       webhookEndpoints(api, signal, options.endpoint),
     refundCall,
