@@ -1,13 +1,15 @@
-/** A license for a payment; a refund takes it away. */
+/** A license for a payment; any refund takes it away. Reconciliation reports a dispute. */
 import {
   defineWorkflow,
   effect,
   fulfill,
   defer,
+  idOf,
   money,
   name,
   names,
   orderId,
+  skip,
   waitFor,
 } from 'hookledger'
 
@@ -20,14 +22,16 @@ export const sale = defineWorkflow('sale', {
   transitions: { pending: ['paid'], paid: ['refunded'] },
   effects: { license: {}, refund: {} },
 })
-  .on('checkout.session.completed', {
+  .on(['checkout.session.completed', 'checkout.session.async_payment_succeeded'], {
     order: ({ event }) => orderId(event.data.object.client_reference_id),
     learn: ({ event }) => [name('payment_intent', event.data.object.payment_intent)],
     decide: ({ event }) => {
       const { id, amount_total: amount, currency, customer_details: customer } = event.data.object
+      const { payment_intent: intent, payment_status: status } = event.data.object
+      if (status !== 'paid') return skip('not paid yet')
       return fulfill({
         to: 'paid',
-        payment: { id, money: money(amount ?? 0, currency ?? '') },
+        payment: { id: idOf(intent) ?? id, money: money(amount ?? 0, currency ?? '') },
         effects: [{ type: 'license' }],
         entitle: [{ subject: `email:${customer?.email ?? ''}`, entitlement: 'pro' }],
       })
