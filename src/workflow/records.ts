@@ -137,7 +137,8 @@ export interface Records {
   /** The record that a name of an order stands for (`payment_intent` pi_1); null: none. Pure. */
   namedBy(name: Name, account: string): RecordReference | null
   /** Other ids under which a workflow that handles these event types may have recorded a refund's or dispute's payment. */
-  readonly aliasesOf?: ((record: ProviderRecord, handled: readonly string[]) => Promise<readonly string[]>) | undefined
+  readonly aliasesOf?:
+    ((record: ProviderRecord, handled: readonly string[]) => Promise<readonly string[]>) | undefined
   /** The endpoints that deliver to us; undefined: this provider cannot be asked. */
   readonly endpoints?:
     ((own: string, signal: AbortSignal) => Promise<readonly EndpointState[]>) | undefined

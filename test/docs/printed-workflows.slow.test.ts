@@ -20,15 +20,25 @@ const sellers = {
     return order
   },
   invoice(double: Double, order: string, isPaid: boolean) {
-    const { id } = double.createInvoice({ customer: double.createCustomer({}).id, lines: [{ price: double.createPrice({ unitAmount: 4900 }).id }], metadata: { account_id: order } })
+    const { id } = double.createInvoice({
+      customer: double.createCustomer({}).id,
+      lines: [{ price: double.createPrice({ unitAmount: 4900 }).id }],
+      metadata: { account_id: order },
+    })
     double.payInvoice(id, { outcome: isPaid ? 'paid' : 'failed' })
     return order
   },
   subscription(double: Double, org: string, isPaid: boolean) {
-    const [price = double.createPrice({ unitAmount: 4900, interval: 'month', lookupKey: 'pro_monthly' })] = double.all('price')
-    const { id } = double.createSession({ lines: [{ price: price.id }], subscriptionMetadata: { org } })
+    const [
+      price = double.createPrice({ unitAmount: 4900, interval: 'month', lookupKey: 'pro_monthly' }),
+    ] = double.all('price')
+    const { id } = double.createSession({
+      lines: [{ price: price.id }],
+      subscriptionMetadata: { org },
+    })
     double.completeSession(id, { outcome: 'unpaid' })
-    return double[isPaid ? 'asyncPaymentSucceeded' : 'asyncPaymentFailed'](id).subscription as string
+    return double[isPaid ? 'asyncPaymentSucceeded' : 'asyncPaymentFailed'](id)
+      .subscription as string
   },
 }
 
@@ -40,20 +50,31 @@ async function outcomes(workflow, seller: keyof typeof sellers): Promise<string[
   const ids: string[] = []
   for (const fate of fates) {
     if (workflow.opens === 'app')
-      await shop.hookledger.openOrder(shop.pool, { id: fate, workflow: workflow.name, subject: `user:${fate}`, expected: money(4900, 'usd') })
+      await shop.hookledger.openOrder(shop.pool, {
+        id: fate,
+        workflow: workflow.name,
+        subject: `user:${fate}`,
+        expected: money(4900, 'usd'),
+      })
     ids.push(sellers[seller](double, fate, fate !== 'unpaid'))
     const { id } = double.all('payment_intent').at(-1)
     if (fate === 'refunded') refund(id, 4900)
     if (fate === 'won' || fate === 'lost') dispute(id, fate)
   }
-  for (const { headers, body } of webhooks) await shop.hookledger.ingest({ source: 'stripe', headers, rawBody: Buffer.from(body) })
+  for (const { headers, body } of webhooks)
+    await shop.hookledger.ingest({ source: 'stripe', headers, rawBody: Buffer.from(body) })
   while (!(await shop.send()).idle);
   await shop.hookledger.reconcile({ deep: true })
   const lines = await shop.rows(`select order_id, 'has' as word from entitlements where active
     union all select order_id, 'has' from fulfillment_effects where effect_type in ('credits', 'parcel')
     union all select order_id, kind from findings where state = 'open'`)
   expect(lines.filter(({ order_id }) => !ids.includes(order_id as string))).toEqual([])
-  return ids.map((id) => lines.filter(({ order_id }) => order_id === id).map(({ word }) => word).join(' '))
+  return ids.map((id) =>
+    lines
+      .filter(({ order_id }) => order_id === id)
+      .map(({ word }) => word)
+      .join(' '),
+  )
 }
 
 const reported = ['', 'has', 'has refunded_there', 'has', 'has dispute_unseen']
@@ -67,8 +88,12 @@ const printed = [
 ] as const
 
 it('lists every workflow of the manual', () => {
-  const found = pages().flatMap(blocks).filter(({ text }) => text.includes('defineWorkflow('))
-  expect(found.map((each) => `${each.page} ${each.file}`).sort()).toEqual(printed.map(([path, file]) => `${path} ${file}.ts`).sort())
+  const found = pages()
+    .flatMap(blocks)
+    .filter(({ text }) => text.includes('defineWorkflow('))
+  expect(found.map((each) => `${each.page} ${each.file}`).sort()).toEqual(
+    printed.map(([path, file]) => `${path} ${file}.ts`).sort(),
+  )
 })
 
 it.each(printed)('%s: %s', async (path, file, seller, expected) => {
@@ -90,7 +115,8 @@ it.each([
     effects: { parcel: {} },
   }).on(['checkout.session.completed', 'checkout.session.async_payment_succeeded'], {
     order: ({ event }) => orderId(event.data.object.client_reference_id),
-    learn: ({ event }) => (learns ? [name('payment_intent', event.data.object.payment_intent)] : []),
+    learn: ({ event }) =>
+      learns ? [name('payment_intent', event.data.object.payment_intent)] : [],
     decide({ event }) {
       if (event.data.object.payment_status !== 'paid') return skip('not paid yet')
       const payment = { id: idOf(event.data.object[field]), money: money(4900, 'usd') }

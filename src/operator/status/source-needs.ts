@@ -13,10 +13,12 @@ export interface SourceNeeds {
   readonly action_permissions?: readonly string[]
   /** For products with a `meter`. */
   readonly usage_permissions?: readonly string[]
+  /** A risk in the source's options. */
+  readonly warning?: string
 }
 
 /** Lists them for every source. */
-export function sourceNeeds({ sources, registry, billing }: ResolvedConfig): SourceNeeds[] {
+export function sourceNeeds({ sources, registry, billing, orders }: ResolvedConfig): SourceNeeds[] {
   return [...sources].map(([name, { source }]) => {
     const types = [...(registry.types.get(name) ?? [])].sort()
     const permissions = source.records?.needs?.(types).permissions ?? []
@@ -24,6 +26,7 @@ export function sourceNeeds({ sources, registry, billing }: ResolvedConfig): Sou
     const [selling, acting] = [adapter?.permissions, adapter?.actions?.permissions]
     const isMetered = billing !== null && meterNames(billing.catalogue, name).length > 0
     const metering = isMetered ? adapter?.usage?.permissions : undefined
+    const warning = source.warning?.({ hasOrders: orders !== null })
     return {
       source: name,
       event_types: types.filter((type) => !source.billing?.internalTypes?.includes(type)),
@@ -31,6 +34,7 @@ export function sourceNeeds({ sources, registry, billing }: ResolvedConfig): Sou
       ...(selling && { write_permissions: selling.write }),
       ...(acting && { action_permissions: acting }),
       ...(metering && { usage_permissions: metering }),
+      ...(warning && { warning }),
     }
   })
 }

@@ -30,6 +30,7 @@ export const stripePaymentEvents: Payments = {
     'refund.created',
     'refund.updated',
     'refund.failed',
+    'charge.refunded',
     'charge.dispute.created',
     'charge.dispute.updated',
     'charge.dispute.funds_withdrawn',
@@ -42,8 +43,12 @@ export const stripePaymentEvents: Payments = {
     const id = idIn(object, 'payment_intent')
     if (id === null) return null
     if (type.startsWith('checkout.')) return { id, ...sessionPayment(object, type, at) }
+    // Before API version 2022-11-15, a charge lists its refunds.
+    const refunds = type.startsWith('refund.')
+      ? [object]
+      : recordsIn(recordIn(object, 'refunds') ?? {}, 'data')
     const returns = returnsOf(
-      type.startsWith('refund.') ? { refunds: [object] } : { disputes: [object] },
+      type.startsWith('charge.dispute.') ? { disputes: [object] } : { refunds },
     )
     return returns.refunds?.length || returns.disputes?.length ? { id, ...returns } : null
   },

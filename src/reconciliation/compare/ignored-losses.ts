@@ -22,7 +22,9 @@ export async function customPayments(
   losses: ReadonlyMap<string, ProviderRecord>,
 ): Promise<ReadonlyMap<string, CustomPayment>> {
   const found = new Map<string, CustomPayment>()
-  const custom = [...registry.workflows.values()].filter((each) => !isBuiltIn(each) && each.sources.includes(at.source.name))
+  const custom = [...registry.workflows.values()].filter(
+    (each) => !isBuiltIn(each) && each.sources.includes(at.source.name),
+  )
   if (custom.length === 0) return found
   const scope = { db, at, workflows: custom.map(({ name }) => name) }
   const types = custom.flatMap(({ handlers }) => [...handlers.keys()])
@@ -45,7 +47,8 @@ function unlessRefused(error: unknown): string[] {
 
 /** The only payment of the order that has learned this id, unless that is another object of the same kind. */
 async function namedPayment({ db, at }: Scope, id: string): Promise<string[]> {
-  const kindOf = (of: string): string | undefined => at.source.source.records?.referenceOf('payment', of, at.account)?.kind
+  const kindOf = (of: string): string | undefined =>
+    at.source.source.records?.referenceOf('payment', of, at.account)?.kind
   const [only, another] = await db.query<{ payment_id: string }>({
     text: `select p.payment_id from ${db.schema}order_names n
       join ${db.schema}ledger_payments p on p.order_id = n.order_id and p.source_id = n.source_id
@@ -55,7 +58,10 @@ async function namedPayment({ db, at }: Scope, id: string): Promise<string[]> {
   return only && !another && kindOf(only.payment_id) !== kindOf(id) ? [only.payment_id] : []
 }
 
-async function readPayment({ db, at, workflows }: Scope, ids: readonly string[]): Promise<CustomPayment | undefined> {
+async function readPayment(
+  { db, at, workflows }: Scope,
+  ids: readonly string[],
+): Promise<CustomPayment | undefined> {
   if (ids.length === 0) return undefined
   const [row] = await db.query<Omit<CustomPayment, 'amount'> & { amount: string }>({
     text: `select p.payment_id as id, p.order_id as "orderId", p.amount, p.currency, p.applied,

@@ -224,17 +224,22 @@ class FactsJudge implements JudgedRecord {
   }
 
   /** The payment's order, if it still counts as paid and has no record of this refund or dispute. */
-  #unawareOrder(fact: RefundFact | DisputeFact, row: RecordedPayment | undefined): OrderLedger | undefined {
+  #unawareOrder(
+    fact: RefundFact | DisputeFact,
+    row: RecordedPayment | undefined,
+  ): OrderLedger | undefined {
     const payment = this.#view.custom.get(fact.payment ?? '')
     const isIgnored = payment ? isUnclaimed(this.#previews) : this.#isIgnored()
     if (row?.applied !== true || !isIgnored) return undefined
     const order = this.#view.orders.get(row.orderId)
-    if (order === undefined || order.effects.some(({ reference }) => reference === fact.id)) return undefined
+    if (order === undefined || order.effects.some(({ reference }) => reference === fact.id))
+      return undefined
     if (this.#view.canEntitle(order)) return this.#view.entitles(order) ? order : undefined
     if (payment === undefined) return undefined
     // No state shows whether the order counts as paid. A workflow that skips the loss may have acted on it already.
     const isSkipped = this.#previews.some(({ outcome }) => outcome?.kind === 'skipped')
-    const hasActed = payment.hasMoved || order.effects.some(({ reference }) => reference.includes(fact.id))
+    const hasActed =
+      payment.hasMoved || order.effects.some(({ reference }) => reference.includes(fact.id))
     return isSkipped && hasActed ? undefined : order
   }
 

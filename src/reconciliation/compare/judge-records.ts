@@ -69,9 +69,12 @@ export async function judgeRecords(
     records,
   )
   const custom = await customPayments(deps, at, ignoredLosses(considered, previews))
-  const view = await deps.db.transaction((tx) => readView(deps, tx, { at, custom }, considered, previews), {
-    setup: readOnlySetup,
-  })
+  const view = await deps.db.transaction(
+    (tx) => readView(deps, tx, { at, custom }, considered, previews),
+    {
+      setup: readOnlySetup,
+    },
+  )
   const judged: JudgedOne[] = []
   for (const [index, { record, events, mended, facts, isYoung }] of considered.entries()) {
     const own = previews[index] ?? []
@@ -170,15 +173,27 @@ async function readView(
       workflow !== undefined && [...workflow.states.keys()].some((each) => grants(workflow, each))
     )
   }
-  return { at, custom, payments, orders, entitles: entitlingIn(workflows), canEntitle, renamed: null }
+  return {
+    at,
+    custom,
+    payments,
+    orders,
+    entitles: entitlingIn(workflows),
+    canEntitle,
+    renamed: null,
+  }
 }
 
 /** The refunds and disputes that no workflow acts on, by the id of their payment. */
-function ignoredLosses(considered: readonly Considered[], previews: readonly (readonly PreviewOutcome[])[]): Map<string, ProviderRecord> {
+function ignoredLosses(
+  considered: readonly Considered[],
+  previews: readonly (readonly PreviewOutcome[])[],
+): Map<string, ProviderRecord> {
   const losses = new Map<string, ProviderRecord>()
   for (const [index, { record, facts, isYoung }] of considered.entries()) {
     if (isYoung || !isUnclaimed(previews[index] ?? [])) continue
-    for (const fact of facts) if (fact.fact !== 'payment' && fact.payment !== null) losses.set(fact.payment, record)
+    for (const fact of facts)
+      if (fact.fact !== 'payment' && fact.payment !== null) losses.set(fact.payment, record)
   }
   return losses
 }

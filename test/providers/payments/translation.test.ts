@@ -1,8 +1,18 @@
-import { customRecords, money, standardWebhooks, stripe } from 'hookledger'
+import {
+  createHookledger,
+  custom,
+  customRecords,
+  money,
+  standardWebhooks,
+  stripe,
+} from 'hookledger'
 import * as providers from 'hookledger/providers'
 import { expect, it } from 'vitest'
+import { partsOf } from '../../../src/hookledger.ts'
+import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
 import { decimalMoney, decimalText } from '../../../src/providers/decimal-amounts.ts'
 import { translate } from '../../../src/providers/mollie/translate.ts'
+import { refundDestination } from '../../../src/repair/findings/refund.ts'
 import { ago } from './account.ts'
 import { mollieAccount } from './mollie-account.ts'
 
@@ -63,6 +73,37 @@ it.each([
 
 it.each(['1.005', '1,00', '-1.00', '1e3', '', 49, undefined])('refuses the amount %j', (value) => {
   expect(() => decimalMoney(value, 'EUR')).toThrow('decimal string')
+})
+
+it('warns of hashed bodies, and of PayPal orders without a merchant id', () => {
+  const sources = {
+    hashed: providers.hmac({ ...valid, account: 'a' }),
+    described: providers.hmac({
+      ...valid,
+      describe: ({ field }) => ({ id: field('id'), type: 'paid' }),
+    }),
+    anyone: providers.paypal(valid),
+    ours: providers.paypal({ ...valid, merchantId: 'M' }),
+  }
+  const warned = (more = {}) =>
+    sourceNeeds(partsOf(createHookledger({ sources, ...more })).config).flatMap(
+      ({ source, warning }) => (warning ? source : []),
+    )
+  expect(warned()).toEqual(['hashed'])
+  expect(
+    warned({ orders: { app: 'shop', rows: 'select * from orders', async fulfill() {} } }),
+  ).toEqual(['hashed', 'anyone'])
+})
+
+it.each([
+  ['hmac', 'corvel'],
+  ['stripe', null],
+])('sends the refundCall of a %s source to %s', (provider, expected) => {
+  const destinations = new Map([
+    ['corvel', custom({ contract: { idempotency: 'key' }, async call() {} })],
+  ])
+  const source = { name: 'corvel', provider, records: { ...records, refundCall: () => ({}) } }
+  expect(refundDestination({ destinations }, source as never)).toBe(expected)
 })
 
 const eur = (value: string) => ({ value, currency: 'EUR' })

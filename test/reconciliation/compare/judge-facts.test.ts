@@ -262,14 +262,19 @@ describe('judgeFacts of a workflow without entitling states', () => {
     // Its verdict comes after the deep window, so it must be reported while it is open.
     [dispute, 'ignored', false, 1],
     [refund, 'ignored', false, 1],
-  ] as const)('reports only a loss that it has not acted on (%#)', (fact, outcome, hasMoved, count) => {
-    const custom = new Map([[row.id, { ...row, hasMoved }]])
-    expect(found(fact, [preview(outcome)], view({ ...shipping, custom }))).toHaveLength(count)
-  })
+  ] as const)(
+    'reports only a loss that it has not acted on (%#)',
+    (fact, outcome, hasMoved, count) => {
+      const custom = new Map([[row.id, { ...row, hasMoved }]])
+      expect(found(fact, [preview(outcome)], view({ ...shipping, custom }))).toHaveLength(count)
+    },
+  )
 
   it('reports a skipped payment of an order that expects one', () => {
     const orders = new Map([['1', order({ state: 'pending', expected: row })]])
-    expect(found(paid, [preview('skipped')], view({ ...shipping, payments: nothing, orders }))).toEqual(['paid_there payment:7:pay_1 of 1'])
+    expect(
+      found(paid, [preview('skipped')], view({ ...shipping, payments: nothing, orders })),
+    ).toEqual(['paid_there payment:7:pay_1 of 1'])
   })
 })
 

@@ -116,7 +116,8 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
     referenceOf: (_fact: Fact['fact'], id: string, account: string) => referenceOf(id, account),
     namedBy: (name: { readonly value: string }, account: string) =>
       referenceOf(name.value, account),
-    aliasesOf: ({ object, account }, handled) => paymentAliases(api, object, header(account), handled),
+    aliasesOf: ({ object, account }, handled) =>
+      paymentAliases(api, object, header(account), handled),
     endpoints: (_own: string, signal: AbortSignal): Promise<readonly EndpointState[]> =>
       webhookEndpoints(api, signal, options.endpoint),
     refundCall,
