@@ -41,7 +41,8 @@ export function refundsOf(source: string): string {
 /** The source, with records for reconciliation if its `payments` can list. */
 export function withOrderRecords(source: Source): Source {
   const { payments, records } = source
-  return payments === undefined
+  // A copy of Stripe's source would lose its hidden `api`.
+  return payments?.list === undefined
     ? source
     : { ...source, records: withPaymentRecords(payments, records) }
 }
