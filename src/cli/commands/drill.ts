@@ -87,6 +87,7 @@ export const drillCommand: CommandDef = command(
     try {
       const report = await runDrill({
         config,
+        drill,
         catalogue: {
           products: options.billing?.products ?? {},
           prices: loaded.simulatedPrices,

@@ -24,6 +24,8 @@ export function drillText(report: DrillReport, style: Style): string {
       const why = count > 0 || none === null ? plural(count, 'case') : none
       return `${id.padEnd(3)} ${word} ${title} ${style.faint(`(${why})`)}`
     }),
+    ...(report.crash_points.length === 0 ? [] : ['', 'crash points:']),
+    ...report.crash_points.map(({ title, result }) => `  ${result.padEnd(7)} ${title}`),
     ...faults.flatMap((fault) => faultLines(fault, style)),
     ...(recovery.length === 0
       ? []
@@ -38,6 +40,7 @@ export function drillText(report: DrillReport, style: Style): string {
       ? style.good('GO: every case that ran passed')
       : style.bad(`NO GO: ${report.no_go}`),
     ...(no === null ? [] : [`${style.warning('not a release decision')}: ${no}`]),
+    ...report.not_covered.map((what) => `not covered: ${what}`),
     ...(left.length === 0
       ? []
       : [

@@ -91,19 +91,29 @@ export interface DrillCase {
 
 /**
  * The fault families that exercise the user's code, in the order in which they run, each with the
- * promise that is unproven until it has run.
+ * promise that is unproven until it has run. The first five together test every promise.
  */
 export const userFamilies: ReadonlyMap<string, PromiseId> = new Map([
-  ['destination/refuse', 'P6'],
-  ['destination/lose', 'P6'],
   ['kill/W6.kill', 'P3'],
-  ['kill/W6.throw', 'P3'],
-  ['twin/-', 'P2'],
+  ['destination/lose', 'P6'],
+  ['refund/-', 'P4'],
   ['kill/R6.kill', 'P1'],
   ['reconcile/lost', 'P7'],
+  ['twin/-', 'P2'],
+  ['kill/W6.throw', 'P3'],
+  ['destination/refuse', 'P6'],
   ['permutation/-', 'P10'],
-  ['refund/-', 'P4'],
   ['provider/error', 'P5'],
+])
+
+/** The failures that every webhook integration must survive, by family. The report lists each. */
+export const crashPoints: ReadonlyMap<string, string> = new Map([
+  ['kill/R8.kill', 'killed after the event is stored, before the response'],
+  ['kill/W6.kill', 'killed after your writes, before the commit'],
+  ['kill/W7.kill', 'killed right after the commit'],
+  ['simultaneous/-', 'the same event delivered concurrently'],
+  ['refund/-', 'a refund delivered before its payment'],
+  ['off/-', 'the worker stopped while the endpoint stays healthy'],
 ])
 
 /** A case's fault without its history: `KIND/DETAIL`. */

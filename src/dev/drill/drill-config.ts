@@ -6,11 +6,16 @@ import { HookledgerError } from '../../core/errors.ts'
 import { nearest } from '../../core/nearest.ts'
 import type { Hookledger } from '../../hookledger.ts'
 import type { Destination } from '../../outbox/destination.ts'
+import type { TransactionClient } from '../../workflow/transaction-client.ts'
 
 /** What a configuration exports as `drill`. All of it may be left out. */
 export interface DrillConfig {
   /** Makes the app's own tables in the scratch database. */
   readonly setup?: ((db: { query(text: string): Promise<unknown> }) => Promise<void>) | undefined
+  /** With `orders`: inserts an open order into the scratch database, and returns its id. */
+  readonly order?: ((db: TransactionClient) => Promise<unknown>) | undefined
+  /** Sample event bodies for plain handlers, by source name. */
+  readonly events?: Readonly<Record<string, readonly object[]>> | undefined
   /** The subject that buys from the catalogue. Default: `user:1`. */
   readonly subject?: string | undefined
   /** How the app takes a delivery; `hookledger.ingest(request)` where it is not said. */
@@ -25,7 +30,7 @@ export interface DrillConfig {
     ((urls: Readonly<Record<string, string>>) => Readonly<Record<string, Destination>>) | undefined
 }
 
-const known = ['setup', 'ingest', 'destinations', 'subject'] as const
+const known = ['setup', 'ingest', 'destinations', 'subject', 'order', 'events'] as const
 
 /**
  * The checked `drill` of a configuration.
@@ -41,11 +46,24 @@ export function drillConfigOf(exported: unknown): DrillConfig {
       const near = nearest(name, known)
       throw invalid(`drill.${name} is unknown${near === null ? '' : `, did you mean ${near}?`}`)
     }
+    if (name === 'events') {
+      if (value === undefined || (isObject(value) && Object.values(value).every(isListOfObjects)))
+        continue
+      throw invalid('drill.events must list event bodies by source, such as { stripe: [event] }')
+    }
     const type = name === 'subject' ? 'string' : 'function'
     if (value !== undefined && typeof value !== type)
       throw invalid(`drill.${name} must be a ${type}`)
   }
   return exported as DrillConfig
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+function isListOfObjects(value: unknown): boolean {
+  return Array.isArray(value) && value.every(isObject)
 }
 
 function invalid(message: string): HookledgerError {

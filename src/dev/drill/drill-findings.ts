@@ -2,6 +2,7 @@
 import type { ResolvedConfig } from '../../config/options.ts'
 import {
   caseKinds,
+  crashPoints,
   familyOf,
   nameOf,
   promisesOf,
@@ -19,13 +20,14 @@ import {
 import type { PureReport } from './messages.ts'
 import { promiseTitles, type PromiseId } from './oracle/verdict.ts'
 import type { PlannedCase } from './plan.ts'
-import { historyOf, type CaseResult } from './run-case.ts'
-import type { PlayedHistory } from './played-history.ts'
+import type { CaseResult } from './run-case.ts'
+import { historyOf, type PlayedHistory } from './played-history.ts'
 
 /** What findings are judged by. */
 export interface FindingsOptions {
   readonly config: ResolvedConfig
   readonly histories: readonly PlayedHistory[]
+  readonly notCovered?: readonly string[]
   readonly budgetMs: number | null
   readonly seed: number
   readonly only: readonly string[] | null
@@ -201,10 +203,22 @@ export class DrillFindings {
       promises,
       faults: [...this.#faults.values()].map(({ planned: _, ...told }): FaultReport => told),
       left_out: leftOut,
+      crash_points: this.#crashPoints(planned),
+      not_covered: this.#options.notCovered ?? [],
       recovery: this.#recoveries(),
       cases: this.#cases,
       in_memory: this.#inMemory,
     }
+  }
+
+  #crashPoints(planned: readonly PlannedCase[]): DrillReport['crash_points'] {
+    return [...crashPoints]
+      .filter(([family]) => planned.some(({ drillCase }) => familyOf(drillCase) === family))
+      .map(([family, title]) => {
+        if (this.#cases.some((each) => !each.holds && each.case.startsWith(`${family}/`)))
+          return { title, result: 'failed' }
+        return { title, result: this.#families.has(family) ? 'passed' : 'not run' }
+      })
   }
 
   /** Why it is no go: what nobody asked has not held. */
@@ -244,7 +258,7 @@ export class DrillFindings {
       .map((family) => userFamilies.get(family))
     return promiseIds.map((id) => {
       const faults = [...this.#faults.values()].filter(({ promise }) => promise === id)
-      const no = this.#notApplicable(id)
+      const no = possible.has(id) ? null : this.#notApplicable(id)
       const cases = this.#tested.get(id) ?? 0
       const isAsked = possible.has(id) ? this.#testedForReal.has(id) : cases > 0 || no !== null
       return {
@@ -262,13 +276,17 @@ export class DrillFindings {
 
   #notApplicable(id: PromiseId): string | null {
     const { config, histories } = this.#options
-    if (id === 'P6' && !histories.some(({ sends }) => sends) && config.destinations.size === 0)
+    if (id === 'P6' && !histories.some(({ sends, history }) => sends || history.needsProbe))
       return 'no operation is sent'
     if (
       id === 'P7' &&
       ![...config.sources.values()].some(({ source }) => source.records ?? source.billing?.simulate)
     )
       return 'no source has records that could be compared'
+    if (id === 'P7' && !histories.some(({ recorded }) => recorded))
+      return 'no history belongs to a source with records'
+    if (id === 'P10' && histories.every(({ history }) => history.sample))
+      return 'plain handlers have no guarantee about the order of events'
     if (id === 'P4' && !histories.some(({ refunds }) => refunds.length > 0))
       return 'no history ends with a refundable payment'
     return null

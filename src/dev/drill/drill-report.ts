@@ -64,6 +64,13 @@ export interface DrillReport {
   readonly faults: readonly FaultReport[]
   /** Steps with actions that were not exercised. */
   readonly left_out: readonly string[]
+  /** The basic failures that apply to the configuration, and whether it survived them. */
+  readonly crash_points: readonly {
+    readonly title: string
+    readonly result: 'passed' | 'failed' | 'not run'
+  }[]
+  /** Parts of the configuration that the drill replaced or could not play. */
+  readonly not_covered: readonly string[]
   readonly recovery: readonly RecoveryReport[]
   readonly cases: readonly CaseReport[]
   /** Plays in memory by what was checked. */

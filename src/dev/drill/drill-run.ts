@@ -1,10 +1,13 @@
 /** The run of a drill: plays in memory, cases while there is time, and the smallest schedule of what failed. */
 import { runAppCase } from './app-case.ts'
 import type { ChildPool } from './child-process.ts'
-import { nameOf } from './drill-case.ts'
+import { compareEnds } from './compare-ends.ts'
+import { nameOf, userFamilies } from './drill-case.ts'
 import type { DrillFindings } from './drill-findings.ts'
 import type { PureReport, RecordedHistories } from './messages.ts'
-import type { PlannedCase } from './plan.ts'
+import { readEnd } from './oracle/ends.ts'
+import { planned as plan, type PlannedCase } from './plan.ts'
+import type { PlayedHistory } from './played-history.ts'
 import { References } from './references.ts'
 import { runCase, type CaseResult, type CaseWorld } from './run-case.ts'
 
@@ -26,6 +29,8 @@ export class DrillRun {
   readonly #shared: CaseWorld | null
   readonly #references: References
   #longestMs = usualMs
+  /** The end of a run without any event, as JSON. */
+  #untouched: string | undefined
 
   constructor(told: RunTold, pool: ChildPool, shared: CaseWorld | null) {
     this.#told = told
@@ -49,7 +54,7 @@ export class DrillRun {
     try {
       const [report, again] = await Promise.all([
         one.check(seed, samples, recorded),
-        other.check(seed, 1, recorded),
+        other.check(seed, 0, recorded),
       ])
       const differ = new Set(
         Object.keys(report.ends).filter((name) => report.ends[name] !== again.ends[name]),
@@ -66,6 +71,34 @@ export class DrillRun {
     }
   }
 
+  /** Plays a history without a fault, as a case of its own, and returns it with what that showed. */
+  async probe(played: PlayedHistory, findings: DrillFindings): Promise<PlayedHistory> {
+    if (this.#shared === null) return played
+    const { scratch, config } = this.#shared
+    const planned = plan(played, 'plain')
+    const { sample, name } = played.history
+    this.#told.progress(`drill: ${nameOf(planned.drillCase)}`)
+    if (sample && this.#untouched === undefined) {
+      await scratch.reset()
+      this.#untouched = JSON.stringify(
+        await scratch.ask((db) => readEnd(db, config.schemaName, scratch.productTables)),
+      )
+    }
+    const result = await runCase(this.#shared, played, planned.drillCase)
+    const { end, sends = false } = result
+    const violations = [...result.violations]
+    if (sample && !sends && JSON.stringify(end) === this.#untouched) {
+      const fix = sample.isMadeUp
+        ? 'the drill sent an empty event, so put a real one in drill.events'
+        : 'create the rows that it needs in drill.setup'
+      const detail = `the handler of ${name} wrote and sent nothing, so the result is inconclusive: ${fix}`
+      violations.unshift({ fault: 'nothing_happens', promise: 'P5', detail })
+    }
+    findings.add(planned, { ...result, violations })
+    await this.#references.firstEnd(played, planned.drillCase, end)
+    return { ...played, sends, history: { ...played.history, needsProbe: false } }
+  }
+
   /** Plays cases while there is time. */
   async cases(
     cases: readonly PlannedCase[],
@@ -73,7 +106,8 @@ export class DrillRun {
     isTimeLeft: (neededMs: number) => boolean,
   ): Promise<void> {
     for (const [at, planned] of cases.entries()) {
-      if (!isTimeLeft(this.#longestMs)) return
+      // The verdict needs these cases, so they may use the last of the budget.
+      if (!isTimeLeft(at < userFamilies.size ? 0 : this.#longestMs)) return
       this.#told.progress(
         `drill: ${at + 1} of ${cases.length}, ${nameOf(planned.drillCase)}${findings.isGo ? '' : ` (${findings.faults} faults so far)`}`,
       )
@@ -86,10 +120,19 @@ export class DrillRun {
     const shared = this.#shared
     if (shared === null) throw new Error('there is no database')
     if (drillCase.kind === 'app') return runAppCase(shared, played, drillCase)
-    await this.#references.prepare(played, drillCase)
+    // An order whose refund arrives first may never be fulfilled, so no other run ends like it.
+    if (played.history.ownOrder && drillCase.kind === 'refund')
+      return runCase(shared, played, drillCase)
+    const end = await this.#references.firstEnd(played, drillCase)
     const result = await runCase(shared, played, drillCase)
     this.#longestMs = Math.max(Math.min(this.#longestMs, 1500), Math.min(result.tookMs * 2, 6000))
-    if (result.end === null) return result
+    if (result.end === null || end === null) return result
+    if (compareEnds(drillCase.kind, { end, volatile: new Set() }, result.end).length === 0)
+      return result
+    const { forgets } = this.#pool
+    await this.#references.prepare(played, drillCase)
+    // The case ran in a worker that remembered the reference run.
+    if (this.#pool.forgets !== forgets) return this.#play({ played, drillCase })
     const differing = await this.#references.compare(played, drillCase, result.end)
     return { ...result, violations: [...result.violations, ...differing] }
   }
@@ -112,7 +155,7 @@ export class DrillRun {
     fault: string,
     isTimeLeft: (neededMs: number) => boolean,
   ): Promise<PlannedCase | null> {
-    if (drillCase.steps.length < 2) return null
+    if (drillCase.steps.length < 2 || played.history.ownOrder) return null
     for (const step of drillCase.steps) {
       if (!isTimeLeft(this.#longestMs * 3)) return null
       const candidate = {

@@ -9,13 +9,16 @@ import { catalogueHistories, type DrilledCatalogue } from './catalogue-histories
 import type { ChildProgram } from './child-process.ts'
 import { ChildPool } from './child-process.ts'
 import { caseOf, type CaseKind } from './drill-case.ts'
+import type { DrillConfig } from './drill-config.ts'
 import { DrillFindings } from './drill-findings.ts'
 import type { DrillReport } from './drill-report.ts'
 import { DrillRun } from './drill-run.ts'
-import type { DrillWorld } from './messages.ts'
+import { handlerHistories } from './handler-histories.ts'
+import type { DrillWorld, RecordedHistories } from './messages.ts'
+import { notCovered } from './not-covered.ts'
+import { orderHistories } from './order-histories.ts'
 import { planDrill, type PlannedCase } from './plan.ts'
-import { historiesOf, withHistories } from './played-history.ts'
-import { historyOf } from './run-case.ts'
+import { historiesOf, historyOf, withHistories } from './played-history.ts'
 import { sellerHistories } from './seller-histories.ts'
 import { createCommitProxy } from './proxy/commit-proxy.ts'
 import { startDestinationDouble } from './world/destination-double.ts'
@@ -26,6 +29,7 @@ import { openScratch } from './world/scratch.ts'
 export interface DrillOptions {
   readonly config: ResolvedConfig
   readonly catalogue: DrilledCatalogue
+  readonly drill: DrillConfig
   /** Milliseconds after which no new case begins; null: every case. */
   readonly budgetMs: number | null
   readonly seed: number
@@ -58,41 +62,72 @@ const samples = { budgeted: 60, whole: 500 } as const
 export async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const { config, seed, signal } = options
   const from = performance.now()
-  requireHistories(config)
-  const recorded = {
-    ...(await catalogueHistories(config, options.catalogue)),
-    ...(await sellerHistories(config, options.catalogue)),
-  }
-  const workflows = withHistories(config.workflows, recorded)
-  for (const { provider, sale } of config.billing?.providers ?? [])
-    if (recorded[sale.name] === undefined)
-      options.note(
-        `catalogue sales through ${provider} are not drilled: its adapter has no simulator`,
-      )
+  const direct = [
+    ...orderHistories(config, options.drill.order),
+    ...handlerHistories(config, options.drill.events),
+  ]
+  requireHistories(config, direct.length)
+  // They are recorded while PostgreSQL starts.
+  const recording = recordHistories(options)
+  recording.catch(() => {})
   const isPureOnly = options.only?.every((kind) => kind === 'pure') === true
   const isTimeLeft = (neededMs: number): boolean =>
     !signal.aborted &&
     (options.budgetMs === null || performance.now() - from + neededMs < options.budgetMs)
   return withWorld(options, isPureOnly, async (run) => {
     const most = options.budgetMs === null ? samples.whole : samples.budgeted
-    const inMemory = await run.checkInMemory(seed, most, recorded)
-    const histories = historiesOf({ ...config, workflows }, inMemory.outlooks)
-    const planned = planDrill(histories, seed)
-    const cases = isPureOnly ? [] : chosen(options, planned, histories)
-    const findings = new DrillFindings({ ...options, histories })
-    if (options.named === null && (options.only === null || options.only.includes('pure')))
-      findings.addInMemory(inMemory)
+    const recorded = await recording
+    const workflows = withHistories(config.workflows, recorded)
+    const checksInMemory = options.named === null && (options.only?.includes('pure') ?? true)
+    const inMemory = await run.checkInMemory(seed, checksInMemory ? most : 0, recorded)
+    const histories = [...historiesOf({ ...config, workflows }, inMemory.outlooks), ...direct]
+    const findings = new DrillFindings({
+      ...options,
+      histories,
+      notCovered: notCovered(config, histories),
+    })
+    if (checksInMemory) findings.addInMemory(inMemory)
+    const { faults } = findings
+    for (const [at, played] of histories.entries())
+      if (
+        played.history.needsProbe &&
+        options.named === null &&
+        isTimeLeft(0) &&
+        findings.faults === faults
+      )
+        histories[at] = await run.probe(played, findings)
+    // What fails without any fault would fail every case in the same way.
+    const isOver = isPureOnly || findings.faults > faults
+    const cases = isOver ? [] : chosen(options, planDrill(histories, seed), histories)
     await run.cases(cases, findings, isTimeLeft)
     await run.shrink(findings, isTimeLeft)
     return findings.report(Math.round(performance.now() - from), cases)
   })
 }
 
-function requireHistories({ workflows }: ResolvedConfig): void {
-  if (workflows.length === 0)
-    throw invalid('there is no workflow: a drill needs a catalogue or a workflow with histories')
+async function recordHistories({
+  config,
+  catalogue,
+  note,
+}: DrillOptions): Promise<RecordedHistories> {
+  const recorded = {
+    ...(await catalogueHistories(config, catalogue)),
+    ...(await sellerHistories(config, catalogue)),
+  }
+  for (const { provider, sale } of config.billing?.providers ?? [])
+    if (recorded[sale.name] === undefined)
+      note(`catalogue sales through ${provider} are not drilled: its adapter has no simulator`)
+  return recorded
+}
+
+function requireHistories({ workflows }: ResolvedConfig, others: number): void {
+  if (workflows.length + others === 0)
+    throw invalid(
+      'there is nothing to drill: add orders, a catalogue, a workflow with histories, or a handler with drill.events',
+    )
   const without = workflows.filter(
-    ({ histories, generated }) => !generated && (histories ?? []).length === 0,
+    ({ histories, generated, isBuiltIn }) =>
+      !generated && !isBuiltIn && (histories ?? []).length === 0,
   )
   if (without.length > 0)
     throw invalid(

@@ -12,6 +12,7 @@ import { factsOfBody } from '../../workflow/body-event.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { DrillConfig } from './drill-config.ts'
 import type { DrillWorld } from './messages.ts'
+import { listsEvents, standInPayments, standInRecords } from './world/stand-in-records.ts'
 
 /** The key of the simulated provider's API. */
 const apiKey = 'sk_test_drill_0123456789'
@@ -39,7 +40,7 @@ const quickGather = {
   callMs: 800,
   leaseMs: 1800,
 } as const
-const quickReconcile = { everyMs: 700, lagMs: 1000, overlapMs: 600_000, callsPerSecond: 500 }
+const quickReconcile = { everyMs: 300, lagMs: 1000, overlapMs: 600_000, callsPerSecond: 500 }
 
 /** The options of the Hookledger that is drilled. */
 export function drilledOptions(
@@ -95,8 +96,11 @@ export function drilledSource(name: string, source: Source, world: DrillWorld): 
     calls,
     billing,
   }
+  const served = `${world.providerUrl}/records/${name}`
   return {
     ...standIn,
+    ...(listsEvents(source) && { records: standInRecords(served) }),
+    payments: standInPayments(source, served),
     allowsAccount: (other) => source.allowsAccount(other),
     otherVersion,
     // A history holds single events, and their `id` and `type` name them as in memory.

@@ -4,9 +4,8 @@
  */
 import { faultActions } from '../testing/fault-plan.ts'
 import { orderings, seededRandom, shuffled } from '../../workflow/orderings.ts'
-import { familyOf, userFamilies, type CaseKind, type DrillCase } from './drill-case.ts'
-import { historyOf } from './run-case.ts'
-import type { PlayedHistory } from './played-history.ts'
+import { crashPoints, familyOf, userFamilies, type CaseKind, type DrillCase } from './drill-case.ts'
+import { historyOf, type PlayedHistory } from './played-history.ts'
 
 /** Steps by the role that reaches them. */
 const steps = {
@@ -22,10 +21,7 @@ const hotSteps = ['R7', 'W3', 'W5', 'W6', 'W7', 'R5', 'R8', 'D0', 'D3', 'D5', 'D
 
 /** The fault families that exercise Hookledger itself, in the order in which they run. */
 const engineFamilies = [
-  'simultaneous/-',
   'duplicate/-',
-  'off/-',
-  'kill/R8.kill',
   'kill/D2.kill',
   'kill/G4.kill',
   'commit/work.drop-after',
@@ -91,7 +87,7 @@ function ranked(
   return histories.filter(fits).sort((a, b) => weight(a) - weight(b))
 }
 
-function planned(
+export function planned(
   played: PlayedHistory,
   kind: CaseKind,
   detail = '-',
@@ -112,6 +108,7 @@ function firstCases(histories: readonly PlayedHistory[], seed: number): PlannedC
     const kills = [
       'W6.kill',
       'W6.throw',
+      'W7.kill',
       'R6.kill',
       'R8.kill',
       ...(played.sends ? ['D2.kill'] : []),
@@ -128,7 +125,12 @@ function firstCases(histories: readonly PlayedHistory[], seed: number): PlannedC
       (family) => among.find(({ drillCase }) => familyOf(drillCase) === family) ?? [],
     )
   return [
-    ...oneEach([...userFamilies.keys(), ...engineFamilies], candidates),
+    ...oneEach([...userFamilies.keys(), ...crashPoints.keys()], candidates),
+    // Nothing of these was checked in memory, so each gets a rollback early.
+    ...histories
+      .filter(({ history }) => history.ownOrder ?? history.sample)
+      .map((played) => planned(played, 'kill', 'W6.throw')),
+    ...oneEach(engineFamilies, candidates),
     ...[...new Set(histories.map(({ workflow }) => workflow))].flatMap((workflow) =>
       oneEach(
         userFamilies.keys(),
@@ -180,7 +182,8 @@ function otherCases(histories: readonly PlayedHistory[], seed: number): PlannedC
       : []),
     ...(played.looks ? providerFaults.map((fault) => planned(played, 'provider', fault)) : []),
     planned(played, 'duplicate'),
-    planned(played, 'twin'),
+    // To a plain handler, another id is another event.
+    ...(played.history.sample ? [] : [planned(played, 'twin')]),
     planned(played, 'simultaneous'),
     ...(played.refunds.length > 0 ? [paidLast(played)] : []),
     planned(played, 'off'),

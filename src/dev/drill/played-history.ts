@@ -3,17 +3,25 @@ import type { ResolvedConfig } from '../../config/options.ts'
 import type { SignedRequest } from '../../providers/provider.ts'
 import { factsOfBody } from '../../workflow/body-event.ts'
 import type { History, Workflow } from '../../workflow/workflow.ts'
-import { slugsOf } from './drill-case.ts'
+import { slugsOf, type DrillCase } from './drill-case.ts'
 import { drilledSource } from './drilled-options.ts'
 import type { AppActs, DrillWorld, Outlook, RecordedHistories } from './messages.ts'
-import { isLive, isMirror, isPaidBack, refundsOf } from './pure/derived-histories.ts'
+import {
+  isLive,
+  isMirror,
+  isPaidBack,
+  madeNow,
+  refundsOf,
+  toldTwice,
+} from './pure/derived-histories.ts'
 import type { SellerHistory } from './seller-histories.ts'
 import type { Signed } from './world/sender.ts'
+import { listsEvents } from './world/stand-in-records.ts'
 import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
 
 /** A history with the workflow that it is of. */
 export interface PlayedHistory {
-  readonly workflow: Workflow
+  readonly workflow: Pick<Workflow, 'name' | 'sources' | 'handlers' | 'generated'>
   readonly history: SellerHistory
   readonly slug: string
   /** Whether anything of it is sent to a destination. */
@@ -36,7 +44,8 @@ export function historiesOf(
     const slugs = slugsOf((workflow.histories ?? []).map(({ name }) => name))
     return (workflow.histories ?? []).map((history: SellerHistory, at) => {
       const outlook = outlooks[`${workflow.name}/${history.name}`]
-      const recorded = workflow.sources.some((source) => stripeSources.has(source))
+      const recorded = workflow.sources.some((name) => stripeSources.has(name))
+      const source = config.sources.get(workflow.sources[0] ?? '')?.source
       const canBePaidBack =
         recorded &&
         (workflow.generated !== undefined || !isMirror(workflow)) &&
@@ -52,7 +61,9 @@ export function historiesOf(
             history.events.some(
               (event) => workflow.handlers.get(factsOfBody(event).eventType)?.mirror !== undefined,
             )),
-        recorded: history.seller?.isRecoverable ?? recorded,
+        recorded:
+          history.seller?.isRecoverable ??
+          (recorded || (source !== undefined && listsEvents(source))),
         refunds: canBePaidBack ? refundsOf(outlook?.standing ?? [], isLive(history)) : [],
       }
     })
@@ -80,7 +91,7 @@ export function fetchesFirst({ workflow, history, looks }: PlayedHistory): boole
 }
 
 /** The history under which a case is played: its own, or with more events. */
-export function withEvents(history: History, events: readonly object[]): History {
+function withEvents(history: History, events: readonly object[]): History {
   return { ...history, events: [...history.events, ...events] }
 }
 
@@ -95,7 +106,11 @@ export function signedEvents(
     const handling = [played.workflow, ...config.workflows].find((each) =>
       each.handlers.has(eventType),
     )
-    const source = played.history.seller?.source ?? (handling ?? played.workflow).sources[0] ?? ''
+    const source =
+      played.history.source ??
+      played.history.seller?.source ??
+      (handling ?? played.workflow).sources[0] ??
+      ''
     const configured = config.sources.get(source)?.source
     const sign = configured && drilledSource(source, configured, world).sign
     // a drill plays in the test environment, whatever the factories say
@@ -129,4 +144,16 @@ export function actsOf({ workflow, history }: PlayedHistory): AppActs | null {
                   },
           },
   }
+}
+
+/** The events that a case plays: the history's own, or those that follow from it. */
+export function historyOf(
+  { history, refunds }: PlayedHistory,
+  { kind, detail }: DrillCase,
+): PlayedHistory['history'] {
+  if (kind === 'twin') return toldTwice(history) ?? history
+  if (kind === 'refund') return withEvents(history, refunds)
+  // lists are asked for what was made since the product was installed
+  if (kind === 'reconcile' || detail === 'now') return madeNow(history)
+  return history
 }

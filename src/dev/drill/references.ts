@@ -30,12 +30,32 @@ export class References {
   readonly #play: PlayEnd
   readonly #memory: Memory
   readonly #known = new Map<string, Known | null>()
+  readonly #firstEnds = new Map<string, End | null>()
   /** Differences between two runs that are there also where nothing is remembered. */
   readonly #ofRuns = new Set<string>()
 
   constructor(play: PlayEnd, memory: Memory) {
     this.#play = play
     this.#memory = memory
+  }
+
+  /**
+   * The end of one run without the fault. A case that ends exactly like it needs no other reference.
+   *
+   * @param known the end of such a run, if the caller has just played it
+   */
+  async firstEnd(
+    played: PlayedHistory,
+    drillCase: DrillCase,
+    known?: End | null,
+  ): Promise<End | null> {
+    const base = { ...baseOf(played, drillCase), detail: '-' }
+    if (!this.#firstEnds.has(nameOf(base)))
+      this.#firstEnds.set(
+        nameOf(base),
+        known === undefined ? await this.#play(played, base) : known,
+      )
+    return this.#firstEnds.get(nameOf(base)) ?? null
   }
 
   /** Plays the events of a case without its fault, once. */
@@ -52,18 +72,21 @@ export class References {
    * database is new: then the runs are none to compare with, and from here on every case has a worker of its own.
    */
   async #playTwice(played: PlayedHistory, base: DrillCase): Promise<readonly [End, End] | null> {
-    const play = async (): Promise<readonly [End, End] | null> => {
-      const end = await this.#play(played, base)
+    const play = async (first?: End | null): Promise<readonly [End, End] | null> => {
+      const end = first ?? (await this.#play(played, base))
       const shifted = await this.#play(played, { ...base, detail: 'shifted' })
       return end === null || shifted === null ? null : [end, shifted]
     }
-    const ends = await play()
+    const ends = await play(this.#firstEnds.get(nameOf(base)))
     if (this.#memory.forgets || ends === null) return ends
     const differing = differencesOf(...ends)
     if (differing === '' || this.#ofRuns.has(differing)) return ends
     this.#memory.forgets = true
     const anew = await play()
-    if (anew !== null && differencesOf(...anew) !== differing) return anew
+    if (anew !== null && differencesOf(...anew) !== differing) {
+      this.#firstEnds.clear()
+      return anew
+    }
     this.#memory.forgets = false
     this.#ofRuns.add(differing)
     return ends

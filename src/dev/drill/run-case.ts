@@ -11,17 +11,24 @@ import { nameOf, type DrillCase } from './drill-case.ts'
 import type { DrillRole, DrillWorld } from './messages.ts'
 import { findMissingIndexes } from './oracle/index-checks.ts'
 import { readEnd, type End } from './oracle/ends.ts'
-import { agePasses, backdate, countAdded, type Added } from './oracle/repeat.ts'
+import {
+  agePasses,
+  backdate,
+  countAdded,
+  judgeRepeatedPass,
+  shiftSequences,
+} from './oracle/repeat.ts'
+import { judgeOrder, withoutOrderId } from './oracle/own-order.ts'
+import { insertOrder, type InsertedOrder } from './order-histories.ts'
 import { hasArrived, isQuiet, judge } from './oracle/judge.ts'
 import type { Asked, MadeEvent, Violation } from './oracle/verdict.ts'
 import {
   actsOf,
   fetchesFirst,
   signedEvents,
-  withEvents,
+  historyOf,
   type PlayedHistory,
 } from './played-history.ts'
-import { madeNow, toldTwice } from './pure/derived-histories.ts'
 import type { ArmedFault, CommitFaultMode, CommitProxy } from './proxy/commit-proxy.ts'
 import type { DestinationDouble, DestinationFault } from './world/destination-double.ts'
 import type { ProviderDouble, ProviderFault } from './world/provider-double.ts'
@@ -50,13 +57,13 @@ export interface CaseResult {
   /** From the end of the fault until nothing was left to do, in milliseconds; null where nothing had to recover. */
   readonly recoveryMs: number | null
   readonly tookMs: number
+  /** Whether its events caused a call to a destination. */
+  readonly sends?: boolean
   readonly reached: readonly string[]
 }
 
 /** How long a case may take until nothing is left to do, in milliseconds. */
 const quietMs = 20_000
-/** How long a pass over the provider's records may take, in milliseconds. */
-const passesMs = 15_000
 /** How long the worker is off in the case of that name, in milliseconds. */
 const offMs = 300
 
@@ -97,7 +104,11 @@ class CaseRun {
   readonly #sender: Sender
   #events: readonly Signed[] = []
   readonly #violations: Violation[] = []
+  /** Events that are processed before the fault. */
+  #earlier: readonly Signed[] = []
+  #order: InsertedOrder | undefined
   #armed: ArmedFault | undefined
+  #earlierCalls = 0
   #struck = false
   #healedAt: number | null = null
   #isSilencePast = false
@@ -110,32 +121,46 @@ class CaseRun {
     this.#sender = createSender(() => this.#processes.port)
   }
 
+  async #prepare(db: Asked): Promise<void> {
+    const { destination, provider, config, world } = this.#shared
+    const history = historyOf(this.#played, this.#case)
+    this.#played = { ...this.#played, history }
+    this.#order = history.ownOrder && (await insertOrder(db, history.ownOrder))
+    if (this.#case.detail === 'shifted') await shiftSequences(db)
+    if (history.seller || history.ownOrder) await backdate(db, config.schemaName)
+    const sign = (given: readonly object[] = []): readonly Signed[] => {
+      const events = this.#order?.fill(given) ?? given
+      return signedEvents({ ...this.#played, history: { ...history, events } }, config, world)
+    }
+    this.#earlier = sign(history.ownOrder?.before)
+    this.#events = sign(history.events)
+    destination.reset()
+    provider.play(history, [...this.#earlier, ...this.#events])
+    this.#violations.push(...(await findMissingIndexes(db, config.schemaName)))
+  }
+
   async play(): Promise<CaseResult> {
     const from = performance.now()
-    const { scratch, destination, provider, config } = this.#shared
+    const { scratch, config } = this.#shared
     await scratch.reset()
-    if (this.#case.detail === 'shifted') await this.#ask(shiftSequences)
-    if (this.#played.history.seller) await this.#ask((db) => backdate(db, config.schemaName))
-    this.#played = { ...this.#played, history: historyOf(this.#played, this.#case) }
-    this.#events = signedEvents(this.#played, config, this.#shared.world)
-    destination.reset()
-    provider.play(
-      this.#played.history,
-      this.#events.map(({ body }) => JSON.parse(body.toString()) as object),
-    )
-    this.#violations.push(...(await this.#ask((db) => findMissingIndexes(db, config.schemaName))))
+    await this.#ask((db) => this.#prepare(db))
     let end: End | null = null
     let recoveryMs: number | null = null
     try {
+      if (this.#earlier.length > 0) await this.#ask((db) => this.#playEarlier(db))
       await this.#live()
-      const quiet = await this.#untilQuiet()
-      if (quiet && this.#case.kind === 'reconcile') await this.#repeatPass()
+      const quiet = await this.#ask((db) => this.#untilQuiet(db))
+      if (quiet && this.#case.kind === 'reconcile')
+        this.#violations.push(
+          ...(await this.#ask((db) => judgeRepeatedPass(db, config.schemaName, this.#source))),
+        )
       const since = this.#healedAt ?? this.#processes.healedAt
       recoveryMs = since === null ? null : Math.round(performance.now() - since)
       await this.#processes.stop()
       this.#armed?.disarm()
       // what could not connect did not do its work: everything else that is wrong follows from it
-      if (this.#processes.elsewhere.size === 0) end = await this.#judge(quiet)
+      if (this.#processes.elsewhere.size === 0)
+        end = await this.#ask((db) => this.#judge(db, quiet))
     } catch (error) {
       if (error instanceof ChildFailure && error.code === 'HKL_CONFIG_INVALID')
         throw new HookledgerError(error.code, error.message)
@@ -162,13 +187,31 @@ class CaseRun {
       violations: this.#violations,
       end,
       recoveryMs,
+      sends: this.#shared.destination.calls.length > this.#earlierCalls,
       tookMs: Math.round(performance.now() - from),
       reached: [...this.#processes.reached],
     }
   }
 
+  get #source(): string {
+    return this.#events[0]?.source ?? ''
+  }
+
   #ask<T>(work: (db: Asked) => Promise<T>): Promise<T> {
     return this.#shared.scratch.ask(work)
+  }
+
+  async #playEarlier(db: Asked): Promise<void> {
+    const { config, destination } = this.#shared
+    const roles: DrillRole[] = ['receive', 'work', 'dispatch']
+    await Promise.all(roles.map((role) => this.#processes.start(role)))
+    const until = performance.now() + quietMs
+    for (const event of this.#earlier) {
+      await this.#sender.deliver(event)
+      while (!(await isQuiet(db, config.schemaName)) && performance.now() < until) await sleep(25)
+    }
+    await this.#processes.stop()
+    this.#earlierCalls = destination.calls.length
   }
 
   async #live(): Promise<void> {
@@ -278,51 +321,22 @@ class CaseRun {
     return true
   }
 
-  async #untilQuiet(): Promise<boolean> {
+  async #untilQuiet(db: Asked): Promise<boolean> {
     const until = performance.now() + quietMs
     // a fault that strikes after everything is done still has to be waited for, but not for ever
     const faultUntil = performance.now() + 1500
     let calm = 0
     while (performance.now() < until && this.#processes.elsewhere.size === 0) {
       await this.#letSilencePass().catch(() => {})
-      const quiet = await this.#ask((db) => this.#isDone(db)).catch(() => false)
+      const quiet = await this.#isDone(db).catch(() => false)
       calm = quiet ? calm + 1 : 0
       const waits = !this.#hasStruck() && performance.now() < faultUntil
       // asked twice: what was decided may have something sent that is recorded a moment later
       if (calm >= 2 && !waits) return true
-      // Each check opens a connection, so a case that takes long is checked less often.
+      // A case that takes long is checked less often.
       await sleep(quiet ? 25 : 25 + (quietMs - (until - performance.now())) / 20)
     }
     return false
-  }
-
-  /** Two more passes: the first may still find what the one before could not, the second adds nothing. */
-  async #repeatPass(): Promise<void> {
-    const { schemaName } = this.#shared.config
-    const count = (): Promise<Added> => this.#ask((db) => countAdded(db, schemaName))
-    const passed = async (since: number): Promise<Added | null> => {
-      const until = performance.now() + passesMs
-      for (;;) {
-        const now = await count()
-        if (now.passes > since) return now
-        if (performance.now() > until) return null
-        await sleep(50)
-      }
-    }
-    const before = await passed((await count()).passes)
-    const after = before === null ? null : await passed(before.passes + 1)
-    if (before === null || after === null)
-      this.#violations.push({
-        fault: 'stuck',
-        promise: 'P7',
-        detail: `no reconciliation run finished within ${passesMs / 1000} s`,
-      })
-    else if (before.what !== after.what)
-      this.#violations.push({
-        fault: 'pass_not_repeatable',
-        promise: 'P7',
-        detail: `there were ${before.what}; a second reconciliation run changed that to ${after.what}`,
-      })
   }
 
   /** A pass whose process is gone has its turn for a minute more: the minute passes, once, when the fault has happened. */
@@ -340,18 +354,20 @@ class CaseRun {
     if (!(await isQuiet(db, schemaName))) return false
     if (this.#case.kind !== 'reconcile') return true
     // Events that are made from a simulator's objects have other ids, so only the end can be compared.
-    if (this.#played.history.seller) return (await countAdded(db, schemaName)).passes > 0
+    if (this.#played.history.seller || this.#order)
+      return (await countAdded(db, schemaName, this.#source)).passes > 0
     return hasArrived(db, schemaName, this.#made())
   }
 
   #made(): readonly MadeEvent[] {
-    return this.#events.map(({ eventId, body }) => ({
+    return [...this.#earlier, ...this.#events].map(({ eventId, body }) => ({
       eventId,
-      created: (JSON.parse(body.toString()) as { created?: number }).created ?? null,
+      created:
+        Math.floor(Number((JSON.parse(body.toString()) as { created?: unknown }).created)) || null,
     }))
   }
 
-  async #judge(quiet: boolean): Promise<End> {
+  async #judge(db: Asked, quiet: boolean): Promise<End> {
     const { config, destination } = this.#shared
     const { schemaName } = config
     const { kind } = this.#case
@@ -367,9 +383,9 @@ class CaseRun {
       deliveries: this.#sender.log,
       calls: destination.calls,
       made: this.#made(),
-      complete: kind === 'reconcile' && !this.#played.history.seller,
+      complete: kind === 'reconcile' && !this.#played.history.seller && !this.#order,
     }
-    const found = await this.#ask((db) => judge(db, schemaName, history, true))
+    const found = await judge(db, schemaName, history, true)
     this.#violations.push(...found)
     if (!quiet && !found.some(({ fault }) => fault === 'stuck'))
       this.#violations.push({
@@ -377,25 +393,12 @@ class CaseRun {
         promise: 'P5',
         detail: `processing did not finish within ${quietMs / 1000} s`,
       })
-    return this.#ask((db) => readEnd(db, schemaName, this.#shared.scratch.productTables))
+    const end = await readEnd(db, schemaName, this.#shared.scratch.productTables)
+    const { ownOrder } = this.#played.history
+    if (!ownOrder || !this.#order) return end
+    const expected = kind === 'refund' ? { states: ['refunded'] } : ownOrder
+    if (this.#violations.length === 0)
+      this.#violations.push(...(await judgeOrder(db, schemaName, this.#order, expected)))
+    return withoutOrderId(end, this.#order.id)
   }
-}
-
-/** Numbers that a run gives out begin elsewhere: what differs then between two runs is of the run. */
-async function shiftSequences(db: Asked): Promise<void> {
-  await db.query(
-    `select setval(format('%I.%I', schemaname, sequencename)::regclass, 1000 * increment_by + coalesce(last_value, start_value)) from pg_sequences`,
-  )
-}
-
-/** The events that a case plays: the history's own, or those that follow from it. */
-export function historyOf(
-  { history, refunds }: PlayedHistory,
-  { kind, detail }: DrillCase,
-): PlayedHistory['history'] {
-  if (kind === 'twin') return toldTwice(history) ?? history
-  if (kind === 'refund') return withEvents(history, refunds)
-  // lists are asked for what was made since the product was installed
-  if (kind === 'reconcile' || detail === 'now') return madeNow(history)
-  return history
 }

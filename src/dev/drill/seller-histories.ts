@@ -7,12 +7,20 @@ import { simulateSeller } from '../testing/simulate-seller.ts'
 import { inferInterval } from '../testing/stripe/catalogue-prices.ts'
 import type { AnyEvent, History, Workflow } from '../../workflow/workflow.ts'
 import { appCalls, type DrilledCatalogue } from './catalogue-histories.ts'
+import type { OwnOrder } from './order-histories.ts'
 import { namedEvents, type Purchase } from './world/live-account.ts'
 
 /** A history with the account in which it happened. Its `respond` does not reach child processes. */
 export interface SellerHistory extends History {
   /** Set if the app's calls can be drilled after this purchase. */
   readonly purchase?: Purchase | undefined
+  /** The source that receives its events. Default: the workflow's first. */
+  readonly source?: string
+  /** Set if its event is for a plain handler. */
+  readonly sample?: { readonly isMadeUp: boolean }
+  readonly ownOrder?: OwnOrder
+  /** It cannot be played in memory, so a run without a fault comes first and shows whether it sends. */
+  readonly needsProbe?: boolean
   readonly seller?: {
     readonly source: string
     readonly respond: SellerSimulator['respond']

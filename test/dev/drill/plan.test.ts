@@ -38,7 +38,7 @@ const names = (seed: number, histories = all): string[] =>
 
 describe('the plan of a drill', () => {
   it('begins with a case for each promise', () => {
-    const first = planDrill(all, 1).slice(0, 10)
+    const first = planDrill(all, 1).slice(0, 5)
     const promises = new Set(first.flatMap(({ drillCase }) => promisesOf(drillCase)))
     expect([...promises].sort()).toEqual(
       ['P1', 'P2', 'P3', 'P4', 'P5', 'P6', 'P7', 'P8', 'P9', 'P10'].sort(),
@@ -47,9 +47,9 @@ describe('the plan of a drill', () => {
 
   it.each([1, 2, 3])('runs every kind of fault before it repeats a family (seed %i)', (seed) => {
     const first = planDrill(all, seed)
-      .slice(0, 18)
+      .slice(0, 19)
       .map(({ drillCase }) => drillCase)
-    expect(new Set(first.map(familyOf)).size).toBe(18)
+    expect(new Set(first.map(familyOf)).size).toBe(19)
     expect(new Set(['plain', 'app', ...first.map(({ kind }) => kind)])).toEqual(
       new Set(Object.keys(caseKinds)),
     )
@@ -60,7 +60,6 @@ describe('the plan of a drill', () => {
     const first = planDrill(all, 1)
       .slice(0, 10)
       .map(({ drillCase }) => familyOf(drillCase))
-    expect(first[0]).toBe('destination/refuse')
     for (const name of Object.values(catchingCases))
       expect(first).toContain(name.split('/', 2).join('/'))
   })
@@ -68,9 +67,9 @@ describe('the plan of a drill', () => {
   it("then exercises the user's code in each other workflow", () => {
     expect(
       names(1)
-        .slice(18, 21)
+        .slice(19, 21)
         .map((name) => name.split('/', 3).join('/')),
-    ).toEqual(['destination/refuse/saas', 'destination/lose/saas', 'kill/W6.kill/saas'])
+    ).toEqual(['kill/W6.kill/saas', 'destination/lose/saas'])
   })
 
   it('has every step with every action, each once, and no case twice', () => {

@@ -3,9 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { license } from '../../../examples/shop/license.ts'
 import type { CaseKind, DrillCase } from '../../../src/dev/drill/drill-case.ts'
 import type { End } from '../../../src/dev/drill/oracle/ends.ts'
-import type { PlayedHistory } from '../../../src/dev/drill/played-history.ts'
+import { historyOf, type PlayedHistory } from '../../../src/dev/drill/played-history.ts'
 import { References } from '../../../src/dev/drill/references.ts'
-import { historyOf } from '../../../src/dev/drill/run-case.ts'
 
 type Row = Readonly<Record<string, string | null>>
 

@@ -25,7 +25,7 @@ interface Found {
 /** How it is played. */
 export interface PureOptions {
   readonly seed: number
-  /** How many orders of a history of more than six events. */
+  /** How many orders of a long history. 0 plays each history once, for its end and outlook. */
   readonly samples: number
   /** The names of the sources that are Stripe's: of their money it is known what may happen to it. */
   readonly stripeSources: ReadonlySet<string>
@@ -96,6 +96,7 @@ function checkOne(
       standing: isStripe ? standingOf(history, first) : [],
       sends: [...first.drafts].length > 0,
     }
+    if (samples === 0) return null
     for (const [event, why] of Object.entries(endOf(first).dead))
       tell('dead_event', `${event} can never be decided: ${why}`)
     count(found, 'again')
@@ -121,7 +122,12 @@ function checkOne(
       checkPayments(money, tell)
       count(found, 'refund', checkRefund(money, tell))
     }
-    const order = checkConfluence(workflow, [history], { seed, samples })
+    // Five and six events have 120 and 720 orders, which a small budget samples too.
+    const order = checkConfluence(workflow, [history], {
+      seed,
+      samples,
+      exhaustive: samples < 120 ? 4 : 6,
+    })
     count(found, 'orders', order.checked)
     for (const failure of order.failures)
       tell('order_matters', failure.differs.join('; '), failure.order)

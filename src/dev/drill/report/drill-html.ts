@@ -33,6 +33,11 @@ export function drillHtml(report: DrillReport): string {
 <h2>Guarantees</h2>
 ${promisesTable(report)}
 ${faults.length === 0 ? '' : `<h2>Faults</h2>\n${faults.map(faultSection).join('\n')}`}
+${listSection(
+  'Crash points',
+  report.crash_points.map(({ title, result }) => `${title}: ${result}`),
+)}
+${listSection('Not covered', report.not_covered)}
 ${recoveryTable(report)}
 ${leftOut(report)}
 <h2>Cases</h2>
@@ -101,6 +106,11 @@ ${table(
     `${longest} ms`,
   ]),
 )}`
+}
+
+function listSection(heading: string, lines: readonly string[]): string {
+  if (lines.length === 0) return ''
+  return `<h2>${heading}</h2>\n<ul>${lines.map((line) => `<li>${escaped(line)}</li>`).join('')}</ul>`
 }
 
 function leftOut({ left_out: left }: DrillReport): string {

@@ -8,9 +8,12 @@ import type { AddressInfo } from 'node:net'
 import type { SellerSimulator } from '../../../billing/simulator.ts'
 import type { ResolvedConfig } from '../../../config/options.ts'
 import type { History } from '../../../workflow/workflow.ts'
+import { paymentsAfter } from '../order-histories.ts'
 import type { SellerHistory } from '../seller-histories.ts'
 import { closeServer } from './destination-double.ts'
 import { embeddedPrices, readFixed, type Fields } from './fixed-objects.ts'
+import type { Signed } from './sender.ts'
+import type { ServedRecords } from './stand-in-records.ts'
 
 /** How the API fails: an error of its own, too many requests, or a connection that is cut. */
 export type ProviderFault = 'error' | 'limit' | 'drop'
@@ -21,7 +24,7 @@ export interface ProviderDouble {
   /** How many requests came since the last `play`. */
   readonly requests: number
   /** From now on it knows this history, and these of its events have been made. */
-  play(history: SellerHistory, events: readonly object[]): void
+  play(history: SellerHistory, events: readonly Signed[]): void
   /** Until the next `play`, this serves all requests. */
   forward(listener: RequestListener): void
   /** The next requests fail so, one each. */
@@ -33,6 +36,7 @@ interface State {
   objects: Map<string, Fields | null>
   sellers: Map<string, Pick<SellerSimulator, 'respond'>>
   faults: ProviderFault[]
+  records?: (source: string) => ServedRecords
   requests: number
   live?: RequestListener | undefined
 }
@@ -56,12 +60,25 @@ export async function startProviderDouble(
     get requests() {
       return state.requests
     },
-    play(history, events) {
-      const { seller } = history
+    play(history, signed) {
+      const { seller, ownOrder } = history
+      const events = signed.map(({ eventId, source, body }) => ({
+        id: eventId,
+        source,
+        object: JSON.parse(body.toString()) as Fields,
+      }))
+      const at = Date.now()
+      state.records = (source) => {
+        const own = events.filter((event) => event.source === source)
+        return ownOrder
+          ? { at, events: [], payments: paymentsAfter(own.map(({ object }) => object)) }
+          : { at, events: own, payments: [] }
+      }
       state.sellers = seller ? new Map(empty).set(seller.source, seller) : empty
       state.objects = objectsOf(history)
-      for (const event of (seller ? [] : events) as readonly Fields[])
-        state.objects.set(String(event['id']), { object: 'event', ...event })
+      for (const { source, object } of seller || ownOrder ? [] : events)
+        if (sources.get(source)?.source.provider === 'stripe')
+          state.objects.set(String(object['id']), { object: 'event', ...object })
       state.faults = []
       state.requests = 0
       state.live = undefined
@@ -94,6 +111,8 @@ function answer(state: State, url: URL, response: ServerResponse): void {
   if (fault === 'drop') return void response.destroy()
   if (fault === 'error') return error(response, 500, 'api_error', 'something went wrong')
   if (fault === 'limit') return error(response, 429, 'rate_limit_error', 'too many requests')
+  if (url.pathname.startsWith('/records/') && state.records)
+    return json(response, 200, state.records(url.pathname.slice('/records/'.length)))
   const [, source = '', path] = /^\/sellers\/([^/]+)(.*)/.exec(url.pathname) ?? []
   if (path !== undefined) {
     const found = state.sellers.get(source)?.respond({ url: new URL(path + url.search, url) })

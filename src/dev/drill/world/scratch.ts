@@ -55,15 +55,25 @@ async function openEmbedded(options: ScratchOptions, mark: string): Promise<Scra
       await client.query(`alter role current_user set ${publicFirst}`)
       await client.query(`create database ${templateName}`)
     })
+    let productTables: readonly string[] = []
+    // The template is filled and flushed while the drill's processes start. The first reset reports a failure.
+    const filled = fill(options, withName(home, templateName)).then((tables) => {
+      productTables = tables
+      return withClient(home, (client) => client.query('checkpoint'))
+    })
+    filled.catch(() => {})
     return {
       url,
       mark,
       isOwn: true,
-      productTables: await fill(options, withName(home, templateName)),
+      get productTables() {
+        return productTables
+      },
       close,
       ask: asking(url),
       reset: () =>
         withClient(home, async (client) => {
+          await filled
           await client.query(`drop database if exists ${caseName} with (force)`)
           await client.query(`create database ${caseName} template ${templateName}`)
           await client.query(`comment on database ${caseName} is '${mark}'`)

@@ -1,0 +1,27 @@
+/** The parts of a configuration that a drill replaces or cannot play. The report names them. */
+import type { ResolvedConfig } from '../../config/options.ts'
+import { unsampledTypes } from './handler-histories.ts'
+import type { PlayedHistory } from './played-history.ts'
+import { listsEvents } from './world/stand-in-records.ts'
+
+export function notCovered(config: ResolvedConfig, histories: readonly PlayedHistory[]): string[] {
+  const sourcesOf = (fits: (history: PlayedHistory['history']) => unknown): string[] =>
+    histories.flatMap(({ history }) => (fits(history) ? (history.source ?? []) : []))
+  const parts: Record<string, readonly string[]> = {
+    'the translation of payments, and orders.idOf, because the drill plays tagged payments in a neutral form':
+      sourcesOf(({ ownOrder }) => ownOrder),
+    'handlers without a sample in drill.events': unsampledTypes(config, histories),
+    'real event bodies, because drill.events has no samples': sourcesOf(
+      ({ sample }) => sample?.isMadeUp,
+    ),
+    'whether a redelivery keeps its event id, because the drill assigns the ids': sourcesOf(
+      ({ sample }) => sample,
+    ),
+    "the functions that list and fetch the provider's records, which the drill replaces": [
+      ...config.sources.values(),
+    ].flatMap(({ name, source }) => (listsEvents(source) ? name : [])),
+  }
+  return Object.entries(parts).flatMap(([what, names]) =>
+    names.length === 0 ? [] : `${what} (${[...new Set(names)].join(', ')})`,
+  )
+}

@@ -1,0 +1,82 @@
+/** A shop on a provider without a simulator. `SHOP` selects how it is built, and `SHOP_FAULT` what is wrong with it. */
+import { createHookledger, customRecords, handle, http, type TransactionClient } from 'hookledger'
+import { razorpay } from 'hookledger/providers'
+import pg from 'pg'
+
+const { SHOP: shop, SHOP_FAULT: fault, DATABASE_URL: connectionString } = process.env
+
+const unreachable = (): never => {
+  throw new Error("the drill called the provider's API")
+}
+
+async function addStock(db: TransactionClient, count: number): Promise<void> {
+  const text = 'update stock set count = count + $1'
+  if (fault !== 'own connection') return void (await db.query(text, [count]))
+  const own = new pg.Client({ connectionString })
+  await own.connect()
+  await own.query(text, [count]).finally(() => own.end())
+}
+
+const api =
+  shop === 'orders'
+    ? {
+        payments: {
+          types: ['payment.captured'],
+          read: unreachable,
+          fetch: unreachable,
+          list: unreachable,
+        },
+      }
+    : {
+        records: customRecords({
+          kinds: [{ kind: 'event', holds: 'events' }],
+          list: unreachable,
+          fetch: unreachable,
+        }),
+      }
+
+export const hookledger = createHookledger({
+  // The secret is unset, as in a CI job.
+  sources: { razorpay: razorpay({ signingSecrets: [undefined], ...api }) },
+  destinations: {
+    warehouse: http({ url: 'https://warehouse.invalid', contract: { idempotency: 'none' } }),
+  },
+  ...(shop === 'orders'
+    ? {
+        orders: {
+          app: 'shop',
+          rows: 'select id, total, currency, state from orders',
+          async fulfill({ db, order, outbox }) {
+            await db.query(`update orders set state = 'paid' where id = $1`, [order.id])
+            await addStock(db, -1)
+            await outbox.add({ to: 'warehouse', key: order.id, body: {} })
+          },
+          async changed({ db, order }) {
+            if (
+              order.state === 'refunded' ||
+              (order.state === 'lost' && fault !== 'ignores disputes')
+            )
+              await db.query(`update orders set state = 'closed' where id = $1`, [order.id])
+          },
+        },
+      }
+    : {
+        handlers: [
+          handle('razorpay', 'payment.captured', ({ event, db }) =>
+            addStock(db, (event['payload'] as { count: number }).count),
+          ),
+        ],
+      }),
+})
+
+export const drill = {
+  setup: (db: TransactionClient) =>
+    db.query(`create table stock as select 10 as count;
+      create table orders (id text primary key default gen_random_uuid(), total int default 4901,
+        currency text default 'inr', state text default 'open')`),
+  order: async (db: TransactionClient) =>
+    (await db.query<{ id: string }>('insert into orders default values returning id')).rows[0]?.id,
+  ...(shop === 'handlers' && {
+    events: { razorpay: [{ event: 'payment.captured', payload: { count: 2 } }] },
+  }),
+}

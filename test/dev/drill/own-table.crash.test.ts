@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest'
+import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
+import { runDrillCommand } from './spawned-drill.ts'
+
+async function drill(shop: string, fault: string, ...flags: string[]): Promise<DrillReport> {
+  const args = ['--config', 'test/dev/drill/own-table.config.ts', '--json', ...flags]
+  const { stdout, stderr } = await runDrillCommand(args, { SHOP: shop, SHOP_FAULT: fault })
+  expect(stdout, stderr).not.toBe('')
+  return JSON.parse(stdout) as DrillReport
+}
+
+const resultsOf = ({ cases }: DrillReport): Record<string, string> =>
+  Object.fromEntries(
+    cases.map((each) => [each.case, each.exercised ? each.faults.join() : 'not exercised']),
+  )
+
+test('orders on a provider without a simulator fail only where a hook is wrong', async () => {
+  const expected = {
+    'kill/W7.kill/app-orders/paid/0': '',
+    'refund/-/app-orders/paid/1.0': '',
+    'reconcile/lost/app-orders/paid/0': '',
+    'duplicate/-/app-orders/dispute-lost/0': 'refund_ignored',
+  }
+  const report = await drill('orders', 'ignores disputes', '--case', Object.keys(expected).join())
+  expect(resultsOf(report)).toEqual(expected)
+  expect(report.crash_points.map(({ result }) => result)).toEqual(['passed', 'passed'])
+  expect(report.not_covered[0]).toMatch(/translation of payments.*\(razorpay\)/)
+})
+
+test("a handler's lost event is recovered from custom records, and its own connection is caught", async () => {
+  const expected = {
+    'reconcile/lost/handlers-razorpay/payment-captured/0': '',
+    'kill/W6.throw/handlers-razorpay/payment-captured/0': 'apply_outside_transaction',
+  }
+  const report = await drill('handlers', 'own connection', '--case', Object.keys(expected).join())
+  expect(resultsOf(report)).toEqual(expected)
+})
+
+test('a handler that cannot use an empty event is no pass, and the report asks for a sample', async () => {
+  const { go, faults, cases } = await drill('handlers without samples', '')
+  expect([go, cases.length]).toEqual([false, 1])
+  expect(faults[0]?.detail).toContain('put a real one in drill.events')
+})
