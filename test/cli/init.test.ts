@@ -100,6 +100,8 @@ describe('hookledger init', () => {
 
   it('writes TypeScript that compiles as strictly as this package', async () => {
     await run(['init'], { cwd: directory })
+    mkdirSync(join(directory, 'orders'))
+    await run(['init', '--orders'], { cwd: join(directory, 'orders') })
     const config = ts.readConfigFile(join(import.meta.dirname, '../../tsconfig.json'), (path) =>
       readFileSync(path, 'utf8'),
     ) as { config: { compilerOptions: object } }
@@ -108,7 +110,10 @@ describe('hookledger init', () => {
       ts.sys,
       join(import.meta.dirname, '../..'),
     )
-    const program = ts.createProgram([join(directory, 'hookledger.config.ts')], options)
+    const program = ts.createProgram(
+      ['.', 'orders'].map((folder) => join(directory, folder, 'hookledger.config.ts')),
+      options,
+    )
     const problems = program
       .getSourceFiles()
       .filter((file) => file.fileName.startsWith(directory))

@@ -1,11 +1,15 @@
-/** What `hookledger init` writes: a configuration with a billing catalogue. */
+/** What `hookledger init` writes: a configuration with a billing catalogue, or for the app's own orders. */
 import type { VariableNames } from './init-project.ts'
 
 /** For an app whose usual variable holds the secret of its old endpoint. */
 export const secondSecret = 'STRIPE_HOOKLEDGER_WEBHOOK_SECRET'
 
 /** The text of the configuration. */
-export function configFile(names: VariableNames, hasOldEndpoint: boolean): string {
+export function configFile(
+  names: VariableNames,
+  hasOldEndpoint: boolean,
+  forOrders = false,
+): string {
   const hasOwnNames = hasOldEndpoint || Object.keys(names).length > 0
   // Hookledger's names come first, because "hookledger dev" sets those.
   const read = (name: keyof VariableNames): string =>
@@ -26,14 +30,22 @@ ${secret}`
     : `// "hookledger dev" sets all three for its simulated Stripe. For the real one, leave STRIPE_API_BASE unset.
 const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env`
   return `// Your app and the hookledger command both load this file.${hasOwnNames ? '' : ' The database is DATABASE_URL.'}
-import { createHookledger, stripe } from 'hookledger'
+import { createHookledger, ${forOrders ? 'custom, stripe, type TransactionClient' : 'stripe'} } from 'hookledger'
 
 ${variables}
 
 export const hookledger = createHookledger({${hasOwnNames ? '\n  database,' : ''}
   environment: apiKey?.includes('_live_') ? 'live' : 'test',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
-  billing: {
+${forOrders ? orders : catalogue}
+
+export default hookledger
+`
+}
+
+const catalogue = `  billing: {
+    // A billing call with an unknown field throws.
+    strict: true,
     // What you sell. An id is a Stripe lookup key, price id or product id.
     products: {
       lifetime: { ids: { stripe: 'pro_lifetime' }, entitlements: ['pro'] },
@@ -46,8 +58,57 @@ export const hookledger = createHookledger({${hasOwnNames ? '\n  database,' : ''
 // Optional: what the simulated Stripe charges, in minor units. Real prices are set in Stripe.
 export const simulatedPrices = {
   // team: { amount: 2000, interval: 'month' },
+}`
+
+const orders = `  destinations: {
+    // Called after the commit. Replace the call with your own, or use http({ url }).
+    warehouse: custom({
+      contract: { idempotency: 'none' },
+      call: async ({ body }) => console.warn('No warehouse is connected. It would ship', body),
+    }),
+  },
+  // Give each payment metadata: hookledger.orders.tag(id).
+  orders: {
+    app: 'shop',
+    // Your table, with the total in minor units. A closed order is never fulfilled.
+    rows: \`select id, total, currency,
+             case when status = 'pending' then 'open'
+                  when status in ('paid', 'shipped') then 'paid'
+                  else 'closed' end as state
+           from public.orders\`,
+    // Runs once per order, in the transaction that locks its row and records the payment.
+    async fulfill({ db, order, outbox }) {
+      await db.query("update public.orders set status = 'paid' where id = $1", [order.id])
+      await outbox.add({ to: 'warehouse', key: order.id, body: { order: order.id } })
+    },
+    // Runs after every new fact. A refund can fail, so an order can become paid again.
+    async changed({ db, order }) {
+      if (order.fulfilled && (order.state === 'refunded' || order.state === 'lost'))
+        await db.query("update public.orders set status = 'refunded' where id = $1", [order.id])
+      if (order.state === 'paid')
+        await db.query(
+          "update public.orders set status = 'paid' where id = $1 and status in ('pending', 'refunded')",
+          [order.id],
+        )
+    },
+  },
+})
+
+// Creates your table for "hookledger dev" and "hookledger drill". It never runs in production.
+export async function setup(db: { query(text: string): Promise<unknown> }) {
+  await db.query(\`create table if not exists public.orders (
+    id bigint generated always as identity primary key,
+    total integer not null,
+    currency text not null,
+    status text not null default 'pending')\`)
 }
 
-export default hookledger
-`
-}
+// Both commands get their test orders from here.
+export const drill = {
+  async order(db: TransactionClient) {
+    const { rows } = await db.query<{ id: string }>(
+      "insert into public.orders (total, currency) values (4900, 'EUR') returning id",
+    )
+    return rows[0]?.id
+  },
+}`

@@ -19,6 +19,8 @@ interface InitReport {
   readonly written: readonly string[]
   /** Files that were there already and stay as they are. */
   readonly kept: readonly string[]
+  /** Present with `--orders`. */
+  readonly orders?: true
   /** Present if a framework was detected. */
   readonly routes?: Omit<FrameworkRoutes, 'files' | 'folder'>
   /** Present if the project has its own names for some variables. */
@@ -34,10 +36,15 @@ export const initCommand: CommandDef = command(
   {
     name: 'init',
     description:
-      'Write hookledger.config.ts with a billing catalogue, and routes for your framework; never overwrites a file',
+      'Write hookledger.config.ts with a billing catalogue or for your own orders, and routes for your framework; never overwrites a file',
   },
-  {},
-  async ({ out, world }) => {
+  {
+    orders: {
+      type: 'boolean',
+      description: 'Fulfill the orders in your own table (default: a billing catalogue)',
+    },
+  },
+  async ({ args, out, world }) => {
     const present = [...configs, ...configs.map((name) => `src/${name}`)].find((name) =>
       existsSync(join(world.cwd, name)),
     )
@@ -51,7 +58,7 @@ export const initCommand: CommandDef = command(
     const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing) ?? {}
     const own = {
       path: posix.join(folder, 'hookledger.config.ts'),
-      content: configFile(variables, existing.length > 0),
+      content: configFile(variables, existing.length > 0, args.orders),
     }
     const written: string[] = []
     const kept: string[] = []
@@ -61,6 +68,7 @@ export const initCommand: CommandDef = command(
       {
         written,
         kept,
+        ...(args.orders === true && { orders: true }),
         ...('framework' in routes && { routes }),
         ...(Object.keys(variables).length > 0 && { variables }),
         ...(existing.length > 0 && { existing_webhooks: existing }),
@@ -100,7 +108,10 @@ function toolsOf(cwd: string, program: string): Tools {
 
 function initText(report: InitReport, tools: Tools, style: Style): string {
   const { written, kept, variables = {}, existing_webhooks: existing } = report
-  const guide = 'node_modules/hookledger/docs/guides/moving-in.md'
+  const guide = `node_modules/hookledger/docs/guides/${report.orders ? 'orders' : 'moving-in'}.md`
+  const risk = report.orders
+    ? 'Only one of the two may fulfill an order'
+    : 'Existing customers have no access until you import them'
   return [
     ...written.map((path) => `${style.good('wrote')} ${path}`),
     ...kept.map((path) => `${style.warning('kept')}  ${path}, which already exists`),
@@ -114,13 +125,13 @@ function initText(report: InitReport, tools: Tools, style: Style): string {
       : [
           style.warning(`This app already receives Stripe webhooks in ${existing.join(', ')}.`),
           `Keep that route for now. In production, add a second Stripe endpoint for Hookledger, and put its signing secret in ${secondSecret}.`,
-          `Existing customers have no access until you import them: read ${guide} before you deploy.`,
+          `${risk}: read ${guide} before you deploy.`,
         ]),
   ].join('\n')
 }
 
 /** The lines of each step. */
-function steps({ routes }: InitReport, { program, add, missing }: Tools): string[][] {
+function steps({ routes, orders }: InitReport, { program, add, missing }: Tools): string[][] {
   const forward = routes === undefined ? '' : ` --forward-to http://localhost:3000${routes.path}`
   const isNext = routes?.framework === 'Next.js'
   const startApp = isNext
@@ -138,6 +149,14 @@ function steps({ routes }: InitReport, { program, add, missing }: Tools): string
     ],
     ...(routes === undefined ? [] : [[startApp]]),
     ['Open the store address that dev prints and buy something. You need no Stripe account.'],
+    ...(orders
+      ? [
+          [
+            'Adapt rows, the hooks, setup and drill.order to your table, and test them under crashes:',
+            `${program} drill --budget 45s`,
+          ],
+        ]
+      : []),
     ...(isNext ? [[`Finally, ${routes.step}.`]] : []),
   ]
 }

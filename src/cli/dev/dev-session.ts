@@ -63,7 +63,7 @@ interface Where {
   readonly webhooks: string
   readonly database_url: string
   readonly provider_url: string
-  /** The page that sells the catalogue; absent without one. */
+  /** The page that sells the catalogue or the app's own orders; absent without either. */
   readonly store_url?: string
   readonly env_file: string
   /** Where emails go; absent for a configuration that sends none. */
@@ -118,7 +118,7 @@ export class DevSession {
     const project = await this.#openProject(options)
     const databaseUrl = this.#world.environment.databaseUrl ?? ''
     const hasStore = await provider.openStore(project)
-    if (!hasStore && project.parts.config.billing)
+    if (!hasStore && (project.parts.config.billing ?? project.parts.config.orders))
       this.#out.warn(
         'checkouts are not simulated: that needs a stripe() source with apiBase: process.env.STRIPE_API_BASE, and that variable unset or equal to the provider address below',
       )

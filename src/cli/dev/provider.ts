@@ -5,6 +5,7 @@
  */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { drillConfigOf } from '../../dev/drill/drill-config.ts'
 import { stockCatalogue } from '../../dev/testing/stripe/catalogue-prices.ts'
 import { servePage } from '../../dev/testing/stripe/double/page-frame.ts'
 import { serveStripeDouble } from '../../dev/testing/stripe/double/serve.ts'
@@ -20,6 +21,7 @@ import {
 import { SharedClock } from '../../dev/testing/stripe/shared-clock.ts'
 import { sourceAt } from '../../dev/testing/stripe/simulate-stripe.ts'
 import type { Project } from '../project.ts'
+import { ordersPage } from './orders-page.ts'
 import { storefront, type Store } from './storefront.ts'
 import type { Closing } from '../closing.ts'
 import { developmentSecret, lastProviderPort } from './dev-file.ts'
@@ -30,7 +32,7 @@ export interface Provider {
   readonly double: StripeDouble
   /** Its API: `STRIPE_API_BASE`. */
   readonly url: string
-  /** Creates the catalogue's prices and sells them at `url`. False if no product is sold through this provider. */
+  /** Sells the catalogue and the app's own orders at `url`. False if nothing is sold through this provider. */
   openStore(project: Project): Promise<boolean>
 }
 
@@ -42,13 +44,13 @@ export async function openProvider(environment: Environment, closing: Closing): 
   const clock = new SharedClock()
   const double = createStripeDouble({ signingSecret, dataDir, clock: clock.now })
   closing.add('simulated provider', () => double.close())
-  let store: Store | undefined
+  const pages = new Map<string | undefined, Parameters<typeof servePage>[2]>()
   const withStore: StripeDouble = {
     ...double,
-    handleRequest: (request, response) =>
-      store && request.url?.split('?')[0] === '/'
-        ? servePage(request, response, (url, form) => storefront(double, store!, url, form))
-        : double.handleRequest(request, response),
+    handleRequest(request, response) {
+      const page = pages.get(request.url?.split('?')[0])
+      return page ? servePage(request, response, page) : double.handleRequest(request, response)
+    },
   }
   const port = lastProviderPort(environment.dataDir)
   const served = await serveStripeDouble(withStore, { port }).catch(() =>
@@ -58,18 +60,26 @@ export async function openProvider(environment: Environment, closing: Closing): 
   return {
     double,
     url: served.url,
-    async openStore({ parts, loaded: { hookledger, simulatedPrices } }) {
+    async openStore({ parts, loaded: { hookledger, simulatedPrices, drill } }) {
       const source = sourceAt(hookledger, served.url)
       const { billing } = parts.options
-      if (source === undefined || billing === undefined) return false
+      const { orders } = parts.config
+      if (source === undefined) return false
+      if (orders !== null) {
+        const desk = { double, hookledger, rows: orders.rows, insert: drillConfigOf(drill).order }
+        for (const path of ['/', '/orders'])
+          pages.set(path, (url, form) => ordersPage(desk, url, form))
+      }
+      if (billing === undefined) return orders !== null
       await clock.read(parts.database())
-      store = {
+      const store: Store = {
         hookledger,
         clock,
         source,
         prices: stockCatalogue(double, billing.products, source, simulatedPrices),
       }
-      return store.prices.size > 0
+      pages.set('/', (url, form) => storefront(double, store, url, form))
+      return store.prices.size > 0 || orders !== null
     },
   }
 }

@@ -84,6 +84,7 @@ export async function storefront(
       <summary>billing.overview()</summary>
       <pre>${JSON.stringify(overview, null, 2)}</pre>
     </details>
+    ${partsOf(hookledger).config.orders && html`<p><a href="/orders">Pay an order from your own table</a></p>`}
     <h2>Checkouts</h2>
     ${checkoutList(double, ({ metadata }) => metadata?.['hookledger'] === tag)}`
   return { title: 'Your catalogue', body }
@@ -117,7 +118,7 @@ function advance(
 }
 
 /** Waits a few seconds for the events of the last click, so that the page shows their result. */
-async function caughtUp(
+export async function caughtUp(
   double: StripeDouble,
   hookledger: Hookledger,
   attempts = 50,

@@ -1,0 +1,62 @@
+/** Orders in the app's own table under `dev`, through the pages that a new user opens. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
+import { createTestDatabase } from '../support/test-database.ts'
+import { run } from './memory-world.ts'
+import { Spawned, untilReady } from './spawned-dev.ts'
+
+async function startDev(config: string) {
+  const dataDir = makeTestDir()
+  const database = await createTestDatabase()
+  const dev = new Spawned(['dev', '--no-console', '--config', config], {
+    HOOKLEDGER_DATA_DIR: dataDir,
+    DATABASE_URL: database.url,
+  })
+  onTestFinished(async () => {
+    dev.child.kill()
+    await dev.ended
+    await database.drop().finally(() => removeDataDir(dataDir))
+  })
+  return untilReady(dev, dataDir)
+}
+
+async function open(url: string, form?: string) {
+  const response = await fetch(url, form === undefined ? {} : { method: 'POST', body: form })
+  const html = await response.text()
+  return { url: response.url, html, text: html.replace(/(<[^>]*>|\s)+/g, ' ') }
+}
+
+const shows = (url: string, text: string) =>
+  expect.poll(async () => (await open(url)).text, { timeout: 30_000 }).toContain(text)
+
+test('init --orders leads to a paid, shipped and refunded order', async () => {
+  // In this folder, without the checkout's path aliases, "hookledger" is the compiled source.
+  const cwd = mkdtempSync(join(import.meta.dirname, '../../.build/init-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  writeFileSync(join(cwd, 'tsconfig.json'), '{}')
+  expect((await run(['init', '--orders'], { cwd })).stdout).toContain('guides/orders.md')
+  const { providerUrl: store } = await startDev(join(cwd, 'hookledger.config.ts'))
+  const checkout = await open(store, '')
+  await open(checkout.url, 'action=pay')
+  await shows(store, 'paid paid warehouse: sent')
+  await open(checkout.url, 'action=refund')
+  await shows(store, 'refunded closed warehouse: sent')
+  expect((await open(store, 'id=<b>')).html).toContain('no row with the id &quot;&lt;b&gt;')
+})
+
+test('the ticket shop sells each seat once, and holds a payment for an expired cart', async () => {
+  const shop = `${(await startDev('examples/tickets/hookledger.config.ts')).url}/tickets`
+  const buy = () => open(shop, 'show=String quartet&seats=3&email=ada@example.com')
+  const late = await buy()
+  expect((await buy()).text).toContain('not enough seats')
+  await open(/href="([^"]+)">Back/.exec(late.html)![1]!, '')
+  const prompt = await buy()
+  await shows((await open(late.url, 'action=pay')).url, 'expired. We have your payment')
+  const order = await open(prompt.url, 'action=pay')
+  await shows(order.url, 'Your tickets')
+  expect((await open(order.url)).html.match(/<li>/g)).toHaveLength(3)
+  await open(prompt.url, 'action=refund')
+  await shows(shop, 'Seats left: 4.')
+})
