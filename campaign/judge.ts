@@ -12,6 +12,7 @@ import { audit, defaultAuditLimits } from '../src/operator/audit/audit.ts'
 import { isSuccess } from '../src/dev/testing/stripe/double/provider-log.ts'
 import { expectedTeams } from '../src/dev/demo/simulation/expected-teams.ts'
 import type { SimulationResult } from '../src/dev/demo/simulation/simulation-report.ts'
+import { reportTickets, type Cart } from '../src/dev/demo/simulation/ticket-lives.ts'
 import { ledgerDifferences, ledgerOf, truthOf } from '../test/support/ledger-truth.ts'
 import { findViolations, type SentDelivery, type Violation } from '../test/support/oracle.ts'
 import { askedEffects, askedEntitlements, effectText, type EffectKey } from './asked-effects.ts'
@@ -28,6 +29,7 @@ export interface Judged {
   readonly db: Database
   readonly world: World
   readonly buyers?: Buyers | undefined
+  readonly carts?: readonly Cart[] | undefined
   readonly result: SimulationResult
   /** Types of events that the shop has code for: those that a pass brings where no delivery did. */
   readonly handled: ReadonlySet<string>
@@ -56,6 +58,7 @@ export async function judge(judged: Judged, isQuiet: boolean): Promise<readonly 
     ...named('L3_catalogue_differs', await catalogue(judged)),
     ...named('L3_members_differ', await members(judged)),
     ...named('L3_payers_differ', await payers(judged)),
+    ...named('L3_tickets_differ', await tickets(judged)),
     ...named('I3_effect_unasked', await unasked(judged)),
     ...named('I3_entitled_unasked', await unpaid(judged)),
     ...named('L1_dead', await dead(judged)),
@@ -202,6 +205,11 @@ export function payers({ pool, world, buyers }: Outcome): Promise<readonly strin
   return payerDifferences(buyers?.payers ?? [], pool, world.double)
 }
 
+/** Every order in the app's own table has the expected state, row, tickets and findings. */
+export async function tickets({ db, carts }: Outcome): Promise<readonly string[]> {
+  return carts ? (await reportTickets(db, carts)).differences : []
+}
+
 function subjectsOf(buyers: Buyers | undefined): string[] {
   return buyers
     ? [...buyers.subjects, ...[...buyers.members, ...buyers.payers].map(({ subject }) => subject)]
@@ -212,13 +220,16 @@ function subjectsOf(buyers: Buyers | undefined): string[] {
 const notOfBuyers = `order_id not in (select order_id from hookledger.orders where subject = any ($1::text[]))`
 
 /** Every effect is one that the provider's objects ask for, and no order has another. */
-async function unasked({ pool, buyers, world: { double } }: Judged): Promise<string[]> {
+async function unasked({ pool, buyers, carts, world: { double } }: Judged): Promise<string[]> {
   const asked = askedEffects(double)
   const { rows } = await pool.query<EffectKey>(
     `select order_id as "order", effect_type as type, effect_reference as reference from hookledger.fulfillment_effects where ${notOfBuyers}`,
     [subjectsOf(buyers)],
   )
-  return rows.map(effectText).filter((effect) => !asked.has(effect))
+  return rows
+    .filter(({ order }) => !carts?.some(({ id }) => id === order))
+    .map(effectText)
+    .filter((effect) => !asked.has(effect))
 }
 
 /** Nobody may use what no object of the provider says that they bought. */

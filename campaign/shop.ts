@@ -14,13 +14,23 @@ import { isWorkedOff } from '../src/dev/demo/summary.ts'
 import { runSimulation } from '../src/dev/demo/simulation/run-simulation.ts'
 import type { SimulatedOrder } from '../src/dev/demo/simulation/simulated-order.ts'
 import type { SimulationResult } from '../src/dev/demo/simulation/simulation-report.ts'
+import { openCarts } from '../src/dev/demo/simulation/ticket-lives.ts'
 import type { WebhookSender } from '../src/dev/testing/stripe/double/webhook-sender.ts'
 import { hookledger as configured } from '../examples/shop/hookledger.config.ts'
 import { notDoneSince, type Healed } from './after-healing.ts'
 import { grantOpeningBalances, prepareBuyers, spendDuring } from './buyers.ts'
 import { Fleet, type FleetOptions } from './fleet.ts'
 import { openFront } from './front.ts'
-import { catalogue, ledger, members, missing, payers, teams, type Judged } from './judge.ts'
+import {
+  catalogue,
+  ledger,
+  members,
+  missing,
+  payers,
+  teams,
+  tickets,
+  type Judged,
+} from './judge.ts'
 import type { Mutant } from './mutants.ts'
 import type { ProcessName } from './schedule.ts'
 import { openWorld, signingSecret, type World } from './world.ts'
@@ -34,7 +44,7 @@ export interface ShopOptions {
   readonly databaseUrl: string
   /** The database as whoever judges reaches it. */
   readonly judgeUrl: string
-  /** Adds the demo's catalogue, with so many buyers. Default: no catalogue. */
+  /** Adds the demo's catalogue and ticket shop, with so many buyers each. Default: neither. */
   readonly buyers?: number
   readonly mutant?: Mutant | null
   /** Variables of the processes besides their own. */
@@ -100,19 +110,15 @@ export async function openShop(options: ShopOptions): Promise<Shop> {
     await fleet.halt()
     await pool.end()
   }
+  const db = createDatabase(pool, 'hookledger')
+  const carts = buyers && (await openCarts(db, buyers.subjects.length))
   if (buyers) await grantOpeningBalances(pool, buyers)
   await fleet.start().catch(async (error: unknown) => {
     await close()
     throw error
   })
   const sender = world.deliverTo(front.port)
-  const judged = {
-    pool,
-    db: createDatabase(pool, 'hookledger'),
-    world,
-    buyers,
-    handled: handledTypes(),
-  }
+  const judged = { pool, db, world, buyers, carts, handled: handledTypes() }
   return {
     world,
     fleet,
@@ -126,6 +132,7 @@ export async function openShop(options: ShopOptions): Promise<Shop> {
           sender,
           orders,
           buyers: buyers?.subjects,
+          carts,
           organizations: Math.ceil(orders / ordersPerOrganization),
           seed,
           spreadMs,
@@ -210,6 +217,7 @@ async function isAtRest(judged: Resting, healed: Healed | undefined): Promise<bo
     if ((await missing(judged)).length > 0 || (await ledger(judged)).length > 0) return false
     if ((await teams(judged)).length > 0 || (await catalogue(judged)).length > 0) return false
     if ((await members(judged)).length > 0 || (await payers(judged)).length > 0) return false
+    if ((await tickets(judged)).length > 0) return false
     // what a pass repairs may still be on its way to the mail service
     await sleep(300)
     return (await isWorkedOff(judged.db)) && (await isMailSettled(judged.db))

@@ -43,12 +43,14 @@ try {
     /^The demo shop handled 322 sales and [1-9]\d* subscriptions /m,
     /^ {2}[1-9]\d* webhooks never came\. /m,
     /^ {2}The email service failed [1-9]\d* times\. /m,
+    /^ {2}[2-4] payments came for expired ticket carts\. /m,
     /^ {2}Someone edited 6 orders /m,
-    /\n\n(?:.+\n){6}\n(?:.+\n){4}simulation finished\n$/,
+    /\n\n(?:.+\n){7}\n(?:.+\n){5}simulation finished\n$/,
   ]
   const report = [
     /^ {2}simulated +\d+ orders and \d+ subscriptions of the shop, [1-9]\d* organizations in /m,
     /^ {2}catalogue +22 sales to 20 buyers, 8 with access /m,
+    /^ {2}tickets +20 orders in the app's own table: \d+ paid, [2-4] held /m,
     /^ {2}credits +9600 tokens spent on 32 jobs, .*; 19900 left$/m,
     /^ {2}subscriptions +[1-9]\d* started by [1-9]\d* organizations: .*\d+ active.*; [1-9]\d* seats, [1-9]\d* credits$/m,
     /^ {2}fetches +[1-9]\d* events caused [1-9]\d* requests to the provider$/m,

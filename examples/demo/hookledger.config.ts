@@ -1,11 +1,16 @@
-/** What `npm start` runs: a billing catalogue beside the shop's custom workflows. */
+/** What `npm start` runs: a billing catalogue and the ticket shop, beside the shop's custom workflows. */
 import { json } from 'node:stream/consumers'
 import { createHookledger, HookledgerError } from 'hookledger'
 import { options, routes as shopRoutes, setup as setupShop } from '../shop/hookledger.config.ts'
 import type { RouteContext } from '../shop/routes.ts'
+import { setup as setupTickets, ticketOrders } from '../tickets/box-office.ts'
+import { routes as ticketRoutes } from '../tickets/pages.ts'
+
+export { drill } from '../tickets/box-office.ts'
 
 export const hookledger = createHookledger({
   ...options,
+  orders: ticketOrders,
   billing: {
     products: {
       lifetime: { ids: { stripe: 'studio_lifetime' }, entitlements: ['studio'] },
@@ -35,6 +40,7 @@ export const hookledger = createHookledger({
 /** Creates the app's tables. `hookledger dev` runs this when it starts. */
 export const setup: typeof setupShop = async (db) => {
   await setupShop(db)
+  await setupTickets(db)
   await db.query(`create schema if not exists studio;
     create table if not exists studio.receipt_counter as select 0 as last;
     create table if not exists studio.receipts (number integer not null, subject text not null);
@@ -60,10 +66,10 @@ function startJob(
   })
 }
 
-/** Adds `POST /jobs` to the shop's routes. A real app takes the subject from its session. */
+/** Adds `POST /jobs` to both shops' routes. A real app takes the subject from its session. */
 export const routes: typeof shopRoutes = (context) => (request, response, path) => {
   if (path !== '/jobs' || request.method !== 'POST')
-    return shopRoutes(context)(request, response, path)
+    return [shopRoutes, ticketRoutes].some((each) => each(context)(request, response, path))
   const reply = (status: number, body: object) =>
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
   json(request)

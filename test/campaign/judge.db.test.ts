@@ -80,6 +80,11 @@ describe('the judge of the campaigns', () => {
       'I3_entitled_unasked',
     ],
     [
+      'a ticket that was issued twice',
+      `insert into tickets.issued (order_id) select order_id from tickets.issued limit 1`,
+      'L3_tickets_differ',
+    ],
+    [
       'a job that cost no tokens',
       `insert into studio.jobs select subject, 'free', 300 from studio.receipts where subject like 'buyer:%' limit 1`,
       'L3_catalogue_differs',

@@ -8,6 +8,7 @@ import type { Judged } from '../../campaign/judge.ts'
 import { openWorld, signingSecret } from '../../campaign/world.ts'
 import { createHookledger, partsOf } from '../../src/hookledger.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
+import { openCarts } from '../../src/dev/demo/simulation/ticket-lives.ts'
 import { runSimulation } from '../../src/dev/demo/simulation/run-simulation.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
@@ -63,9 +64,11 @@ export async function liveToRest(): Promise<ShopAtRest> {
     spreadMs: 3000,
   }
   await enrollPayers(buyers.payers, { ...traffic, port, until: performance.now() + 60_000 })
+  const carts = await openCarts(createDatabase(pool, 'hookledger'), 10)
   const living = runSimulation({
     ...traffic,
     orders: 30,
+    carts,
     organizations: 3,
     buyers: buyers.subjects,
   })
@@ -79,7 +82,7 @@ export async function liveToRest(): Promise<ShopAtRest> {
   ])
   const healed: Healed = { at: Date.now(), fleet: { members, absent: [] } }
   for (const heart of hearts) heart.start()
-  const judged = { world, result, buyers, handled: handledTypes() }
+  const judged = { world, result, buyers, carts, handled: handledTypes() }
   const rested = await restOf(
     { ...judged, pool, db: createDatabase(pool, 'hookledger') },
     60_000,

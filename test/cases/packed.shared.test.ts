@@ -84,7 +84,7 @@ describe('the catalogue example', () => {
 })
 
 test('the demo passes the cases of its shop', async () => {
-  for (const name of ['demo', 'shop', 'saas']) project.copy(`examples/${name}`, name)
+  for (const name of ['demo', 'shop', 'saas', 'tickets']) project.copy(`examples/${name}`, name)
   project.write('hookledger.config.ts', `export * from './demo/hookledger.config.ts'`)
   await using target = await start()
   await setup(target.pool)

@@ -13,7 +13,7 @@ export interface NextSteps {
 /** The summary claims that everything came out right, so any other result gets the full report. */
 export function simulationSummary(report: SimulationReport, next: NextSteps, style: Style): string {
   if (!isCorrect(report)) return simulationText(report, next.program, style)
-  const { counts, catalogue, emails, reconciliation, now } = report
+  const { counts, catalogue, tickets, emails, reconciliation, now } = report
   const sales = counts.orders + (catalogue?.sales ?? 0)
   const subscriptions = counts.subscriptions + (report.teams?.subscriptions ?? 0)
   const mailFaults = Object.values(emails.service?.faults ?? {}).reduce((a, b) => a + b, 0)
@@ -26,12 +26,16 @@ export function simulationSummary(report: SimulationReport, next: NextSteps, sty
       `${plural(lost, 'webhook')} never came. Hookledger recovered every one from Stripe.`,
     mailFaults > 0 &&
       `The email service failed ${plural(mailFaults, 'time')}. Every email arrived exactly once.`,
+    tickets !== undefined &&
+      tickets.held > 0 &&
+      `${plural(tickets.held, 'payment')} came for expired ticket carts. Each was held and reported.`,
     tampered.length > 0 &&
       `Someone edited ${plural(tampered.length, 'order')} in the database. Hookledger reported every edit.`,
   ]
   const steps = [
     next.consoleUrl && [`See ${plural(findings, 'problem')} it reported`, next.consoleUrl],
     catalogue && ['Buy something yourself', catalogue.store_url],
+    tickets && ['Order tickets', tickets.shop_url],
     example && ['Follow a double payment', `${next.program} explain ${example}`],
   ]
   return [

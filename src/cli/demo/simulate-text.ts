@@ -12,6 +12,7 @@ import type { BuyersReport } from '../../dev/demo/simulate-buyers.ts'
 import type { MailReport, MailService } from '../../dev/demo/simulate-mail.ts'
 import type { ReconciliationReport } from '../../dev/demo/simulate-reconciliation.ts'
 import type { TeamsReport } from '../../dev/demo/simulate-teams.ts'
+import type { TicketsReport } from '../../dev/demo/simulation/ticket-lives.ts'
 import { columns, duration, plural } from '../format/table.ts'
 
 /** What a simulation came to; the keys are what `--json` prints. */
@@ -24,6 +25,8 @@ export interface SimulationReport {
   readonly teams: TeamsReport | null
   /** Absent if the configuration does not have the demo's catalogue. */
   readonly catalogue?: BuyersReport & { readonly store_url: string }
+  /** Absent if the configuration does not have the ticket shop. */
+  readonly tickets?: TicketsReport & { readonly shop_url: string }
   readonly emails: MailReport
   readonly reconciliation: ReconciliationReport
   /** Orders about which the database and the provider's own objects disagree, one line each; what was tampered with apart. */
@@ -48,6 +51,7 @@ export function simulationText(report: SimulationReport, program: string, style:
     columns([
       ...whatCame(report),
       ...catalogueLines(report),
+      ...ticketLines(report),
       ...whatBecame(report, style),
       ...whatWasFound(report, style),
       ...whatHolds(report, style),
@@ -92,6 +96,17 @@ function catalogueLines({ catalogue }: SimulationReport): string[][] {
     [
       '  credits',
       `${tokens_spent} tokens spent on ${plural(jobs, 'job')}, each requested twice at once; ${tokens_left} left`,
+    ],
+  ]
+}
+
+function ticketLines({ tickets }: SimulationReport): string[][] {
+  if (tickets === undefined) return []
+  const { orders, paid, held } = tickets
+  return [
+    [
+      '  tickets',
+      `${plural(orders, 'order')} in the app's own table: ${paid} paid, ${held} held because the cart had expired`,
     ],
   ]
 }
@@ -191,6 +206,7 @@ export function differencesIn(report: SimulationReport): string[] {
   return [
     ...differences,
     ...(catalogue?.differences ?? []),
+    ...(report.tickets?.differences ?? []),
     ...(teams?.differences ?? []),
     ...emails.differences,
   ]

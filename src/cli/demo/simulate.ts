@@ -18,6 +18,7 @@ import type {
 } from '../../dev/demo/simulation/simulation-report.ts'
 import type { SimulatedOrder } from '../../dev/demo/simulation/simulated-order.ts'
 import { tamperWith } from '../../dev/demo/simulation/tampering.ts'
+import { openCarts, reportTickets } from '../../dev/demo/simulation/ticket-lives.ts'
 import { createRandom } from '../../dev/testing/stripe/double/random.ts'
 import type { WebhookSender } from '../../dev/testing/stripe/double/webhook-sender.ts'
 import { usageError, type CommandWorld } from '../command.ts'
@@ -67,7 +68,7 @@ const listLagMs = 1000
 const ordersPerTampering = 50
 /** One organization subscribes for so many orders. */
 const ordersPerOrganization = 10
-/** One subject buys from the catalogue for so many orders. */
+/** One subject buys from the catalogue, and one buys tickets, for so many orders. */
 const ordersPerBuyer = 15
 /** The share of calls to the simulated mail service that go wrong. */
 const mailFaultShare = 0.2
@@ -91,6 +92,8 @@ export async function simulate(options: SimulateOptions): Promise<void> {
   double.setListLag(listLagMs)
   const hasCatalogue = options.project.parts.options.billing?.products['crew'] !== undefined
   const buyers = nextBuyers(double, hasCatalogue ? Math.ceil(options.orders / ordersPerBuyer) : 0)
+  const hasTickets = options.project.parts.options.orders?.app === 'tickets'
+  const carts = await openCarts(db, hasTickets ? Math.ceil(options.orders / ordersPerBuyer) : 0)
   const result = await runSimulation({
     double,
     sender,
@@ -99,6 +102,7 @@ export async function simulate(options: SimulateOptions): Promise<void> {
       ? Math.ceil(options.orders / ordersPerOrganization)
       : 0,
     buyers,
+    carts,
     seed,
     signal,
     chances: demoChances,
@@ -122,13 +126,23 @@ export async function simulate(options: SimulateOptions): Promise<void> {
         store_url: `${provider.url}/`,
       }
     : undefined
+  const tickets = hasTickets && {
+    ...(await persistently(() => reportTickets(db, carts))),
+    shop_url: `${options.url}/tickets`,
+  }
   out.progress('running the audit')
   const seeded = { lost: result.lost, tampered }
   const report = await persistently(() => reportOf(options, result, seeded, past))
-  out.result({ ...report, ...(catalogue && { catalogue }) }, (safe, style) =>
-    options.fullReport
-      ? simulationText(safe, world.program, style)
-      : simulationSummary(safe, { program: world.program, consoleUrl: options.consoleUrl }, style),
+  out.result(
+    { ...report, ...(catalogue && { catalogue }), ...(tickets && { tickets }) },
+    (safe, style) =>
+      options.fullReport
+        ? simulationText(safe, world.program, style)
+        : simulationSummary(
+            safe,
+            { program: world.program, consoleUrl: options.consoleUrl },
+            style,
+          ),
   )
   out.text('simulation finished')
 }

@@ -29,6 +29,7 @@ import { planNoise } from './noise.ts'
 import { planSubscription, prepareCatalog } from './subscription-lives.ts'
 import { prepareTeamCatalog, TeamLife } from './team-life.ts'
 import { planTeam, teamScenario } from './team-scenarios.ts'
+import { planCart, type Cart } from './ticket-lives.ts'
 import { Timeline, untilAborted } from './timeline.ts'
 
 /** What a run is made of. */
@@ -43,6 +44,8 @@ export interface SimulationOptions {
   organizations?: number
   /** The subjects that buy from the demo's catalogue. Default: none. */
   buyers?: readonly string[] | undefined
+  /** Orders in the demo's own table. Default: none. */
+  carts?: readonly Cart[] | undefined
   seed: string
   /** Real time that the run is spread over, in milliseconds; 24 s when absent, 0 for as fast as it goes. */
   spreadMs?: number
@@ -114,6 +117,11 @@ class Simulation {
     for (const buyer of this.#options.buyers ?? []) {
       const random = this.#random.fork(buyer)
       const steps = planBuyer(this.#options.double, buyer, random)
+      this.#planSteps(steps, 500 + random.integer(0, lastBeginningMs), random, this.#track(), false)
+    }
+    for (const [at, cart] of (this.#options.carts ?? []).entries()) {
+      const random = this.#random.fork(`cart ${at}`)
+      const steps = planCart(this.#options.double, cart, random)
       this.#planSteps(steps, 500 + random.integer(0, lastBeginningMs), random, this.#track(), false)
     }
     await this.#timeline.run({ plannedMs, spreadMs: spreadMs ?? 24_000, ...(signal && { signal }) })
