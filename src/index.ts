@@ -100,6 +100,7 @@ export type {
 } from './app/billing/purchases/purchases.ts'
 export type { TopUp, TopUpStopped } from './billing/top-ups.ts'
 export type { BillingOverview } from './billing/overview.ts'
+export type { Loss, LossKind } from './billing/actions.ts'
 export type { BillingAdapter } from './billing/adapter.ts'
 export type { BillingUsage } from './billing/usage/adapter.ts'
 export type { ReportRequest, ReportResult, Usage } from './billing/usage/counting.ts'

@@ -971,6 +971,16 @@ interface Requests {
       when?: 'period_end' | 'now'
     }
   }
+  'POST /subjects/{subject}/cancel/preview': {
+    params: {
+      subject: string
+    }
+    query: Record<string, never>
+    body: {
+      subscription?: string
+      when: 'period_end' | 'now'
+    }
+  }
   'POST /subjects/{subject}/erase': {
     params: {
       subject: string
@@ -3498,6 +3508,10 @@ interface Responses {
       operation_id: string
       status: 'done' | 'pending' | 'refused'
       detail: string | null
+      losses?: {
+        kind: 'paid_time' | 'usage' | 'proration' | 'schedule' | 'discount'
+        detail: string
+      }[]
     }
   }
   'POST /orders/{order_id}/refund/preview': {
@@ -3546,6 +3560,18 @@ interface Responses {
       operation_id: string
       status: 'done' | 'pending' | 'refused'
       detail: string | null
+      losses?: {
+        kind: 'paid_time' | 'usage' | 'proration' | 'schedule' | 'discount'
+        detail: string
+      }[]
+    }
+  }
+  'POST /subjects/{subject}/cancel/preview': {
+    answer: {
+      losses: {
+        kind: 'paid_time' | 'usage' | 'proration' | 'schedule' | 'discount'
+        detail: string
+      }[]
     }
   }
   'POST /subjects/{subject}/erase': {

@@ -18,6 +18,8 @@ export interface CurrentItem extends Plan {
   readonly isUsage?: boolean | undefined
   /** As in {@link CurrentPrice}. Without it, billing fetches the price. */
   readonly amount?: number | null | undefined
+  /** Its own period. Set it if the subscription's items have different intervals. */
+  readonly period?: { readonly start: string; readonly end: string } | undefined
 }
 
 /** A change of items. An adapter gets an optional field only if its `supports` lists the feature. */
@@ -39,6 +41,10 @@ export interface Change {
   readonly step?: 'noCredit' | 'noCharge' | undefined
   /** True if `to` has another interval than the present plan. */
   readonly isNewInterval?: boolean | undefined
+  /** True if one of `items` has a shorter interval than `to`. */
+  readonly hasShorterItem?: boolean | undefined
+  /** The customer's coupons, to add before `coupon` because that would hide them. */
+  readonly keptCoupons?: readonly string[] | undefined
 }
 
 /**
@@ -47,8 +53,9 @@ export interface Change {
  * - `voidChange` withdraws `unpaid`, and `dropChange` withdraws `scheduled`.
  * - `dropPause` withdraws a scheduled pause.
  * - `stopRetries` stops the collection of every bill with `willRetry`.
+ * - `collect` has every bill with `isUnattempted` charged. A failed payment is no error.
  */
-export type Preparation = 'voidChange' | 'dropChange' | 'dropPause' | 'stopRetries'
+export type Preparation = 'voidChange' | 'dropChange' | 'dropPause' | 'stopRetries' | 'collect'
 
 /** What the table of actions can add to a command. `endNow` is sent as a cancellation `now`. */
 export type Step = Preparation | 'noCredit' | 'noCharge' | 'endNow'
@@ -61,6 +68,29 @@ export type LossKind = 'paid_time' | 'usage' | 'proration' | 'schedule' | 'disco
 
 /** Something that an action loses. `detail` is for your staff, and gives the date, the units or the amount. */
 export type Loss = { readonly kind: LossKind; readonly detail: string }
+
+/** The usage on an invoice. `amount` is in minor units. */
+export interface BilledUsage {
+  readonly units: number
+  readonly amount: number
+}
+
+/** A discount that applies to a subscription. */
+export interface CurrentDiscount {
+  readonly coupon: string
+  readonly endsAt?: string | undefined
+  /** True if the next invoice may use it up. */
+  readonly isOnce?: boolean | undefined
+  /** Set if it is the customer's, and a coupon on the subscription would hide it. A `movable` one can be added there. */
+  readonly inherited?: 'movable' | 'fixed' | undefined
+}
+
+/** Why the buyer cancels. `reason` is one of Stripe's values for `cancellation_details.feedback`. */
+export interface CancelFeedback {
+  readonly reason?: string | undefined
+  /** At most 500 characters. */
+  readonly comment?: string | undefined
+}
 
 /** An invoice of a subscription. Amounts are minor units with tax. */
 export interface CurrentBill {
@@ -84,11 +114,21 @@ export interface CurrentBill {
   readonly willRetry?: boolean | undefined
   /** True if it belongs to an earlier period. */
   readonly isEarlier?: boolean | undefined
+  /** Null if it bills no usage, and undefined if that is unknown. */
+  readonly usage?: BilledUsage | null | undefined
+  /** True if it charges for the past: usage or deferred prorations. */
+  readonly hasArrears?: boolean | undefined
+  /** True if it awaits its first charge, as a draft does. After the end, only if the provider will not make that itself. */
+  readonly isUnattempted?: boolean | undefined
+  /** True if it is unpaid, and the provider no longer collects it. */
+  readonly isStopped?: boolean | undefined
 }
 
 /** What is wanted of a subscription. Targets are absolute, so a repeat changes nothing. */
 export type Command =
-  Change | { readonly kind: 'cancel'; readonly when: When } | { readonly kind: 'resume' }
+  | Change
+  | { readonly kind: 'cancel'; readonly when: When; readonly feedback?: CancelFeedback | undefined }
+  | { readonly kind: 'resume' }
 
 /** A record of the source's `records`. */
 export type RecordName = Pick<Sale, 'id' | 'record'>
@@ -110,6 +150,12 @@ export interface CurrentSubscription<Raw = unknown> {
   readonly scheduled?: Plan | undefined
   /** All items after that change. Default: only `scheduled`. */
   readonly scheduledItems?: readonly Plan[] | undefined
+  /** The names of whatever else the schedule changes, such as `discounts`. */
+  readonly scheduledTerms?: readonly string[] | undefined
+  /** True if a metered item may have another interval than the plan, and false if that is refused. */
+  readonly mixesIntervals?: boolean | undefined
+  /** For the amounts of losses. */
+  readonly currency?: string | undefined
   /** A change whose invoice is not paid. `items` are all of its items, by default only `plan`. */
   readonly unpaid?:
     | {
@@ -195,6 +241,11 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
    * Default: `after`.
    */
   readonly resumes?: 'with' | 'before' | 'after' | undefined
+  /**
+   * True if a change now leaves the scheduled one in place. `dropChange` then follows the change.
+   * Otherwise it comes first, and billing schedules the old change again if the new one is refused.
+   */
+  readonly keepsSchedule?: boolean | undefined
   /** Null if the catalogue id names no single price. */
   price(api: Api, id: string, withName?: boolean): Promise<CurrentPrice | null>
   subscription(api: Api, id: string): Promise<CurrentSubscription<Subscribed>>
@@ -244,6 +295,14 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
    * Without it, billing estimates them from its own changes with `prorate: 'next_invoice'`.
    */
   deferred?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly number[]>
+  /** The discounts that apply. The customer's are needed only `withInherited`. */
+  discounts?(
+    api: Api,
+    current: CurrentSubscription<Subscribed>,
+    withInherited: boolean,
+  ): Promise<readonly CurrentDiscount[]>
+  /** Whether an error that is `declined` only demands 3-D Secure. */
+  needsAuthentication?(error: unknown): boolean
   update(
     api: Api,
     current: CurrentSubscription<Subscribed>,

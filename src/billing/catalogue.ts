@@ -18,6 +18,7 @@ export interface CatalogueProduct extends Hooks {
   /** The names of the products that come with it. */
   readonly with?: readonly string[] | undefined
   readonly meter?: string | undefined
+  readonly maxQuantity?: number | undefined
 }
 
 /** How `Infinity` is stored. Any quantity from here up is unlimited. */

@@ -73,6 +73,8 @@ export interface Product extends Hooks {
   readonly with?: readonly string[] | undefined
   /** The name under which the usage of this product's metered price is reported. */
   readonly meter?: string | undefined
+  /** The most units that one call can ask for. A change to this product lowers an inherited quantity to it. */
+  readonly maxQuantity?: number | undefined
   /** `checkout` starts a trial of this length, once per subject and group (or product). */
   readonly trialDays?: number | undefined
   /** Credits per unit bought, for each purchase or paid period. */

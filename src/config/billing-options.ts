@@ -106,9 +106,22 @@ export function resolveCatalogue(options: BillingOptions, around: Surroundings):
 function resolveProduct(name: string, product: Product, around: Surroundings): CatalogueProduct {
   const at = `billing.products.${name}`
   requireName(`the name of ${at}`, name)
-  const known = ['ids', 'entitlements', 'credits', 'group', 'trialDays', 'with', 'meter']
+  const known = [
+    'ids',
+    'entitlements',
+    'credits',
+    'group',
+    'trialDays',
+    'with',
+    'meter',
+    'maxQuantity',
+  ]
   fields(at, product, [...known, ...hookKinds])
-  const { credits = {}, group, trialDays, meter } = product
+  const { credits = {}, group, trialDays, meter, maxQuantity } = product
+  check(
+    maxQuantity === undefined || (Number.isSafeInteger(maxQuantity) && maxQuantity >= 1),
+    `${at}.maxQuantity must be a positive integer`,
+  )
   if (meter !== undefined) requireName(`${at}.meter`, meter)
   if (group !== undefined) requireName(`${at}.group`, group)
   check(
@@ -149,6 +162,7 @@ function resolveProduct(name: string, product: Product, around: Surroundings): C
     trialDays,
     with: product.with,
     meter,
+    maxQuantity,
     ...resolveHooks(at, product, around),
   }
 }

@@ -54,6 +54,8 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   refunded_but_running: { class: 'contradiction', severity: 'medium' },
   late_cancellation: { class: 'contradiction', severity: 'medium' },
   action_differs: { class: 'contradiction', severity: 'medium' },
+  money_forfeited: { class: 'contradiction', severity: 'medium' },
+  paid_time_cut: { class: 'contradiction', severity: 'high' },
   top_up_failed: { class: 'contradiction', severity: 'medium' },
   usage_mismatch: { class: 'contradiction', severity: 'high' },
   usage_late: { class: 'contradiction', severity: 'high' },
@@ -122,6 +124,8 @@ export type FindingKind =
   | 'refunded_but_running'
   | 'late_cancellation'
   | 'action_differs'
+  | 'money_forfeited'
+  | 'paid_time_cut'
   | 'top_up_failed'
   | 'usage_mismatch'
   | 'usage_late'

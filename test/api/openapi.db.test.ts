@@ -92,6 +92,7 @@ const exempt = [
   '/credits/take-back/preview',
   '/orders/{order_id}/move/preview',
   '/orders/{order_id}/refund/preview',
+  '/subjects/{subject}/cancel/preview',
   '/grants/preview',
   '/subjects/{subject}/erase/plan',
 ]

@@ -214,7 +214,7 @@ describe('add-ons', () => {
     await store.deliver()
     expect(items()).toEqual({ metered: 1, calls: 0 })
     expect(await change({ product: 'pro' })).toMatchObject({
-      code: 'provider',
+      code: 'would_lose',
       detail: expect.stringContaining('period_end'),
     })
     stripe.setCard(current().customer, 'declines')

@@ -185,12 +185,18 @@ function handleOf(store: Store, id: string, now: number) {
     change: (input) => it.do('changeSubscription', id, input),
     cancel: () => it.do('cancelAtPeriodEnd', id),
     schedule() {
-      const { current_period_start: start, current_period_end: end } = item()
-      const phases = [
-        { items: [{ price: 'price_pro', quantity: 2 }], start, end },
-        { items: [{ price: 'price_basic', quantity: 5 }] },
-      ]
-      return it.do('updateSchedule', stripe.createSchedule(id).id, { phases })
+      it.request = async () => {
+        await store.deliver()
+        const subject = current().metadata.hookledger.slice('app:'.length)
+        await store.billing.change({
+          subject,
+          key: id,
+          product: 'basic',
+          quantity: 5,
+          when: 'period_end',
+        })
+      }
+      return it
     },
     // Only the API makes a pending update.
     pendingUpdate() {

@@ -80,11 +80,14 @@ export function afterFailure({ actions, calls }: Attempt, cause: unknown): CallO
     const detail = `the customer has no payment method: send the buyer to billing.portal with flow: 'payment_method' (${failure.error})`
     return { kind: 'sent', receipt: { status: 'refused', code: 'no_payment_method', detail } }
   }
+  const advice = actions.needsAuthentication?.(cause)
+    ? "the card demands 3-D Secure, which this change cannot wait for: pass prorate: 'next_invoice' or when: 'period_end'"
+    : 'the payment failed: have the buyer update the card in billing.portal'
   const refusal =
     kind === 'declined'
       ? {
           code: kind,
-          detail: `the payment failed: have the buyer update the card in billing.portal (${failure.error})`,
+          detail: `${advice} (${failure.error})`,
         }
       : { code: 'provider', detail: failure.error }
   return { kind: 'sent', receipt: { status: 'refused', ...refusal } }

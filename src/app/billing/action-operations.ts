@@ -8,6 +8,7 @@ import type {
   RecordName,
   RefusalCode,
 } from '../../billing/actions.ts'
+import { lossesField, lossesIn } from '../../billing/commands/losses.ts'
 import { checkedName } from '../../billing/credits/input.ts'
 import { joinedTransaction } from '../../billing/joined-transaction.ts'
 import { mergedSubjectsSql } from '../../billing/overview.ts'
@@ -69,6 +70,7 @@ export interface Prepared {
 }
 
 interface Recorded {
+  readonly name: string
   readonly order: string
   readonly subject: string | null
   readonly destination: string
@@ -86,6 +88,9 @@ interface Identified extends Intent {
 }
 
 const dispatchMs = 10_000
+const turnMs = 120_000
+/** For each configuration, the latest call of each subject that is not recorded yet. */
+const turns = new WeakMap<object, Map<string, Promise<unknown>>>()
 
 /** The error for a bad argument. */
 export function invalid(message: string): HookledgerError {
@@ -132,23 +137,63 @@ export async function perform(parts: BillingParts, intent: Intent): Promise<Acti
     )
   const key = checkedName(intent.key, 'key', 'HKL_BILLING_INVALID')
   const by = { reason: note(intent.by, 'reason'), actor: note(intent.by, 'actor') }
-  await parts.registration.ensure()
-  const { id } = await parts.installation()
-  const operation = permanentId(id, ['billing action', key])
-  const digest = permanentId(id, [intent.name, JSON.stringify(intent.arguments)])
-  const action = { ...intent, by, operation, digest }
-  const find = (): Promise<Recorded | undefined> => findRecorded(parts, action)
-  if ((await find()) === undefined)
-    await record(parts, action).catch(async (error: unknown) => {
-      // A concurrent call with this key may have changed what this one validated.
-      if ((await find()) === undefined) throw error
-    })
-  const recorded = (await find()) as Recorded
+  const action = await inTurn(parts, intent.subject, async () => {
+    await parts.registration.ensure()
+    const { id } = await parts.installation()
+    const operation = permanentId(id, ['billing action', key])
+    const digest = permanentId(id, [intent.name, JSON.stringify(intent.arguments)])
+    const identified = { ...intent, by, operation, digest }
+    if ((await findRecorded(parts, identified)) === undefined)
+      await record(parts, identified).catch(async (error: unknown) => {
+        // A concurrent call with this key may have changed what this one validated.
+        if ((await findRecorded(parts, identified)) === undefined) throw error
+      })
+    return identified
+  })
+  return (await finish(parts, action.operation, () => findRecorded(parts, action))) as Action
+}
+
+/** The present status of the subject's action with this key, whatever its arguments were. */
+export async function recordedAction(
+  parts: BillingParts,
+  { key, subject }: { readonly key: string; readonly subject: string },
+): Promise<Action | undefined> {
+  const name = checkedName(key, 'key', 'HKL_BILLING_INVALID')
+  const operation = permanentId((await parts.installation()).id, ['billing action', name])
+  return finish(parts, operation, () => findRecorded(parts, { operation, subject, digest: null }))
+}
+
+async function finish(
+  parts: BillingParts,
+  operation: string,
+  find: () => Promise<Recorded | undefined>,
+): Promise<Action | undefined> {
+  const recorded = await find()
   try {
-    return await statusOf(parts, action, await dispatch(parts, recorded, find))
+    return recorded && (await statusOf(parts, operation, await dispatch(parts, recorded, find)))
   } catch (error) {
     report(parts, error)
     return { operation, status: 'pending' }
+  }
+}
+
+/** Records a subject's actions in the order of their calls, however long each one's reads take. */
+async function inTurn<T>(
+  { config }: BillingParts,
+  subject: string | undefined,
+  run: () => Promise<T>,
+): Promise<T> {
+  if (subject === undefined) return run()
+  const latest = turns.get(config) ?? new Map<string, Promise<unknown>>()
+  turns.set(config, latest)
+  const previous = latest.get(subject)?.catch(() => undefined)
+  // A call that hangs, or whose serverless request was cut off, must not block the subject.
+  const turn = previous === undefined ? run() : within(turnMs, previous).then(run)
+  latest.set(subject, turn)
+  try {
+    return await turn
+  } finally {
+    if (latest.get(subject) === turn) latest.delete(subject)
   }
 }
 
@@ -170,17 +215,21 @@ export function report({ signals }: BillingParts, error: unknown): void {
 /** The subject is compared with the order's and not stored, so merges and erasures need no extra step. */
 async function findRecorded(
   parts: BillingParts,
-  { operation, digest, subject }: Identified,
+  {
+    operation,
+    digest,
+    subject,
+  }: Pick<Identified, 'operation' | 'subject'> & { readonly digest: string | null },
 ): Promise<Recorded | undefined> {
   const s = parts.database().schema
   const [row] = await parts.database().query<Recorded>({
-    text: `select o.order_id as "order", o.subject, p.destination, p.state, p.receipt,
+    text: `select o.order_id as "order", o.subject, p.name, p.destination, p.state, p.receipt,
         (select case when e.state = 'sending' then 0 else extract(epoch from e.next_attempt_at - now())::float8 * 1000 end
           from ${s}outbox_operations e where e.order_id = p.order_id and e.destination = p.destination
             and e.sequence <= p.sequence and e.finished_at is null order by e.sequence limit 1) as "dueInMs",
         ($3::text is null or o.subject = any (${mergedSubjectsSql(s, '$3::text')})) and exists (
           select from ${s}operator_acts a where a.target = 'order:' || p.order_id
-            and a.details ->> 'operation' = p.operation_id::text and a.details ->> 'digest' = $2) as "isSame"
+            and a.details ->> 'operation' = p.operation_id::text and a.details ->> 'digest' = coalesce($2, a.details ->> 'digest')) as "isSame"
       from ${s}outbox_operations p join ${s}orders o using (order_id)
       where p.operation_id = $1::uuid`,
     values: [operation, digest, subject ?? null],
@@ -262,13 +311,17 @@ export async function dispatch<R extends Pick<Recorded, 'destination' | 'state' 
 
 async function statusOf(
   parts: BillingParts,
-  { name, operation }: Identified,
+  operation: string,
   recorded: Recorded,
 ): Promise<Action> {
-  const { state, receipt, order, subject } = recorded
+  const { name, state, receipt, order, subject } = recorded
   if (state === 'discarded') return { operation, status: 'refused', code: 'expired' }
   if (state !== 'sent') return { operation, status: 'pending' }
-  if (receipt?.status === 'refused') return { operation, ...receipt }
+  const losses = lossesField(lossesIn(receipt))
+  if (receipt?.status === 'refused') {
+    const { status, code, detail } = receipt
+    return { operation, status, code, ...(detail !== undefined && { detail }), ...losses }
+  }
   const seller = await sellerOfOrder(parts, order)
   const ends = receipt?.endsAt === undefined ? {} : { endsAt: receipt.endsAt }
   // The webhooks bring the same facts, so a failure here only delays them.
@@ -291,8 +344,8 @@ async function statusOf(
       dispatchMs,
     )
     if (typeof payment === 'object')
-      return { operation, status: 'needs_payment', url: payment.url, ...ends }
-    if (payment !== 'paid') return { operation, status: 'refused', code: 'expired' }
+      return { operation, status: 'needs_payment', url: payment.url, ...ends, ...losses }
+    if (payment !== 'paid') return { operation, status: 'refused', code: 'expired', ...losses }
   } else if (receipt?.record !== undefined && receipt.id !== undefined) {
     const sale = name === 'refund' ? order : billingOrderId(seller.provider, 'sale', receipt.id)
     await fetch({ record: receipt.record, id: receipt.id }, sale)
@@ -303,6 +356,7 @@ async function statusOf(
     operation,
     status: 'done',
     ...ends,
+    ...losses,
     ...(price !== undefined && { applied: { price, quantity } }),
   }
 }

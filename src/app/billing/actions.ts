@@ -1,13 +1,21 @@
 /** Actions ask the provider for a change. Access and credits still follow only the provider's facts. */
-import type { Command, Loss, Refusal, When } from '../../billing/actions.ts'
+import type { CancelFeedback, Command, Loss, Refusal, When } from '../../billing/actions.ts'
 import { asPlan, isSameItems, itemsOf, targetOf } from '../../billing/commands/items.ts'
+import { lossesField } from '../../billing/commands/losses.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { actionsOf, perform, refuseUnsupported, unsupported } from './action-operations.ts'
 import type { Action, Prepared } from './action-operations.ts'
-import { changeFields, checkedChange, checkedWhen, type PlanChange } from './change-request.ts'
-import { resolveChange, type Resolved } from './change-target.ts'
-import { detailsOf, openCommands, queuedBehind } from './command-queue.ts'
-import { readCommand, type Reading, type SubscriptionRequest } from './command-reading.ts'
+import {
+  changeFields,
+  checkedChange,
+  checkedFeedback,
+  checkedWhen,
+  type PlanChange,
+} from './change-request.ts'
+import { resolveChange, withCataloguePlan, type Resolved } from './change-target.ts'
+import { commandsOf, detailsOf, isOutdated, queuedBehind } from './command-queue.ts'
+import { readCommand } from './command-reading.ts'
+import type { Reading, SubscriptionRequest } from './command-types.ts'
 import { currencyOf } from './prices.ts'
 import { refund, type RefundRequest } from './refunds.ts'
 import { checkFields } from './request-fields.ts'
@@ -29,6 +37,8 @@ export interface ResumeRequest extends SubscriptionChoice {
 export interface CancelRequest extends ResumeRequest {
   /** Default: `period_end`. */
   readonly when?: When | undefined
+  /** The buyer's reason or comment. Only Stripe stores it. */
+  readonly feedback?: string | CancelFeedback | undefined
 }
 
 /** The argument of `billing.change`. */
@@ -61,7 +71,7 @@ export interface Actions<Product extends string = string> {
 }
 
 /** A command that is ready to be recorded, with the table's answer if that can be a refusal. */
-interface Planned extends Found {
+export interface Planned extends Found {
   readonly request: SubscriptionRequest
   readonly reading?: Reading
 }
@@ -93,11 +103,15 @@ export function createActions(parts: BillingParts): Actions {
       return previewChange(parts, await resolveChange(parts, request, checkedChange(request)))
     },
     async cancel(request) {
-      checkFields(parts, 'cancel', request, [...commandFields, 'when'])
+      checkFields(parts, 'cancel', request, [...commandFields, 'when', 'feedback'])
       const when = checkedWhen(request?.when ?? 'period_end')
-      return command(parts, 'cancel', request, [when], async () =>
-        supported(await findSubscription(parts, request), { kind: 'cancel', when }),
-      )
+      const feedback = checkedFeedback(request?.feedback)
+      return command(parts, 'cancel', request, [when], async () => {
+        const found = await withCataloguePlan(parts, await findSubscription(parts, request))
+        const planned = supported(found, { kind: 'cancel', when, feedback })
+        // The attempt reads again and reports a failure, which must not keep the buyer from canceling.
+        return withReading(parts, planned).catch(() => planned)
+      })
     },
     async resume(request) {
       checkFields(parts, 'resume', request, commandFields)
@@ -129,14 +143,29 @@ async function withReading(parts: BillingParts, planned: Planned): Promise<Requi
   const reading = await seller.call((api) =>
     readCommand({ parts, actions, api, order }, request, current),
   )
+  const { unbilled, forecast } = reading
   const bills = reading.bills?.map(({ id }) => id)
-  return { ...planned, request: { ...request, bills, unbilled: reading.unbilled }, reading }
+  return { ...planned, request: { ...request, bills, unbilled, forecast }, reading }
 }
 
-async function planChange(parts: BillingParts, resolved: Resolved): Promise<Required<Planned>> {
-  const { seller, current, change, named, price, hasCredits } = resolved
+/** What a cancellation would do and lose. It writes nothing. */
+export async function planCancel(
+  parts: BillingParts,
+  choice: SubscriptionChoice,
+  when: When,
+): Promise<Required<Planned>> {
+  const found = await withCataloguePlan(parts, await findSubscription(parts, choice))
+  return withReading(parts, supported(found, { kind: 'cancel', when }))
+}
+
+/** What a change would do and lose, or why it would be refused. It writes nothing. */
+export async function planChange(
+  parts: BillingParts,
+  resolved: Resolved,
+): Promise<Required<Planned>> {
+  const { seller, current, change, named, price, hasCredits, allowLoss, version } = resolved
   const actions = actionsOf(seller)
-  const request = { ...requestOf(resolved, change), named }
+  const request = { ...requestOf(resolved, change), named, allowLoss, version }
   const planned = await withReading(parts, { ...resolved, request })
   const { command, held, preparations, resumes } = planned.reading
   if (resumes !== undefined)
@@ -151,16 +180,17 @@ async function planChange(parts: BillingParts, resolved: Resolved): Promise<Requ
 
 async function previewChange(parts: BillingParts, resolved: Resolved): Promise<ChangePreview> {
   const { seller, current, change, price } = resolved
-  const { command, held, refusal } = (await planChange(parts, resolved)).reading
+  const { command, held, refusal, losses } = (await planChange(parts, resolved)).reading
   const { preview } = actionsOf(seller)
+  const free = { amount: 0, currency: currencyOf(price), ...lossesField(losses) }
+  if (refusal?.code === 'would_lose') return { ...free, refusal }
   if (preview === undefined)
     throw unsupported(seller, 'the provider has no preview: show billing.prices instead')
-  const free = { amount: 0, currency: currencyOf(price) }
   if (refusal !== undefined && held === undefined) return { ...free, refusal }
   if (command.kind !== 'change' || command.when === 'period_end') return free
   if (isSameItems(itemsOf(current), targetOf(change)) && command.endTrial !== true) return free
   const due = await seller.call((api) => preview(api, current, command.to, command))
-  return { amount: due.amount, currency: currencyOf(due) }
+  return { ...free, amount: due.amount, currency: currencyOf(due) }
 }
 
 /** A command is recorded even if its target holds now, because an earlier one may still be under way. */
@@ -180,13 +210,29 @@ function command(
     arguments: [subscription, ...values],
     by: { reason, actor },
     async prepare() {
+      const db = parts.database()
+      // A command that ends while this one is planned may be missing from what the plan has read.
+      const [start] = await db.query<{ at: string }>({
+        text: `select to_json(clock_timestamp()) #>> '{}' as at`,
+      })
       const { seller, order, request, reading } = await plan()
       const decide = async (tx: Executor): ReturnType<Prepared['decide']> => {
-        const open = await openCommands(parts.database().schema, tx, order)
-        return {
-          request: queuedBehind(open, request, reading),
-          details: detailsOf(request.command),
+        const details = detailsOf(request)
+        if (
+          request.version !== undefined &&
+          (await isOutdated(db.schema, tx, order, request.version))
+        ) {
+          const refusal = {
+            code: 'superseded',
+            detail: 'a change with a higher version is recorded',
+          }
+          return {
+            request: { subscription: request.subscription, v2: { ...request, refusal } },
+            details,
+          }
         }
+        const earlier = await commandsOf(db.schema, tx, order, start?.at)
+        return { request: queuedBehind(earlier, request, reading), details }
       }
       return { seller, order, decide }
     },

@@ -1,7 +1,7 @@
 /** The prices of the products that are sold beside a plan. */
 import type { CurrentPrice, Feature, Plan } from '../../billing/actions.ts'
 import type { Catalogue, CatalogueProduct } from '../../billing/catalogue.ts'
-import { isSameInterval } from '../../billing/commands/items.ts'
+import { asPlan, isSameInterval, isShorter } from '../../billing/commands/items.ts'
 import type { Interval } from '../../billing/facts.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { actionsOf, invalid, unsupported } from './action-operations.ts'
@@ -45,6 +45,7 @@ export function addOnsOf(
         throw invalid(`addOns: "${name}" is the plan or in its group: pass it as product`)
       if (quantity === 0 && plan?.with?.includes(name))
         throw invalid(`addOns: "${name}" always comes with "${plan.name}": omit it`)
+      requireQuantity(product, quantity)
       return [product, quantity]
     }),
   )
@@ -87,22 +88,50 @@ export async function pricesUpTo(
   return { others, ...(match && { match }) }
 }
 
-/** A new item with the plan's interval. Without a quantity it is one unit, or metered. */
+/** An item of a target, with its price's interval. */
+export type NewItem = Plan & Pick<CurrentPrice, 'interval'>
+
+/** A new item with the plan's interval, or a shorter metered one if the subscription `mixesIntervals`. The default quantity is 1. */
 export async function newItem(
   seller: Seller,
   product: CatalogueProduct,
   interval: Interval | undefined,
   quantity: number | undefined,
-  isPreferred?: (price: CurrentPrice) => boolean,
-): Promise<Plan> {
-  const { match } = await pricesUpTo(seller, idsOf(product, seller), interval, isPreferred)
-  if (match === undefined)
+  choice: {
+    readonly isPreferred?: (price: CurrentPrice) => boolean
+    readonly mixesIntervals?: boolean | undefined
+  } = {},
+): Promise<NewItem> {
+  const { match, others } = await pricesUpTo(
+    seller,
+    idsOf(product, seller),
+    interval,
+    choice.isPreferred,
+  )
+  const shorter = others.find((each) => each.isUsage && isShorter(each.interval, interval))
+  const price = match ?? (choice.mixesIntervals === true ? shorter : undefined)
+  if (price === undefined) {
+    const otherwise = shorter
+      ? ", or in Stripe's flexible billing mode sell the shorter interval first and then call billing.change"
+      : ''
     throw invalid(
-      `product "${product.name}" has no price with the plan's interval: add one to its ids`,
+      `product "${product.name}" has no price with the plan's interval: add one to its ids${otherwise}`,
     )
-  if (match.isUsage !== true) return { price: match.id, quantity: quantity ?? 1 }
-  if (quantity !== undefined) throw meteredQuantity(product)
-  return { price: match.id, quantity: 0 }
+  }
+  if (price.isUsage === true && quantity !== undefined) throw meteredQuantity(product)
+  return {
+    price: price.id,
+    quantity: price.isUsage === true ? 0 : (quantity ?? 1),
+    interval: price.interval,
+  }
+}
+
+/** @throws HookledgerError HKL_BILLING_INVALID above the product's `maxQuantity` */
+export function requireQuantity(product: CatalogueProduct | undefined, quantity = 0): void {
+  if (product?.maxQuantity !== undefined && quantity > product.maxQuantity)
+    throw invalid(
+      `the quantity of "${product.name}" exceeds its maxQuantity: pass at most ${product.maxQuantity}`,
+    )
 }
 
 /** The error for a quantity of a metered add-on. */
@@ -127,6 +156,10 @@ export async function checkoutAddOns(
   if (plan === null) throw invalid(`"${id}" is no price of source "${seller.name}": check the id`)
   const hasSameTrial = ({ trial }: CurrentPrice): boolean => isSameInterval(trial, plan.trial)
   return Promise.all(
-    products.map((each) => newItem(seller, each, plan.interval, named.get(each), hasSameTrial)),
+    products.map((each) =>
+      newItem(seller, each, plan.interval, named.get(each), { isPreferred: hasSameTrial }).then(
+        asPlan,
+      ),
+    ),
   )
 }

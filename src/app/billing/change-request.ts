@@ -1,5 +1,6 @@
 /** The argument of `change` and `previewChange`, and the checks that need no subscription. */
-import type { Change, When } from '../../billing/actions.ts'
+import type { CancelFeedback, Change, LossKind, When } from '../../billing/actions.ts'
+import { lossKinds } from '../../billing/commands/losses.ts'
 import { checkedName } from '../../billing/credits/input.ts'
 import { invalid } from './action-operations.ts'
 import { checkedAddOns, type AddOns } from './add-ons.ts'
@@ -24,12 +25,17 @@ export interface PlanChange<Product extends string = string> extends Subscriptio
   readonly endTrial?: boolean | undefined
   /** The provider's id of a coupon to add to the existing discounts. */
   readonly coupon?: string | undefined
+  /** The losses to accept. A change with any other is refused as `would_lose`. */
+  readonly allowLoss?: readonly LossKind[] | undefined
+  /** An integer that orders racing calls. One below the subscription's highest is `superseded`. */
+  readonly version?: number | undefined
 }
 
 /** The options that differ from their defaults, and `when`. */
-export type ChangeOptions = Pick<Change, 'when' | 'prorate' | 'resume' | 'endTrial' | 'coupon'> & {
-  readonly addOns?: readonly (readonly [product: string, quantity: number])[]
-}
+export type ChangeOptions = Pick<Change, 'when' | 'prorate' | 'resume' | 'endTrial' | 'coupon'> &
+  Pick<PlanChange, 'allowLoss' | 'version'> & {
+    readonly addOns?: readonly (readonly [product: string, quantity: number])[]
+  }
 
 /** The fields beside those that name the subscription. */
 export const changeFields: readonly (keyof PlanChange)[] = [
@@ -42,7 +48,35 @@ export const changeFields: readonly (keyof PlanChange)[] = [
   'resume',
   'endTrial',
   'coupon',
+  'allowLoss',
+  'version',
 ]
+
+const cancelReasons = [
+  'customer_service',
+  'low_quality',
+  'missing_features',
+  'other',
+  'switched_service',
+  'too_complex',
+  'too_expensive',
+  'unused',
+]
+
+/** A text that is none of the reasons is a comment. */
+export function checkedFeedback(given: unknown): CancelFeedback | undefined {
+  if (given === undefined || given === '') return undefined
+  if (typeof given === 'string')
+    return checkedFeedback(cancelReasons.includes(given) ? { reason: given } : { comment: given })
+  const { reason, comment = '', ...others } = { ...(given as CancelFeedback) }
+  if (typeof given !== 'object' || Object.keys(others).length > 0)
+    throw invalid('feedback must be a text, or an object with a reason and a comment')
+  if (reason !== undefined && !cancelReasons.includes(reason))
+    throw invalid(`feedback.reason must be one of ${cancelReasons.join(', ')}`)
+  if (typeof comment !== 'string' || comment.length > 500 || /[\0\p{Cs}]/u.test(comment))
+    throw invalid('feedback.comment must be a valid text of at most 500 characters')
+  return { reason, comment: comment || undefined }
+}
 
 /** @throws HookledgerError HKL_BILLING_INVALID */
 export function checkedWhen(when: unknown): When {
@@ -55,6 +89,11 @@ export function checkedChange(request: PlanChange): ChangeOptions {
   const when = checkedWhen(request?.when ?? 'now')
   checkedSubject(request?.subject)
   const { product, price, quantity, prorate = 'now', resume, endTrial, coupon } = request
+  const { allowLoss = [], version } = request
+  if (!Array.isArray(allowLoss) || allowLoss.some((kind: LossKind) => !lossKinds.includes(kind)))
+    throw invalid(`allowLoss must be a list of these kinds: ${lossKinds.join(', ')}`)
+  if (version !== undefined && !Number.isSafeInteger(version))
+    throw invalid('version must be an integer')
   const addOns = checkedAddOns(request.addOns)
   if (quantity !== undefined && !(Number.isSafeInteger(quantity) && quantity >= 1))
     throw invalid('quantity must be a positive integer')
@@ -79,5 +118,9 @@ export function checkedChange(request: PlanChange): ChangeOptions {
     ...(endTrial === true && { endTrial }),
     ...(coupon !== undefined && { coupon }),
     ...(addOns.length > 0 && { addOns }),
+    ...(allowLoss.length > 0 && {
+      allowLoss: lossKinds.filter((kind) => allowLoss.includes(kind)),
+    }),
+    ...(version !== undefined && { version }),
   }
 }

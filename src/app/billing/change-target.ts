@@ -1,9 +1,10 @@
 /** Turns a request for a change into its absolute target. */
-import type { Change, CurrentItem, CurrentPrice, Plan } from '../../billing/actions.ts'
+import type { Change, CurrentItem, CurrentPrice } from '../../billing/actions.ts'
 import { productOf, type Catalogue, type CatalogueProduct } from '../../billing/catalogue.ts'
 import {
   asPlan,
   isSameInterval,
+  isShorter,
   itemsOf,
   withPlan,
   type Named,
@@ -12,14 +13,14 @@ import { memoSql, recalled, type Memo } from '../../billing/subscription/memo.ts
 import { requireKnown } from '../../config/config-problem.ts'
 import { invalid, refuseUnsupported, unsupported } from './action-operations.ts'
 import { addOnsOf, companionsOf, idsOf, meteredQuantity, newItem } from './add-ons.ts'
-import { pricesUpTo, requireFeature } from './add-ons.ts'
+import { pricesUpTo, requireFeature, requireQuantity, type NewItem } from './add-ons.ts'
 import type { ChangeOptions, PlanChange } from './change-request.ts'
 import { planOf } from './checkout/eligibility.ts'
 import { billingOf, type BillingParts, type Seller } from './sellers.ts'
 import { findSubscription, requireChargeable, type Found } from './subscription-commands.ts'
 
 /** A subscription, whose `plan` is the plan's item, and the change that is asked of it. */
-export interface Resolved extends Found {
+export interface Resolved extends Found, Pick<PlanChange, 'allowLoss' | 'version'> {
   readonly change: Change
   readonly named: Named
   /** Of the plan's target. */
@@ -36,7 +37,7 @@ interface Held extends CurrentItem {
 export async function resolveChange(
   parts: BillingParts,
   request: PlanChange,
-  { addOns = [], ...options }: ChangeOptions,
+  { addOns = [], allowLoss, version, ...options }: ChangeOptions,
 ): Promise<Resolved> {
   const { catalogue } = billingOf(parts.config)
   const wanted = wantedProduct(catalogue, request)
@@ -62,15 +63,33 @@ export async function resolveChange(
     throw invalid('the price is metered: omit quantity')
   if (prorate !== undefined && !isSameInterval(price.interval, plan.interval))
     throw invalid('a new interval starts a new period, which is billed now: omit prorate')
-  const quantity = request.quantity ?? Math.max(plan.quantity, price.minQuantity ?? 1)
+  requireQuantity(wanted ?? plan.product, request.quantity)
+  const inherited = Math.min(plan.quantity, wanted?.maxQuantity ?? Infinity)
+  const quantity = request.quantity ?? Math.max(inherited, price.minQuantity ?? 1)
   const to = { price: price.id, quantity: price.isUsage === true ? 0 : quantity }
   const rest = held.filter((item) => item !== plan)
-  const further = await furtherItems(catalogue, seller, { plan, rest, wanted, price, addOns })
+  const { mixesIntervals } = found.current
+  const further = await furtherItems(catalogue, seller, {
+    plan,
+    rest,
+    wanted,
+    price,
+    addOns,
+    mixesIntervals,
+  })
+  const items = [to, ...further.items.map(asPlan)]
+  const hasShorterItem = further.items.some(({ interval }) => isShorter(interval, price.interval))
   const isSeveral = rest.length + further.items.length > 0
   return {
-    ...found,
+    ...{ ...found, allowLoss, version },
     current: withPlan(found.current, [plan.price]),
-    change: { kind: 'change', ...options, to, ...(isSeveral && { items: [to, ...further.items] }) },
+    change: {
+      kind: 'change',
+      ...options,
+      to,
+      ...(isSeveral && { items }),
+      ...(hasShorterItem && { hasShorterItem }),
+    },
     named: {
       price: wanted !== undefined,
       quantity: request.quantity !== undefined,
@@ -79,6 +98,17 @@ export async function resolveChange(
     price,
     hasCredits: [plan.product, wanted].some((each) => Object.keys(each?.credits ?? {}).length > 0),
   }
+}
+
+/** With mixed intervals, the period is the plan's. If several items could be the plan, the longest counts. */
+export async function withCataloguePlan(parts: BillingParts, found: Found): Promise<Found> {
+  const { current } = found
+  const items = itemsOf(current)
+  if (items.length !== current.itemCount || items.every(({ period }) => period === undefined))
+    return found
+  const plans = possiblePlans(await heldItems(parts, found), undefined, [])
+  const { price } = plans.reduce((a, b) => (isShorter(a.interval, b.interval) ? b : a))
+  return { ...found, current: withPlan(current, [price]) }
 }
 
 function wantedProduct(
@@ -114,12 +144,11 @@ async function heldItems(parts: BillingParts, { seller, order, current }: Found)
 }
 
 /** Each rule narrows the choice if any item meets it. The order of the items never decides. */
-function planAmong(
-  seller: Seller,
+function possiblePlans(
   held: readonly Held[],
   wanted: CatalogueProduct | undefined,
   addOns: readonly string[],
-): Held {
+): readonly Held[] {
   const beside = [...addOns, ...held.flatMap(({ product }) => product?.with ?? [])]
   const rules: ((item: Held) => boolean)[] = [
     ({ product }) => !beside.includes(product?.name ?? ''),
@@ -127,10 +156,16 @@ function planAmong(
     ({ isUsage }) => isUsage !== true,
     ({ product }) => wanted?.group !== undefined && product?.group === wanted.group,
   ]
-  const [plan, another] = rules.reduce(
-    (left, rule) => (left.some(rule) ? left.filter(rule) : left),
-    held,
-  )
+  return rules.reduce((left, rule) => (left.some(rule) ? left.filter(rule) : left), held)
+}
+
+function planAmong(
+  seller: Seller,
+  held: readonly Held[],
+  wanted: CatalogueProduct | undefined,
+  addOns: readonly string[],
+): Held {
+  const [plan, another] = possiblePlans(held, wanted, addOns)
   if (plan === undefined || another !== undefined)
     throw unsupported(
       seller,
@@ -175,8 +210,9 @@ async function furtherItems(
     readonly wanted: CatalogueProduct | undefined
     readonly price: CurrentPrice
     readonly addOns: NonNullable<ChangeOptions['addOns']>
+    readonly mixesIntervals: boolean | undefined
   },
-): Promise<{ readonly items: Plan[]; readonly named: string[] }> {
+): Promise<{ readonly items: NewItem[]; readonly named: string[] }> {
   const {
     plan,
     rest,
@@ -188,9 +224,9 @@ async function furtherItems(
     wanted === plan.product
       ? []
       : [plan.product, wanted].map((each) => companionsOf(catalogue, each))
-  const items: Plan[] = []
+  const items: NewItem[] = []
   const named: string[] = []
-  const add = (item: Plan, product: CatalogueProduct | undefined): void => {
+  const add = (item: NewItem, product: CatalogueProduct | undefined): void => {
     const quantity = product && quantities.get(product)
     if (quantity !== undefined) named.push(item.price)
     if (quantity !== 0) items.push(item)
@@ -202,14 +238,17 @@ async function furtherItems(
       continue
     if (product && quantity && isUsage) throw meteredQuantity(product)
     const units = quantity ?? item.quantity
-    const staysPriced = isUsage || quantity === 0 || isSameInterval(interval, plan.interval)
-    if (product === undefined || staysPriced) add({ ...asPlan(item), quantity: units }, product)
-    else add(await newItem(seller, product, interval, units), product)
+    const staysPriced =
+      (isUsage && change.mixesIntervals !== false) ||
+      quantity === 0 ||
+      isSameInterval(interval, plan.interval)
+    if (product === undefined || staysPriced) add({ ...item, quantity: units }, product)
+    else add(await newItem(seller, product, interval, isUsage ? undefined : units), product)
   }
   for (const product of new Set([...coming, ...quantities.keys()])) {
     if (rest.some((item) => item.product === product)) continue
     const quantity = quantities.get(product)
-    if (quantity !== 0) add(await newItem(seller, product, interval, quantity), product)
+    if (quantity !== 0) add(await newItem(seller, product, interval, quantity, change), product)
     // An earlier change that is still under way may add it.
     else
       named.push(

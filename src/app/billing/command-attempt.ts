@@ -2,14 +2,18 @@
  * An attempt at a change, cancellation or resumption. It fetches, tests the postcondition, applies the
  * queue's rules, reads the table and sends one missing request, until none is missing.
  */
-import type { Command, Ending, Preparation, Refusal } from '../../billing/actions.ts'
-import { isSameItems, itemsOf, withPlan } from '../../billing/commands/items.ts'
+import type { Command, Ending, Loss, Preparation, Refusal } from '../../billing/actions.ts'
+import { isSameItems, itemsOf, nextItemsOf, withPlan } from '../../billing/commands/items.ts'
+import { lossesAsFields, scheduleLoss } from '../../billing/commands/losses.ts'
 import type { CallOutcome, LookupOutcome } from '../../outbox/destination.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import { afterFailure, failureOf, inFlightMs, notShown, openFinding } from './action-attempt.ts'
 import type { Attempt, Attempts } from './action-attempt.ts'
-import { obsoleteBy, openCommands, requestOf, type StoredRequest } from './command-queue.ts'
-import { readCommand, type Reading, type SubscriptionRequest } from './command-reading.ts'
+import { nextForecast, settleLosses } from './command-losses.ts'
+import { commandsOf, obsoleteBy, requestOf, type StoredRequest } from './command-queue.ts'
+import { readCommand } from './command-reading.ts'
+import { scheduleMark } from './command-schedule.ts'
+import type { Forecast, Reading, SubscriptionRequest } from './command-types.ts'
 import { queueRefetch } from './refetch.ts'
 import { awaitUsage } from './usage-sending.ts'
 
@@ -34,6 +38,8 @@ class CommandAttempt {
   /** The side requests of this attempt, each with the provider's refusal or null. */
   readonly #tried = new Map<Preparation | 'resume', unknown>()
   readonly #skipped = new Set<Preparation>()
+  /** From before the latest request that may have been sent. */
+  #forecast: Forecast | undefined
 
   constructor(attempt: Attempt, request: SubscriptionRequest) {
     const { key, absences, statuses } = attempt
@@ -42,6 +48,7 @@ class CommandAttempt {
     this.#request = request
     this.#key = absences === 0 ? key : `${key}:${absences + 1}`
     this.#isAccepted = statuses.includes(accepted)
+    this.#forecast = statuses.length > 0 ? request.forecast : undefined
     const resumesFirst =
       command.kind === 'change' &&
       command.resume === true &&
@@ -52,13 +59,16 @@ class CommandAttempt {
   }
 
   async call(): Promise<CallOutcome> {
-    const { refusal } = this.#request
-    if (refusal !== undefined) return refused(refusal)
+    const { refusal, forecast } = this.#request
+    if (refusal !== undefined) return refused(refusal, forecast?.losses)
     let outcome: CallOutcome | undefined
     try {
       while (outcome === undefined) outcome = await this.#advance(await this.#read())
-      if (this.#isResumed && outcome.kind === 'sent' && outcome.receipt['status'] === 'refused')
-        await this.#cancelAgain()
+      if (outcome.kind === 'sent' && outcome.receipt['status'] === 'refused') {
+        const lost = lossesAsFields(await this.#scheduleAgain())
+        outcome = { ...outcome, receipt: { ...outcome.receipt, ...lost } }
+        if (this.#isResumed) await this.#cancelAgain()
+      }
     } catch (cause) {
       outcome = { kind: 'retry', ...failureOf(this.#attempt.calls, cause) }
     }
@@ -118,15 +128,19 @@ class CommandAttempt {
     const isComplete = held !== undefined && step === undefined && resumes === undefined
     if (!this.#isAccepted) {
       const refusal = isComplete ? undefined : await this.#refusal(reading)
-      if (refusal !== undefined) return refused(refusal)
+      if (refusal !== undefined) return refused(refusal, reading.losses)
       await this.#reportRenewal(reading)
     } else if (held === undefined)
       return this.#hasMoved(reading)
         ? { kind: 'sent', receipt: await this.#differs(reading) }
         : { kind: 'uncertain', error: notYetShown }
     if (isComplete) return { kind: 'sent', receipt: await this.#ending(reading, held) }
-    const error = held ? undefined : await awaitUsage(this.#attempt, reading.command)
+    // Collecting a draft closes its period for usage, as an end now does.
+    const closing: Command | undefined =
+      step === 'collect' ? { kind: 'cancel', when: 'now' } : held ? undefined : reading.command
+    const error = closing && (await awaitUsage(this.#attempt, closing))
     if (error !== undefined) return { kind: 'retry', error }
+    this.#forecast = nextForecast(this.#forecast, reading)
     if (step !== undefined) return this.#sendBeside(reading, step)
     if (held !== undefined || resumes === 'before') return this.#sendBeside(reading, 'resume')
     return this.#send(reading)
@@ -137,8 +151,9 @@ class CommandAttempt {
     const { current, command, held, price, resumes } = reading
     // The items are the target's, so an earlier call may have charged for them.
     if (held !== undefined && command.kind === 'change' && this.#hasMoved(reading)) return undefined
+    if (held?.status === 'needs_payment') return undefined
     const db = parts.database()
-    const open = await openCommands(db.schema, db, order)
+    const open = await commandsOf(db.schema, db, order)
     const later = open.slice(open.findIndex((each) => each.operation === operation) + 1)
     const code = obsoleteBy(this.#request, reading, { later, ageMs })
     if (code !== undefined) return { code }
@@ -156,6 +171,8 @@ class CommandAttempt {
       return afterFailure(this.#attempt, cause)
     }
     this.#isAccepted = true
+    // An end can make a final invoice, which is collected in its turn.
+    this.#tried.delete('collect')
     return undefined
   }
 
@@ -186,6 +203,11 @@ class CommandAttempt {
   ): Promise<CallOutcome | undefined> {
     const attempt = this.#attempt
     const { calls, source, operation } = attempt
+    // A bill that cannot be charged must not hold up the cancellation. The comparison reports its usage.
+    if (step === 'collect' && (cause === null || calls.failureOf(cause).kind !== 'refused')) {
+      this.#skipped.add(step)
+      return undefined
+    }
     if (cause === null) return { kind: 'retry', error: notYetShown }
     const { kind, text } = calls.failureOf(cause)
     const isKey = kind === 'refused'
@@ -200,14 +222,45 @@ class CommandAttempt {
       this.#skipped.add(step)
       return undefined
     }
+    if (reading.held?.status === 'needs_payment' && step === 'dropChange')
+      return { kind: 'sent', receipt: await this.#ending(reading, reading.held) }
     if (this.#isAccepted || (reading.held !== undefined && this.#hasMoved(reading)))
       return { kind: 'sent', receipt: await this.#differs(reading) }
     return refused({ code: 'provider', detail: text })
   }
 
+  /** Restores the schedule that a refused change has withdrawn, or returns its loss. */
+  async #scheduleAgain(): Promise<Loss[]> {
+    const { actions, api } = this.#attempt
+    const { schedule, periodEnd } = this.#forecast?.stakes ?? {}
+    const [to, another] = schedule?.items ?? []
+    if (!schedule || !to || actions.keepsSchedule || this.#request.command.kind !== 'change')
+      return []
+    const read = (): Promise<Reading['current']> =>
+      actions.subscription(api, this.#request.subscription)
+    const current = await read()
+    const isObsolete =
+      current.periodEnd !== periodEnd || current.ends !== 'never' || this.#hasMoved({ current })
+    if (isObsolete || current.scheduled !== undefined) return []
+    const change = {
+      kind: 'change',
+      when: 'period_end',
+      to,
+      items: another && schedule.items,
+    } as const
+    if (actions.cannotUpdate(current, change, false) === undefined)
+      await this.#update(current, change).catch((cause: unknown) => {
+        if (actions.failureOf(cause) !== 'refused') throw cause
+      })
+    if (isSameItems(nextItemsOf(await read()), schedule.items)) return []
+    await this.#reportDifference(lossesAsFields([scheduleLoss(schedule)]))
+    return [scheduleLoss(schedule)]
+  }
+
   async #cancelAgain(): Promise<void> {
     const { actions, api } = this.#attempt
-    const current = await actions.subscription(api, this.#request.subscription)
+    const { subscription, from } = this.#request
+    const current = withPlan(await actions.subscription(api, subscription), [from.price])
     if (current.ends === 'never')
       await this.#update(current, { kind: 'cancel', when: 'period_end' })
   }
@@ -218,7 +271,7 @@ class CommandAttempt {
     return actions.update(api, current, command, `${this.#key}:${command.kind}:${statuses.length}`)
   }
 
-  #hasMoved({ current }: Reading): boolean {
+  #hasMoved({ current }: Pick<Reading, 'current'>): boolean {
     const { command, from, fromItems = [from], follows = [] } = this.#request
     const starts = [fromItems, ...follows.map((each) => each.items ?? [each])]
     const isAtStart = starts.some((items) => isSameItems(itemsOf(current), items))
@@ -233,13 +286,25 @@ class CommandAttempt {
       : current.latestSale?.id !== latestSale
   }
 
-  async #ending({ current, command }: Reading, held: Ending): Promise<Ending> {
+  async #ending(reading: Reading, result: Ending): Promise<Ending> {
+    const { current, command, fate } = reading
+    const losses =
+      this.#forecast &&
+      (await settleLosses(this.#attempt, this.#request, this.#forecast, reading, result))
+    const held = { ...result, ...lossesAsFields(losses) }
     if (command.kind !== 'change' || held.status === 'refused') return held
     if (command.when === 'period_end') await queueRefetch(this.#attempt, current.id)
     const { ends, periodEnd, endsAt = ends === 'period_end' ? periodEnd : undefined } = current
     // An earlier invoice may be from before billing was installed, and must not be fulfilled again.
     const isBilled = held.status === 'done' && current.latestSale?.id !== this.#request.latestSale
-    const ending = { ...held, ...this.#request.unbilled, ...(isBilled && current.latestSale) }
+    const isOwn = fate === 'own' || (command.when === 'period_end' && this.#isAccepted)
+    const scheduled = isOwn ? scheduleMark(current) : ''
+    const ending = {
+      ...held,
+      scheduled,
+      ...this.#request.unbilled,
+      ...(isBilled && current.latestSale),
+    }
     return endsAt === undefined ? ending : { ...ending, endsAt }
   }
 
@@ -289,9 +354,11 @@ const manualSteps: Readonly<Record<Preparation | 'resume', string>> = {
   dropChange: 'withdraw the scheduled change',
   dropPause: 'withdraw the scheduled pause',
   stopRetries: 'stop the retries of the open invoices',
+  collect: 'collect the draft invoice',
   resume: 'withdraw the cancellation',
 }
 
-function refused(refusal: Refusal): CallOutcome {
-  return { kind: 'sent', receipt: { status: 'refused', ...refusal } }
+function refused(refusal: Refusal, losses?: readonly Loss[]): CallOutcome {
+  const lost = refusal.code === 'would_lose' && lossesAsFields(losses)
+  return { kind: 'sent', receipt: { status: 'refused', ...refusal, ...lost } }
 }

@@ -1,56 +1,92 @@
 /** How a subscription's commands are stored, and the rules among those that wait. */
 import type { Command, Plan, RefusalCode, When } from '../../billing/actions.ts'
-import { isSameItems, itemsOf, mayFollow } from '../../billing/commands/items.ts'
+import { isSameItems, itemsOf, itemsText, mayFollow } from '../../billing/commands/items.ts'
+import { lossesField } from '../../billing/commands/losses.ts'
+import { actionOf, ruleOf } from '../../billing/commands/rules.ts'
 import type { Executor } from '../../postgres/executor.ts'
-import type { Reading, SubscriptionRequest } from './command-reading.ts'
+import type { Forecast, Reading, SubscriptionRequest } from './command-types.ts'
 
-/** A worker of 0.3.0 fails on the second form before it sends, and so leaves it to a newer one. */
+/** A worker of 0.3.0 fails on `v2` before it sends, and one of 0.4.0 on `v3`. They so leave it to a newer one. */
 export type StoredRequest =
-  SubscriptionRequest | { readonly subscription: string; readonly v2: SubscriptionRequest }
+  | SubscriptionRequest
+  | { readonly subscription: string; readonly v2: SubscriptionRequest }
+  | { readonly subscription: string; readonly v3: SubscriptionRequest }
 
-/** A command that has not ended. */
+/** A command that was not refused. */
 interface Open {
   readonly operation: string
   readonly command: Command
+  readonly isOpen: boolean
+  /** From its receipt: billing's own scheduled change when it ended. */
+  readonly mark: string | null
 }
 
 const expiryMs = 60 * 60_000
 
-/** Reads both forms. */
+/** Reads all forms. */
 export function requestOf(stored: StoredRequest): SubscriptionRequest {
+  if ('v3' in stored) return stored.v3
   return 'v2' in stored ? stored.v2 : stored
 }
 
 /** The command in the audit log. */
-export function detailsOf(command: Command): object {
+export function detailsOf({ command, version, allowLoss, forecast }: SubscriptionRequest): object {
+  return { ...commandDetails(command), version, allowLoss, ...lossesField(forecast?.losses) }
+}
+
+function commandDetails(command: Command): object {
   if (command.kind !== 'change') return command.kind === 'cancel' ? { when: command.when } : {}
-  const { kind: _, when, to, items, ...options } = command
-  const listed = items?.map(({ price, quantity }) => `${price} x ${quantity}`).join(', ')
+  const { kind: _, hasShorterItem: __, when, to, items, ...options } = command
+  const listed = items && itemsText(items)
   return { when, ...to, ...(listed !== undefined && { items: listed }), ...options }
 }
 
-/** The order's open commands in sequence. They come from the audit log, because a worker's role cannot read requests. */
-export async function openCommands(
+/** Whether the order has a change with a higher version. The caller holds the order's lock. */
+export async function isOutdated(
+  s: string,
+  tx: Executor,
+  order: string,
+  version: number,
+): Promise<boolean> {
+  const rows = await tx.query({
+    text: `select 1 from ${s}operator_acts where target = 'order:' || $1::text and act = 'billing change'
+      and details -> 'version' > to_jsonb($2::bigint) limit 1`,
+    values: [order, version],
+  })
+  return rows.length > 0
+}
+
+/**
+ * The order's commands in sequence that are open, or were carried out `since` then. They come from the
+ * audit log, because a worker's role cannot read requests.
+ */
+export async function commandsOf(
   s: string,
   q: Pick<Executor, 'query'>,
   order: string,
+  since = 'infinity',
 ): Promise<Open[]> {
   type Details = Plan & { operation: string; when: When; items?: string }
-  const rows = await q.query<{ kind: Command['kind']; details: Details }>({
-    text: `select p.name as kind, a.details
+  const rows = await q.query<
+    Pick<Open, 'isOpen' | 'mark'> & { kind: Command['kind']; details: Details }
+  >({
+    text: `select p.name as kind, a.details, p.finished_at is null as "isOpen", p.receipt ->> 'scheduled' as mark
       from ${s}operator_acts a join ${s}outbox_operations p on p.operation_id = (a.details ->> 'operation')::uuid
       where a.target = 'order:' || $1::text and a.act in ('billing change', 'billing cancel', 'billing resume')
-        and p.finished_at is null
+        and (p.finished_at is null or (p.finished_at >= $2::text::timestamptz and p.state = 'sent'
+          and p.receipt ->> 'status' is distinct from 'refused'))
       order by p.sequence`,
-    values: [order],
+    values: [order, since],
   })
-  return rows.map(({ kind, details: { operation, when, price, quantity, items: listed } }) => {
-    const items = listed
-      ?.split(', ')
-      .map((each) => each.split(' x '))
-      .map(([id = '', units]) => ({ price: id, quantity: Number(units) }))
-    return { operation, command: { kind, when, to: { price, quantity }, items } }
-  })
+  return rows.map(
+    ({ kind, isOpen, mark, details: { operation, when, price, quantity, items: listed } }) => {
+      const items = listed
+        ?.split(', ')
+        .map((each) => each.split(' x '))
+        .map(([id = '', units]) => ({ price: id, quantity: Number(units) }))
+      return { operation, isOpen, mark, command: { kind, when, to: { price, quantity }, items } }
+    },
+  )
 }
 
 /** The request behind these commands. They may change the state, so a refusal is final only without any. */
@@ -59,17 +95,20 @@ export function queuedBehind(
   given: SubscriptionRequest,
   reading: Reading | undefined,
 ): StoredRequest {
-  const { command, subscription, named } = given
+  const { command, subscription, named, version, forecast } = given
   const earlier = open.map((each) => each.command)
   const follows = earlier.flatMap((each) =>
     each.kind === 'change' &&
-    (command.kind !== 'change' || (named !== undefined && mayFollow(command, named, each)))
+    (command.kind !== 'change' ||
+      (named !== undefined &&
+        mayFollow(version === undefined ? command : { ...command, when: 'now' }, named, each)))
       ? [{ ...each.to, items: each.items }]
       : [],
   )
   const request: SubscriptionRequest = {
     ...given,
     follows,
+    forecast: open.length === 0 ? forecast : forecast && withoutStakes(forecast),
     ...(open.length === 0 && {
       refusal: reading?.held ? undefined : reading?.refusal,
       wasEnding: reading?.current.ends === 'period_end',
@@ -83,7 +122,25 @@ export function queuedBehind(
       [command.items, command.prorate, command.resume, command.endTrial, command.coupon].some(
         Boolean,
       ))
+  if (reading !== undefined && needsLossRule(reading)) return { subscription, v3: request }
   return hasOption || reading?.isNew === true ? { subscription, v2: request } : request
+}
+
+/** The earlier commands may use up these stakes, and that would look like a loss. */
+function withoutStakes(forecast: Forecast): Forecast {
+  const unknown = { paidUntil: undefined, schedule: undefined, deferred: undefined }
+  return { ...forecast, stakes: { ...forecast.stakes, ...unknown, metered: [], discounts: [] } }
+}
+
+/** Whether a worker of 0.4.0 could lose something with this command. */
+function needsLossRule({ current, command, losses = [], preparations }: Reading): boolean {
+  return (
+    losses.length > 0 ||
+    preparations.includes('collect') ||
+    itemsOf(current).some(({ period }) => period !== undefined) ||
+    (command.kind !== 'cancel' && current.scheduled !== undefined) ||
+    (command.kind === 'change' && Boolean(command.keptCoupons?.length))
+  )
 }
 
 /** Why a command that was not accepted must not be sent any more. */
@@ -93,15 +150,13 @@ export function obsoleteBy(
   { later, ageMs }: { readonly later: readonly Open[]; readonly ageMs: number },
 ): RefusalCode | undefined {
   const { command, from, fromItems = [from], follows = [], periodEnd } = request
-  const next = later.map((each) => each.command)
-  // A cancellation now may close an account, so nothing supersedes it.
-  if (command.kind === 'cancel')
-    return !held && command.when === 'period_end' && next.some(({ kind }) => kind === 'resume')
-      ? 'superseded'
-      : undefined
+  const isReplaced = later.some((each) =>
+    ruleOf(command).supersededBy.includes(actionOf(each.command)),
+  )
+  if (command.kind === 'cancel') return isReplaced && !held ? 'superseded' : undefined
+  if (isReplaced) return 'superseded'
   if (command.kind === 'resume' && request.isBehindCancellation === true) return undefined
   if (command.kind === 'change') {
-    if (next.some((each) => each.kind === 'cancel' && each.when === 'now')) return 'superseded'
     const hasRenewed = periodEnd !== undefined && (current.periodEnd ?? '') > periodEnd
     if (command.when === 'period_end' && hasRenewed) return 'expired'
   }

@@ -1,69 +1,17 @@
 /** Tests a command's postcondition and reads the table, with only the requests that its cell depends on. */
-import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
-import type {
-  CurrentPrice,
-  CurrentSubscription,
-  Ending,
-  Loss,
-  Plan,
-} from '../../billing/actions.ts'
-import type { Preparation, Refusal, Step, UnbilledChange } from '../../billing/actions.ts'
+import type { BillingActions, Change, CurrentBill } from '../../billing/actions.ts'
+import type { CurrentPrice, CurrentSubscription, Ending, Plan } from '../../billing/actions.ts'
+import type { Preparation, Step, UnbilledChange } from '../../billing/actions.ts'
 import { clockOffsetSql } from '../../billing/clock.ts'
 import * as conditions from '../../billing/commands/conditions.ts'
 import { isSameInterval, isSameItems, itemsOf, narrowed } from '../../billing/commands/items.ts'
-import { nextItemsOf, targetOf, type Named } from '../../billing/commands/items.ts'
+import { isCutShort, targetOf } from '../../billing/commands/items.ts'
+import { ruleOf } from '../../billing/commands/rules.ts'
 import { decide, type Intent, type Standing } from '../../billing/commands/table.ts'
-import { billingOf, type BillingParts } from './sellers.ts'
-
-/** A command, and the state in which it was given. */
-export interface SubscriptionRequest {
-  readonly subscription: string
-  readonly command: Command
-  readonly from: Plan
-  /** All items, if there were several. */
-  readonly fromItems?: readonly Plan[] | undefined
-  /** The changes that were still under way, and that this command may follow. */
-  readonly follows?: readonly (Plan & Pick<Change, 'items'>)[]
-  readonly named?: Named | undefined
-  readonly periodEnd: string | undefined
-  readonly latestSale: string | undefined
-  /** The ids of its bills. */
-  readonly bills?: readonly string[] | undefined
-  /** For its receipt. */
-  readonly unbilled?: UnbilledChange | undefined
-  /** True if it was set to cancel at the period's end. */
-  readonly wasEnding?: boolean | undefined
-  readonly isBehindCancellation?: boolean | undefined
-  /** The table's answer at that time. It is the command's result. */
-  readonly refusal?: Refusal | undefined
-}
-
-/** A provider's client, and billing's configuration and clock. */
-export interface Reader {
-  readonly parts: Pick<BillingParts, 'config' | 'database'>
-  readonly actions: BillingActions
-  readonly api: unknown
-  readonly order: string
-}
-
-/** What a command needs in the subscription's present state. */
-export interface Reading {
-  readonly current: CurrentSubscription
-  /** The command as the adapter gets it. */
-  readonly command: Command
-  /** Set if that command needs no call. The two fields below may still ask for one. */
-  readonly held: Ending | undefined
-  readonly preparations: readonly Preparation[]
-  /** Set if a change has yet to withdraw the cancellation. */
-  readonly resumes: BillingActions['resumes']
-  readonly refusal?: Refusal | undefined
-  readonly losses?: readonly Loss[] | undefined
-  readonly bills?: readonly CurrentBill[] | undefined
-  readonly unbilled?: UnbilledChange | undefined
-  readonly price?: CurrentPrice | undefined
-  /** True if a worker of 0.3.0 would send something else. */
-  readonly isNew: boolean
-}
+import { readBills, unbilledSince, withForecast } from './command-losses.ts'
+import { scheduleFate } from './command-schedule.ts'
+import type { Reader, Reading, SubscriptionRequest } from './command-types.ts'
+import { billingOf } from './sellers.ts'
 
 /** Once the provider has accepted the command, only its result is of interest. */
 export async function readCommand(
@@ -73,30 +21,52 @@ export async function readCommand(
   isAccepted = false,
 ): Promise<Reading> {
   const { command } = request
-  if (command.kind === 'change') return readChange(reader, request, command, current, isAccepted)
+  const reading =
+    command.kind === 'change'
+      ? await readChange(reader, request, command, current, isAccepted)
+      : await readCancelOrResume(reader, request, current, isAccepted)
+  return isAccepted ? reading : withForecast(reader, request, reading)
+}
+
+async function readCancelOrResume(
+  reader: Reader,
+  { command: asked, forecast }: SubscriptionRequest,
+  current: CurrentSubscription,
+  isAccepted: boolean,
+): Promise<Reading> {
   const { actions, api } = reader
-  const { ends } = current
-  const intent = command.kind === 'cancel' && command.when === 'now' ? 'end' : command.kind
-  const bills =
-    intent === 'cancel' && ends !== 'ended' ? await actions.bills?.(api, current, false) : undefined
+  const intent = asked.kind === 'resume' ? 'resume' : asked.when === 'now' ? 'end' : 'cancel'
+  const hasEnded = current.ends === 'ended'
+  const can = (step: Step): boolean => actions.supports?.includes(step) === true
+  // The final invoice of an earlier end is not this command's business.
+  const hasFinalBill = can('collect') && (isAccepted || forecast !== undefined)
+  let bills: readonly CurrentBill[] | undefined
+  if (intent === 'cancel' && !hasEnded) bills = await actions.bills?.(api, current, false)
+  else if (intent !== 'resume' && (!hasEnded || hasFinalBill))
+    bills = await readBills(reader, current)
   const standing = standingOf(reader, current, bills, intent)
   const { refusal, steps } = cellsOf(reader, current, standing, intent)
-  const when = intent === 'end' || steps.includes('endNow') ? 'now' : 'period_end'
-  const holds =
-    intent === 'resume' ? ends === 'never' && !refusal : ends === 'ended' || ends === when
+  const isNow = intent === 'end' || steps.includes('endNow')
+  const command = isNow ? { ...asked, when: 'now' as const } : asked
+  const mustMoveEnd = intent === 'cancel' && !isAccepted && isCutShort(current)
+  const holds = ruleOf(command).holds(current, command) && !refusal && !mustMoveEnd
+  // An end now would abandon a draft's usage. Otherwise the renewal's payment decides whether any time is paid.
+  const collects = bills?.some(
+    (bill) =>
+      bill.isUnattempted &&
+      (hasEnded || (isNow ? bill.hasArrears : bill.reason === 'period' && !isAccepted)),
+  )
   // The invoice of an earlier period can be retried beside a paid one.
-  const stops =
-    when === 'period_end' &&
-    bills?.some(({ willRetry }) => willRetry) &&
-    actions.supports?.includes('stopRetries')
-  const others = steps.filter(isPreparation).filter((step) => step !== 'stopRetries')
+  const stops = !isNow && bills?.some(({ willRetry }) => willRetry)
+  const preparations: Preparation[] = steps
+    .filter(isPreparation)
+    .filter((step) => step !== 'stopRetries')
+  if (collects && can('collect')) preparations.push('collect')
+  if (stops && can('stopRetries')) preparations.push('stopRetries')
   return {
-    current,
-    command: intent === 'resume' ? command : { kind: 'cancel', when },
+    ...{ current, command, preparations, refusal, bills },
     held: holds ? { status: 'done' } : undefined,
-    preparations: stops ? [...others, 'stopRetries'] : others,
     resumes: undefined,
-    refusal,
     isNew: refusal !== undefined,
   }
 }
@@ -109,7 +79,15 @@ async function readChange(
   isAccepted: boolean,
 ): Promise<Reading> {
   const { actions, api } = reader
-  const { change, current } = narrowed(asked, request.named, fetched)
+  const { from, fromItems = [from], named } = request
+  const fate = await scheduleFate(reader, request, asked, fetched)
+  const isPresent = isSameItems(itemsOf(fetched), targetOf(asked))
+  const isHidden = fate === 'kept' && (asked.when === 'now' || isPresent)
+  const dropsLast = actions.keepsSchedule === true && fate !== undefined && !isHidden
+  // A change that has applied, and has yet to drop the schedule, only looks like a confirmation.
+  const hasApplied = dropsLast && isPresent && !isSameItems(fromItems, targetOf(asked))
+  const visible = isHidden ? { ...fetched, scheduled: undefined } : fetched
+  const { change, current } = narrowed(asked, hasApplied ? undefined : named, visible)
   const isKept = isSameItems(itemsOf(current), targetOf(change))
   const when = isKept ? 'now' : change.when
   const order = when === 'period_end' ? 'before' : (actions.resumes ?? 'after')
@@ -126,8 +104,15 @@ async function readChange(
   }
   const held = heldBy(actions, request, command, current)
   const isNarrowed = change !== asked || current !== fetched
-  const reading = { current: fetched, command, held, resumes, isNew: isNarrowed }
-  if (isAccepted || held?.status === 'needs_payment') return { ...reading, preparations: [] }
+  const reading = { current: fetched, command, held, resumes, fate, isNew: isNarrowed }
+  if (isAccepted || held?.status === 'needs_payment') {
+    const mayDrop =
+      fate === 'own' ||
+      request.allowLoss?.includes('schedule') ||
+      request.forecast?.named.includes('schedule')
+    const drops = dropsLast && mayDrop && when === 'now' && current.scheduled !== undefined
+    return { ...reading, preparations: drops ? ['dropChange'] : [] }
+  }
 
   const isKeep = isKept && command.endTrial !== true
   const price = isKeep ? undefined : ((await actions.price(api, change.to.price)) ?? undefined)
@@ -142,11 +127,14 @@ async function readChange(
   const shown = isResumable ? { ...current, ends: 'never' as const } : current
   const { refusal, steps } = cellsOf(reader, shown, standing, intent)
   const step = steps.find((each) => each === 'noCredit' || each === 'noCharge')
-  const harm = held ? undefined : actions.refuses?.(shown, { ...sent, step }, price)
+  const resumed = resumes === undefined ? current : { ...current, ends: 'never' as const }
+  const harm = held ? undefined : actions.refuses?.(resumed, { ...sent, step }, price)
   return {
     ...{ ...reading, bills, unbilled, price },
     command: { ...sent, step },
-    preparations: steps.filter(isPreparation),
+    preparations: steps
+      .filter(isPreparation)
+      .filter((each) => each !== 'dropChange' || !dropsLast || held),
     refusal: refusal ?? (harm === undefined ? undefined : { code: 'provider', detail: harm }),
     isNew: isNarrowed || refusal !== undefined || harm !== undefined || steps.length > 0,
   }
@@ -162,8 +150,8 @@ function heldBy(
   const { unpaid, scheduled, ends } = current
   const target = targetOf(change)
   if (ends === 'ended') return undefined
-  if (change.when === 'period_end')
-    return isSameItems(nextItemsOf(current), target) ? { status: 'done' } : undefined
+  const done = ruleOf(change).holds(current, change) ? ({ status: 'done' } as const) : undefined
+  if (change.when === 'period_end') return done
   const { resume, endTrial, coupon } = change
   const isInvoiced =
     unpaid !== undefined &&
@@ -173,8 +161,7 @@ function heldBy(
   if (isInvoiced && resume !== true) return { status: 'needs_payment', invoice: unpaid.invoice }
   // Without the step, asking for the present plan is what withdraws a scheduled change.
   const withdraws = scheduled && !supports.includes('dropChange') && isSameItems(fromItems, target)
-  const isMissing = withdraws || endTrial || coupon !== undefined
-  return !isMissing && isSameItems(itemsOf(current), target) ? { status: 'done' } : undefined
+  return withdraws ? undefined : done
 }
 
 interface Weighed {
@@ -199,7 +186,9 @@ async function weigh(
   const costs = await costsOf(reader, current, change, price)
   const { from: listFrom, to: listTo } = costs
   const afterBill = bills?.[0]?.id
-  const isUnbilled = change.prorate !== undefined && actions.preview === undefined
+  const isUnbilled =
+    change.prorate !== undefined &&
+    (actions.preview === undefined || actions.deferred === undefined)
   const share = change.prorate === 'none' ? 0 : costs.unused
   const unbilled =
     isUnbilled && afterBill !== undefined && listFrom !== null && listTo !== null
@@ -226,16 +215,6 @@ async function weigh(
   })
   const { credit = least } = previewed ?? {}
   return credit > kept ? underfunded : lower
-}
-
-async function unbilledSince({ parts, order }: Reader, bill = ''): Promise<UnbilledChange[]> {
-  const db = parts.database()
-  const rows = await db.query<{ receipt: UnbilledChange }>({
-    text: `select receipt from ${db.schema}outbox_operations
-      where order_id = $1 and name = 'change' and receipt ->> 'afterBill' = $2 order by sequence`,
-    values: [order, bill],
-  })
-  return rows.map(({ receipt }) => receipt)
 }
 
 async function costsOf(

@@ -57,7 +57,35 @@ export function withPlan(
   prices: readonly string[],
 ): CurrentSubscription {
   const [item] = prices.flatMap((id) => itemsOf(current).filter(({ price }) => price === id))
-  return item ? { ...current, plan: asPlan(item), ids: item.ids, interval: item.interval } : current
+  if (item === undefined) return current
+  const { ids, interval, period } = item
+  const chosen = { ...current, plan: asPlan(item), ids, interval }
+  if (period === undefined) return chosen
+  const { endsAt } = current
+  const isEnding = endsAt !== undefined && current.ends !== 'ended'
+  const ends = isEnding ? (endsAt > period.end ? 'later' : 'period_end') : current.ends
+  return { ...chosen, periodStart: period.start, periodEnd: period.end, ends }
+}
+
+/** Whether it is set to end with another item's period, before the plan's is over. */
+export function isCutShort(current: CurrentSubscription): boolean {
+  const { ends, endsAt = '', periodEnd = '' } = current
+  return (
+    ends === 'period_end' &&
+    endsAt < periodEnd &&
+    itemsOf(current).some(({ period }) => period?.end === endsAt)
+  )
+}
+
+/** Whether the first interval is shorter. False if either is missing. */
+export function isShorter(a: Interval | undefined, b: Interval | undefined): boolean {
+  const days = { day: 1, week: 7, month: 30, year: 360 }
+  return a !== undefined && b !== undefined && days[a.unit] * a.count < days[b.unit] * b.count
+}
+
+/** The items as the audit log and receipts have them. */
+export function itemsText(items: readonly Plan[]): string {
+  return items.map(({ price, quantity }) => `${price} x ${quantity}`).join(', ')
 }
 
 /** A change must not undo a part of an earlier one that its request did not name. Some providers change one part at a time. */

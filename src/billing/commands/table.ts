@@ -77,6 +77,11 @@ export function decide(
   for (const condition of conditions) {
     const cell = table[condition][intent]
     if (cell === 'go' || cell === 'so') continue
+    if (cell === tooMuch && !supports.includes('none'))
+      return {
+        refusal: { ...tooMuch, detail: tooMuch.detail.replace("prorate: 'none' or ", '') },
+        steps: [],
+      }
     if (typeof cell === 'object') return { refusal: cell, steps: [] }
     const refusal = intent === 'cancel' ? undefined : lacking[cell]
     if (supports.includes(cell)) steps.push(cell)

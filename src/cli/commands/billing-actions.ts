@@ -1,9 +1,11 @@
 /** `hookledger billing refund|cancel`. Both only preview unless `--apply` is given. */
 import type { CommandDef } from 'citty'
 import type { Action } from '../../app/billing/action-operations.ts'
+import { planCancel } from '../../app/billing/actions.ts'
 import { refundableOf } from '../../app/billing/refunds.ts'
 import { billingOf } from '../../app/billing/sellers.ts'
 import { chooseOrder } from '../../app/billing/subscription-commands.ts'
+import { lossesField } from '../../billing/commands/losses.ts'
 import { formatMoney, money } from '../../core/money.ts'
 import { readPlans } from '../../operator/customers/account.ts'
 import { outcomeOf, requireAllowed } from '../../operator/customers/money-actions.ts'
@@ -82,11 +84,29 @@ export const cancelCommand: CommandDef = command(
           now !== true && ['past_due', 'unpaid', 'paused'].includes(plan?.state ?? '')
         const early = isUnpaid ? ' It can end at once instead, because it is unpaid or paused.' : ''
         const text = `Would cancel ${order} (${products}, ${plan?.state}) ${now === true ? 'now' : `at the period's end${end}`}.${early} Nothing is refunded.`
-        return { ...plan, when, text }
+        try {
+          const { losses } = (await planCancel(parts, { subject, subscription }, when)).reading
+          return {
+            ...plan,
+            when,
+            ...lossesField(losses),
+            text: text + lossText('would lose', losses),
+          }
+        } catch (error) {
+          return {
+            ...plan,
+            when,
+            text: `${text} What it would lose is unknown: ${(error as Error).message}`,
+          }
+        }
       },
     })
   },
 )
+
+function lossText(verb: string, losses: readonly { readonly detail: string }[] = []): string {
+  return losses.map(({ detail }) => ` It ${verb} ${detail}.`).join('')
+}
 
 interface Invocation {
   readonly args: Partial<Record<'config' | 'key' | 'reason' | 'actor', string | undefined>> & {
@@ -124,7 +144,8 @@ function run(
       const outcome = outcomeOf(await steps.apply(parts, { key, reason, actor }))
       out.result({ applied: true, ...outcome }, (safe) => {
         const operation = `operation ${safe.operation_id}`
-        if (outcome.status === 'done') return `The provider accepted it (${operation}).`
+        if (outcome.status === 'done')
+          return `The provider accepted it (${operation}).${lossText('lost', safe.losses)}`
         if (outcome.detail === 'superseded')
           return `It was not sent, because a later action or a change at the provider replaced it (${operation}).`
         return outcome.status === 'refused'

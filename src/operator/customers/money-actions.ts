@@ -1,8 +1,10 @@
 /** Refunds and cancellations by an operator, for the console, the API and the CLI. */
 import { z } from 'zod'
 import type { Action } from '../../app/billing/action-operations.ts'
-import { createActions, type Actions } from '../../app/billing/actions.ts'
+import { createActions, planCancel, type Actions } from '../../app/billing/actions.ts'
 import { refundableOf } from '../../app/billing/refunds.ts'
+import type { LossKind } from '../../billing/actions.ts'
+import { byKind, lossKinds } from '../../billing/commands/losses.ts'
 import { allowedActions } from '../../config/operator-actions.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { HookledgerParts } from '../../parts.ts'
@@ -25,12 +27,16 @@ export function requireAllowed<Name extends OperatorAction>(
   )
 }
 
+const lossViews = z.array(z.strictObject({ kind: z.enum(lossKinds as LossKind[]), detail: text }))
+
 const outcomeView = z.strictObject({
   operation_id: text,
   /** `pending` is recorded and will be retried. Repeat the request with its key to get the present status. */
   status: z.enum(['done', 'pending', 'refused']),
   /** Why it was refused. */
   detail: text.nullable(),
+  /** What a cancellation lost. Absent if it lost nothing. */
+  losses: lossViews.optional(),
 })
 export type ActionOutcome = View<typeof outcomeView>
 
@@ -40,11 +46,17 @@ export function outcomeOf(action: Action): ActionOutcome {
     operation_id: action.operation,
     status: action.status === 'needs_payment' ? 'pending' : action.status,
     detail: action.status === 'refused' ? (action.detail ?? action.code) : null,
+    ...(action.losses && { losses: [...action.losses] }),
   }
 }
 
 const orderParams = z.strictObject({ order_id: idText })
 const keyed = z.strictObject({ key: idText, reason: reasonText })
+const cancelFields = {
+  /** Its id or order id. Default: the only one that is running. */
+  subscription: idText.optional(),
+  when: z.enum(['period_end', 'now']).default('period_end'),
+}
 
 export const moneyActionRoutes: readonly ApiRoute[] = [
   defineRoute({
@@ -79,16 +91,28 @@ export const moneyActionRoutes: readonly ApiRoute[] = [
   }),
   defineRoute({
     method: 'POST',
+    path: '/subjects/{subject}/cancel/preview',
+    permission: 'operate',
+    summary: 'Get what a cancellation would lose. It reads from the provider, and changes nothing.',
+    shape: {
+      params: z.strictObject({ subject: idText }),
+      body: z.strictObject({ ...cancelFields, when: cancelFields.when.unwrap() }),
+      answer: z.strictObject({ losses: lossViews }),
+    },
+    async handle({ parts }, { params, body: { subscription, when } }) {
+      requireAllowed(parts, 'cancel')
+      const { reading } = await planCancel(parts, { ...params, subscription }, when)
+      return { losses: byKind(reading.losses) }
+    },
+  }),
+  defineRoute({
+    method: 'POST',
     path: '/subjects/{subject}/cancel',
     permission: 'operate',
     summary: "Cancel a subject's subscription, once per key. It refunds nothing.",
     shape: {
       params: z.strictObject({ subject: idText }),
-      body: keyed.extend({
-        /** Its id or order id. Default: the only one that is running. */
-        subscription: idText.optional(),
-        when: z.enum(['period_end', 'now']).default('period_end'),
-      }),
+      body: keyed.extend(cancelFields),
       answer: outcomeView,
     },
     async handle(context, { params, body }) {

@@ -86,6 +86,11 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
     cause: 'The subscription renewed before its cancellation reached the provider.',
     fix: null,
   },
+  money_forfeited: {
+    cause: 'A change or cancellation left usage or prorations uncollected.',
+    fix: null,
+  },
+  paid_time_cut: { cause: 'The customer paid for {paid_for}, but has {has}.', fix: 'grant' },
   action_differs: {
     cause: 'The provider accepted an action, but the subscription is not what was asked for.',
     fix: null,

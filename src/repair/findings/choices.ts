@@ -73,6 +73,8 @@ const elsewhere: Readonly<Record<string, string>> = {
   top_up_failed:
     'fix the price or the key, have the app call setTopUp, then: hookledger findings dismiss',
   late_cancellation: 'refund the renewal with billing.refund, then: hookledger findings dismiss',
+  money_forfeited: 'collect it at the provider or write it off, then: hookledger findings dismiss',
+  paid_time_cut: 'apply the fix in its evidence, or: hookledger findings dismiss',
   action_differs:
     'check the subscription and its invoices at the provider, correct it with a new action, then: hookledger findings dismiss',
   database_went_back:

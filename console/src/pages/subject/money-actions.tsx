@@ -31,8 +31,9 @@ function useOnce(action: 'refund' | 'cancellation'): Once {
   const [key, setKey] = useState(() => crypto.randomUUID())
   const [isQueued, setQueued] = useState(false)
   const send: Once['send'] = async (request) => {
-    const { status, detail } = await request(key)
-    if (status === 'done') return `The provider accepted the ${action}.`
+    const { status, detail, losses = [] } = await request(key)
+    const lost = losses.map((loss) => ` It lost ${visibleText(loss.detail)}.`).join('')
+    if (status === 'done') return `The provider accepted the ${action}.${lost}`
     setQueued(status === 'pending')
     if (status === 'pending')
       throw new Problem(
@@ -140,10 +141,37 @@ export function CancelButton(props: CancelProps): ReactNode {
   return <Acts of={[{ name: 'Cancel subscription', open }]} />
 }
 
+/** What a cancellation would lose. A failed check is shown, and does not keep the operator from canceling. */
+function useLosses(
+  subject: string,
+  subscription: string,
+  when: 'period_end' | 'now',
+): { readonly isChecked: boolean; readonly notice: ReactNode } {
+  const { mutateAsync: preview, data, error } = useAct('POST /subjects/{subject}/cancel/preview')
+  useEffect(() => {
+    // A failure is shown through `error`.
+    preview({ params: { subject }, body: { subscription, when } }).catch(() => {})
+  }, [preview, subject, subscription, when])
+  const isChecked = data !== undefined || error !== null
+  const notice = (
+    <div aria-live="polite">
+      {!isChecked && <p>Checking what this would lose…</p>}
+      {error !== null && <p>What this would lose is unknown: {visibleText(error.message)}</p>}
+      {data?.losses.map(({ kind, detail }) => (
+        <p key={kind}>
+          <strong>This loses {visibleText(detail)}.</strong>
+        </p>
+      ))}
+    </div>
+  )
+  return { isChecked, notice }
+}
+
 function CancelDialog({ subject, plan, close }: CancelProps & { close(): void }): ReactNode {
   const cancel = useAct('POST /subjects/{subject}/cancel')
   const { isQueued, send } = useOnce('cancellation')
   const [when, setWhen] = useState<'period_end' | 'now'>('period_end')
+  const { isChecked, notice } = useLosses(subject, plan.order_id, when)
   const choice = (value: typeof when, text: ReactNode): ReactNode => (
     <label className="choice">
       <input
@@ -161,6 +189,7 @@ function CancelDialog({ subject, plan, close }: CancelProps & { close(): void })
       title={`Cancel ${visibleText(plan.items.map(({ product }) => product).join(' + '))} for ${visibleText(subject)}`}
       verb={when === 'now' ? 'End it now' : 'Stop renewing'}
       dismiss="Go back"
+      ready={isChecked}
       dangerous
       {...(isQueued && whileQueued)}
       close={close}
@@ -194,6 +223,7 @@ function CancelDialog({ subject, plan, close }: CancelProps & { close(): void })
           charged.
         </p>
       )}
+      {notice}
       <p>Nothing is refunded.</p>
     </ConfirmDialog>
   )

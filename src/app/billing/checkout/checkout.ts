@@ -15,7 +15,7 @@ import { readOrderFor } from '../../confirm/confirm-reads.ts'
 import type { Confirmation } from '../../confirm/confirm.ts'
 import type { Confirm } from '../../confirm/create-confirm.ts'
 import { linkCustomer } from '../../subjects/subjects.ts'
-import { checkedAddOns, checkoutAddOns, type AddOns } from '../add-ons.ts'
+import { checkedAddOns, checkoutAddOns, requireQuantity, type AddOns } from '../add-ons.ts'
 import { checkEligibility, planOf } from './eligibility.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts, type Seller } from '../sellers.ts'
@@ -119,6 +119,7 @@ export async function checkout(
   const { sold, seller, id } = offerOf(config, request)
   if (!Number.isSafeInteger(quantity) || quantity < 1)
     throw invalid('quantity must be a positive integer')
+  requireQuantity(sold, quantity)
   if (typeof params !== 'object' || params === null) throw invalid('params must be an object')
   const saveCard = savesCard(seller, request)
   requireUrl('successUrl', successUrl)

@@ -14,7 +14,7 @@ import { presentSubject } from '../../../postgres/present-subject.ts'
 import { createConfirm } from '../../confirm/create-confirm.ts'
 import { actionsOf, dispatch, invalid, note, report, unsupported } from '../action-operations.ts'
 import type { Action } from '../action-operations.ts'
-import { addOnsOf, checkedAddOns, idsOf, type AddOns } from '../add-ons.ts'
+import { addOnsOf, checkedAddOns, idsOf, requireQuantity, type AddOns } from '../add-ons.ts'
 import { linkedCustomers } from '../checkout/checkout.ts'
 import { creditsOfPurchase } from './purchase-attempt.ts'
 import { purchaseDestinations } from './purchase-destination.ts'
@@ -201,6 +201,7 @@ async function prepare(
   const { products } = catalogue
   requireKnown('product', product, products.keys())
   const sold = products.get(product) as CatalogueProduct
+  requireQuantity(sold, quantity)
   const further = [...addOnsOf(catalogue, sold, Object.entries(addOns ?? {})).keys()]
   const selling = sellersOf(parts.config).filter(({ name }) => sold.ids.has(name))
   const able = selling.filter(({ adapter }) => adapter.purchases !== undefined)

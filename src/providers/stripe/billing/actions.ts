@@ -8,12 +8,14 @@ import { recordIn } from '../records/json-fields.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
 import { intervalOf } from '../subscription/period.ts'
 import { priceToSell } from './checkout.ts'
-import { amountOf, currentBills, currentSubscription, type Subscribed } from './current.ts'
+import { amountOf, currentBills, currentSubscription } from './current.ts'
 import { metadataIn, required } from './fields.ts'
 import { fetchPayments, paymentFacts } from './invoice-payments.ts'
 import { isMetered } from './line-amounts.ts'
 import { fetchReturns, returnFacts } from './returns.ts'
-import { losesUsage, prepare, preview, update, wasAccepted } from './updates.ts'
+import type { Subscribed } from './schedules.ts'
+import { deferred, discounts, forfeits } from './stakes.ts'
+import { needsAuthentication, prepare, preview, update, wasAccepted } from './updates.ts'
 
 type Payment = { readonly id: string; readonly amount: number }
 
@@ -47,6 +49,7 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
     'noCredit',
     'endNow',
     'stopRetries',
+    'collect',
     'voidChange',
     'dropChange',
     'next_invoice',
@@ -56,6 +59,7 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
     'coupon',
   ],
   resumes: 'with',
+  keepsSchedule: true,
   hasIdempotencyKeys: true,
   async price(api, id, withName) {
     const price = await priceToSell(api, id).catch((error: unknown) => {
@@ -75,7 +79,10 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
     kind === 'change' && raw.isForeign
       ? 'the subscription has a schedule that a change would overwrite: edit or release it in the Dashboard'
       : undefined,
-  refuses: losesUsage,
+  forfeits,
+  deferred,
+  discounts,
+  needsAuthentication,
   prepare,
   update,
   wasAccepted,

@@ -1,9 +1,11 @@
 /** A subscription and its invoices as actions need them. */
 import type Stripe from 'stripe'
-import type { CurrentBill, CurrentSubscription, Plan } from '../../../billing/actions.ts'
+import type { CurrentBill, Plan } from '../../../billing/actions.ts'
+import { isSameInterval, itemsOf } from '../../../billing/commands/items.ts'
 import { idOf } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, type Json } from '../records/json-fields.ts'
+import { recordsIn, timeOf, type Json } from '../records/json-fields.ts'
 import { termsOf } from '../subscription/period.ts'
+import { invoiceLines, lineDetails } from '../subscription/prices.ts'
 import { pausedCollection } from '../subscription/states.ts'
 import { recentInvoices } from '../subscription/unpaid.ts'
 import { creditNoteFacts, fetchCreditNotes } from './credit-notes.ts'
@@ -11,16 +13,15 @@ import { required } from './fields.ts'
 import { fetchPayments, paymentFacts } from './invoice-payments.ts'
 import { isMetered } from './line-amounts.ts'
 import { fetchReturns, returnFacts } from './returns.ts'
-import { readSchedule, unlessRefused, type Scheduling } from './schedules.ts'
+import {
+  couponIdOf,
+  readSchedule,
+  scheduledTerms,
+  unlessRefused,
+  type Current,
+} from './schedules.ts'
+import { priceIdOf, sumOf, usageLines } from './stakes.ts'
 import { statusOf } from './subscriptions.ts'
-
-/** Stripe's own objects. */
-export interface Subscribed extends Scheduling {
-  readonly subscription: Stripe.Subscription
-}
-
-/** A subscription on Stripe. */
-export type Current = CurrentSubscription<Subscribed>
 
 /** What one unit costs. Null for tiers, packages and usage. */
 export function amountOf(price: Stripe.Price): number | null {
@@ -32,9 +33,13 @@ export async function currentSubscription(api: Stripe, id: string): Promise<Curr
   const subscription = await api.subscriptions.retrieve(id)
   const { status, pending_update: pending } = subscription
   const { periodStart, periodEnd, endsAt, hasMoreItems, ...terms } = termsOf(subscription)
+  const isMixed = terms.items.some(
+    ({ interval }) => !isSameInterval(interval, terms.items[0]?.interval),
+  )
   const items = terms.items.map(({ ids, price = '', quantity, interval, isUsage, item }) => ({
     ...{ ids, price, quantity, interval, isUsage },
     amount: amountOf(item.price),
+    period: isMixed ? periodOf(item) : undefined,
   }))
   const { ids, price, quantity, interval } = required(items[0], 'items')
   const invoice = idOf(subscription.latest_invoice)
@@ -43,10 +48,14 @@ export async function currentSubscription(api: Stripe, id: string): Promise<Curr
   const scheduling = await readSchedule(api, subscription)
   const scheduledItems = scheduling.next?.items.map(planOf)
   const coupons = await fetchCoupons(api, subscription)
+  const raw = { subscription, ...scheduling, discounts: coupons.discounts }
   const awaited = (pending?.subscription_items ?? items).map(planOf)
   return {
     ...{ id, ids, interval, periodStart, periodEnd, endsAt, items, scheduledItems },
-    raw: { subscription, ...scheduling },
+    raw,
+    scheduledTerms: scheduledTerms(raw),
+    currency: subscription.currency,
+    mixesIntervals: subscription.billing_mode?.type === 'flexible',
     customer: idOf(subscription.customer) ?? undefined,
     plan: { price, quantity },
     itemCount: items.length + Number(hasMoreItems === true),
@@ -69,6 +78,11 @@ export async function currentSubscription(api: Stripe, id: string): Promise<Curr
   }
 }
 
+function periodOf(item: Stripe.SubscriptionItem): { start: string; end: string } | undefined {
+  const [start, end] = [timeOf(item.current_period_start), timeOf(item.current_period_end)]
+  return start === undefined || end === undefined ? undefined : { start, end }
+}
+
 function planOf(item: { price: string | { id: string }; quantity?: number }): Plan {
   return { price: idOf(item.price) ?? '', quantity: item.quantity ?? 0 }
 }
@@ -76,51 +90,97 @@ function planOf(item: { price: string | { id: string }; quantity?: number }): Pl
 /** A key that may not read coupons must still be able to cancel. */
 async function fetchCoupons(
   api: Stripe,
-  { id, discounts, pending_update: pending }: Stripe.Subscription,
-): Promise<{ readonly attached: string[]; readonly pending: string[] }> {
+  { id, discounts, items, pending_update: pending }: Stripe.Subscription,
+): Promise<{
+  readonly attached: string[]
+  readonly pending: string[]
+  readonly discounts: Json[]
+}> {
   const expand = [
     ...(discounts?.length ? ['discounts'] : []),
+    ...(items.data.some((item) => item.discounts?.length) ? ['items.data.discounts'] : []),
     ...(pending?.discounts?.length ? ['pending_update.discounts'] : []),
   ]
   const found =
     expand.length > 0 ? await unlessRefused(api.subscriptions.retrieve(id, { expand })) : undefined
-  // Before 2025-09-30, a discount has its coupon itself.
+  const records = (list: readonly unknown[] | null | undefined): readonly Json[] =>
+    recordsIn({ list }, 'list')
   const couponsOf = (list: readonly unknown[] | null | undefined): string[] =>
-    ((list ?? []) as Json[]).flatMap(
-      (each) => idIn(recordIn(each, 'source') ?? each, 'coupon') ?? [],
-    )
+    records(list).flatMap((each) => couponIdOf(each) ?? [])
   return {
     attached: couponsOf(found?.discounts),
     pending: couponsOf(found?.pending_update?.discounts),
+    discounts: [found, ...(found?.items.data ?? [])].flatMap((each) => records(each?.discounts)),
   }
 }
 
-/** The invoices back to the latest renewal, and older open ones. That of a pending update is no bill yet. */
+/** The invoices back to the plan's latest renewal, and older unpaid ones. That of a pending update is no bill yet. */
 export async function currentBills(
   api: Stripe,
-  { id, raw: { subscription }, unpaid }: Current,
+  current: Current,
   withReturns: boolean,
 ): Promise<CurrentBill[]> {
   const bills: CurrentBill[] = []
   let isEarlier = false
-  for (const invoice of await recentInvoices(api, id)) {
-    if (invoice.id === unpaid?.invoice || (isEarlier && invoice.status !== 'open')) continue
-    const isPeriod = /^subscription(_create|_cycle)?$/.test(invoice.billing_reason ?? '')
-    const isSent = invoice.collection_method === 'send_invoice'
-    const status = billStatus(invoice, subscription)
-    bills.push({
-      ...{ id: invoice.id, total: invoice.total, status, isSent, isEarlier },
-      reason: isPeriod ? 'period' : 'change',
-      willRetry:
-        status === 'failed' &&
-        invoice.status === 'open' &&
-        !isSent &&
-        invoice.auto_advance === true,
-      ...(withReturns && status === 'paid' && invoice.total > 0 && (await returnsOf(api, invoice))),
-    })
-    isEarlier ||= isPeriod
+  for (const invoice of await recentInvoices(api, current.id)) {
+    if (invoice.id === current.unpaid?.invoice || (isEarlier && !isUnpaid(invoice))) continue
+    const bill = await billOf(api, current, invoice)
+    const mayBeReturned = withReturns && bill.status === 'paid' && bill.total > 0
+    bills.push({ ...bill, isEarlier, ...(mayBeReturned && (await returnsOf(api, invoice))) })
+    isEarlier ||= bill.reason === 'period'
   }
   return bills
+}
+
+function isUnpaid({ status }: Stripe.Invoice): boolean {
+  return status === 'open' || status === 'draft'
+}
+
+async function billOf(
+  api: Stripe,
+  current: Current,
+  invoice: Stripe.Invoice,
+): Promise<CurrentBill> {
+  const { subscription } = current.raw
+  const { id, billing_reason: reason, auto_advance: advances = false } = invoice
+  const lines = await invoiceLines(api, { ...invoice })
+  const used = await usageLines(api, current, invoice, lines)
+  const arrears = lines.filter(
+    (line) => used.includes(line) || lineDetails(line)['proration'] === true,
+  )
+  const isOfOtherInterval = (line: Json): boolean =>
+    itemsOf(current).some(
+      ({ price, interval }) =>
+        price === priceIdOf(line) && !isSameInterval(interval, current.interval),
+    )
+  // A yearly plan with monthly usage has an invoice each month, which neither renews nor funds the plan.
+  const isBesidePlan =
+    reason === 'subscription_cycle' &&
+    current.plan.quantity > 0 &&
+    lines.every((line) => arrears.includes(line) || isOfOtherInterval(line))
+  const isSent = invoice.collection_method === 'send_invoice'
+  const status = billStatus(invoice, subscription)
+  const isFinal =
+    invoice.created >= (subscription.ended_at ?? Infinity) && arrears.length === lines.length
+  const isDue =
+    current.ends === 'ended' ? isFinal && !advances : advances && reason === 'subscription_cycle'
+  const isCharged = isUnpaid(invoice) && !isSent
+  return {
+    ...{ id, status, isSent },
+    reason:
+      /^subscription(_create|_cycle)?$/.test(reason ?? '') && !isBesidePlan ? 'period' : 'change',
+    total: invoice.total - (isBesidePlan ? sumOf(used).amount : 0),
+    usage: used.length > 0 ? sumOf(used) : null,
+    hasArrears: sumOf(used).amount > 0 || sumOf(arrears).amount > 0,
+    willRetry: status === 'failed' && isCharged && advances,
+    isUnattempted:
+      isCharged &&
+      isDue &&
+      invoice.attempt_count === 0 &&
+      !invoice.attempted &&
+      current.pause === undefined,
+    isStopped: isCharged && !advances,
+  }
 }
 
 function billStatus(

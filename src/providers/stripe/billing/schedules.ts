@@ -1,11 +1,11 @@
 /** A change at the period's end, which Stripe keeps as the second phase of a subscription schedule. */
 import type Stripe from 'stripe'
-import type { Change, Plan } from '../../../billing/actions.ts'
+import type { Change, CurrentSubscription, Plan } from '../../../billing/actions.ts'
 import { targetOf } from '../../../billing/commands/items.ts'
 import type { Subscription } from '../../../billing/facts.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { idOf } from '../../../workflow/resolution.ts'
-import { timeOf, type Json } from '../records/json-fields.ts'
+import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
 import { termsOf } from '../subscription/period.ts'
 import { priceIds } from '../subscription/prices.ts'
 import { itemParams, required } from './fields.ts'
@@ -15,13 +15,23 @@ type Phase = Stripe.SubscriptionSchedule.Phase
 type PhaseParams = Stripe.SubscriptionScheduleUpdateParams.Phase
 
 /** A subscription's schedule. */
-export interface Scheduling {
+interface Scheduling {
   readonly schedule?: Stripe.SubscriptionSchedule | undefined
   /** The phase after the present one. */
   readonly next?: Phase | undefined
   /** True if it holds more than a change at the period's end, or cannot be read. */
   readonly isForeign: boolean
 }
+
+/** Stripe's own objects. */
+export interface Subscribed extends Scheduling {
+  readonly subscription: Stripe.Subscription
+  /** The subscription's discounts, and those of its items. Empty if the key may not read them. */
+  readonly discounts: readonly Json[]
+}
+
+/** A subscription on Stripe. */
+export type Current = CurrentSubscription<Subscribed>
 
 /** Stripe unsets whatever an update of a phase omits. */
 const copied = [
@@ -74,10 +84,60 @@ export async function readSchedule(
   const [next, another] = phases.filter(
     ({ start_date }) => start_date > (present?.start_date ?? Infinity),
   )
-  const isElsewhere =
-    next !== undefined && timeOf(next.start_date) !== termsOf(subscription).periodEnd
+  const renewals = [
+    termsOf(subscription).periodEnd,
+    ...subscription.items.data.map((item) => timeOf(item.current_period_end)),
+  ]
+  const isElsewhere = next !== undefined && !renewals.includes(timeOf(next.start_date))
   const isForeign = another !== undefined || isElsewhere || end === 'cancel' || pauses?.length > 0
   return { schedule, next, isForeign }
+}
+
+/** Before 2025-09-30, a discount has its coupon itself. */
+export function couponIdOf(discount: Json): string | null {
+  return idIn(recordIn(discount, 'source') ?? discount, 'coupon')
+}
+
+/** What the schedule changes apart from prices and quantities. Nothing, if it is as `scheduleChange` wrote it. */
+export function scheduledTerms({ schedule, next, discounts }: Subscribed): string[] {
+  const present = schedule?.phases.find(({ end_date }) => end_date === next?.start_date)
+  if (present === undefined || next === undefined) return []
+  const text = (phase: Phase, name: string): string | undefined =>
+    JSON.stringify(asParameter(({ ...phase } as Json)[name], name))
+  // The buyer's new card reaches only the present phase.
+  const settings = copied.filter(
+    (name) =>
+      name !== 'default_payment_method' &&
+      text(next, name) !== undefined &&
+      text(next, name) !== text(present, name),
+  )
+  const couponsOf = (phase: Phase): string[] =>
+    [
+      phase,
+      ...phase.items.filter(
+        ({ price }) => phase === next || next.items.some((each) => each.price === price),
+      ),
+    ]
+      .flatMap((each) => each.discounts ?? [])
+      .flatMap(({ discount, coupon, promotion_code: code }) => {
+        if (!discount) return idOf(coupon) ?? idOf(code) ?? []
+        const live = discounts.find(({ id }) => id === idOf(discount))
+        return live === undefined || endsBy(live, next.start_date) ? [] : (couponIdOf(live) ?? [])
+      })
+  const [now, then] = [couponsOf(present), couponsOf(next)]
+  const applies = (coupon: string): boolean =>
+    now.includes(coupon) ||
+    discounts.some((each) => couponIdOf(each) === coupon && !endsBy(each, next.start_date))
+  return [
+    ...(now.every((each) => then.includes(each)) && then.every(applies) ? [] : ['discounts']),
+    ...settings,
+    ...['add_invoice_items', 'trial_end'].filter((name) => text(next, name) !== undefined),
+    ...(schedule?.phases.at(-1) === next ? [] : ['phases']),
+  ]
+}
+
+function endsBy({ end }: Json, seconds: number): boolean {
+  return typeof end === 'number' && end <= seconds
 }
 
 /** The next phase's items, for `overview`. */
@@ -100,10 +160,11 @@ export async function fetchScheduled(
 /** Creates the schedule unless an earlier call has, and writes both phases. */
 export async function scheduleChange(
   api: Stripe,
-  { subscription, schedule: existing }: Scheduling & { readonly subscription: Stripe.Subscription },
-  { plan, change }: { readonly plan: Plan; readonly change: Change },
+  current: Current,
+  change: Change,
   idempotencyKey: string,
 ): Promise<unknown> {
+  const { subscription, schedule: existing } = current.raw
   const schedule =
     existing ?? (await api.subscriptionSchedules.create({ from_subscription: subscription.id }))
   const write = async (): Promise<unknown> => {
@@ -112,7 +173,7 @@ export async function scheduleChange(
       schedule.phases.find(({ start_date }) => start_date === start),
       'phases',
     )
-    const phases = phasesOf(present, subscription, plan, change)
+    const phases = phasesOf(present, current, change)
     const params = { phases, end_behavior: 'release', proration_behavior: 'none' } as const
     return api.subscriptionSchedules.update(schedule.id, params, { idempotencyKey })
   }
@@ -126,37 +187,48 @@ export async function scheduleChange(
 
 function phasesOf(
   present: Phase,
-  subscription: Stripe.Subscription,
-  plan: Plan,
+  { plan, periodEnd = '', raw }: Current,
   change: Change,
 ): PhaseParams[] {
+  const { subscription } = raw
+  const renewal = Date.parse(periodEnd) / 1000
   // By its id a discount continues, whereas its coupon would start the duration again.
-  const discounts = (list: readonly (string | { id: string })[] | undefined): Json =>
-    list?.length ? { discounts: list.map((each) => ({ discount: idOf(each) })) } : {}
-  const itemOf = (item: Plan, like: string): Json => ({
+  const discounts = (
+    list: readonly (string | { id: string })[] | undefined,
+    start: number,
+  ): Json => {
+    // Stripe rejects a discount that has ended when its phase starts.
+    const ids = (list ?? [])
+      .map(idOf)
+      .filter((id) => !raw.discounts.some((each) => each['id'] === id && endsBy(each, start)))
+    return ids.length > 0 ? { discounts: ids.map((discount) => ({ discount })) } : {}
+  }
+  const itemOf = (item: Plan, like: string, start = present.start_date): Json => ({
     ...copyOf(
       present.items.find(({ price }) => idOf(price) === like),
       copiedOfItem,
       writtenOfItem,
     ),
-    ...discounts(subscription.items.data.find(({ price }) => price.id === like)?.discounts),
+    ...discounts(subscription.items.data.find(({ price }) => price.id === like)?.discounts, start),
     ...itemParams(item),
   })
-  const { items, periodEnd = '' } = termsOf(subscription)
-  const settings = { ...copyOf(present, copied, written), ...discounts(subscription.discounts) }
+  const { items } = termsOf(subscription)
+  const settings = copyOf(present, copied, written)
   const trialEnd = subscription.status === 'trialing' ? subscription.trial_end : present.trial_end
   return [
     {
       ...settings,
+      ...discounts(subscription.discounts, present.start_date),
       items: items.map(({ price = '', quantity }) => itemOf({ price, quantity }, price)),
       start_date: present.start_date,
-      end_date: Date.parse(periodEnd) / 1000,
+      end_date: renewal,
       ...(trialEnd !== null && { trial_end: trialEnd }),
     },
     {
       ...settings,
+      ...discounts(subscription.discounts, renewal),
       items: targetOf(change).map((item) =>
-        itemOf(item, item.price === change.to.price ? plan.price : item.price),
+        itemOf(item, item.price === change.to.price ? plan.price : item.price, renewal),
       ),
       proration_behavior: 'none',
       ...(change.isNewInterval === true && { billing_cycle_anchor: 'phase_start' }),

@@ -1,13 +1,21 @@
 /** The requests that change, cancel and resume a subscription. */
 import type Stripe from 'stripe'
-import type { Change, Command, Plan, Preparation } from '../../../billing/actions.ts'
+import type {
+  CancelFeedback,
+  Change,
+  Command,
+  Plan,
+  Preparation,
+} from '../../../billing/actions.ts'
 import { itemsOf, targetOf } from '../../../billing/commands/items.ts'
 import { idOf } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, type Json } from '../records/json-fields.ts'
-import { allOf, pagesOf, type PageParameters } from '../subscription/pages.ts'
-import { currentBills, type Current } from './current.ts'
+import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { fieldsOf } from '../records/stripe-trouble.ts'
+import { pagesOf, type PageParameters } from '../subscription/pages.ts'
+import { currentBills } from './current.ts'
 import { itemParams, required } from './fields.ts'
-import { scheduleChange, unlessRefused } from './schedules.ts'
+import { scheduleChange, unlessRefused, type Current } from './schedules.ts'
+import { deferred, isFlexible, usageLines } from './stakes.ts'
 
 type Params = Stripe.SubscriptionUpdateParams
 
@@ -28,6 +36,10 @@ const bankDebits = [
 /** The API versions that added discounts to pending updates, and made the anchor an object. */
 const pendingDiscountsVersion = '2026-05-27'
 const anchorObjectVersion = '2026-09-30'
+/** The API version that added `max_period_end`. */
+const namedEndsVersion = '2025-07-30'
+/** Added to the key of a change that is sent again as a pending update. */
+const secondTry = ':pending'
 /** Stripe's clock may differ from ours. */
 const skewMs = 15 * 60_000
 
@@ -38,35 +50,104 @@ export async function update(
   command: Command,
   idempotencyKey: string,
 ): Promise<unknown> {
-  const { id, plan, raw } = current
-  const { subscription } = raw
-  if (command.kind === 'cancel' && command.when === 'now')
-    return api.subscriptions.cancel(
-      id,
-      (await isUnbilled(api, current)) ? { invoice_now: true } : {},
-    )
+  const { id, raw } = current
+  const { subscription, schedule, next } = raw
+  if (command.kind === 'cancel' && command.when === 'now') {
+    // A cancellation discards usage and pending prorations, unless it invoices them.
+    const isUnbilled =
+      itemsOf(current).some(({ isUsage }) => isUsage) || (await deferred(api, current)).length > 0
+    return api.subscriptions.cancel(id, {
+      ...(isUnbilled && { invoice_now: true }),
+      ...feedbackOf(command.feedback),
+    })
+  }
   if (command.kind === 'change' && command.when === 'period_end')
-    return scheduleChange(api, raw, { plan, change: command }, idempotencyKey)
-  // A schedule owns the cancellation fields, and would restore the items of its phase.
-  if (subscription.schedule) await prepare(api, current, 'dropChange')
-  const send = (params: Params): Promise<unknown> =>
-    api.subscriptions.update(id, params, { idempotencyKey })
-  if (command.kind === 'cancel') return send({ cancel_at_period_end: true })
+    return scheduleChange(api, current, command, idempotencyKey)
+  if (command.kind === 'resume' && next !== undefined && schedule?.end_behavior === 'cancel')
+    return api.subscriptionSchedules.update(
+      schedule.id,
+      { end_behavior: 'release' },
+      { idempotencyKey },
+    )
+  // A schedule owns the cancellation fields. A change of items leaves its later phases as they are.
+  const keepsSchedule = next !== undefined && command.kind === 'change' && command.resume !== true
+  if (subscription.schedule && !keepsSchedule) await prepare(api, current, 'dropChange')
+  const send = (params: Params, suffix = ''): Promise<unknown> =>
+    api.subscriptions.update(id, params, { idempotencyKey: idempotencyKey + suffix })
+  if (command.kind === 'cancel')
+    return send({ ...endOfPlan(api, current), ...feedbackOf(command.feedback) })
   const resumed: Params = subscription.cancel_at_period_end
     ? { cancel_at_period_end: false }
     : { cancel_at: '' }
   if (command.kind === 'resume') return send(resumed)
   const details = detailsOf(api, current, command)
-  const payment = await paymentBehavior(api, current, command)
+  const possible = await paymentBehavior(api, current, command)
+  // An update that expires unpaid would discard the usage on its invoice.
+  const risksUsage =
+    possible === 'pending_if_incomplete' &&
+    [...itemsOf(current), ...targetOf(command)].some(({ quantity }) => quantity === 0)
+  const payment = risksUsage ? 'error_if_incomplete' : possible
   // Only another pending update replaces the one that waits.
   const replaces =
     payment === 'pending_if_incomplete' && details.proration_behavior === 'always_invoice'
   if (current.unpaid !== undefined && !replaces) await prepare(api, current, 'voidChange')
-  return send({
+  const params = {
     ...details,
     ...discountsOf(current, command),
     ...(command.resume === true && resumed),
-    ...(payment !== undefined && { payment_behavior: payment }),
+  }
+  try {
+    return await send({ ...params, ...(payment !== undefined && { payment_behavior: payment }) })
+  } catch (error) {
+    if (!risksUsage || !needsAuthentication(error)) throw error
+    const invoice = await unlessRefused(
+      api.invoices.createPreview({ subscription: id, subscription_details: details }),
+    )
+    if (invoice === undefined || invoice.lines.has_more) throw error
+    if (
+      (await usageLines(api, current, invoice, recordsIn({ ...invoice.lines }, 'data'))).length > 0
+    )
+      throw error
+    return send({ ...params, payment_behavior: possible }, secondTry)
+  }
+}
+
+/** Whether a payment failed only because the card demands 3-D Secure. */
+export function needsAuthentication(error: unknown): boolean {
+  return /^authentication_required$|_requires_action$/.test(String(fieldsOf(error).code))
+}
+
+/** With mixed intervals, `cancel_at_period_end` means the earliest end of any item's period. */
+function endOfPlan(api: Stripe, current: Current): Params {
+  const { periodEnd = '' } = current
+  const ends = itemsOf(current).map(({ period }) => period?.end ?? periodEnd)
+  if (ends.every((end) => end >= periodEnd)) return { cancel_at_period_end: true }
+  const isLatest =
+    ends.every((end) => end <= periodEnd) && api.getApiField('version') >= namedEndsVersion
+  return {
+    cancel_at: isLatest ? 'max_period_end' : Date.parse(periodEnd) / 1000,
+    proration_behavior: 'none',
+  }
+}
+
+function feedbackOf({ reason, comment }: CancelFeedback = {}): Pick<
+  Params,
+  'cancellation_details'
+> {
+  const feedback = reason as Stripe.Subscription.CancellationDetails.Feedback | undefined
+  const details = { ...(feedback && { feedback }), ...(comment && { comment }) }
+  return feedback || comment ? { cancellation_details: details } : {}
+}
+
+/** Stripe charges a final invoice itself once it advances, which leaves time for the last usage to count. */
+async function collect(api: Stripe, current: Current, id: string): Promise<unknown> {
+  if (current.ends === 'ended') return api.invoices.update(id, { auto_advance: true })
+  let invoice = await api.invoices.retrieve(id)
+  if (invoice.status === 'draft')
+    invoice = await api.invoices.finalizeInvoice(id, { auto_advance: true })
+  if (invoice.status !== 'open' || invoice.attempted) return undefined
+  return api.invoices.pay(id).catch((error: { readonly statusCode?: number }) => {
+    if (error.statusCode !== 402) throw error
   })
 }
 
@@ -83,6 +164,9 @@ export async function prepare(api: Stripe, current: Current, step: Preparation):
       keepsEnd ? { preserve_cancel_date: true } : {},
     )
   }
+  if (step === 'collect')
+    for (const { id, isUnattempted } of await currentBills(api, current, false))
+      if (isUnattempted === true) await collect(api, current, id)
   if (step === 'stopRetries')
     for (const { id, willRetry } of await currentBills(api, current, false))
       if (willRetry === true) await api.invoices.update(id, { auto_advance: false })
@@ -116,16 +200,6 @@ export async function preview(
   return { amount, currency, credit: Math.max(0, -total) }
 }
 
-/** Stripe bills no usage of a metered price that was replaced, except with proration in flexible billing mode. */
-export function losesUsage(current: Current, change: Change): string | undefined {
-  const isKept = isFlexible(current) && change.prorate !== 'none' && change.step === undefined
-  if (change.when === 'period_end' || current.status === 'trialing' || isKept) return undefined
-  const target = targetOf(change).map(({ price }) => price)
-  return itemsOf(current).some(({ price, isUsage }) => isUsage && !target.includes(price))
-    ? "Stripe would not bill this period's usage of the metered price that is removed: pass when: 'period_end'"
-    : undefined
-}
-
 /** Every event names the idempotency key of the request that caused it. */
 export async function wasAccepted(
   api: Stripe,
@@ -137,7 +211,10 @@ export async function wasAccepted(
   const ask = (page: PageParameters): Promise<Stripe.ApiList<Stripe.Event>> =>
     api.events.list({ types, created, ...page })
   for await (const events of pagesOf({ path: 'GET /v1/events', ask }))
-    if (events.some(({ request }) => request?.idempotency_key === key)) return true
+    if (
+      events.some(({ request }) => [key, key + secondTry].includes(request?.idempotency_key ?? ''))
+    )
+      return true
   return false
 }
 
@@ -178,10 +255,13 @@ function detailsOf(
 }
 
 /** The list replaces the old one. */
-function discountsOf({ raw }: Current, { coupon }: Change): Pick<Params, 'discounts'> {
+function discountsOf(
+  { raw }: Current,
+  { coupon, keptCoupons = [] }: Change,
+): Pick<Params, 'discounts'> {
   if (coupon === undefined) return {}
   const existing = raw.subscription.discounts.map((each) => ({ discount: idOf(each) ?? '' }))
-  return { discounts: [...existing, { coupon }] }
+  return { discounts: [...existing, ...[...keptCoupons, coupon].map((id) => ({ coupon: id }))] }
 }
 
 /** A pending update lets the buyer pay later, but cannot hold everything. */
@@ -197,8 +277,8 @@ async function paymentBehavior(
     change.resume === true ||
     (change.coupon !== undefined && api.getApiField('version') < pendingDiscountsVersion) ||
     detailsOf(api, current, change).items?.some(({ deleted }) => deleted) ||
-    // An update that expires unpaid would discard the usage on its invoice.
-    [...itemsOf(current), ...targetOf(change)].some(({ quantity }) => quantity === 0)
+    // Its invoice takes the pending prorations along, and they would be voided with it.
+    (change.prorate === undefined && (await deferred(api, current)).length > 0)
   return mustNotWait ? 'error_if_incomplete' : 'pending_if_incomplete'
 }
 
@@ -213,24 +293,4 @@ async function paymentMethodType(api: Stripe, subscription: Stripe.Subscription)
   }
   const id = idOf(subscription.default_payment_method) ?? (await ofCustomer())
   return (id !== null && (await unlessRefused(api.paymentMethods.retrieve(id)))?.type) || ''
-}
-
-/** A cancellation discards usage and pending prorations, unless it invoices them. */
-async function isUnbilled(api: Stripe, current: Current): Promise<boolean> {
-  const { id, customer = '' } = current
-  if (itemsOf(current).some(({ isUsage }) => isUsage)) return true
-  const ask = (page: PageParameters): Promise<Stripe.ApiList<Stripe.InvoiceItem>> =>
-    api.invoiceItems.list({ customer, pending: true, ...page })
-  const pending = await allOf({
-    path: 'GET /v1/invoiceitems',
-    ask: (page) => unlessRefused(ask(page)).then((list) => list ?? { data: [], has_more: false }),
-  })
-  return pending.some((item) => {
-    const details = recordIn(recordIn(item, 'parent') ?? {}, 'subscription_details') ?? item
-    return item['proration'] === true && idIn(details, 'subscription') === id
-  })
-}
-
-function isFlexible({ raw }: Current): boolean {
-  return raw.subscription.billing_mode?.type === 'flexible'
 }

@@ -13,6 +13,7 @@ import {
   dayMs,
   type Bill,
   type Held,
+  type Line,
   type Mismatch,
   type Sale,
   type Subscription,
@@ -242,12 +243,18 @@ function paidAfterEnd(
   { memo, sales }: Subscription,
   nowMs: number,
 ): Figures | undefined {
+  const earlierEnds = sales
+    .filter(({ paidAt }) => Date.parse(paidAt) <= Date.parse(memo.endedAt ?? ''))
+    .flatMap(({ lines }) => lines.map(({ period }) => period?.end))
+  // The final invoice also collects the deferred prorations of a period that was billed before.
+  const isDeferred = ({ share, period }: Line): boolean =>
+    Math.abs(share ?? 1) < 1 || earlierEnds.includes(period?.end)
   const late = sales.filter(
-    ({ paidAt, state, total, lines }) =>
+    ({ paidAt, state, total, lines, reason }) =>
       state === 'paid' &&
       total > 0 &&
       Date.parse(paidAt) > Date.parse(memo.endedAt ?? '') &&
-      lines.some((line) => covers(line, nowMs)),
+      lines.some((line) => covers(line, nowMs) && (reason === 'change' || !isDeferred(line))),
   )
   const owed = latest(
     paidTime(

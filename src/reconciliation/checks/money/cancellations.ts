@@ -1,8 +1,9 @@
 /** Checks that a cancellation which `billing.cancel` reported as done has stopped the billing. */
 import { formatMoney } from '../../../core/money.ts'
 import type { Executor } from '../../../postgres/executor.ts'
+import { buysTime, productOf, returnedAmount, signOf } from './lines.ts'
 import { ms, newestMemoFirst } from './read.ts'
-import { dayMs, type Mismatch, type Subscription } from './records.ts'
+import { dayMs, type Mismatch, type Subscription, type Terms } from './records.ts'
 
 /** A subscription's last command, if that is a cancellation that is done. */
 export interface Cancellation {
@@ -65,5 +66,46 @@ export function cancellationMismatch(
     ...about,
     has: 'a running subscription',
     paidFor: `a subscription that ends on ${endsAt}`,
+    // The provider had the cancellation and no longer has it, as when the buyer resumes in the portal.
+    ...(memo.endsAt === undefined && { severity: 'low' }),
+  }
+}
+
+/** A scheduled end before the date up to which the plan is paid, whoever has set it. Pure. */
+export function earlyEndMismatch(
+  terms: Terms,
+  { state, sales, memo }: Subscription,
+  nowMs: number,
+): Mismatch | undefined {
+  const { items = [], endsAt = '', endedAt, periodEnd = '' } = memo
+  const isMixed =
+    new Set(items.map(({ interval }) => `${interval?.count} ${interval?.unit}`)).size > 1
+  // A cancellation now gives up paid time on purpose, and some providers report it like a scheduled end.
+  const hasEndedAsScheduled = isMixed && Date.parse(endedAt ?? '') >= Date.parse(endsAt)
+  if (!['active', 'past_due'].includes(state) && !hasEndedAsScheduled) return undefined
+  const licensed = items.flatMap(({ product, isUsage }) => (isUsage === true ? [] : product))
+  const grouped = licensed.filter((name) => terms.products.get(name)?.group !== undefined)
+  const plans = grouped.length > 0 ? grouped : licensed
+  const unitsByEnd = new Map<number, number>()
+  for (const sale of sales) {
+    // A refund may be the compensation for the early end.
+    if (sale.state !== 'paid' || returnedAmount(sale) > 0) continue
+    for (const line of sale.lines.filter(buysTime)) {
+      if (!plans.includes(productOf(terms, line)?.name ?? '') || line.amount === 0) continue
+      const endMs = Date.parse(line.period?.end ?? '')
+      unitsByEnd.set(endMs, (unitsByEnd.get(endMs) ?? 0) + signOf(line) * line.quantity)
+    }
+  }
+  const paidEnds = [...unitsByEnd].flatMap(([endMs, units]) =>
+    units > 0 && endMs <= Date.parse(periodEnd) ? endMs : [],
+  )
+  const paidMs = Math.max(...paidEnds)
+  if (!(paidMs > nowMs && Date.parse(endsAt) + dayMs < paidMs)) return undefined
+  const paidFor = `${plans.join(' and ')} until ${new Date(paidMs).toISOString()}`
+  return {
+    kind: 'paid_time_cut',
+    key: periodEnd,
+    has: `a subscription that ends on ${endsAt}`,
+    paidFor,
   }
 }

@@ -7,6 +7,7 @@ export const moneyFindingKinds = [
   'record_differs',
   'balance_unbacked',
   'cancellation_failed',
+  'paid_time_cut',
   'paid_twice',
   'unknown_status',
 ] as const

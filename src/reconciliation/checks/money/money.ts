@@ -14,7 +14,12 @@ import { batchSize, visitDecided, visitInRotation, type Visit } from '../select-
 import { UnreadableOrders } from '../unreadable.ts'
 import { accessMismatches, lacksBill } from './access.ts'
 import { balanceMismatches } from './balance.ts'
-import { cancellationMismatch, readCancellations, type Cancellation } from './cancellations.ts'
+import {
+  cancellationMismatch,
+  earlyEndMismatch,
+  readCancellations,
+  type Cancellation,
+} from './cancellations.ts'
 import { creditMismatches } from './credits.ts'
 import { ignoredPayments } from './ignored.ts'
 import { isExplained } from './item-changes.ts'
@@ -39,6 +44,8 @@ const fixes: Readonly<Record<Mismatch['kind'], string>> = {
     "clear that amount from the customer's balance at the provider, or it pays their next invoices, and dismiss this finding",
   cancellation_failed:
     'refund what was charged with "hookledger billing refund", and end the subscription with "hookledger billing cancel"; if the customer chose to stay or to pay, dismiss this finding',
+  paid_time_cut:
+    'cancel again with "hookledger billing cancel", which moves an end at another item\'s renewal to the paid date; otherwise refund the rest, or give it with "hookledger grant" and dismiss this finding',
   record_differs:
     'check the customer\'s access and credits against the provider\'s record, correct them with "hookledger grant" or billing.grantCredits, report the difference as a bug in the adapter, and dismiss this finding',
 }
@@ -160,6 +167,8 @@ async function checkSubscription(
   }: { of: Subscription; nowMs: number; cancellation: Cancellation | undefined },
 ): Promise<Pick<Result, 'access' | 'needsFetch'>> {
   const mismatches = accessMismatches(terms, of, nowMs)
+  const cut = earlyEndMismatch(terms, of, nowMs)
+  if (cut) mismatches.push(cut)
   const quantity = quantityMismatch(terms, of, nowMs)
   const isReported =
     reported.get(of.orderId)?.some(({ kind }) => kind === 'quantity_differs') === true
@@ -200,8 +209,9 @@ function recordDiffers(
 
 function discrepancyOf(
   { orderId, subject }: Account,
-  { kind, key, has, paidFor, fix = fixes[kind] }: Mismatch,
+  { kind, key, has, paidFor, severity, fix = fixes[kind] }: Mismatch,
 ): Discrepancy {
   const figures = { subject, order: orderId, has, paid_for: paidFor, fix }
-  return discrepancy(finding(kind, `order:${orderId}:${key}`, figures), { orderId })
+  const draft = finding(kind, `order:${orderId}:${key}`, figures)
+  return discrepancy({ ...draft, severity: severity ?? draft.severity }, { orderId })
 }

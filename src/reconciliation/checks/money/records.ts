@@ -10,6 +10,7 @@ export interface Product {
   readonly ids: ReadonlyMap<string, readonly string[]>
   readonly entitlements: Readonly<Record<string, number>>
   readonly flat: readonly string[]
+  readonly group?: string | undefined
 }
 
 export interface Terms {
@@ -145,6 +146,7 @@ export interface Mismatch {
   readonly paidFor: string
   /** Replaces the kind's usual next step. */
   readonly fix?: string
+  readonly severity?: 'low'
 }
 
 export const dayMs: number = 86_400_000

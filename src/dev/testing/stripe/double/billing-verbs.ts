@@ -277,7 +277,7 @@ function end(
     pending_update: null,
     canceled_at: subscription.canceled_at ?? tx.billingNow,
     ended_at: tx.billingNow,
-    cancellation_details: { ...subscription.cancellation_details, ...noComment, reason },
+    cancellation_details: { ...noComment, ...subscription.cancellation_details, reason },
   })
   tx.emit('customer.subscription.deleted', canceled)
   return canceled

@@ -48,7 +48,7 @@ export function createCoupon(tx: Transaction, input: CouponInput): Stripe.Coupon
 /** The ids of these discounts. A coupon becomes a new discount, whose duration starts again. */
 export function redeem(
   tx: Transaction,
-  { id: subscription, customer }: Stripe.Subscription,
+  { id: subscription, customer }: Pick<Stripe.Subscription, 'customer'> & { id: string | null },
   inputs: readonly DiscountInput[],
 ): string[] {
   const ids = inputs.map((input, at) => {
@@ -76,15 +76,26 @@ export function redeem(
   return ids
 }
 
-/** The subscription's discounts that have not ended at this moment. */
+/** Gives a customer a discount, which applies to each subscription that has none of its own. */
+export function discountCustomer(
+  tx: Transaction,
+  customer: string,
+  coupon: string,
+): Stripe.Customer {
+  const [id] = redeem(tx, { id: null, customer }, [{ coupon }])
+  return tx.change(tx.get('customer', customer), { discount: tx.get('discount', id!) })
+}
+
+/** The subscription's discounts that have not ended at this moment, or else the customer's. */
 export function activeDiscounts(
   tx: Transaction,
   subscription: Stripe.Subscription,
   at: number,
 ): string[] {
-  return (subscription.discounts as string[]).filter(
-    (id) => (tx.get('discount', id).end ?? Infinity) > at,
-  )
+  const applies = (id: string): boolean => (tx.get('discount', id).end ?? Infinity) > at
+  const own = (subscription.discounts as string[]).filter(applies)
+  const inherited = tx.find('customer', subscription.customer as string)?.discount
+  return own.length === 0 && inherited ? [inherited.id].filter(applies) : own
 }
 
 /** The minor units that these discounts take off an amount, one after the other. */

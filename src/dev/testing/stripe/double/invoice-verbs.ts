@@ -158,9 +158,11 @@ export function bill(
   )
   const isUsedUp = (id: string): boolean =>
     couponOf(tx, id).duration === 'once' && invoice.subtotal !== 0
+  if (discounts.some((id) => isUsedUp(id) && !subscription.discounts.includes(id)))
+    tx.change(tx.get('customer', subscription.customer as string), { discount: null })
   const billed = tx.change(subscription, {
     latest_invoice: invoice.id,
-    discounts: discounts.filter((id) => !isUsedUp(id)),
+    discounts: discounts.filter((id) => !isUsedUp(id) && subscription.discounts.includes(id)),
   })
   tx.emit('invoice.created', invoice)
   if (!isDraft) {

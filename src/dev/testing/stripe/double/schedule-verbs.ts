@@ -7,7 +7,7 @@ import type { Metadata } from './object-kinds.ts'
 import { isMetered } from './price-amounts.ts'
 import { closeSchedule, nextPhase, phaseItems, phaseSettings } from './schedule-phases.ts'
 import { changeSubscription, running, type ChangeInput } from './subscription-changes.ts'
-import { newItem, type NewItem } from './subscription-items.ts'
+import { newItem, requireOneInterval, type NewItem } from './subscription-items.ts'
 import type { Transaction } from './transaction.ts'
 
 type Schedule = Stripe.SubscriptionSchedule
@@ -109,6 +109,11 @@ export function updateSchedule(tx: Transaction, id: string, input: ScheduleUpdat
   const schedule = active(tx, id, 'update')
   const since = schedule.current_phase!.start_date
   const phases = input.phases ? buildPhases(tx, input.phases) : schedule.phases
+  for (const { items } of phases)
+    requireOneInterval(
+      schedule,
+      items.map(({ price }) => tx.get('price', price as string)),
+    )
   const current = phases.find(({ start_date }) => start_date === since)
   if (!current)
     throw refused('You can not modify the start date of the current phase.', { param: 'phases' })
@@ -195,6 +200,9 @@ function buildPhases(tx: Transaction, inputs: readonly PhaseInput[]): Phase[] {
       )
     if ((input.start ?? start) !== start)
       throw invalidRequest('There is a gap or an overlap between two phases.')
+    for (const { discount } of input.discounts ?? [])
+      if (discount && (tx.get('discount', discount).end ?? Infinity) <= start)
+        throw refused(`The discount ${discount} ends before its phase starts.`, { param: 'phases' })
     phases.push(buildPhase(tx, start, input))
   }
   return phases

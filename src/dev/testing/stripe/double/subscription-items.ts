@@ -47,12 +47,22 @@ export function changedItems(
     [...subscription.items.data],
   )
   if (data.length === 0) throw refused('A subscription must have at least one active item.')
-  const intervals = new Set(data.map(({ price }) => intervalOf(price)))
-  if (intervals.size > 1 && subscription.billing_mode.type === 'classic')
+  requireOneInterval(
+    subscription,
+    data.map(({ price }) => price),
+  )
+  return { ...subscription.items, data }
+}
+
+/** @throws StripeApiError 400 for mixed intervals in classic billing mode */
+export function requireOneInterval(
+  of: { billing_mode: { type: string } },
+  prices: readonly Stripe.Price[],
+): void {
+  if (new Set(prices.map(intervalOf)).size > 1 && of.billing_mode.type === 'classic')
     throw refused(
       'All prices on a subscription must have the same interval in classic billing mode.',
     )
-  return { ...subscription.items, data }
 }
 
 function changeItem(

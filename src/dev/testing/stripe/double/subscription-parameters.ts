@@ -58,7 +58,7 @@ export const subscriptionEndpoints: readonly WriteEndpoint[] = [
   ),
   endpoint(
     'POST /v1/subscriptions/:id',
-    `${settingNames} ${pendingNames} cancel_at cancel_at_period_end days_until_due off_session`,
+    `${settingNames} ${pendingNames} cancel_at cancel_at_period_end cancellation_details days_until_due off_session`,
     prepareSubscriptionChange,
   ),
   endpoint(
@@ -66,13 +66,17 @@ export const subscriptionEndpoints: readonly WriteEndpoint[] = [
     'billing_cycle_anchor',
     (_, id) => (tx) => resumeSubscription(tx, id),
   ),
-  endpoint('DELETE /v1/subscriptions/:id', 'invoice_now prorate', (given, id) => {
-    const input = defined({
-      invoiceNow: flag(given, 'invoice_now'),
-      prorate: flag(given, 'prorate'),
-    })
-    return (tx) => cancelSubscription(tx, id, input)
-  }),
+  endpoint(
+    'DELETE /v1/subscriptions/:id',
+    'cancellation_details invoice_now prorate',
+    (given, id) => {
+      const input = defined({
+        invoiceNow: flag(given, 'invoice_now'),
+        prorate: flag(given, 'prorate'),
+      })
+      return (tx) => cancelSubscription(tx, withFeedback(tx, id, given).id, input)
+    },
+  ),
   endpoint('POST /v1/subscription_schedules', 'from_subscription', (given) => {
     const id = requiredText(given, 'from_subscription')
     return (tx) => createSchedule(tx, id)
@@ -149,7 +153,7 @@ export function prepareSubscriptionChange(given: Parameters, id: string): Work {
   const input = readChange(given)
   const isBilled = input.items.length > 0 || input.trialEnd !== undefined || input.resetsAnchor
   const isChanged = Object.keys(given).some(
-    (name) => !/^(?:cancel_at|expand|payment_behavior|proration_)/.test(name),
+    (name) => !/^(?:cancel|expand|payment_behavior|proration_)/.test(name),
   )
   return (tx) => {
     const found = tx.get('subscription', id)
@@ -175,7 +179,7 @@ export function prepareSubscriptionChange(given: Parameters, id: string): Work {
       if (payment === 'pending_if_incomplete') holdUpdate(tx, before)
     }
     setEnd(tx, id, given)
-    return tx.get('subscription', id)
+    return withFeedback(tx, id, given)
   }
 }
 
@@ -303,6 +307,17 @@ function requirePendingUpdates(tx: Transaction, subscription: Stripe.Subscriptio
     throw invalidRequest('Pending updates are not supported for bank debits or sent invoices.', {
       param: 'payment_behavior',
     })
+}
+
+function withFeedback(tx: Transaction, id: string, given: Parameters): Stripe.Subscription {
+  const subscription = tx.get('subscription', id)
+  if (!('cancellation_details' in given)) return subscription
+  const details = nested(given, 'cancellation_details')
+  allowOnly(details, ['comment', 'feedback'])
+  const merged = { ...subscription.cancellation_details, ...details }
+  return tx.change(subscription, {
+    cancellation_details: merged as Stripe.Subscription.CancellationDetails,
+  })
 }
 
 function setEnd(tx: Transaction, id: string, given: Parameters): void {

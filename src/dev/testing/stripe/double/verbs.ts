@@ -9,7 +9,7 @@ import * as catalog from './catalog-verbs.ts'
 import * as checkout from './checkout-verbs.ts'
 import * as creditNotes from './credit-note-verbs.ts'
 import * as delayed from './delayed-payments.ts'
-import { createCoupon } from './discounts.ts'
+import { createCoupon, discountCustomer } from './discounts.ts'
 import * as disputes from './dispute-verbs.ts'
 import * as drafts from './invoice-drafts.ts'
 import * as invoices from './invoice-verbs.ts'
@@ -42,6 +42,7 @@ export interface StripeVerbs {
   createPrice: Bound<typeof catalog.createPrice>
   updatePrice: Bound<typeof catalog.updatePrice>
   createCoupon: Bound<typeof createCoupon>
+  discountCustomer: Bound<typeof discountCustomer>
   createSession: Bound<typeof checkout.createSession>
   completeSession: Bound<typeof checkout.completeSession>
   declineSession: Bound<typeof checkout.declineSession>
@@ -111,6 +112,7 @@ const verbs: { [Name in Exclude<keyof StripeVerbs, 'account' | 'find' | 'all'>]:
   createPrice: catalog.createPrice,
   updatePrice: catalog.updatePrice,
   createCoupon,
+  discountCustomer,
   createSession: checkout.createSession,
   completeSession: checkout.completeSession,
   declineSession: checkout.declineSession,

@@ -1,0 +1,108 @@
+/** What an action could lose on Stripe: usage, pending prorations, discounts and paid time. */
+import type Stripe from 'stripe'
+import type { BilledUsage, Command, CurrentDiscount, LossKind } from '../../../billing/actions.ts'
+import { isCutShort, itemsOf, targetOf } from '../../../billing/commands/items.ts'
+import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
+import { allOf, type PageParameters } from '../subscription/pages.ts'
+import { embeddedPrice, priceFinder } from '../subscription/prices.ts'
+import { integerIn, isMetered, lineTotal } from './line-amounts.ts'
+import { couponIdOf, unlessRefused, type Current } from './schedules.ts'
+
+/** What Stripe discards when it gets a command. */
+export function forfeits(current: Current, command: Command): LossKind[] {
+  if (command.kind !== 'change' || command.when === 'period_end') return []
+  const { prorate, step, hasShorterItem, resume, endTrial } = command
+  const target = targetOf(command).map(({ price }) => price)
+  const removesMeter = itemsOf(current).some(
+    ({ price, isUsage }) => isUsage && !target.includes(price),
+  )
+  // The usage of a removed price is billed only with proration in flexible billing mode.
+  const billsUsage = isFlexible(current) && prorate !== 'none' && step === undefined
+  // `cancel_at_period_end` means the end of the shortest item's period.
+  const endsEarly = current.raw.subscription.cancel_at_period_end && hasShorterItem && !resume
+  const isPaid = current.status !== 'trialing' || endTrial === true
+  return [
+    ...(removesMeter && !billsUsage ? (['usage'] as const) : []),
+    ...(endsEarly && isPaid && !isCutShort(current) ? (['paid_time'] as const) : []),
+  ]
+}
+
+/** Whether the subscription is in flexible billing mode. */
+export function isFlexible({ raw }: Current): boolean {
+  return raw.subscription.billing_mode?.type === 'flexible'
+}
+
+/** The amounts of the pending prorations. Empty if the key may not read them. */
+export async function deferred(api: Stripe, { id, customer = '' }: Current): Promise<number[]> {
+  const ask = (page: PageParameters): Promise<Stripe.ApiList<Stripe.InvoiceItem>> =>
+    api.invoiceItems.list({ customer, pending: true, ...page })
+  const pending = await allOf({
+    path: 'GET /v1/invoiceitems',
+    ask: (page) => unlessRefused(ask(page)).then((list) => list ?? { data: [], has_more: false }),
+  })
+  return pending.flatMap((item) => {
+    const details = recordIn(recordIn(item, 'parent') ?? {}, 'subscription_details') ?? item
+    const isOwn = item['proration'] === true && idIn(details, 'subscription') === id
+    return isOwn ? (integerIn(item, 'amount') ?? 0) : []
+  })
+}
+
+/** The customer's discount applies only while the subscription has none. */
+export async function discounts(
+  api: Stripe,
+  { customer = '', raw }: Current,
+  withInherited: boolean,
+): Promise<CurrentDiscount[]> {
+  const isInherited = withInherited && !raw.subscription.discounts?.length
+  const inherited = isInherited
+    ? recordIn({ ...(await api.customers.retrieve(customer)) }, 'discount')
+    : null
+  // An item's discount leaves with its item.
+  const own = raw.discounts.filter((each) => each['subscription_item'] == null)
+  const read = async (discount: Json): Promise<CurrentDiscount> => {
+    const [coupon, endsAt] = [couponIdOf(discount) ?? '', timeOf(discount['end'])]
+    const found =
+      endsAt === undefined ? await unlessRefused(api.coupons.retrieve(coupon)) : undefined
+    const isEndless = found?.duration === 'forever'
+    // Redeeming any other coupon again would restart its duration, or fail.
+    const kind = isEndless && found.valid ? 'movable' : 'fixed'
+    return {
+      coupon,
+      endsAt,
+      isOnce: endsAt === undefined && !isEndless,
+      inherited: isInherited ? kind : undefined,
+    }
+  }
+  return Promise.all((inherited === null ? own : [inherited]).map(read))
+}
+
+/** The id of a line's price. */
+export function priceIdOf(line: Json): unknown {
+  const details = recordIn(recordIn(line, 'pricing') ?? {}, 'price_details') ?? {}
+  return embeddedPrice(line)?.['id'] ?? idIn(details, 'price')
+}
+
+/** The lines that bill usage. Usage is billed in arrears, so only such a line's former price is fetched. */
+export async function usageLines(
+  api: Stripe,
+  current: Current,
+  { created }: Pick<Stripe.Invoice, 'created'>,
+  lines: readonly Json[],
+): Promise<Json[]> {
+  const priceOf = priceFinder(api, { ...current.raw.subscription })
+  const found: Json[] = []
+  for (const line of lines) {
+    const isPresent = itemsOf(current).some(({ price }) => price === priceIdOf(line))
+    const isPast = Number(recordIn(line, 'period')?.['end']) <= created + 3600
+    if ((isPresent || isPast) && isMetered((await priceOf(line)) ?? {})) found.push(line)
+  }
+  return found
+}
+
+/** The units and the total of some lines. */
+export function sumOf(lines: readonly Json[]): BilledUsage {
+  return {
+    units: lines.reduce((sum, line) => sum + Math.max(0, integerIn(line, 'quantity') ?? 0), 0),
+    amount: lines.reduce((sum, line) => sum + (lineTotal(line) ?? 0), 0),
+  }
+}
