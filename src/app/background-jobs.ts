@@ -23,6 +23,9 @@ export interface JobParts extends NotifyContext {
   tellChanges(addOperation: WorkContext['addOperation']): Promise<number>
 }
 
+/** How long a worker, which has no deadline, rolls up old spends in each minute. It also delays `stop`. */
+const rollUpMs = 3000
+
 /** The jobs that this configuration needs. `sealUsage` is undefined without meters. */
 export function backgroundJobs(
   parts: JobParts,
@@ -77,7 +80,10 @@ export function backgroundJobs(
       name: 'roll-up',
       phase: 'periodic',
       condition: 'true',
-      turn: (until) => rollUpCredits(db, limits, until).then(() => false),
+      turn: (until) =>
+        rollUpCredits(db, limits, until === Infinity ? performance.now() + rollUpMs : until).then(
+          () => false,
+        ),
     },
   ]
   return jobs.filter((job) => job !== false)

@@ -229,9 +229,6 @@ function jobLoop({ poller, work }: WorkerParts, job: Job, onSwept: () => void): 
 /** Without a pause, a stream of duplicates would keep the sweep spinning. */
 const sweepPauseMs = 50
 
-/** How long each periodic job may work in a minute. It also delays `stop`. */
-const periodicMs = 5000
-
 /** A busy worker skips the conditions, because retention must keep up with its events. */
 function periodicLoop(shared: SharedWork): Loop {
   const { db, signals } = shared.parts.work
@@ -246,8 +243,7 @@ function periodicLoop(shared: SharedWork): Loop {
       const due = shared.wasBusy ? null : await dueConditions(db, conditions).catch(() => null)
       shared.wasBusy = false
       for (const job of jobs)
-        if (due?.has(job.condition) !== false)
-          await runPeriodic(job, signals, performance.now() + periodicMs)
+        if (due?.has(job.condition) !== false) await runPeriodic(job, signals, Infinity)
       return false
     },
   })

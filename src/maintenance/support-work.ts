@@ -24,7 +24,7 @@ export class SupportWork {
         const now = performance.now()
         if (now < this.#indexDueAt) return false
         this.#indexDueAt = now + indexEveryMs
-        const budgetMs = Math.min(indexBudgetMs, until - now)
+        const budgetMs = Math.min(indexBudgetMs, (until - now) / 2)
         await indexCustomers(db, now + budgetMs).catch(failed('customer index'))
         await continueErasures(db, now + budgetMs).catch(failed('erasures'))
         return false

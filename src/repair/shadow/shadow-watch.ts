@@ -17,11 +17,17 @@ export async function watchShadow(
   db: Database,
   config: ResolvedConfig,
   signals: Signals,
+  until: number = Infinity,
 ): Promise<boolean> {
   if (config.shadow.size === 0 || config.appEntitlements === undefined) return false
   try {
     if (!(await isDue(db))) return false
-    await compareShadow(db, config)
+    await compareShadow(db, config, () => {
+      if (performance.now() > until)
+        throw new Error(
+          'the comparison ran out of time: raise budgetMs, or run "hookledger shadow"',
+        )
+    })
     return true
   } catch (error) {
     const message = error instanceof Error ? error.message : describeDatabaseError(error)
@@ -33,7 +39,9 @@ export async function watchShadow(
 /** Undefined if there is nothing to compare. */
 export function shadowJob(db: Database, config: ResolvedConfig, signals: Signals): Job | undefined {
   if (config.shadow.size === 0 || config.appEntitlements === undefined) return undefined
-  const turn = (): Promise<boolean> => watchShadow(db, config, signals)
+  // The other half of an invocation's time is for reconciliation, which follows.
+  const turn = (until: number): Promise<boolean> =>
+    watchShadow(db, config, signals, (performance.now() + until) / 2)
   return { name: 'shadow', phase: 'periodic', condition: dueCondition(db), turn }
 }
 

@@ -212,7 +212,7 @@ describe('the list of differences', () => {
     await shop.work()
     expect((await status(shop.db)).shadow).toMatchObject({
       workflows: [{ workflow: 'credits' }, { workflow: 'license' }],
-      last: null,
+      last: { subjects: 0, too_young: 1 },
     })
     await differences()
     expect((await status(shop.db)).shadow?.last).toMatchObject({ subjects: 1, differences: 1 })
@@ -222,6 +222,7 @@ describe('the list of differences', () => {
     await pay('1001', 'ada@example.com')
     await shop.work()
     await wait()
+    await shop.rows('delete from shadow_comparisons')
     const { config, signals } = partsOf(shop.hookledger)
     const failures: string[] = []
     signals.on('worker.loop.failed', ({ loop }) => failures.push(loop))
@@ -230,7 +231,8 @@ describe('the list of differences', () => {
       appEntitlements: () => Promise.reject(new Error('the app is being rebuilt')),
     }
     expect(await watchShadow(shop.db, failing, signals)).toBe(false)
-    expect(failures).toEqual(['shadow'])
+    expect(await watchShadow(shop.db, config, signals, 0)).toBe(false)
+    expect(failures).toEqual(['shadow', 'shadow'])
     expect(await watchShadow(shop.db, config, signals)).toBe(true)
     expect(await listShadowDifferences(shop.db, 2)).toHaveLength(1)
     expect(await watchShadow(shop.db, config, signals)).toBe(false)
