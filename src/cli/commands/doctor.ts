@@ -154,6 +154,7 @@ function doctorText(report: DoctorReport, style: Style): string {
     ...destinations,
     ...reason,
     ...roles,
+    ...report.sources.flatMap(({ source, warning }) => (warning ? `${style.warning('warning')} ${source}: ${warning}` : [])),
     verdict,
   ].join('\n')
 }
