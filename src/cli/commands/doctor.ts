@@ -154,7 +154,9 @@ function doctorText(report: DoctorReport, style: Style): string {
     ...destinations,
     ...reason,
     ...roles,
-    ...report.sources.flatMap(({ source, warning }) => (warning ? `${style.warning('warning')} ${source}: ${warning}` : [])),
+    ...report.sources.flatMap(({ source, warning }) =>
+      warning ? `${style.warning('warning')} ${source}: ${warning}` : [],
+    ),
     verdict,
   ].join('\n')
 }

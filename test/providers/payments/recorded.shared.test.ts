@@ -18,8 +18,9 @@ const namesIn = (folder: string) =>
 
 const config = `
 import { createHookledger, stripe } from 'hookledger'
+import { hmac } from 'hookledger/providers'
 export const hookledger = createHookledger({
-  sources: { stripe: stripe({ signingSecrets: ['${secret}'] }) },
+  sources: { stripe: stripe({ signingSecrets: ['${secret}'] }), other: hmac({ signingSecrets: ['other'], header: 'x-signature' }) },
   orders: {
     app: 'shop',
     rows: "select id, total, currency, case status when 'pending' then 'open' when 'paid' then 'paid' else 'closed' end as state from orders",
@@ -57,6 +58,10 @@ async function startApp() {
   const [project, database] = [await installPacked(['pg']), await createTestDatabase()]
   onTestFinished(() => project.remove().then(database.drop))
   const [pool, env] = [database.pool(), { DATABASE_URL: database.url }]
+  // The tests' database user has the name of our schema, so `orders` would otherwise mean our own table.
+  await pool.query(
+    `alter database ${database.name} set search_path = public; set search_path = public`,
+  )
   await pool.query(`create table orders (id serial primary key, total integer, currency text,
     status text default 'pending', parcels integer default 0, kept integer default 0)`)
   project.write('hookledger.config.js', config)
@@ -99,11 +104,13 @@ async function startApp() {
       )
       .toEqual([])
   }
-  return { rows, deliver }
+  const doctor = () => project.run(['node_modules/.bin/hookledger', 'doctor'], env).catch(String)
+  return { rows, deliver, doctor }
 }
 
 it('fulfills and refunds rows from recorded Stripe objects', async () => {
-  const { rows, deliver } = await startApp()
+  const { rows, deliver, doctor } = await startApp()
+  expect(await doctor()).toMatch(/payment_intent.succeeded.*warning other: events are identified/s)
   const events = [
     ...namesIn('recorded-lives').flatMap(eventsOfLife),
     ...namesIn('payloads/stripe').map((name) => read(`payloads/stripe/${name}`)),
