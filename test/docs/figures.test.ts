@@ -58,3 +58,7 @@ it("rounds the benchmark's rate of renewals in the README", () => {
   const [size] = stated(/when ([\d,]+) fall due at once/g)
   expect(page('docs/benchmarks.md').text).toContain(`${size} Stripe subscriptions renew at once`)
 })
+
+it('keeps the README under 8 KB', () => {
+  expect(Buffer.byteLength(page('README.md').text)).toBeLessThan(8000)
+})

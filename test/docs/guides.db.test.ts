@@ -4,8 +4,13 @@ import type { AddressInfo } from 'node:net'
 import type { Express } from 'express'
 import type { FastifyInstance } from 'fastify'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createHookledger, stripe, type Hookledger } from 'hookledger'
-import { invoicePaid, simulateStripe } from 'hookledger/testing'
+import { createHookledger, stripe, type Hookledger, type HookledgerOptions } from 'hookledger'
+import {
+  invoicePaid,
+  paymentIntentSucceeded,
+  refundCreated,
+  simulateStripe,
+} from 'hookledger/testing'
 import { stripeDelivery } from '../../src/dev/testing/deliveries.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { checkoutSessionCompleted, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
@@ -48,15 +53,6 @@ async function configuration(
   return hookledger
 }
 
-/** Closes the pool that a document makes for itself, after Hookledger has stopped using it. */
-async function closePool(of: ExampleProject): Promise<void> {
-  const { pool } = (await of.load('database.ts')) as {
-    pool: { end(): Promise<void>; on(event: 'error', listener: () => void): void }
-  }
-  pool.on('error', () => {})
-  closing.push(() => pool.end())
-}
-
 /** A document's files, with its configuration connected to a simulated Stripe. */
 async function withStripe(path: string) {
   const simulated = await simulateStripe()
@@ -81,6 +77,24 @@ async function listening(server: Server): Promise<string> {
   if (!server.listening) await new Promise<void>((resolve) => server.once('listening', resolve))
   closing.push(() => new Promise((resolve) => server.close(resolve)))
   return urlOf(server)
+}
+
+const rowsOf = (text: string): Promise<unknown[]> =>
+  oncePool(database.url, async (pool) => (await pool.query(text)).rows)
+
+/** An instance for a page that shows only one option. */
+function configured(options: Partial<HookledgerOptions>): Hookledger {
+  const sources = { stripe: stripe({ signingSecrets: [secret] }) }
+  const hookledger = createHookledger({ sources, ...options })
+  closing.push(() => hookledger.stop())
+  return hookledger
+}
+
+async function deliverThrice(hookledger: Hookledger, event: object): Promise<void> {
+  for (let copy = 0; copy < 3; copy++) {
+    expect((await hookledger.ingest(stripeDelivery(event, { secret }))).status).toBe(200)
+    await hookledger.runOnce({ budgetMs: 60_000 })
+  }
 }
 
 async function stored(): Promise<number> {
@@ -113,7 +127,6 @@ describe('docs/guides/frameworks.md', () => {
   let files: ExampleProject
   beforeEach(async () => {
     files = await open('docs/guides/frameworks.md')
-    await closePool(files)
     await configuration(files)
   })
 
@@ -148,27 +161,28 @@ describe('docs/guides/frameworks.md', () => {
     expect(await stored()).toBe(3)
   })
 
-  it('opens an order in the checkout, is paid, and gives access', async () => {
-    await oncePool(database.url, (pool) =>
-      pool.query('create table checkouts (id text primary key, user_id text)'),
-    )
-    const { server } = (await files.load('main.ts')) as { server: Server }
-    const url = await listening(server)
-    const checkout = {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: '{"id":"1","user":"42"}',
-    }
-    expect((await fetch(`${url}/checkout`, checkout)).status).toBe(201)
+  it('starts a worker beside the server', async () => {
+    const url = await listening((await files.load('main.ts')).server)
     expect((await fetch(`${url}/webhooks/stripe`, delivery('1'))).status).toBe(200)
-    await vi.waitFor(
-      async () => {
-        const access = await fetch(`${url}/access/42`, { headers: { connection: 'close' } })
-        expect(await access.json()).toEqual(['pro'])
-      },
-      { timeout: 10_000, interval: 50 },
-    )
+    await expect
+      .poll(() => rowsOf('select state from hookledger.webhook_inbox'), { timeout: 10_000 })
+      .toEqual([{ state: 'ignored' }])
   })
+})
+
+it('docs/guides/workflows.md opens an order, is paid, and gives access', async () => {
+  const { load } = await open('docs/guides/workflows.md')
+  const hookledger = configured({ workflows: [(await load('sale.ts')).sale] })
+  await (await load('checkout.ts')).open(hookledger, database.pool(), '1', 'user:42')
+  await deliverThrice(hookledger, checkoutSessionCompleted({ order: '1' }))
+  expect(await hookledger.entitlements('user:42')).toMatchObject([{ entitlement: 'pro' }])
+})
+
+it('docs/guides/handlers.md logs one refund for three deliveries', async () => {
+  await rowsOf('create table refund_log (id text, amount bigint)')
+  const hookledger = await configuration(await open('docs/guides/handlers.md'))
+  await deliverThrice(hookledger, refundCreated({ order: '1', id: 're_1', amount: 900 }))
+  expect(await rowsOf('table refund_log')).toEqual([{ id: 're_1', amount: '900' }])
 })
 
 describe('README.md', () => {
@@ -190,18 +204,30 @@ describe('README.md', () => {
   })
 
   it('has a handler that writes one row for three deliveries', async () => {
-    const query = (text: string) => oncePool(database.url, (pool) => pool.query(text))
-    await query('create table paid_invoices (id text, amount int)')
+    await rowsOf('create table paid_invoices (id text, amount int)')
     const { recordInvoice } = await (await open('README.md')).load('handler.ts')
-    const sources = { stripe: stripe({ signingSecrets: [secret] }) }
-    const hookledger = createHookledger({ sources, handlers: [recordInvoice] })
-    closing.push(() => hookledger.stop())
-    const paid = stripeDelivery(invoicePaid({ id: 'in_1', amount: 2000 }), { secret })
-    for (let copy = 0; copy < 3; copy++) {
-      expect((await hookledger.ingest(paid)).status).toBe(200)
-      await hookledger.runOnce({ budgetMs: 60_000 })
+    const hookledger = configured({ handlers: [recordInvoice] })
+    await deliverThrice(hookledger, invoicePaid({ id: 'in_1', amount: 2000 }))
+    expect(await rowsOf('table paid_invoices')).toEqual([{ id: 'in_1', amount: 2000 }])
+  })
+
+  it('fulfills an open order, and holds the payment of a canceled one', async () => {
+    // The tests' login has the schema's name, so it would find Hookledger's `orders` first.
+    await rowsOf(
+      `alter database ${new URL(database.url).pathname.slice(1)} set search_path = public`,
+    )
+    await rowsOf(`create table orders (id text primary key, total int, currency text, state text);
+      insert into orders values ('1', 4900, 'usd', 'open'), ('2', 4900, 'usd', 'closed')`)
+    const { orders } = await (await open('README.md')).load('orders.ts')
+    const hookledger = configured({ orders })
+    for (const order of ['1', '2']) {
+      const metadata = hookledger.orders.tag(order)
+      await deliverThrice(hookledger, paymentIntentSucceeded({ order, metadata }))
     }
-    expect((await query('table paid_invoices')).rows).toEqual([{ id: 'in_1', amount: 2000 }])
+    expect(await rowsOf(`select id from orders where state = 'paid'`)).toEqual([{ id: '1' }])
+    expect(await rowsOf('select order_id, kind from hookledger.findings')).toEqual([
+      { order_id: '2', kind: 'payment_held' },
+    ])
   })
 })
 

@@ -79,7 +79,6 @@ async function outcomes(workflow, seller: keyof typeof sellers): Promise<string[
 
 const reported = ['', 'has', 'has refunded_there', 'has', 'has dispute_unseen']
 const printed = [
-  ['docs/guides/frameworks.md', 'sale', 'session', reported],
   ['docs/guides/subscriptions.md', 'saas', 'subscription', reported],
   ['docs/guides/subscriptions.md', 'identity', 'session', ['', '', '', '', '']],
   ['docs/guides/testing.md', 'sale', 'session', reported.with(2, '')],
