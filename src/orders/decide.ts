@@ -101,16 +101,14 @@ function change(
   const row = context?.row
   const snapshot = { ...snapshotOf(facts, row), ...(isPaused && { state: 'processing' as const }) }
   const flags = problemsOf(facts, row)
-  // That a buyer has opened the payment page is nothing for the app to act on.
-  const isOpening =
-    facts.added.length === 1 &&
-    facts.added[0]?.type === 'attempt' &&
-    facts.added[0].data?.['status'] === 'open'
+  // The app can do nothing about an opened payment page, or a refund whose payment has not arrived.
+  const isNotable =
+    facts.payments.length > 0 ||
+    facts.added.some(({ type, data }) => type === 'attempt' && data?.['status'] !== 'open')
   const isHookDue =
-    !isOpening &&
     !isPaused &&
     !isExternal(facts, row) &&
-    (hasNews || snapshot.state !== order.state)
+    ((hasNews && isNotable) || snapshot.state !== order.state)
   facts.append('change', {
     ...snapshot,
     problems: hashOf(flags),
@@ -196,8 +194,9 @@ function isFromBefore(
   const { row, startedMs } = context
   const isTagged = payment.metadata?.[tagKey] !== undefined
   const arrival = isTagged && !isPresent ? event.receivedAt : null
-  // The time of a refund's event says nothing about when the payment was made.
-  const paidAt = payment.paidAt ?? (hasReturns(payment) ? null : (event.occurredAt ?? arrival))
+  // An old refund proves that its payment is old too. A new one proves nothing.
+  const isNewReturn = hasReturns(payment) && (event.occurredAt?.getTime() ?? Infinity) > startedMs
+  const paidAt = payment.paidAt ?? (isNewReturn ? null : (event.occurredAt ?? arrival))
   const earlierByMs = paidAt === null ? 0 : startedMs - paidAt.getTime()
   if (earlierByMs < 0) return false
   // Providers give whole seconds, so a smaller difference proves nothing.

@@ -92,6 +92,7 @@ export class AppRows {
             where e.bucket = ${idHashSql} & ${bucketMask})) is true as "wasPaidEarlier"
         from ${this.from} where r.id = any ($1::${idType}[])`,
       values: [await this.#usable(sql, ids)],
+      repeated: true,
     })
     const byId = new Map<string, AppRow>()
     for (const row of rows) byId.set(row.id, { ...row, isAmbiguous: byId.has(row.id) })
@@ -105,6 +106,7 @@ export class AppRows {
       text: `select r.id::text as id from ${this.from} where r.id = any ($1::${idType}[])
         for no key update ${ifLocked === 'skip' ? 'skip locked' : ''}`,
       values: [await this.#usable(sql, ids)],
+      repeated: true,
     })
     return new Set(rows.map(({ id }) => id))
   }

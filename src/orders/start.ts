@@ -27,9 +27,26 @@ export async function recordEarlierRows(db: Database, rows: AppRows): Promise<vo
   })
 }
 
+/** When `orders` first started, in milliseconds. Infinite if it has not. */
+export async function readStartMs(db: Database): Promise<number> {
+  const [row] = await db.query<{ ms: string }>({
+    text: `select (extract(epoch from recorded_at) * 1000)::text as ms from ${db.schema}earlier_paid_rows where bucket = -1`,
+  })
+  return Number(row?.ms ?? Infinity)
+}
+
 /** Changes nothing, and returns warnings. @throws HookledgerError HKL_CONFIG_INVALID */
 export function checkRows(db: Database, rows: AppRows): Promise<string[]> {
   const check = async (tx: Executor): Promise<string[]> => {
+    // A role with the name of Hookledger's schema has that schema first in its search path.
+    const [path] = await tx.query<{ is_first: boolean | null }>({
+      text: 'select current_schema() = $1 as is_first',
+      values: [db.schemaName],
+    })
+    if (path?.is_first === true && /\b(?:from|FROM)\s+"?orders\b(?!"?\.)/.test(rows.from))
+      throw invalid(
+        `reads Hookledger's own table, because the schema ${db.schemaName} is first in this role's search path: write public.orders, in your hooks too`,
+      )
     const text = `select * from ${rows.from} limit 0`
     const { fields = [] } = await explained(
       'is not a valid query',

@@ -1,7 +1,14 @@
 import { join } from 'node:path'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { expect, it, onTestFinished } from 'vitest'
-import { createHookledger, defineWorkflow, fulfill, handle, stripe } from 'hookledger'
+import {
+  createHookledger,
+  defineWorkflow,
+  fulfill,
+  handle,
+  PermanentError,
+  stripe,
+} from 'hookledger'
 import { kysely } from '../../src/adapters/kysely.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
@@ -128,7 +135,10 @@ it('runs the transactions of an ORM in fulfill, and a handler of the same event'
 })
 
 it('writes the ledger once for a batch whose hooks use the outbox', async () => {
-  const shop = await openShop({ before: threeCarts })
+  const shop = await openShop({
+    before: threeCarts,
+    limits: { workBatchMs: 60_000, partitionsAheadDays: 3 },
+  })
   for (const id of [1, 2, 3]) await shop.deliver(paid(4900, `p${id}`, id))
   await shop.decide()
   expect(await shop.column('select count(*) from ledger_payments group by cmin::text')).toEqual([
@@ -215,6 +225,42 @@ it('shares a Stripe account with billing, even for a price in the catalogue', as
     await states(),
     await shop.column(`select kind || evidence from findings where kind <> 'endpoint_unfit'`),
   ]).toEqual([['app-orders refunded 3', 'billing-stripe-sale refunded 1'], []])
+})
+
+it("opens no finding for a shop's history at Stripe, and refunds a new order that is sold out", async () => {
+  const secret = 'whsec_shop_history_0123456789'
+  const double = createStripeDouble({ signingSecret: secret, clock: () => Date.now() - 600_000 })
+  const served = await serveStripeDouble(double)
+  onTestFinished(() => served.close())
+  const buy = (id: string) =>
+    double.completeSession(double.createSession({ clientReferenceId: id, currency: 'eur' }).id)
+      .payment_intent as string
+  buy('1')
+  double.refund({ paymentIntent: buy('2') })
+  buy('99')
+  const shop = await openShop({
+    before: `insert into shop.carts (id, status) values (1, 'paid'), (2, 'returned'), (3, 'pending')`,
+    sources: {
+      stripe: stripe({ signingSecrets: [secret], apiKey: 'sk_test_ours', apiBase: served.url }),
+    },
+    orders: {
+      idOf: ({ metadata }) => metadata['client_reference_id'],
+      fulfill: () => Promise.reject(new PermanentError('sold out')),
+    },
+  })
+  await shop.reconcile()
+  expect(
+    await shop.column(
+      `select kind from findings where kind <> 'endpoint_unfit' union all select hook from shop.calls`,
+    ),
+  ).toEqual([])
+
+  buy('3')
+  await shop.reconcile()
+  await shop.repair('paid_there', { choice: 'refund' })
+  await shop.send()
+  await shop.reconcile()
+  expect((await shop.summary()).replaceAll(/ (dead_event|endpoint_unfit)/g, '')).toBe('refunded')
 })
 
 it('works with separate roles, and names the right that is missing', async () => {

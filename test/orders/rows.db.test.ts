@@ -7,6 +7,7 @@ const rest = `total, currency, status as state from shop.carts`
 
 it.each([
   ['select id, total from shop.carts', 'returns no column "currency" and no "state"'],
+  ['select id from orders', 'write public.orders'],
   ['select * from nowhere', 'is not a valid query: relation "nowhere" does not exist'],
   [
     `select distinct id, ${rest}`,

@@ -4,6 +4,8 @@
  */
 import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
 import { knownEvents } from '../../inbox/inject.ts'
+import { ordersWorkflowName } from '../../orders/options.ts'
+import { readStartMs } from '../../orders/start.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import type { Registry } from '../../workflow/registry.ts'
@@ -29,6 +31,13 @@ export function eventPages(
   const { records: api } = source.source
   const isHandled = ({ eventType }: MadeEvent): boolean =>
     registry.candidates(source.name, eventType) !== null
+  const isForOrdersOnly = ({ eventType }: MadeEvent): boolean => {
+    const readers = registry.candidates(source.name, eventType)
+    return (
+      readers?.plain === null &&
+      readers.workflows.every(({ workflow }) => workflow.name === ordersWorkflowName)
+    )
+  }
   const upgrade = (event: MadeEvent): Promise<MadeEvent> | MadeEvent =>
     api.upgradeEvent !== undefined && isHandled(event)
       ? api.upgradeEvent(event, (kind, id) => client.fetch({ kind, id, account: list.account }))
@@ -42,9 +51,14 @@ export function eventPages(
     const known = await knownEvents(db, db.schema, list.sourceId, ids)
     const absent: MadeEvent[] = []
     for (const event of listed) if (!known.has(event.eventId)) absent.push(await upgrade(event))
+    // Before `orders` first started, its events went to the app's previous handler. They were not lost.
+    const startMs = absent.some(isForOrdersOnly) ? await readStartMs(db) : 0
+    const isLost = (event: MadeEvent): boolean =>
+      isHandled(event) &&
+      !(isForOrdersOnly(event) && (event.occurredAt?.getTime() ?? Infinity) < startMs)
     return target.recovered.page(list, {
       events: await target.afterCutover(list, absent, listed),
-      findingFor: (event) => (isHandled(event) ? eventMissing(source, list, event) : null),
+      findingFor: (event) => (isLost(event) ? eventMissing(source, list, event) : null),
       count: (injected) => ({
         records: records.length,
         injected,
