@@ -190,10 +190,47 @@ export const probes: Readonly<Record<string, Probe>> = {
           payment_behavior: 'pending_if_incomplete',
         }),
       )
-      await buyer.advance(buyer.now + 25 * hour)
+      const atUpgrade = await billed()
+ await buyer.advance(buyer.now + 25 * hour)
       await buyer.use('pm_card_visa')
       await buyer.advance(plan.current_period_end + untilCollected)
-      return `${result}; ${await billed()}`
+      return `${result}; at first ${atUpgrade}; in the end ${await billed()}`
+    },
+  },
+  'latest-end': {
+    question: "Does max_period_end move a scheduled cancellation to the yearly item's end?",
+    async run({ api, buyer, ...lab }) {
+      const yearly = await lab.price({ recurring: { interval: 'year' } })
+      const { id } = await api.subscriptions.create({
+        customer: buyer.id,
+        items: [{ price: yearly }, { price: await lab.price() }],
+        billing_mode: { type: 'flexible' },
+      })
+      await api.subscriptions.update(id, { cancel_at_period_end: true })
+      const result = await outcome(api.subscriptions.update(id, { cancel_at: 'max_period_end' }))
+      const { cancel_at: end } = await api.subscriptions.retrieve(id)
+      return `${result}; it ends after ${Math.round((Number(end) - buyer.now) / (24 * hour))} days`
+    },
+  },
+  'scheduled-update': {
+    question: "Does a change of the quantity keep a schedule's next phase of 50 units?",
+    async run({ api, ...lab }) {
+      const price = await lab.price()
+      const { id, items } = await lab.subscribe(price)
+      const schedules = api.subscriptionSchedules
+      const made = await schedules.create({ from_subscription: id })
+      await schedules.update(made.id, {
+        phases: [{ items: [{ price }], ...made.current_phase }, { items: [{ price, quantity: 50 }] }],
+      })
+      const result = await outcome(
+        api.subscriptions.update(id, {
+          items: [{ id: items.data[0]!.id, quantity: 2 }],
+          proration_behavior: 'always_invoice',
+          payment_behavior: 'pending_if_incomplete',
+        }),
+      )
+      const { status, phases } = await schedules.retrieve(made.id)
+      return `${result}; the schedule is ${status}, and ends with ${phases.at(-1)?.items[0]?.quantity} units`
     },
   },
   'item-currency': {
@@ -205,6 +242,24 @@ export const probes: Readonly<Record<string, Probe>> = {
       const item = { customer, invoice: id, pricing: { price } }
       const named = await outcome(api.invoiceItems.create({ ...item, currency: 'eur' }))
       return `with it ${named}; without it ${await outcome(api.invoiceItems.create(item))}`
+    },
+  },
+  'small-invoice': {
+    question: 'What becomes of a one-off invoice of 49 cents, which is below the smallest charge?',
+    async run({ api, buyer, ...lab }) {
+      const price = await lab.price({ recurring: undefined as never, unit_amount: 49 })
+      const { status, amount_due } = await api.invoices.retrieve(await buyer.invoice([{ price }]))
+      return `it is ${status}, with ${amount_due} cents due`
+    },
+  },
+  'canceled-card': {
+    question: 'Does a canceled subscription still name its payment method?',
+    async run({ api, buyer, ...lab }) {
+      const { id } = await lab.subscribe(await lab.price())
+      const card = await api.paymentMethods.attach('pm_card_visa', { customer: buyer.id })
+      await api.subscriptions.update(id, { default_payment_method: card.id })
+      await api.subscriptions.cancel(id)
+      return (await api.subscriptions.retrieve(id)).default_payment_method ? 'yes' : 'no'
     },
   },
   'managed-schedule': {
