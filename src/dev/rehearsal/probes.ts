@@ -191,7 +191,7 @@ export const probes: Readonly<Record<string, Probe>> = {
         }),
       )
       const atUpgrade = await billed()
- await buyer.advance(buyer.now + 25 * hour)
+      await buyer.advance(buyer.now + 25 * hour)
       await buyer.use('pm_card_visa')
       await buyer.advance(plan.current_period_end + untilCollected)
       return `${result}; at first ${atUpgrade}; in the end ${await billed()}`
@@ -220,7 +220,10 @@ export const probes: Readonly<Record<string, Probe>> = {
       const schedules = api.subscriptionSchedules
       const made = await schedules.create({ from_subscription: id })
       await schedules.update(made.id, {
-        phases: [{ items: [{ price }], ...made.current_phase }, { items: [{ price, quantity: 50 }] }],
+        phases: [
+          { items: [{ price }], ...made.current_phase },
+          { items: [{ price, quantity: 50 }] },
+        ],
       })
       const result = await outcome(
         api.subscriptions.update(id, {

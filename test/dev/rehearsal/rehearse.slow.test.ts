@@ -204,13 +204,15 @@ test('the probes of usage, currencies, Managed Payments and discounts get answer
   const answers = {
     'final-invoice': '25 units were billed as 25 (paid)',
     'late-usage': '25 units were billed as 25 (paid)',
-    'pending-usage': expect.stringMatching(/^accepted; at first .* none; in the end .* 25 \(paid\)$/),
-'latest-end': expect.stringMatching(/^accepted; it ends after 36[56] days$/),
-'scheduled-update': 'accepted; the schedule is active, and ends with 50 units',
+    'pending-usage': expect.stringMatching(
+      /^accepted; at first .* none; in the end .* 25 \(paid\)$/,
+    ),
+    'latest-end': expect.stringMatching(/^accepted; it ends after 36[56] days$/),
+    'scheduled-update': 'accepted; the schedule is active, and ends with 50 units',
     'item-currency': expect.stringMatching(/^with it .*; without it /),
     'small-invoice': 'it is paid, with 0 cents due',
-'canceled-card': 'yes',
-'managed-schedule': 'accepted',
+    'canceled-card': 'yes',
+    'managed-schedule': 'accepted',
     'discount-permissions': expect.stringContaining('an unknown coupon refused: No such coupon'),
   }
   const sandbox = { ...opened.sandbox, key: 'rk_test_loopback' }

@@ -1,0 +1,90 @@
+/** Short lives that an earlier version got wrong. Add each shrunk failure here once it is fixed. */
+import type { Script, Shop, Step } from './script.ts'
+
+const life = (shop: Shop, ...steps: (string | Step)[]): Script => ({
+  shop,
+  steps: ['subscribe', ...steps].map((step) => (typeof step === 'string' ? { do: step } : step)),
+})
+const change = (fields: Omit<Step, 'do'>): Step => ({ do: 'change', ...fields })
+const deferred = (fields: Omit<Step, 'do'>): Step => change({ ...fields, prorate: 'next_invoice' })
+const cancelNow: Step = { do: 'cancel', when: 'now' }
+const stripe: Shop = { provider: 'flexible', credits: true }
+const polar: Shop = { provider: 'polar', credits: true }
+const metered: Shop = { ...stripe, meter: 'pro' }
+
+export const known: Record<string, Script> = {
+  'canceling a year with monthly usage': life(metered, change({ interval: 'year' }), 'cancel'),
+  'going yearly in classic mode': life(
+    { ...metered, provider: 'classic' },
+    change({ interval: 'year', when: 'period_end' }),
+    'renewal',
+  ),
+  'a top-up after a refund': life(
+    stripe,
+    'setTopUp',
+    { do: 'spend', share: 0.9 },
+    'refund',
+    'spend',
+  ),
+  'a move to a team with a card': life(stripe, { do: 'pack', byTeam: true }, 'move', 'buy'),
+  'canceling after a deferred change': life(stripe, deferred({ quantity: 3 }), cancelNow),
+  'leaving a meter with a deferred change': life(metered, 'report', deferred({ plan: 'max' })),
+  'canceling with unpaid usage': life(metered, 'report', 'declineCard', 'renewal', 'cancel'),
+  'a seat before a negotiated renewal': life(stripe, 'dashboardSchedule', change({ quantity: 2 })),
+  'a declined change after a scheduled one': life(
+    stripe,
+    change({ plan: 'basic', when: 'period_end' }),
+    'declineCard',
+    change({ plan: 'max' }),
+  ),
+  'a deferred upgrade of expiring credits': life(
+    { ...stripe, expires: 'renewal' },
+    'wait',
+    deferred({ plan: 'max' }),
+    'renewal',
+  ),
+  "a coupon beside the customer's discount": life(
+    stripe,
+    'discountCustomer',
+    change({ coupon: 'tenth' }),
+  ),
+  'a move after an upgrade that left debt': life(
+    stripe,
+    { do: 'spend', share: 0.9 },
+    change({ plan: 'max' }),
+    'move',
+  ),
+  'an extended trial': life({ ...stripe, trial: true, expires: 'period' }, 'extendTrial', {
+    do: 'wait',
+    hours: 500,
+  }),
+  'canceling in the draft hour': life(
+    stripe,
+    'declineCard',
+    { do: 'renewal', hours: 0.4 },
+    'cancel',
+    'wait',
+  ),
+  'canceling after a deferred change on Polar': life(polar, deferred({ plan: 'max' }), cancelNow),
+  'two changes on one order on Polar': life(
+    polar,
+    deferred({ plan: 'basic' }),
+    'wait',
+    change({ plan: 'max' }),
+  ),
+  'fewer seats in a year of monthly credits on Polar': life(
+    { ...polar, monthlyCredits: true },
+    change({ quantity: 5 }),
+    change({ interval: 'year' }),
+    change({ quantity: 3 }),
+  ),
+  'going yearly while set to cancel on Paddle': life(
+    { provider: 'paddle' },
+    'cancel',
+    change({ interval: 'year' }),
+  ),
+  'a change in a trial on Lemon Squeezy': life(
+    { provider: 'lemon', trial: true },
+    change({ plan: 'max', prorate: 'none' }),
+  ),
+}

@@ -1,0 +1,162 @@
+/** One buyer's life in progress: the app, its provider, and the webhooks and time between them. */
+import { createHookledger, type Hookledger } from 'hookledger'
+import { drain, type RunOnceParts } from '../../src/engine/run-once.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { day, hour, minute, type Books, type Provider, type Subscription } from './books.ts'
+import { checkRetries, observe, type Finding } from './oracle/findings.ts'
+import { demand, History } from './oracle/history.ts'
+import { checkAccess, checkCredits } from './oracle/holdings.ts'
+import { productsOf, type Shop, type Step } from './script.ts'
+import type { World } from './world.ts'
+
+export const subjects = ['user:1', 'team:1'] as const
+
+export class Life {
+  readonly provider: Provider
+  readonly history: History
+  readonly trace: (what: string, detail: unknown) => void
+  /** Every finding that was open after a reconciliation run. */
+  readonly findings: Finding[] = []
+  /** The customer with which each subject first paid. */
+  readonly payers = new Map<string, string>()
+  app!: Hookledger
+  subject: string = subjects[0]
+  webhooks: Step['webhooks']
+  /** Whether the provider has something of which no webhook has told. */
+  isBehind = false
+  hasUnsentUsage = false
+  hasTopUp = false
+  /** Whether a refund has taken the balance below the threshold since the rule was set. */
+  isShortByReturn = false
+  readonly #world: World
+  #parts!: RunOnceParts
+  #books: Books = { subscriptions: [], bills: [] }
+  #releases = 0
+  #keys = 0
+  #reconciledAt = Date.now()
+
+  constructor(world: World, provider: Provider, shop: Shop, trace: Life['trace']) {
+    this.#world = world
+    this.provider = provider
+    this.history = new History(shop)
+    this.trace = trace
+  }
+
+  async deploy(): Promise<void> {
+    const { shop } = this.history
+    await this.app?.stop()
+    this.app = createHookledger({
+      database: this.#world.pool,
+      acceptDurability: 'a test',
+      sources: { shop: this.provider.source },
+      billing: {
+        products: productsOf(shop, this.#releases++),
+        grace: { days: shop.graceDays ?? 3 },
+      },
+      gather: { callsPerSecond: 10_000, callsPerSecondPerAccount: 10_000 },
+      reconcile: { callsPerSecond: 10_000, sliceMs: 365 * day },
+      limits: { partitionsAheadDays: 1, statementTimeoutMs: 60_000 },
+    })
+    await partsOf(this.app).register()
+    const parts = await partsOf(this.app).runOnceParts()
+    // Upkeep would create partitions after every jump in time.
+    this.#parts = { ...parts, jobs: parts.jobs.filter(({ phase }) => phase !== 'periodic') }
+  }
+
+  key(): string {
+    return `key-${++this.#keys}`
+  }
+
+  books(): Books {
+    const before = this.#books
+    this.#books = this.provider.books()
+    observe(before, this.#books, this.history)
+    return this.#books
+  }
+
+  running(): Subscription | undefined {
+    return this.books().subscriptions.find(({ status }) => status !== 'ended')
+  }
+
+  /** Delivers webhooks and does a worker's work, until neither causes more. */
+  async settle(): Promise<void> {
+    this.books()
+    await this.#deliver()
+    do await drain(this.#parts, Infinity)
+    while (await this.#deliver())
+  }
+
+  async #deliver(): Promise<boolean> {
+    const { sale, subscription } = partsOf(this.app).config.billing!.providers[0]!
+    const all = this.provider
+      .takeWebhooks()
+      .filter(({ type }) => !type || sale.handlers.has(type) || subscription.handlers.has(type))
+    if (all.length === 0) return false
+    if (this.webhooks === 'lost') {
+      this.history.facts.add('lostWebhook')
+      this.isBehind = true
+      return false
+    }
+    if (this.webhooks === 'reversed') all.reverse()
+    for (const { headers, body } of this.webhooks === 'twice' ? [...all, ...all] : all) {
+      const { status } = await this.app.ingest({
+        source: 'shop',
+        headers,
+        rawBody: Buffer.from(body),
+      })
+      demand(status === 200, 'a webhook was rejected', { status })
+      if (this.webhooks === 'reversed') await drain(this.#parts, Infinity)
+    }
+    return true
+  }
+
+  /** Moves time, and stops wherever the provider or a worker has something to do. */
+  async pass(ms: number): Promise<void> {
+    // Whole minutes keep a life's times the same on a slow machine.
+    const until = Math.floor((Date.now() + ms) / minute) * minute
+    const goTo = (at: number) => this.#world.setTime(Math.max(at, Date.now()))
+    const sendAt = Math.min(
+      Date.now() + hour + minute,
+      (this.running()?.usageEnd ?? Infinity) - minute / 2,
+    )
+    for (;;) {
+      const next = Math.min(this.provider.nextDue(), this.hasUnsentUsage ? sendAt : Infinity)
+      if (next > until + minute / 2) break
+      await goTo(next)
+      if (next === sendAt) this.hasUnsentUsage = false
+      this.provider.runDue()
+      await this.settle()
+    }
+    await goTo(until)
+  }
+
+  /** Returns the open findings. */
+  async reconcile(): Promise<Finding[]> {
+    if (Date.now() - this.#reconciledAt > 25 * day) this.history.facts.add('longGap')
+    this.#reconciledAt = Date.now()
+    const { runs } = await this.app.reconcile({ deep: true })
+    await this.settle()
+    this.isBehind = false
+    const { rows } = await this.#world.pool.query<Finding>(
+      `select kind, evidence from hookledger.findings where state = 'open' order by kind`,
+    )
+    this.trace('reconciled', { error: runs[0]!.error, rows })
+    this.findings.push(...rows)
+    return rows
+  }
+
+  async checkHoldings(): Promise<void> {
+    const books = this.books()
+    let balance = 0
+    for (const subject of subjects.filter(
+      (each) => this.payers.has(each) || this.history.facts.has('moved'),
+    )) {
+      const access = await this.app.billing.access(subject)
+      this.trace(subject, access)
+      checkAccess(books, this.history, subject, access.entitlements)
+      balance += access.balances['tokens']!
+    }
+    checkCredits(books, this.history, balance)
+    checkRetries(books, this.history)
+  }
+}

@@ -1,0 +1,106 @@
+/** Every loss is reported, and every finding has a cause in the provider's books. */
+import { billsOf, day, keptShare, minute, paidUntil, sum, type Books } from '../books.ts'
+import { newBills } from './actions.ts'
+import { demand, type History } from './history.ts'
+
+export interface Finding {
+  readonly kind: string
+  readonly evidence: unknown
+}
+
+/** Notes what was paid and lost between two readings of the books. */
+export function observe(before: Books, after: Books, history: History): void {
+  for (const { id, status } of after.bills)
+    if (status === 'paid' && !history.paidAt.has(id)) history.paidAt.set(id, Date.now())
+  const [was, is] = [before.subscriptions.at(-1), after.subscriptions.at(-1)]
+  if (!is?.endsAt) history.isCanceled = false
+  // Stripe's status follows only the newest invoice, which can be that of a change.
+  if (
+    is?.status === 'active' &&
+    billsOf(after, is).some(({ status }) => status === 'failed') &&
+    !paidUntil(after, is)
+  )
+    history.facts.add('activeUnpaid')
+  if (!is?.next) history.isNegotiated = false
+  if (!was || was.id !== is?.id || was.status === 'ended') return
+  if ((is.endsAt ?? Infinity) < paidUntil(after, is.status === 'ended' ? was : is) - minute)
+    history.lost.add('paid_time')
+  if (
+    history.isCanceled &&
+    is.status === 'ended' &&
+    was.deferred > 0 &&
+    !newBills({ before, after }).some(({ lines }) => lines.length > 0)
+  )
+    history.lost.add('proration')
+}
+
+/** A buyer who has canceled is not charged for a period days later. */
+export function checkRetries({ bills }: Books, history: History): void {
+  const retried = bills.find(
+    ({ status, at, lines }) =>
+      status === 'failed' &&
+      at < Date.now() - 2 * day &&
+      lines.some(({ kind }) => kind === 'period'),
+  )
+  demand(!(history.isCanceled && retried), 'a renewal is retried after a cancellation', retried)
+}
+
+const billedUsage = ({ bills }: Books): number =>
+  sum(bills, ({ status, usage }) => (status === 'paid' ? usage : 0))
+
+/** Call it once every period with usage has been invoiced, and its collection has ended. */
+export function checkLosses(books: Books, history: History, open: readonly Finding[]): void {
+  const figures = { used: history.used, billed: billedUsage(books) }
+  const isOpen = (pattern: RegExp) => open.some((finding) => pattern.test(JSON.stringify(finding)))
+  demand(figures.billed <= figures.used, 'usage was billed twice', figures)
+  demand(
+    figures.billed === figures.used || history.accepted.has('usage') || isOpen(/usage/),
+    'usage was lost silently',
+    figures,
+  )
+  if (history.lost.has('proration'))
+    demand(
+      history.accepted.has('proration') || isOpen(/proration/),
+      'a proration was lost silently',
+    )
+  const last = books.subscriptions.at(-1)
+  if (last?.endsAt && last.status !== 'ended' && last.endsAt < paidUntil(books, last) - minute)
+    demand(isOpen(/paid_time_cut/), 'an early end is not reported', last)
+}
+
+/** `seen` has every finding that was open after any reconciliation run. */
+export function checkFindings(books: Books, history: History, seen: readonly Finding[]): void {
+  const { facts, lost } = history
+  const isReturned = books.bills.some((bill) => bill.refunded > 0 || bill.dispute)
+  const isUsageLost = billedUsage(books) < history.used
+  const hasCredit = books.bills.some(({ total }) => total < 0)
+  const isPaidAfterEnd = books.subscriptions.some((each) =>
+    billsOf(books, each).some(
+      (bill) =>
+        keptShare(bill) > 0 &&
+        history.paidAt.get(bill.id)! >= (each.endsAt ?? Infinity) &&
+        bill.lines.some(({ kind }) => kind === 'period'),
+    ),
+  )
+  const causes: Record<string, unknown> = {
+    // A shop with one buyer is silent for weeks, and a life reconciles less often than a worker does.
+    source_silent: true,
+    beyond_reach: facts.has('longGap'),
+    event_missing: facts.has('lostWebhook'),
+    refunded_but_running: isReturned,
+    credit_debt: facts.has('spent'),
+    usage_mismatch: isUsageLost,
+    usage_late: isUsageLost,
+    usage_withheld: isUsageLost && facts.has('moved'),
+    balance_unbacked:
+      hasCredit && (isReturned || facts.has('changedUnpaid') || facts.has('unprorated')),
+    quantity_differs: facts.has('changedUnpaid'),
+    cancellation_failed: facts.has('portalResume'),
+    access_missing: isPaidAfterEnd,
+    access_unpaid: facts.has('activeUnpaid'),
+    money_forfeited: isUsageLost || lost.has('proration'),
+    paid_time_cut: lost.has('paid_time'),
+  }
+
+  for (const { kind, evidence } of seen) demand(causes[kind], `false alarm (${kind})`, evidence)
+}

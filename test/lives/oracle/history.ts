@@ -1,0 +1,51 @@
+/** What the oracle knows besides the provider's books: what the life did, and what its calls returned. */
+import type { Shop } from '../script.ts'
+
+export class History {
+  readonly shop: Shop
+  readonly spends: { key: string; subject: string; at: number; amount: number }[] = []
+  /** The units that were reported while a subscription billed usage. */
+  used = 0
+  /** When each bill was first seen as paid. */
+  readonly paidAt = new Map<string, number>()
+  /** The subject of each subscription. */
+  readonly owners = new Map<string, string>()
+  /** The kinds of losses that a call named and the caller accepted. */
+  readonly accepted = new Set<string>()
+  /** The kinds of losses that the provider's books showed. */
+  readonly lost = new Set<string>()
+  /** Circumstances that explain a finding or a refusal. */
+  readonly facts = new Set<
+    | 'lostWebhook'
+    | 'unprorated'
+    | 'portalResume'
+    | 'changedUnpaid'
+    | 'moved'
+    | 'longGap'
+    | 'spent'
+    | 'activeUnpaid'
+  >()
+  /** Whether the seller wrote the present schedule in the dashboard. */
+  isNegotiated = false
+  /** Whether the app's cancellation still stands. */
+  isCanceled = false
+  cardWorks = true
+
+  constructor(shop: Shop) {
+    this.shop = shop
+  }
+}
+
+/** A broken rule. A life is shrunk for as long as it breaks the same `rule`. */
+export class Violation extends Error {
+  readonly rule: string
+
+  constructor(rule: string, evidence: unknown) {
+    super(`${rule}: ${JSON.stringify(evidence)}`)
+    this.rule = rule
+  }
+}
+
+export function demand(holds: unknown, rule: string, evidence: unknown = {}): void {
+  if (!holds) throw new Violation(rule, evidence)
+}

@@ -1,0 +1,185 @@
+/** The buyer has what was paid for, by the rules of the manual and the provider's books. */
+import { isDeepStrictEqual } from 'node:util'
+import { addMonths, billsOf, day, hour, keptShare, minute, paidUntil, sum } from '../books.ts'
+import type { Bill, Books, Line } from '../books.ts'
+import { tokensOf, trialTokens } from '../script.ts'
+import { demand, type History } from './history.ts'
+
+const held = (all: Readonly<Record<string, number>>) =>
+  Object.fromEntries(Object.entries(all).filter(([, count]) => count > 0))
+
+export function checkAccess(
+  books: Books,
+  history: History,
+  subject: string,
+  entitlements: Readonly<Record<string, number>>,
+): void {
+  const has = held(entitlements)
+  const running = books.subscriptions.find(
+    ({ id, status }) => status !== 'ended' && history.owners.get(id) === subject,
+  )
+  const hasAny = Object.keys(has).length > 0
+  if (!running) return demand(!hasAny, 'access without a subscription', has)
+  const { status, terms } = running
+  const items = held({ [terms.plan]: terms.quantity, servers: terms.servers })
+  if (status === 'active' || status === 'trialing')
+    return demand(isDeepStrictEqual(has, items), 'access differs from the items', { has, items })
+  const bills = billsOf(books, running)
+  const now = Date.now()
+  const graceEnd = (bill: Bill | undefined) =>
+    status === 'past_due' && bill ? bill.at + (history.shop.graceDays ?? 3) * day : 0
+  const owed = bills.filter((bill) => bill.status !== 'paid')
+  const isReturned = bills.some((bill) => bill.refunded > 0 || bill.dispute)
+  if (now < graceEnd(owed[0]) - minute || (!isReturned && now < paidUntil(books, running) - minute))
+    demand(hasAny, 'no access in paid time or grace', { status })
+  // A bill without lines may have paid for the present period.
+  const mayBePaid = bills.some(
+    (bill) =>
+      keptShare(bill) > 0 &&
+      (bill.lines.length === 0 || bill.lines.some(({ end }) => end + 2 * day > now)),
+  )
+  if (!mayBePaid && now > graceEnd(owed.at(-1)) + 2 * hour)
+    demand(!hasAny, 'access without payment', has)
+}
+
+/** Credits that start and end together. Between `lasts` and `gone`, the manual allows either. */
+interface Lot {
+  readonly pool: string
+  readonly least: number
+  readonly most: number
+  readonly slack: number
+  readonly lasts: number
+  readonly gone: number
+}
+
+/** The balance of all subjects together is what the kept money bought, less what was spent or has expired. */
+export function checkCredits(books: Books, history: History, balance: number): void {
+  const now = Date.now()
+  const paid = books.bills.filter(({ status }) => status === 'paid')
+  const lots = paid.flatMap((bill) => lotsOfBill(books, history, bill))
+  let [least, most] = [0, 0]
+  for (const pool of new Set(lots.map((lot) => lot.pool))) {
+    const own = lots.filter((lot) => lot.pool === pool)
+    const low = sum(own, (lot) =>
+      now < (lot.least > 0 ? lot.lasts : lot.gone) ? lot.least - lot.slack : 0,
+    )
+    const high = sum(own, (lot) => (now < lot.gone ? lot.most + lot.slack : 0))
+    // What an unpaid period cannot give back comes from the new plan's share.
+    least += Math.max(
+      low,
+      Math.min(
+        0,
+        sum(own, (lot) => lot.least),
+      ),
+    )
+    most += Math.max(0, high)
+  }
+  // A spend from before the last expiry may have used credits that would be gone by now.
+  const lastExpiry = Math.max(0, ...lots.map(({ gone }) => (gone <= now ? gone : 0)))
+  least = Math.max(0, least) - sum(history.spends, ({ amount }) => amount)
+  most -= sum(history.spends, ({ at, amount }) => (at > lastExpiry ? amount : 0))
+  demand(balance >= Math.floor(least), 'too few credits', { balance, least, most })
+  demand(balance <= Math.ceil(most), 'too many credits', { balance, least, most })
+}
+
+/** What a renewal bills for a change can be spent: if it would have ended, it lasts as the renewal's credits do. */
+function lotsOfBill(books: Books, history: History, bill: Bill): Lot[] {
+  const lots = (isShare: boolean) =>
+    bill.lines
+      .filter(({ kind }) => (kind === 'proration') === isShare)
+      .flatMap((line) => lotsOf(books, history, bill, line))
+  const whole = lots(false)
+  const carried = whole[0] && { pool: bill.id, lasts: whole[0].lasts, gone: whole[0].gone }
+  const paidAt = history.paidAt.get(bill.id)!
+  return [
+    ...whole,
+    ...lots(true).map((lot) => (lot.gone <= paidAt + 2 * minute ? { ...lot, ...carried } : lot)),
+  ]
+}
+
+function lotsOf(books: Books, history: History, bill: Bill, line: Line): Lot[] {
+  const { shop } = history
+  const tokens = tokensOf[line.price.product]
+  if (!tokens || (line.kind !== 'once' && !shop.credits)) return []
+  const related = books.bills.filter(
+    (each) => each.subscription === bill.subscription && each.status === 'paid',
+  )
+  const paidAt = history.paidAt.get(bill.id)!
+  const isMonthly = shop.monthlyCredits && line.price.interval === 'year' && line.kind !== 'trial'
+  const kept = keptRange(bill, related, isMonthly)
+  const lot = (pool: string, amount: number, lasts: number, gone: number, slack = 0): Lot => {
+    const amounts = kept.map((share) => share * amount)
+    const rounding = amounts.every(Number.isInteger) ? 0 : 1
+    return {
+      pool,
+      least: Math.min(...amounts),
+      most: Math.max(...amounts),
+      slack: slack + rounding,
+      lasts: lasts - minute,
+      gone: gone + minute,
+    }
+  }
+  if (line.kind === 'once') {
+    const end = paidAt + (shop.packDays ?? Infinity) * day
+    return [lot(bill.id, tokens * line.units, end, end)]
+  }
+  const grace = (shop.graceDays ?? 3) * day
+  const later = related.flatMap((each) =>
+    each.lines
+      .filter(
+        ({ kind, units, start, end }) =>
+          kind !== 'trial' && units > 0 && start >= line.start && Math.abs(end - line.end) > minute,
+      )
+      .map((other) => ({ ...other, paidAt: history.paidAt.get(each.id)! })),
+  )
+  const lifeOf = (end: number): [lasts: number, gone: number] => {
+    if (!shop.expires) return [Infinity, Infinity]
+    if (shop.expires === 'period') return [end + grace, end + grace]
+    const renewal = later.find(({ kind, start }) => kind === 'period' && start > end - minute)
+    return [
+      Math.min(end, later[0]?.paidAt ?? Infinity),
+      Math.min(end + Math.max(grace, day), renewal?.paidAt ?? Infinity),
+    ]
+  }
+  if (line.kind === 'trial') {
+    const trials = books.bills
+      .flatMap(({ lines }) => lines)
+      .filter(({ kind, price }) => kind === 'trial' && price.kind === 'plan')
+    return line === trials[0] ? [lot('trial', trialTokens, ...lifeOf(trials.at(-1)!.end))] : []
+  }
+  const pool = `${bill.subscription} ${Math.round(line.end / minute)}`
+  const isShare = line.kind === 'proration'
+  if (!isMonthly)
+    return [
+      lot(
+        pool,
+        tokens * line.units,
+        ...lifeOf(line.calendarEnd ?? line.end),
+        isShare ? 2 + 0.002 * tokens * Math.abs(line.units) : 0,
+      ),
+    ]
+  const months = Array.from({ length: 13 }, (_, at) => addMonths(line.end, at - 12))
+  const monthly =
+    tokens * line.units * (isShare ? (line.end - months[0]!) / (line.end - line.start) : 1)
+  return months.slice(1).flatMap((end, at) => {
+    const start = months[at]!
+    if (start > Date.now() || end <= line.start) return []
+    const share = isShare ? Math.min(1, (end - line.start) / (end - start)) : 1
+    // A share of a year is spread over months of unequal length.
+    return lot(
+      `${pool} ${at}`,
+      monthly * share,
+      ...lifeOf(end),
+      isShare ? 0.15 * Math.abs(monthly) : 0,
+    )
+  })
+}
+
+/** The least and the greatest share of a bill's credits that can be left. */
+function keptRange(bill: Bill, related: readonly Bill[], isMonthly: boolean | undefined): number[] {
+  const kept = keptShare(bill)
+  // A dispute freezes only what is unspent, and a refund takes the latest months first.
+  if (bill.dispute === 'open' || (isMonthly && kept > 0 && kept < 1)) return [0, 1]
+  // A refund beside a downgrade's balance counts as its payout.
+  return [kept, related.some(({ total }) => total < 0) ? 1 : kept]
+}

@@ -1,0 +1,248 @@
+/** A life as plain data: a generated catalogue and a list of steps. Any subset of the steps can be played. */
+import type { Product } from '../../src/billing/options.ts'
+import { seededRandom } from '../support/seeded-random.ts'
+
+const providers = ['flexible', 'classic', 'polar', 'paddle', 'flexible', 'lemon', 'polar'] as const
+const plans = ['basic', 'pro', 'max'] as const
+
+export type Plan = (typeof plans)[number]
+export type Interval = 'month' | 'year'
+
+/** The features of a shop. Each optional one can be left out when a life is shrunk. */
+export interface Shop {
+  /** `flexible` and `classic` are Stripe's billing modes. */
+  readonly provider: (typeof providers)[number]
+  readonly credits?: boolean
+  readonly expires?: 'period' | 'renewal'
+  readonly monthlyCredits?: boolean
+  readonly packDays?: number
+  /** All plans have one metered price, each has its own, or only `pro` has one. */
+  readonly meter?: 'shared' | 'own' | 'pro'
+  readonly included?: number
+  readonly tiers?: 'graduated' | 'volume'
+  readonly trial?: boolean
+  readonly graceDays?: number
+}
+
+export interface Choice {
+  readonly plan?: Plan
+  readonly interval?: Interval
+  readonly quantity?: number
+  readonly servers?: number
+  readonly coupon?: keyof typeof coupons
+  readonly prorate?: 'next_invoice' | 'none'
+}
+
+/** `do` names a function of `steps.ts`. */
+export interface Step extends Choice {
+  readonly do: string
+  readonly when?: 'now' | 'period_end'
+  readonly resume?: boolean
+  readonly endTrial?: boolean
+  /** Repeats a change that is refused for its losses, and accepts them. */
+  readonly insists?: boolean
+  readonly amount?: number
+  readonly share?: number
+  readonly hours?: number
+  /** Counts back from the newest sale. */
+  readonly nth?: number
+  readonly won?: boolean
+  readonly byTeam?: boolean
+  readonly webhooks?: 'lost' | 'reversed' | 'twice'
+}
+
+export interface Script {
+  readonly shop: Shop
+  readonly steps: readonly Step[]
+}
+
+export interface Price {
+  readonly id: string
+  readonly product: string
+  readonly interval: Interval | 'once'
+  /** Cents for one unit. */
+  readonly amount: number
+  readonly kind: 'plan' | 'addOn' | 'usage' | 'once'
+}
+
+export const coupons = {
+  tenth: { percentOff: 10, duration: 'forever' },
+  half: { percentOff: 50, months: 2 },
+  loyal: { percentOff: 30, duration: 'forever' },
+  first: { percentOff: 100, months: 1 },
+} as const
+
+export const tokensOf: Record<string, number> = { basic: 1000, pro: 4000, max: 9000, pack: 500 }
+export const trialTokens = 50
+
+const recurring: [string, number, Price['kind']][] = [
+  ['basic', 1000, 'plan'],
+  ['pro', 3000, 'plan'],
+  ['max', 9000, 'plan'],
+  ['servers', 500, 'addOn'],
+  ...plans.map((plan): [string, number, 'usage'] => [`${plan}Events`, 5, 'usage']),
+]
+
+/** Ids are numbers, because Lemon Squeezy has no others. */
+export const prices: readonly Price[] = [
+  ...recurring.flatMap(([product, amount, kind]) => [
+    { product, kind, interval: 'month' as const, amount },
+    { product, kind, interval: 'year' as const, amount: kind === 'usage' ? amount : amount * 10 },
+  ]),
+  { product: 'pack', kind: 'once', interval: 'once', amount: 1000 } as const,
+  { product: 'course', kind: 'once', interval: 'once', amount: 5000 } as const,
+].map((price, at) => ({ ...price, id: String(7001 + at) }))
+
+export const priceOf = (product: string, interval: string): Price =>
+  prices.find((each) => each.product === product && each.interval === interval)!
+
+export const priceById = (id: unknown): Price => prices.find((each) => each.id === String(id))!
+
+export const isStripe = ({ provider }: Shop): boolean => ['flexible', 'classic'].includes(provider)
+
+/** The product whose metered price comes with a plan. */
+export function meterOf({ meter }: Shop, plan: string): string | undefined {
+  if (meter === 'shared') return 'proEvents'
+  return meter === 'own' || meter === plan ? `${plan}Events` : undefined
+}
+
+/** Odd releases sell one more product, so that two deployments are a change and its rollback. */
+export function productsOf(shop: Shop, release: number): Record<string, Product> {
+  const ids = (product: string) => ({
+    shop: prices.filter((each) => each.product === product).map(({ id }) => id),
+  })
+  const expiry = shop.packDays && { expires: { days: shop.packDays } }
+  const products: Record<string, Product> = {
+    servers: { ids: ids('servers'), entitlements: { servers: 1 } },
+    pack: { ids: ids('pack'), credits: { tokens: { amount: tokensOf['pack']!, ...expiry } } },
+    ...(release % 2 === 1 && { course: { ids: ids('course'), entitlements: ['course'] } }),
+  }
+  for (const plan of plans) {
+    const meter = meterOf(shop, plan)
+    const tokens = {
+      amount: tokensOf[plan]!,
+      trial: { flat: trialTokens },
+      ...(shop.expires && { expires: shop.expires }),
+      ...(shop.monthlyCredits && { every: 'month' as const }),
+    }
+    products[plan] = {
+      ...{ ids: ids(plan), group: 'plan', entitlements: { [plan]: 1 } },
+      ...(shop.credits && { credits: { tokens } }),
+      ...(shop.trial && isStripe(shop) && { trialDays: 14 }),
+      ...(meter && (isStripe(shop) ? { with: [meter] } : { meter: 'events' })),
+    }
+    if (meter && isStripe(shop)) products[meter] = { ids: ids(meter), meter: 'events' }
+  }
+  return products
+}
+
+const corrections = ['refund', 'dashboardRefund', 'dispute', 'closeDispute', 'move', 'dashboardEnd']
+
+/** An ordinary life has no refund, dispute or correction by support. */
+export const isOrdinary = ({ steps }: Script): boolean =>
+  !steps.some((step) => corrections.includes(step.do))
+
+export function generate(seed: number): Script {
+  const random = seededRandom(Math.imul(seed, 0x9e3779b1))
+  const pick = <const T>(...values: T[]): T => values[Math.floor(random() * values.length)]!
+  const maybe = <const T>(chance: number | boolean, ...values: T[]): T | undefined =>
+    random() < Number(chance) ? pick(...values) : undefined
+  const provider = providers[seed % providers.length]!
+  const onStripe = isStripe({ provider })
+  const hasItems = onStripe || provider === 'paddle'
+  const canSchedule = onStripe || provider === 'polar'
+  const shop = {
+    provider,
+    credits: maybe(provider === 'lemon' ? 0.4 : 0.85, true),
+    expires: maybe(0.5, 'period', 'renewal'),
+    monthlyCredits: maybe(0.25, true),
+    packDays: maybe(0.3, 45),
+    meter: maybe(canSchedule && 0.6, 'shared', 'own', 'pro'),
+    included: maybe(onStripe && 0.3, 100),
+    tiers: maybe(canSchedule && 0.25, 'graduated', 'volume'),
+    trial: maybe(0.2, true),
+    graceDays: maybe(0.3, 0, 7),
+  }
+  const seats = () => pick(1, 2, 3, 5, 8)
+  const coupon = (chance: number | false) => maybe(chance, 'tenth', 'half', 'first')
+  const target = () =>
+    pick<object>(
+      { plan: pick(...plans), quantity: maybe(hasItems && 0.3, seats()) },
+      { plan: pick(...plans) },
+      { quantity: seats() },
+      { quantity: seats() },
+      { interval: pick('year', 'year', 'month') },
+      hasItems ? { servers: pick(0, 1, 3) } : { plan: pick(...plans) },
+    )
+  const prorate = () =>
+    provider === 'lemon' && shop.credits
+      ? 'none'
+      : maybe(0.35, 'next_invoice', 'next_invoice', provider === 'polar' ? undefined : 'none')
+  const subscribe = () => ({
+    plan: pick(...plans),
+    interval: maybe(0.15, 'year'),
+    quantity: maybe(0.5, seats()),
+    servers: maybe(hasItems && 0.2, 2),
+    coupon: coupon(canSchedule && 0.25),
+  })
+  const change = () => {
+    const to = { ...target(), resume: maybe(0.3, true), insists: maybe(0.5, true) }
+    if (maybe(canSchedule && 0.3, true)) return { ...to, when: 'period_end' }
+    return {
+      ...to,
+      prorate: 'interval' in to ? undefined : prorate(),
+      coupon: coupon(onStripe && 0.1),
+      endTrial: maybe(canSchedule && shop.trial === true && 0.3, true),
+    }
+  }
+  const refund = () => ({ nth: maybe(0.4, 1, 2), share: maybe(0.5, 0.25, 0.5) })
+  const menu: [name: string, weight: number | boolean, fields?: () => object][] = [
+    ['change', 14, change],
+    ['wait', 8, () => ({ hours: pick(2, 49, 125, 220, 410) })],
+    ['renewal', 7, () => ({ hours: pick(0.4, 3, 3, 110) })],
+    ['report', shop.meter ? 9 : 0, () => ({ amount: pick(700, 1100, 5000) })],
+    ['spend', 4, () => ({ share: pick(0.3, 0.9, 1) })],
+    ['hold', 1, () => ({ share: pick(0.3, 0.9) })],
+    ['cancel', 3, () => ({ when: maybe(provider !== 'lemon' && 0.3, 'now') })],
+    ['portalChange', 3, () => ({ ...target(), prorate: maybe(0.4, 'next_invoice') })],
+    ['dashboardSchedule', onStripe && 2, () => ({ quantity: 20, coupon: maybe(0.5, 'tenth') })],
+    ['subscribe', 3, subscribe],
+    ['pack', 2, () => ({ byTeam: maybe(0.4, true) })],
+    ['declineCard', 3],
+    ['fixCard', 3],
+    ['setTopUp', onStripe && 3],
+    ['buy', onStripe],
+    ['discountCustomer', onStripe],
+    ['extendTrial', onStripe && shop.trial === true],
+    ...['resume', 'portalCancel', 'portalResume', 'unspend', 'redeploy', 'reconcile', 'race'].map(
+      (name): [string, number] => [name, 1],
+    ),
+    ['pause', !onStripe],
+    ['refund', 3, refund],
+    ['dashboardRefund', 2, refund],
+    ['dispute', provider !== 'lemon' && 2, () => ({ nth: maybe(0.4, 1) })],
+    ['closeDispute', provider !== 'lemon' && 3, () => ({ won: maybe(0.5, true) })],
+    ['move', 2],
+    ['dashboardEnd', 1],
+  ]
+  // Each life leaves out some kinds of steps, so that the others meet more often.
+  const hasCorrections = random() < 0.6
+  const offered = menu
+    .filter(
+      ([name], at) =>
+        (at < 4 || random() < 0.65) && (hasCorrections || !corrections.includes(name)),
+    )
+    .flatMap((entry) => Array.from({ length: Number(entry[1]) }, () => entry))
+  const steps = Array.from({ length: pick(10, 14, 18) }, () => {
+    const [name, , fields] = pick(...offered)
+    return {
+      do: name,
+      ...fields?.(),
+      webhooks: maybe(0.16, 'lost', 'reversed', 'reversed', 'twice'),
+    }
+  })
+  // JSON drops the undefined fields.
+  return JSON.parse(
+    JSON.stringify({ shop, steps: [{ do: 'subscribe', ...subscribe() }, ...steps] }),
+  )
+}

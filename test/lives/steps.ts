@@ -1,0 +1,371 @@
+/** What can happen in a life. A step that does not fit the present state does nothing. */
+import { isDeepStrictEqual } from 'node:util'
+import { HookledgerError } from 'hookledger'
+import {
+  billsOf,
+  day,
+  hour,
+  keptShare,
+  minute,
+  withChoice,
+  type Bill,
+  type Subscription,
+} from './books.ts'
+import { subjects, type Life } from './life.ts'
+import { charged, checkAction, newBills, type Call, type Outcome } from './oracle/actions.ts'
+import { demand } from './oracle/history.ts'
+import { isStripe, priceOf, type Step } from './script.ts'
+
+type Act = (life: Life, step: Step) => unknown
+
+const signed = { actor: 'support', reason: 'a random life' }
+const credit = 'tokens'
+
+const subscribed =
+  (act: (life: Life, step: Step, running: Subscription) => unknown): Act =>
+  (life, step) => {
+    const running = life.running()
+    return running && act(life, step, running)
+  }
+
+function thrown(error: unknown): Outcome {
+  if (!(error instanceof HookledgerError)) throw error
+  return { status: 'thrown', code: error.code, detail: error.message }
+}
+
+/** Makes a call under a new key, and repeats it while it is pending. */
+async function call(
+  life: Life,
+  step: Step,
+  send: (key: string) => Promise<Outcome>,
+): Promise<Call> {
+  const [before, key] = [life.books(), life.key()]
+  let outcome = await send(key).catch(thrown)
+  for (let round = 0; outcome.status === 'pending' && round < 3; round++) {
+    await life.pass(11 * minute)
+    await life.settle()
+    outcome = await send(key).catch(thrown)
+  }
+  life.trace('result', outcome)
+  return { step, outcome, before, after: life.provider.books() }
+}
+
+async function action(
+  life: Life,
+  step: Step,
+  send: (key: string) => Promise<Outcome>,
+): Promise<Call> {
+  const made = await call(life, step, send)
+  checkAction(made, life.history)
+  return made
+}
+
+async function checkout(
+  life: Life,
+  subject: string,
+  step: Step,
+  request: { product: string },
+  isTrial = false,
+): Promise<void> {
+  // Only the first webhook of a sale names its subject on Lemon Squeezy.
+  if (life.history.shop.provider === 'lemon' && life.webhooks === 'lost') life.webhooks = undefined
+  const params = {
+    customer_email: `${subject.replace(':', '')}@example.com`,
+    ...life.provider.checkoutParams(step),
+  }
+  const { id } = await life.app.billing.checkout({
+    subject,
+    ...request,
+    successUrl: 'https://app.example/paid',
+    params,
+  })
+  life.provider.pay(id, isTrial, step)
+  checkPayer(life, subject, life.books().bills.at(-1)!)
+}
+
+function checkPayer({ payers }: Life, subject: string, { customer }: Bill): void {
+  if (!payers.has(subject)) payers.set(subject, customer)
+  demand(payers.get(subject) === customer, "another customer's card was charged", { subject })
+}
+
+function noteChange(life: Life, running: Subscription): void {
+  if (billsOf(life.books(), running).some(({ status }) => status !== 'paid'))
+    life.history.facts.add('changedUnpaid')
+}
+
+async function change(life: Life, step: Step, running: Subscription): Promise<void> {
+  const {
+    app: { billing },
+    history,
+    subject,
+  } = life
+  const { plan, interval } = withChoice(running.terms, step)
+  const { quantity, servers, when, prorate, resume, endTrial, coupon } = step
+  const request = {
+    ...{ subject, quantity, when, prorate, resume, endTrial, coupon },
+    ...(step.plan && { product: plan }),
+    ...(step.interval && { product: plan, price: priceOf(plan, interval).id }),
+    ...(servers !== undefined && { addOns: { servers } }),
+  }
+  noteChange(life, running)
+  let made = await action(life, step, (key) => billing.change({ ...request, key }))
+  if (made.outcome.code === 'would_lose' && step.insists) {
+    const allowLoss = made.outcome.losses!.map(({ kind }) => kind) as never
+    made = await action(life, step, (key) => billing.change({ ...request, key, allowLoss }))
+    demand(made.outcome.code !== 'would_lose', 'an accepted loss was refused', made.outcome)
+  }
+  if (made.outcome.status !== 'done') return
+  for (const { kind } of made.outcome.losses ?? []) history.accepted.add(kind)
+  if (made.outcome.losses?.some(({ kind }) => kind === 'schedule')) history.isNegotiated = false
+  if (prorate === 'none') history.facts.add('unprorated')
+  if (prorate && !endTrial)
+    demand(charged(made) === 0, 'a deferred change charged now', made.outcome)
+}
+
+/** Runs something that may start a top-up, and checks the charges that follow. */
+async function mayTopUp(life: Life, run: () => Promise<unknown>, isConsent = false): Promise<void> {
+  const before = life.books()
+  const balance = await life.app.billing.balance(life.subject, credit)
+  await run()
+  await life.settle()
+  const bought = newBills({ before, after: life.books() }).filter(({ status }) => status === 'paid')
+  demand(bought.length <= Number(life.hasTopUp), 'a top-up had no consent', bought)
+  if (!bought[0] || life.history.facts.has('moved')) return
+  checkPayer(life, life.subject, bought[0])
+  demand(
+    !before.bills.some(({ dispute }) => dispute === 'open'),
+    'a top-up charged during a dispute',
+  )
+  demand(
+    isConsent || !life.isShortByReturn || balance >= 200,
+    'a top-up bought returned credits again',
+    { balance },
+  )
+}
+
+const spend: Act = (life, step) =>
+  mayTopUp(life, async () => {
+    const {
+      app: { billing },
+      subject,
+    } = life
+    const balance = await billing.balance(subject, credit)
+    const amount = Math.max(1, Math.floor(balance * (step.share ?? 1)))
+    const request = { subject, credit, key: life.key(), amount }
+    const { ok } = await (step.do === 'hold' ? billing.reserve(request) : billing.spend(request))
+    demand(ok === amount <= balance, 'a spend contradicts the balance', { ok, amount, balance })
+    if (ok && step.do === 'hold') await billing.settle(request)
+    if (ok) life.history.facts.add('spent')
+    if (ok) life.history.spends.push({ ...request, at: Date.now() })
+  })
+
+/** Gives money back from a sale that a card paid, and notes whether that leaves the buyer short of credits. */
+const returning =
+  (act: (life: Life, step: Step, bill: Bill, amount: number) => unknown): Act =>
+  async (life, step) => {
+    const sales = life
+      .books()
+      .bills.filter(
+        (bill) => keptShare(bill) > 0 && bill.due - bill.refunded >= 100 && !bill.dispute,
+      )
+    const bill = sales.at(-1 - ((step.nth ?? 0) % sales.length))
+    if (!bill) return
+    const isShort = async () => (await life.app.billing.balance(life.subject, credit)) < 200
+    const wasShort = await isShort()
+    await act(life, step, bill, Math.round((bill.due - bill.refunded) * (step.share ?? 1)))
+    await life.settle()
+    if (!wasShort && step.do !== 'dispute' && (await isShort())) life.isShortByReturn = true
+  }
+
+function dispute(life: Life, bill: Bill, status: 'open' | 'won' | 'lost'): void {
+  life.provider.dispute(bill, status)
+  // Polar has no webhook for a dispute.
+  if (life.history.shop.provider === 'polar') life.isBehind = true
+}
+
+function setCard(life: Life, works: boolean): void {
+  life.history.cardWorks = works
+  life.provider.setCard(works)
+}
+
+export const steps: Record<string, Act> = {
+  async subscribe(life, step) {
+    if (life.running()) return
+    const { plan = 'pro', quantity, servers } = step
+    // The simulated Lemon Squeezy starts every subscription with 30 days.
+    const interval = (life.history.shop.provider !== 'lemon' && step.interval) || 'month'
+    const request = {
+      product: plan,
+      price: priceOf(plan, interval).id,
+      quantity,
+      ...(servers && { addOns: { servers } }),
+    }
+    const isFirst = life.books().subscriptions.length === 0
+    setCard(life, true)
+    await checkout(
+      life,
+      life.subject,
+      step,
+      request,
+      isFirst && interval === 'month' && life.history.shop.trial,
+    )
+    life.history.owners.set(life.running()!.id, life.subject)
+  },
+  async pack(life, step) {
+    const request = { product: 'pack', ...(isStripe(life.history.shop) && { saveCard: true }) }
+    if (life.history.cardWorks)
+      await checkout(life, step.byTeam ? subjects[1] : life.subject, step, request)
+  },
+  /** A buyer whose subscription has ended comes back instead. */
+  change(life, step) {
+    const running = life.running()
+    return running ? change(life, step, running) : steps['subscribe']!(life, step)
+  },
+  /** Two members join at once. */
+  race: subscribed(async (life, _, running) => {
+    if (running.next) return
+    const counts = [1, 2].map((more) => running.terms.quantity + more)
+    noteChange(life, running)
+    const outcomes = await Promise.all(
+      counts.map((quantity) =>
+        life.app.billing.change({ subject: life.subject, key: life.key(), quantity }).catch(thrown),
+      ),
+    )
+    life.trace('results', outcomes)
+    if (outcomes[1]!.status === 'done')
+      demand(life.running()!.terms.quantity === counts[1], 'an older count won', outcomes)
+  }),
+  cancel: subscribed(async (life, step) => {
+    const { outcome } = await action(life, step, (key) =>
+      life.app.billing.cancel({ subject: life.subject, key, when: step.when }),
+    )
+    if (outcome.status === 'done') life.history.isCanceled = true
+  }),
+  resume: subscribed((life, step) =>
+    action(life, step, (key) => life.app.billing.resume({ subject: life.subject, key })),
+  ),
+  async report(life, { amount = 1000 }) {
+    if (!life.history.shop.meter) return
+    const running = life.running()
+    const request = { subject: life.subject, meter: 'events', amount, key: life.key() }
+    life.trace('result', await life.app.billing.report(request))
+    demand((await life.app.billing.report(request)).replayed, 'a repeated report counted')
+    if (running?.usageEnd && ['active', 'past_due'].includes(running.status))
+      life.history.used += amount
+    life.hasUnsentUsage = true
+  },
+  spend,
+  hold: spend,
+  async unspend({ app, history }) {
+    const spent = history.spends.pop()
+    if (spent) await app.billing.unspend({ subject: spent.subject, credit, key: spent.key })
+  },
+  setTopUp: subscribed((life) =>
+    mayTopUp(
+      life,
+      async () => {
+        await life.app.billing.setTopUp({
+          subject: life.subject,
+          credit,
+          product: 'pack',
+          below: 200,
+          maxPerMonth: 3,
+          actor: 'buyer',
+        })
+        life.hasTopUp = true
+        life.isShortByReturn = false
+      },
+      true,
+    ),
+  ),
+  buy: subscribed(async (life, step) => {
+    const made = await call(life, step, (key) =>
+      life.app.billing.buy({ subject: life.subject, product: 'pack', key }),
+    )
+    const paid = newBills(made).filter(({ status }) => status === 'paid')
+    demand(
+      paid.length === Number(made.outcome.status === 'done'),
+      'a purchase contradicts its result',
+      made.outcome,
+    )
+    if (paid[0]) checkPayer(life, life.subject, paid[0])
+  }),
+  refund: returning(async (life, step, bill, amount) => {
+    const { billing } = life.app
+    const overviews = await Promise.all(subjects.map((subject) => billing.overview(subject)))
+    const sale = overviews
+      .flatMap(({ purchases, invoices }) => [...purchases, ...invoices])
+      .find(({ id }) => id.split(/[:-]/).at(-1) === bill.id)
+    if (!sale)
+      return demand(bill.lines.length === 0, 'a sale is missing from the overview', {
+        bill,
+        overviews,
+      })
+    const { outcome, after } = await call(life, step, (key) =>
+      billing.refund({ order: sale.order, key, ...signed, ...(step.share && { amount }) }),
+    )
+    const refunded = after.bills.find(({ id }) => id === bill.id)!.refunded - bill.refunded
+    demand(
+      Math.abs(refunded - (outcome.status === 'done' ? amount : 0)) <= 1,
+      'a refund has the wrong amount',
+      { outcome, amount, refunded },
+    )
+  }),
+  dashboardRefund: returning((life, _, bill, amount) => life.provider.refund(bill, amount)),
+  dispute: returning((life, _, bill) => bill.refunded === 0 && dispute(life, bill, 'open')),
+  closeDispute(life, { won }) {
+    const bill = life
+      .books()
+      .bills.find((each) => each.dispute === 'open' || (won && each.dispute === 'lost'))
+    if (bill) dispute(life, bill, won ? 'won' : 'lost')
+  },
+  move: subscribed(async (life, _, { id }) => {
+    const to = subjects.find((subject) => subject !== life.subject)!
+    const moved = await life.app.billing.moveSubscription({ subscription: id, to, ...signed })
+    life.trace('result', moved)
+    if (moved.customer && life.payers.get(life.subject) === moved.customer)
+      life.payers.delete(life.subject)
+    if (moved.customer && !life.payers.has(to)) life.payers.set(to, moved.customer)
+    life.history.facts.add('moved')
+    life.history.owners.set(id, (life.subject = to))
+  }),
+  portalChange: subscribed((life, step, running) => {
+    const target = withChoice(running.terms, step)
+    if (isDeepStrictEqual(target, running.terms) || running.endsAt || running.status === 'paused')
+      return
+    noteChange(life, running)
+    life.provider.change(running, target, step.prorate === 'next_invoice')
+  }),
+  portalCancel: subscribed(
+    (life, _, running) => running.endsAt ?? life.provider.setCanceling(running, true),
+  ),
+  portalResume: subscribed((life, _, running) => {
+    if (!running.endsAt) return
+    life.history.facts.add('portalResume')
+    life.provider.setCanceling(running, false)
+  }),
+  dashboardEnd: subscribed((life, _, running) => life.provider.end(running)),
+  dashboardSchedule: subscribed((life, step, running) => {
+    if (running.status !== 'active' || running.endsAt || running.next) return
+    life.provider.schedule?.(running, step)
+    life.history.isNegotiated = true
+  }),
+  extendTrial: subscribed(
+    (life, _, running) => running.status === 'trialing' && life.provider.extendTrial?.(running),
+  ),
+  pause: subscribed(
+    (life, _, running) =>
+      running.status === 'active' && !running.endsAt && life.provider.pause?.(running),
+  ),
+  discountCustomer: subscribed((life, _, running) => life.provider.discountCustomer?.(running)),
+  declineCard: (life) => setCard(life, false),
+  fixCard: (life) => setCard(life, true),
+  wait: (life, { hours = 125 }) => life.pass(hours * hour),
+  /** Waits until some hours after the next period of the plan or its usage has begun. */
+  renewal: subscribed((life, { hours = 3 }, { periodEnd, usageEnd = Infinity }) => {
+    const left = Math.min(periodEnd, usageEnd) - Date.now()
+    return life.pass((left > 0 ? left + minute / 2 : 30 * day) + hours * hour)
+  }),
+  redeploy: (life) => life.deploy(),
+  reconcile: (life) => life.reconcile(),
+}

@@ -1,0 +1,272 @@
+/** The simulated Stripe as a life's provider, with retries and the draft hour. */
+import { stripe } from 'hookledger'
+import type Stripe from 'stripe'
+import { signStripe } from '../../src/dev/testing/sign.ts'
+import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
+import {
+  createStripeDouble,
+  type StripeDouble,
+} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { openInvoices, timeline } from '../../src/dev/testing/stripe/double/timeline.ts'
+import {
+  addMonths,
+  sum,
+  termsOf,
+  type Bill,
+  type Line,
+  type Provider,
+  type Subscription,
+} from './books.ts'
+import { coupons, meterOf, priceById, priceOf, prices, type Price, type Shop } from './script.ts'
+
+const signingSecret = 'whsec_lives_0123456789abcdef'
+const listed = (id: unknown): Price => priceById(String(id).replace('price_', ''))
+const ms = (seconds: number | null | undefined) => (seconds ? seconds * 1000 : undefined)
+
+export async function openStripe(shop: Shop): Promise<Provider> {
+  const billingMode = shop.provider as 'flexible' | 'classic'
+  const double = createStripeDouble({
+    signingSecret,
+    seed: 'lives',
+    billingMode,
+    retries: true,
+    draftHour: true,
+  })
+  stock(double, shop)
+  const events: Stripe.Event[] = []
+  double.onEvent((event) => events.push(event))
+  const served = await serveStripeDouble(double)
+  return {
+    source: stripe({
+      signingSecrets: [signingSecret],
+      apiKey: 'sk_test_lives_0123456789',
+      apiBase: served.url,
+    }),
+    books: () => ({
+      subscriptions: double.all('subscription').map((each) => subscriptionOf(double, each)),
+      bills: [
+        ...purchases(double),
+        ...double.all('invoice').map((each) => billOf(double, each)),
+      ].sort((a, b) => a.at - b.at),
+    }),
+    takeWebhooks: () =>
+      events.splice(0).map((event) => {
+        const body = JSON.stringify(event)
+        return { type: event.type, body, headers: signStripe(body, signingSecret) }
+      }),
+    nextDue: () => ms(timeline(double)[0]?.at) ?? Infinity,
+    runDue() {
+      for (const due of timeline(double)) if (due.at * 1000 <= Date.now()) due.run()
+    },
+    checkoutParams: ({ coupon }) => (coupon ? { discounts: [{ coupon }] } : {}),
+    pay: (id) => double.completeSession(id),
+    setCard(works) {
+      for (const { id } of double.all('customer')) double.setCard(id, works ? 'works' : 'declines')
+      for (const { id, ended_at } of works ? double.all('subscription') : [])
+        for (const invoice of ended_at ? [] : openInvoices(double, id))
+          if (invoice.auto_advance) double.payInvoice(invoice.id)
+    },
+    change({ id }, { plan, interval, quantity, servers }, isDeferred) {
+      const { items, schedule, pending_update } = double.find('subscription', id)!
+      if (schedule || pending_update) return
+      const item = (
+        kind: string,
+        product: string | undefined,
+        fields: object,
+        every = interval,
+      ) => {
+        const old = items.data.find(({ price }) => listed(price.id).kind === kind)
+        if (!product) return old ? [{ id: old.id, deleted: true }] : []
+        return [
+          { ...(old && { id: old.id }), price: `price_${priceOf(product, every).id}`, ...fields },
+        ]
+      }
+      double.changeSubscription(id, {
+        proration: isDeferred ? 'next' : 'invoice',
+        items: [
+          ...item('plan', plan, { quantity }),
+          ...item('addOn', servers ? 'servers' : undefined, { quantity: servers }),
+          ...item(
+            'usage',
+            meterOf(shop, plan),
+            {},
+            billingMode === 'flexible' ? 'month' : interval,
+          ),
+        ],
+      })
+    },
+    setCanceling({ id }, isCanceling) {
+      if (!double.find('subscription', id)!.schedule) double.cancelAtPeriodEnd(id, isCanceling)
+    },
+    end: ({ id }) => double.cancelSubscription(id),
+    refund: ({ id }, amount) => double.refund({ paymentIntent: intentOf(double, id), amount }),
+    dispute({ id }, status) {
+      const paymentIntent = intentOf(double, id)
+      const dispute = double.all('dispute').find((each) => each.payment_intent === paymentIntent)
+      if (status === 'open') double.openDispute({ paymentIntent })
+      else if (dispute!.status === 'needs_response') double.closeDispute(dispute!.id, status)
+      else double.reverseDispute(dispute!.id)
+    },
+    schedule({ id, periodEnd, coupons: attached }, { quantity = 20, coupon }) {
+      const { schedule, pending_update, items, discounts } = double.find('subscription', id)!
+      if (schedule || pending_update) return
+      const made = double.createSchedule(id)
+      const present = items.data.map((each) => ({
+        price: each.price.id,
+        quantity: each.quantity ?? 1,
+      }))
+      double.updateSchedule(made.id, {
+        phases: [
+          {
+            items: present,
+            start: made.phases[0]!.start_date,
+            end: periodEnd / 1000,
+            discounts: discounts.map((discount) => ({ discount: String(discount) })),
+          },
+          {
+            items: present.map((each) =>
+              listed(each.price).kind === 'plan' ? { ...each, quantity } : each,
+            ),
+            discounts: coupon && !attached.includes(coupon) ? [{ coupon }] : [],
+          },
+        ],
+      })
+    },
+    extendTrial({ id, periodEnd }) {
+      const { schedule, pending_update } = double.find('subscription', id)!
+      if (!schedule && !pending_update)
+        double.changeSubscription(id, { trialEnd: periodEnd / 1000 + 20 * 86_400 })
+    },
+    discountCustomer: ({ customer }) => double.discountCustomer(customer, 'loyal'),
+    close: () => served.close(),
+  }
+}
+
+function stock(double: StripeDouble, { tiers, included }: Shop): void {
+  const meter = double.createMeter({ eventName: 'events' }).id
+  for (const [id, coupon] of Object.entries(coupons)) double.createCoupon({ id, ...coupon })
+  for (const { id, product, kind, interval, amount: unitAmount } of prices)
+    double.createPrice({
+      ...{ id: `price_${id}`, lookupKey: id, nickname: product, unitAmount },
+      ...(interval !== 'once' && { interval }),
+      ...(kind === 'usage' && { meter }),
+      ...(kind === 'usage' &&
+        included && { tiers: [{ upTo: included, unitAmount: 0 }, { unitAmount }] }),
+      ...(kind === 'plan' &&
+        tiers && {
+          tiersMode: tiers,
+          tiers: [{ upTo: 3, unitAmount }, { unitAmount: unitAmount / 2 }],
+        }),
+    })
+  for (const { id } of double.all('event')) double.forget(id)
+}
+
+function subscriptionOf(double: StripeDouble, of: Stripe.Subscription): Subscription {
+  const items = of.items.data.map((each) => ({
+    price: listed(each.price.id),
+    quantity: each.quantity ?? 1,
+    end: each.current_period_end,
+  }))
+  const endOf = (kind: string) => ms(items.find(({ price }) => price.kind === kind)?.end)
+  const discount = (id: unknown) => double.find('discount', String(id))!
+  const own = of.discounts.map(discount).filter(({ end }) => (ms(end) ?? Infinity) > Date.now())
+  const inherited = double.find('customer', String(of.customer))!.discount
+  const schedule = double.find('subscription_schedule', String(of.schedule))
+  const phase = schedule?.phases.find(
+    ({ start_date }) => start_date === schedule.current_phase?.end_date,
+  )
+  return {
+    id: of.id,
+    customer: String(of.customer),
+    status: of.ended_at ? 'ended' : (of.status as Subscription['status']),
+    terms: termsOf(items),
+    next: phase && {
+      ...termsOf(
+        phase.items.map(({ price, quantity = 1 }) => ({ price: listed(price), quantity })),
+      ),
+      coupons: phase.discounts.map((each) =>
+        String(each.coupon ?? discount(each.discount).source.coupon),
+      ),
+    },
+    coupons: (own.length === 0 && inherited ? [inherited] : own).map(({ source }) =>
+      String(source.coupon),
+    ),
+    periodEnd: endOf('plan')!,
+    usageEnd: endOf('usage'),
+    trialEnd: ms(of.trial_end),
+    endsAt: ms(of.ended_at ?? of.cancel_at),
+    deferred: sum(
+      double.find('pending_lines', `pending_${of.id}`)?.data ?? [],
+      ({ amount }) => amount,
+    ),
+  }
+}
+
+function intentOf(double: StripeDouble, sale: string): string {
+  const payment = double.all('invoice_payment').findLast(({ invoice }) => invoice === sale)?.payment
+  return String((payment ?? double.find('checkout.session', sale))?.payment_intent)
+}
+
+function returnsOf(double: StripeDouble, sale: string): Pick<Bill, 'refunded' | 'dispute'> {
+  const intent = intentOf(double, sale)
+  const status = double.all('dispute').find((each) => each.payment_intent === intent)?.status
+  return {
+    refunded: sum(double.all('refund'), (each) =>
+      each.payment_intent === intent ? each.amount : 0,
+    ),
+    dispute: status === 'needs_response' ? 'open' : (status as Bill['dispute']),
+  }
+}
+
+function purchases(double: StripeDouble): Bill[] {
+  return double
+    .all('checkout.session')
+    .filter(({ mode, status }) => mode === 'payment' && status === 'complete')
+    .map(({ id, customer, created, amount_total: total }) => ({
+      ...{ id, customer: String(customer), subscription: undefined, at: created * 1000 },
+      ...{ total: total!, due: total!, usage: 0, ...returnsOf(double, id) },
+      status: 'paid',
+      lines: [
+        {
+          kind: 'once',
+          price: priceOf('pack', 'once'),
+          units: 1,
+          start: created * 1000,
+          end: Infinity,
+        },
+      ],
+    }))
+}
+
+function billOf(double: StripeDouble, invoice: Stripe.Invoice): Bill {
+  const { id, status, total } = invoice
+  const { data } = double.find('invoice_lines', `lines_${id}`) ?? invoice.lines
+  const isUsage = (line: Stripe.InvoiceLineItem) =>
+    listed(line.pricing?.price_details?.price).kind === 'usage'
+  const collected = status === 'draft' ? 'draft' : 'failed'
+  return {
+    ...{ id, total, due: invoice.amount_due, at: invoice.created * 1000, ...returnsOf(double, id) },
+    customer: String(invoice.customer),
+    subscription: invoice.parent?.subscription_details?.subscription as string | undefined,
+    status: status === 'paid' ? 'paid' : invoice.auto_advance ? collected : 'abandoned',
+    lines: data.filter((line) => !isUsage(line)).map(lineOf),
+    usage: sum(data.filter(isUsage), ({ quantity, period }) =>
+      period.start < invoice.created ? (quantity ?? 0) : 0,
+    ),
+  }
+}
+
+function lineOf({ pricing, period, quantity, description }: Stripe.InvoiceLineItem): Line {
+  const price = listed(pricing?.price_details?.price)
+  const line = { price, units: quantity ?? 1, start: period.start * 1000, end: period.end * 1000 }
+  if (price.kind === 'once') return { ...line, kind: 'once', end: Infinity }
+  if (description!.startsWith('Trial')) return { ...line, kind: 'trial' }
+  if (!/^(Unused|Remaining) time/.test(description!)) return { ...line, kind: 'period' }
+  const from = addMonths(line.end, price.interval === 'year' ? -12 : -1)
+  const share = Math.min(1, (line.end - line.start) / (line.end - from))
+  return {
+    ...line,
+    kind: 'proration',
+    units: line.units * share * (description!.startsWith('Unused') ? -1 : 1),
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * One database for many lives, and one clock for it and this process. Billing's own test clock would
+ * leave retries, reconciliation windows and the age of findings in real time.
+ */
+import pg from 'pg'
+import { migrate } from '../../src/postgres/migrate.ts'
+import { createDatabase } from '../../src/postgres/pool.ts'
+
+export interface World {
+  readonly pool: pg.Pool
+  setTime(ms: number): Promise<void>
+  /** Restores the rows and the time of the freshly migrated database. */
+  reset(): Promise<void>
+}
+
+/** Every life starts here, so that its months have the same lengths on every run. Some simulators know no leap years. */
+const firstDay = Date.parse('2032-12-20T09:00:00Z')
+
+const shifted = (name: string, volatility: string): string => `
+  alter function pg_catalog.${name}() rename to real_${name};
+  create function pg_catalog.${name}() returns timestamptz language plpgsql ${volatility} as $$ begin
+    return real_${name}() + pg_sequence_last_value('public.ahead_ms') * interval '1 millisecond';
+  end $$;`
+
+/** It replaces `Date`, and the time functions of this empty database, so use both for nothing else. */
+export async function openWorld(url: string): Promise<World> {
+  const pool = new pg.Pool({ connectionString: url, max: 4, idleTimeoutMillis: 0 })
+  await pool.query(`create sequence public.ahead_ms minvalue -9000000000000000;
+    ${shifted('now', 'stable')} ${shifted('statement_timestamp', 'stable')} ${shifted('clock_timestamp', 'volatile')}`)
+  const realNow = Date.now
+  let aheadMs = 0
+  Date.now = () => realNow() + aheadMs
+  globalThis.Date = new Proxy(Date, {
+    construct: (real, given) => Reflect.construct(real, given.length > 0 ? given : [Date.now()]),
+  })
+  const setTime = async (ms: number): Promise<void> => {
+    aheadMs = Math.round(ms) - realNow()
+    await pool.query(`select setval('public.ahead_ms', ${aheadMs})`)
+  }
+  await setTime(firstDay - 3_600_000)
+  await migrate(createDatabase(pool, 'hookledger'), { environment: 'test', partitionsAheadDays: 1 })
+  const { rows: tables } = await pool.query(`select relname from pg_class
+    where relnamespace = 'hookledger'::regnamespace and relkind in ('r', 'p') and not relispartition`)
+  let restore = 'set local session_replication_role = replica;'
+  for (const { relname: name } of tables) {
+    const { rowCount } = await pool.query(
+      `create table public.first_${name} as table hookledger.${name}`,
+    )
+    restore += `delete from hookledger.${name};`
+    if (rowCount) restore += `insert into hookledger.${name} table public.first_${name};`
+  }
+  let resets = 0
+  return {
+    pool,
+    setTime,
+    async reset() {
+      await pool.query(restore)
+      if (++resets % 25 === 0) await pool.query('vacuum')
+      await setTime(firstDay)
+    },
+  }
+}
