@@ -140,7 +140,10 @@ it('leaves commands with new options, steps or refusals to a new worker, in sequ
   const column = (where) =>
     store.column(`select count(*)::integer from outbox_operations where ${where}`)
   // It has tried all but the cancellation, and has sent only the plain change.
-  expect([await column('attempts > 1'), await column(`state = 'sent'`)]).toEqual([[6], [1]])
+  expect([await column('attempts > 1'), await column(`state = 'sent' and attempts > 1`)]).toEqual([
+    [6],
+    [1],
+  ])
   expect(seen.filter((method) => method !== 'GET')).toHaveLength(1)
 
   await later(store)

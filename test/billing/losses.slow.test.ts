@@ -1,9 +1,11 @@
 /** An action on Stripe loses nothing that it does not name. */
+import { readFileSync } from 'node:fs'
+import ts from 'typescript'
 import { describe, expect, it } from 'vitest'
 import { recordedAction } from '../../src/app/billing/action-operations.ts'
 import { planCancel } from '../../src/app/billing/actions.ts'
 import { stripeActions } from '../../src/providers/stripe/billing/actions.ts'
-import { useLossShop } from './loss-shop.ts'
+import { products, useLossShop } from './loss-shop.ts'
 
 const open = useLossShop()
 const when = 'period_end'
@@ -58,6 +60,27 @@ describe('a yearly plan with monthly usage', () => {
     await store.deliver()
     await store.reconcile()
     expect(await store.findings()).toEqual([])
+  })
+
+  it('is reported once it has ended early, unless the app asked for that', async () => {
+    const { store, stripe, buyer } = await open()
+    const all = [await buyer('portal'), await buyer('dunning'), await buyer('now')]
+    for (const each of all) await each.change({ price: 'annual' })
+    const [portal, dunning, now] = all
+    stripe.cancelAtPeriodEnd(portal.id)
+    for (const each of [dunning, now]) {
+      await each.use(60)
+      each.card('declines')
+    }
+    await now.days(32)
+    await now.cancel({ when: 'now' })
+    await now.days(20)
+    await store.reconcile()
+    expect(
+      await store.column(
+        `select evidence ->> 'subject' from findings where kind = 'paid_time_cut' and state = 'open' order by 1`,
+      ),
+    ).toEqual(['dunning', 'portal'])
   })
 
   it('takes the yearly metered price in classic billing mode', async () => {
@@ -148,6 +171,21 @@ describe('a schedule', () => {
     },
   )
 
+  it('whose settings Stripe rejects is not left behind', async () => {
+    const { stripe, buyer } = await open()
+    const ada = await buyer('ada', { seats: 3 })
+    const error = { type: 'invalid_request_error', message: 'automatic_tax is not supported' }
+    stripe.fault({
+      match: { method: 'POST', path: /schedules\/[^/]+$/ },
+      respond: { status: 400, body: { error } },
+    })
+    expect(await ada.change({ quantity: 2, when })).toMatchObject({
+      code: 'provider',
+      detail: expect.stringContaining('automatic_tax'),
+    })
+    expect(ada.current().schedule).toBeNull()
+  })
+
   it('omits a discount that ends by the renewal', async () => {
     const { store, buyer } = await open()
     const ada = await buyer('ada', { seats: 3, discounts: [{ coupon: 'MONTH' }] })
@@ -216,12 +254,8 @@ describe('a cancellation', () => {
   })
 
   it('collects a final invoice that Stripe would leave, and its proration is no missing access', async () => {
-    const { store, buyer } = await open(
-      withUpdate(async (api, ...rest) => {
-        const { status, latest_invoice: invoice } = await stripeActions.update(api, ...rest)
-        if (status === 'canceled') await api.invoices.update(invoice, { auto_advance: false })
-      }),
-    )
+    const { store, stripe, buyer } = await open()
+    stripe.configure({ holdsFinalInvoices: true })
     const ada = await buyer('ada', { seats: 1 })
     await ada.change({ quantity: 2, prorate: 'next_invoice' })
     ada.card('authenticates')
@@ -365,4 +399,40 @@ it('lowers an inherited quantity to maxQuantity, and records nothing for bad inp
     })
   expect(await store.column('select 1 from outbox_operations')).toEqual([])
   expect([await ada.change({ product: 'gold' }), await ada.seats()]).toEqual([done, 1])
+})
+
+it("the guide's seat recipe applies the latest count after a payment and a resumption", async () => {
+  const [, source] = /file: seats.ts -->\s+```ts(.+?)```/s.exec(
+    readFileSync('docs/guides/actions.md', 'utf8'),
+  )
+  const code = ts.transpile(source, { target: ts.ScriptTarget.ESNext })
+  const { syncSeats } = await import(`data:text/javascript;base64,${btoa(code)}`)
+  const team = { subject: 'ada', members: 5, version: 0 }
+  const sync = (options) => syncSeats(store.billing, team, options)
+  const setMembers = (members) => Object.assign(team, { members, version: team.version + 1 })
+  const afterCommit = { paid: ({ key }) => sync({ cause: key }) }
+  const { store, stripe, buyer } = await open({ billing: { products, afterCommit } })
+  expect(await sync()).toBeUndefined()
+  const ada = await buyer('ada', { seats: 5 })
+  for (const [card, members, pay] of [
+    ['declines', 4, (id) => stripe.payInvoice(id)],
+    ['debits', 7, (id) => stripe.settleDebit(id, 'succeeded')],
+  ]) {
+    ada.card(card)
+    await ada.days(32)
+    setMembers(9)
+    await sync()
+    setMembers(members)
+    expect(await sync()).toMatchObject({ code: 'unpaid' })
+    pay(ada.current().latest_invoice)
+    await store.deliver()
+    expect(await ada.seats()).toBe(members)
+  }
+  setMembers(3)
+  await sync({ keepPaidSeats: true })
+  await ada.cancel()
+  await ada.resume()
+  await sync({ keepPaidSeats: true, cause: 'resumed' })
+  await ada.days(31)
+  expect([await ada.seats(), await store.findings()]).toEqual([3, []])
 })

@@ -274,7 +274,13 @@ it('refunds and cancels once, after a preview, and not for a viewer', async () =
       .sort(),
   ).toEqual([250, 400])
 
+  await page.route('**/cancel/preview', async (route) => {
+    const response = await route.fetch()
+    const losses = JSON.stringify([{ kind: 'usage', detail: markup }])
+    await route.fulfill({ response, body: (await response.text()).replace('[]', losses) })
+  })
   await page.getByRole('button', { name: 'Cancel subscription' }).click()
+  await dialog.getByText('This loses').waitFor()
   await dialog.getByLabel('Reason').fill('ticket 7')
   await dialog.getByRole('button', { name: 'Stop renewing' }).click()
   await page.getByText('The provider accepted the cancellation.').waitFor()

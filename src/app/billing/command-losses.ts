@@ -110,7 +110,8 @@ export async function settleLosses(
     await openFinding(attempt, finding('action_differs', about, figures(surprises)))
   if (money.length > 0) {
     const draft = finding('money_forfeited', about, figures(money))
-    const total = money.reduce((sum, { amount = Infinity }) => sum + amount, 0)
+    // Units without a price count as nothing here. Reconciliation prices them, and alerts if they matter.
+    const total = money.reduce((sum, { amount = 0 }) => sum + amount, 0)
     await openFinding(attempt, total < smallAmount ? { ...draft, severity: 'low' } : draft)
   }
   return losses

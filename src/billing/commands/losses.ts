@@ -21,7 +21,7 @@ export interface Stakes {
   readonly hasEnded: boolean
   readonly interval: Interval | undefined
   readonly periodEnd: string | undefined
-  /** The end of the plan's period, or an earlier scheduled end. Undefined in a trial or pause. */
+  /** The end of the plan's period, or an earlier scheduled end. Undefined if no time is paid. */
   readonly paidUntil: string | undefined
   readonly currency: string | undefined
   /** The metered items, with their units that are on no bill yet. */
@@ -62,6 +62,7 @@ export function stakesOf(current: CurrentSubscription, facts: StakeFacts): Stake
   const { nowMs: atMs, bills, units, deferred, discounts = [] } = facts
   const hasEnded = current.ends === 'ended'
   const isRunning = !hasEnded && (status === 'active' || status === 'past_due')
+  const isPaid = bills?.some((bill) => bill.status === 'paid' && !bill.isEarlier) ?? true
   const end = Date.parse(endsAt ?? '') < Date.parse(periodEnd ?? '') ? endsAt : periodEnd
   const unlisted = itemsOf(current).filter(({ price, isUsage }) => isUsage && !units.has(price))
   const metered = [
@@ -72,7 +73,7 @@ export function stakesOf(current: CurrentSubscription, facts: StakeFacts): Stake
   ]
   return {
     ...{ atMs, hasEnded, interval, periodEnd, currency, deferred, discounts },
-    paidUntil: isRunning ? end : undefined,
+    paidUntil: isRunning && isPaid ? end : undefined,
     metered: hasEnded || status === 'trialing' ? [] : metered,
     owed: (bills ?? []).flatMap(({ id: bill, usage, willRetry = false, isUnattempted }) =>
       usage?.amount && (willRetry || isUnattempted) ? { ...usage, bill, hasFailed: willRetry } : [],
@@ -136,7 +137,10 @@ export function lostBetween(before: Stakes, after: Stakes, command: Command): Va
 }
 
 function paidTimeLosses(before: Stakes, after: Stakes): ValuedLoss[] {
-  const due = isSameInterval(before.interval, after.interval) ? before.paidUntil : after.periodEnd
+  const due =
+    after.hasEnded || isSameInterval(before.interval, after.interval)
+      ? before.paidUntil
+      : after.periodEnd
   const endMs = after.hasEnded ? after.atMs : Date.parse(after.paidUntil ?? '')
   if (!(endMs + slackMs < Date.parse(due ?? ''))) return []
   const detail = `the paid time from ${new Date(endMs).toISOString()} to ${due}`

@@ -136,7 +136,9 @@ export async function customerActivity(
       `select operation_id::text, name, destination, state, created_at,
         case when destination like 'billing:%' and receipt ->> 'status' = 'refused' then coalesce(receipt ->> 'detail', receipt ->> 'code') end as refusal,
         (select string_agg(key || ' ' || value, ', ' order by key) from (select * from ${s}operator_acts where target = 'order:' || t.order_id offset 0) a,
-          jsonb_each_text(a.details - 'digest' - 'operation') where a.act like 'billing %' and a.details ->> 'operation' = t.operation_id::text) as request
+          jsonb_each_text((a.details - 'digest' - 'operation' - 'losses') || (select coalesce(jsonb_object_agg(r.key, r.value), '{}')
+            from jsonb_each(t.receipt) r where starts_with(r.key, 'lost_') and t.receipt ->> 'code' is distinct from 'would_lose'))
+          where a.act like 'billing %' and a.details ->> 'operation' = t.operation_id::text) as request
       from ${mine(`(select * from ${s}outbox_operations where destination not like 'billing:%:usage')`)} order by sequence desc`,
     ),
   ])

@@ -17,16 +17,22 @@ const states = {
   ],
   'with a scheduled product': (_, { current }) =>
     (current.pending_update = { product_id: ids.basic }),
+  async 'with our own scheduled product and a failing card'(seller, _, change) {
+    await change({ product: 'basic', when: 'period_end' })
+    seller.declineCards()
+  },
 }
 const upgrade = { product: 'max', resume: true }
+const allowLoss = ['schedule']
 const scenes = [
   ['paddle', 'set to pause', 'cancel', {}],
   ['paddle', 'set to pause', 'cancel', { when: 'now' }],
   ['paddle', 'set to cancel', 'change', { ...upgrade, addOns: { servers: 2 } }],
   ['polar', 'set to cancel', 'change', upgrade],
   ['polar', 'set to cancel, with a failing card', 'change', upgrade],
-  ['polar', 'with a scheduled product', 'change', { quantity: 3 }],
-  ['polar', 'with a scheduled product', 'change', { quantity: 1, when: 'period_end' }],
+  ['polar', 'with a scheduled product', 'change', { quantity: 3, allowLoss }],
+  ['polar', 'with a scheduled product', 'change', { quantity: 1, when: 'period_end', allowLoss }],
+  ['polar', 'with our own scheduled product and a failing card', 'change', { product: 'max' }],
   ['lemonSqueezy', 'set to cancel', 'change', upgrade],
 ]
 
@@ -48,7 +54,10 @@ it.each(sampled(3, scenes))(
     }
     async function enter(subject) {
       watch()
-      states[state](seller, await shop.subscribe(subject))
+      await states[state](seller, await shop.subscribe(subject), async (request) => {
+        await shop.settle()
+        await billing.change({ subject, key: `${subject}-before`, ...request })
+      })
       await shop.settle()
       return { subject, key: subject, ...options }
     }
@@ -76,7 +85,7 @@ it.each(sampled(3, scenes))(
 
     const plain = await enter('plain')
     const seen = watch()
-    const { status, code } = await billing[method](plain)
+    const { status, code, losses } = await billing[method](plain)
     expect(code ?? status).toBe(seller.cardsWork ? 'done' : 'declined')
     const writes = Array.from({ length: seen.writes }, (_, at) => at + 1)
     expect(writes.length).toBeGreaterThan(1)
@@ -91,12 +100,17 @@ it.each(sampled(3, scenes))(
       await shop.rows(`update outbox_operations set leased_until = now() where state = 'sending'`)
       for (const minutes of [0, 11, 0]) await later(shop, minutes)
       const result = await billing[method](request)
-      expect([result.status, result.code], request.key).toEqual([status, code])
+      expect([result.status, result.code, result.losses], request.key).toEqual([
+        status,
+        code,
+        losses,
+      ])
     }
 
     seller.cardsWork = true
     seller.advance(70)
     const { paid, ...rest } = shop.money('plain')
+    if (state.includes('our own')) expect(rest.plan.product).toBe('basic')
     for (const [{ name }, at] of faults)
       expect(shop.money(`${name}-${at}`), `${name}-${at}`).toMatchObject({
         ...rest,

@@ -12,6 +12,8 @@ export interface Cancellation {
   readonly requestedMs: number
   /** When the subscription was to end. Null if no fetch shows it. */
   readonly endsAt: string | null
+  /** Whether the call asked for an end now. */
+  readonly isNow: boolean
   /** The bills that had failed by then, and whose sale was recorded afterwards. */
   readonly collected: readonly string[]
 }
@@ -28,6 +30,8 @@ export async function readCancellations(
     text: `select c.order_id as "orderId", c.operation_id::text as operation, ${ms('c.created_at')} as "requestedMs",
         coalesce((select min(d.evidence #>> '{memo,endsAt}') ${memos} and d.decided_at >= c.created_at),
           (select d.evidence #>> '{memo,periodEnd}' ${memos} and d.decided_at < c.finished_at order by ${newestMemoFirst} limit 1)) as "endsAt",
+        exists (select from ${s}operator_acts a where a.target = 'order:' || c.order_id
+          and a.details ->> 'operation' = c.operation_id::text and a.details ->> 'when' = 'now' offset 0) as "isNow",
         array(select distinct id from (select jsonb_path_query(d.evidence, '$.memo.bills[*] ? (@.status == "failed").id') #>> '{}' as id
             ${memos} and d.decided_at < c.finished_at offset 0) failed
           where exists (select from ${s}fulfillment_effects f where f.effect_type = 'sale' and f.recorded_at > c.finished_at
@@ -71,18 +75,25 @@ export function cancellationMismatch(
   }
 }
 
-/** A scheduled end before the date up to which the plan is paid, whoever has set it. Pure. */
+/** An end before the date up to which the plan is paid, whoever has set it. Pure. */
 export function earlyEndMismatch(
   terms: Terms,
   { state, sales, memo }: Subscription,
+  cancellation: Cancellation | undefined,
   nowMs: number,
 ): Mismatch | undefined {
-  const { items = [], endsAt = '', endedAt, periodEnd = '' } = memo
+  const { items = [], bills = [], endedAt, periodEnd = '' } = memo
+  const endsAt = endedAt ?? memo.endsAt ?? ''
   const isMixed =
     new Set(items.map(({ interval }) => `${interval?.count} ${interval?.unit}`)).size > 1
   // A cancellation now gives up paid time on purpose, and some providers report it like a scheduled end.
-  const hasEndedAsScheduled = isMixed && Date.parse(endedAt ?? '') >= Date.parse(endsAt)
-  if (!['active', 'past_due'].includes(state) && !hasEndedAsScheduled) return undefined
+  const wasScheduled = Date.parse(endsAt) >= Date.parse(memo.endsAt ?? '')
+  // A failed invoice for a month's usage can end a plan that is paid for a year.
+  const wasCut =
+    isMixed &&
+    !cancellation?.isNow &&
+    (wasScheduled || bills.some(({ status }) => status === 'failed'))
+  if (state === 'ended' ? !wasCut : state !== 'active' && state !== 'past_due') return undefined
   const licensed = items.flatMap(({ product, isUsage }) => (isUsage === true ? [] : product))
   const grouped = licensed.filter((name) => terms.products.get(name)?.group !== undefined)
   const plans = grouped.length > 0 ? grouped : licensed

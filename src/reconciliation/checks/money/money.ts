@@ -167,7 +167,7 @@ async function checkSubscription(
   }: { of: Subscription; nowMs: number; cancellation: Cancellation | undefined },
 ): Promise<Pick<Result, 'access' | 'needsFetch'>> {
   const mismatches = accessMismatches(terms, of, nowMs)
-  const cut = earlyEndMismatch(terms, of, nowMs)
+  const cut = earlyEndMismatch(terms, of, cancellation, nowMs)
   if (cut) mismatches.push(cut)
   const quantity = quantityMismatch(terms, of, nowMs)
   const isReported =

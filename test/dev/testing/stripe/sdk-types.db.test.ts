@@ -164,6 +164,20 @@ test('the requests of usage match the SDK', async () => {
   await shop.closePeriod(subscription)
   await shop.skip(3 * 3_600_000)
   expect(await shop.reconciled()).toEqual([])
+  shop.stripe.createCoupon({ id: 'TEN', percentOff: 10, duration: 'forever' })
+  shop.stripe.configure({ billingMode: 'flexible', draftHour: true })
+  const bob = await shop.subscribe('bob', { discounts: [{ coupon: 'TEN' }] })
+  shop.stripe.renewSubscription(bob.id)
+  shop.stripe.changeSubscription(bob.id, { price: 'price_annual' })
+  for (const when of ['period_end', 'now']) {
+    const request = {
+      subject: 'bob',
+      key: when,
+      when,
+      feedback: { reason: 'unused', comment: 'a' },
+    }
+    expect(await shop.billing.cancel(request)).toMatchObject({ status: 'done' })
+  }
   expect(mismatches(traffic)).toEqual([])
   expect(traffic.filter(({ path }) => /meter_events$|event_summaries$/.test(path))).toHaveLength(2)
 }, 120_000)

@@ -9,6 +9,8 @@ export interface StripeBehavior {
   readonly retries?: boolean
   /** Leaves a renewal's invoice a draft for an hour before it is finalized and charged. Default: false. */
   readonly draftHour?: boolean
+  /** With `draftHour`, leaves an ended subscription's final invoice a draft, as one seller reports of Stripe. Default: false. */
+  readonly holdsFinalInvoices?: boolean
   /**
    * The billing mode of new subscriptions. `flexible` keeps the anchor when the interval changes, and credits only
    * what was billed. Default: subscriptions report `flexible`, and prorate like `classic`.

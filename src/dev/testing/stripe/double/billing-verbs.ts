@@ -209,7 +209,9 @@ function endWithInvoice(
   const pending = tx.find('pending_lines', `pending_${subscription.id}`)?.data ?? []
   const canceled = end(tx, subscription, 'cancellation_requested')
   if (lines.length + pending.length === 0) return canceled
-  return bill(tx, canceled, { reason: 'subscription_cycle', lines, waits: true })
+  const billed = bill(tx, canceled, { reason: 'subscription_cycle', lines, waits: true })
+  if (tx.behavior.holdsFinalInvoices) stopCollecting(tx, billed)
+  return billed
 }
 
 /**
@@ -260,7 +262,20 @@ function end(
   reason: Stripe.Subscription.CancellationDetails.Reason,
 ): Stripe.Subscription {
   closeSchedule(tx, subscription, 'canceled')
-  // Stripe stops collecting the invoices, and leaves them open.
+  stopCollecting(tx, subscription)
+  const canceled = tx.change(subscription, {
+    status: 'canceled',
+    pending_update: null,
+    canceled_at: subscription.canceled_at ?? tx.billingNow,
+    ended_at: tx.billingNow,
+    cancellation_details: { ...noComment, ...subscription.cancellation_details, reason },
+  })
+  tx.emit('customer.subscription.deleted', canceled)
+  return canceled
+}
+
+/** Stripe stops collecting the invoices, and leaves them open. */
+function stopCollecting(tx: Transaction, subscription: Stripe.Subscription): void {
   for (const invoice of tx.list('invoice')) {
     if (
       invoice.auto_advance &&
@@ -272,15 +287,6 @@ function end(
         next_payment_attempt: null,
       })
   }
-  const canceled = tx.change(subscription, {
-    status: 'canceled',
-    pending_update: null,
-    canceled_at: subscription.canceled_at ?? tx.billingNow,
-    ended_at: tx.billingNow,
-    cancellation_details: { ...noComment, ...subscription.cancellation_details, reason },
-  })
-  tx.emit('customer.subscription.deleted', canceled)
-  return canceled
 }
 
 const noComment = { comment: null, feedback: null, feedback_option: null }
