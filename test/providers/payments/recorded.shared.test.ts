@@ -42,13 +42,13 @@ await hookledger.start()
 const server = createServer(createNodeHandler({ ...hookledger, source: 'stripe' }))
 server.listen(0, '127.0.0.1', () => process.send(server.address().port))`
 
-/** A life's objects are recorded, and its events only name them. Objects that were filled in are left out. */
+/** A life's objects are recorded, and its events only name them. */
 function eventsOfLife(name: string) {
-  const { steps, apiVersion, supplied = [] } = read(`recorded-lives/${name}`)
+  const { steps, apiVersion } = read(`recorded-lives/${name}`)
   return steps.flatMap(({ events, objects }) =>
     events.flatMap(({ type, of }) => {
       const object = Object.values<{ id: string }>(objects).find(({ id }) => id === of)
-      if (object === undefined || supplied.includes(of)) return []
+      if (object === undefined) return []
       return { object: 'event', type, api_version: apiVersion, livemode: false, data: { object } }
     }),
   )
@@ -128,7 +128,9 @@ it('fulfills and refunds rows from recorded Stripe objects', async () => {
     sale.metadata = { ...sale.metadata, hookledger_order: `shop:${id}` }
     // One project has replaced all of its ids with the same zeros.
     if (sale.mode) sale.payment_intent += id
-    expected.push({ status: 'paid', parcels: 1, kept: total })
+    // One life has a credit note that refunds 5.00.
+    const refunded = sale.id === 'pi_3SS01XKXBGcbgpbZ1lyZHwZq' ? 500 : 0
+    expected.push({ status: 'paid', parcels: 1, kept: total - refunded })
   }
   await rows(`update orders set status = 'canceled' where id = 1`)
   Object.assign(expected[0], { status: 'canceled', parcels: 0 })
@@ -137,8 +139,8 @@ it('fulfills and refunds rows from recorded Stripe objects', async () => {
   expect(sales.length).toBeGreaterThanOrEqual(25)
   expect(await table()).toEqual(expected)
 
-  const [whole, part, inquired] = sales.flatMap(({ amount }, index) =>
-    amount === 2500 ? index : [],
+  const [whole, part, inquired] = expected.flatMap(({ kept }, index) =>
+    kept === 2500 ? index : [],
   )
   const about = (index: number, name: string) => {
     const event = read(`payloads/stripe/${name}.json`)

@@ -106,6 +106,24 @@ it.each([
   expect(refundDestination({ destinations }, source as never)).toBe(expected)
 })
 
+it('reads the refunds that a Stripe charge lists in older API versions', () => {
+  const { read } = stripe(valid).payments
+  const event = (fields = {}) =>
+    ({
+      type: 'charge.refunded',
+      data: { object: { id: 'ch_1', payment_intent: 'pi_1', ...fields } },
+    }) as never
+  const refund = { id: 're_1', charge: 'ch_1', amount: 500, currency: 'usd', status: 'succeeded' }
+  expect(read(event())).toBeNull()
+  expect(read(event({ refunds: { data: [refund] } }))).toMatchObject({
+    id: 'pi_1',
+    refunds: [{ amount: money(500, 'usd') }],
+  })
+  expect(() => read(event({ refunds: { data: [{ ...refund, status: 'new' }] } }))).toThrow(
+    'refund status',
+  )
+})
+
 const eur = (value: string) => ({ value, currency: 'EUR' })
 
 it.each([
