@@ -1,5 +1,7 @@
 /** Random payments race the app's own writes, with duplicate, late and lost webhooks, while workers are killed. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import type pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { appOrderChecks } from '../../src/operator/audit/app-orders.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
@@ -71,23 +73,41 @@ function lifeOf(shop: Shop, order: number, canceled: Set<number>): () => Promise
   ))
     steps.push({ step, at: 0, place: 4 * random() })
   const start = Date.now() - 60_000
+  const isOverlapping = random() < 0.5
   return async () => {
-    for (const { step, at } of steps.sort((a, b) => a.place - b.place)) {
-      if (typeof step !== 'string') {
-        await deliver(shop.hookledger, step, {
-          id: `${order}-${at}`,
-          at: new Date(start + 2000 * at),
-        })
-        continue
+    const app = await shop.pool.connect()
+    try {
+      let holdsLock = false
+      if (isOverlapping) await app.query('begin')
+      for (const { step, at } of steps.sort((a, b) => a.place - b.place)) {
+        if (typeof step !== 'string') {
+          await deliver(shop.hookledger, step, {
+            id: `${order}-${at}`,
+            at: new Date(start + 2000 * at),
+          })
+          continue
+        }
+        const { rowCount } = await app.query(
+          `update shop.carts set ${step} where id = $1 and status = 'pending'`,
+          [order],
+        )
+        if (rowCount === 1 && step.includes('canceled')) canceled.add(order)
+        holdsLock ||= isOverlapping && rowCount === 1
       }
-      // The app holds its lock for a moment, so that workers meet it.
-      const written = await shop.rows(
-        `update shop.carts set ${step} where id = $1 and status = 'pending' returning pg_sleep(0.03)`,
-        [order],
-      )
-      if (written.length > 0 && step.includes('canceled')) canceled.add(order)
+      if (holdsLock) await workerArrives(shop, app, `after-${order}`)
+      if (isOverlapping) await app.query('commit')
+    } finally {
+      app.release()
     }
   }
+}
+
+/** Resolves when a worker waits for the app's transaction, or has passed the order's events and decided a later one. */
+async function workerArrives(shop: Shop, app: pg.PoolClient, id: string): Promise<void> {
+  await deliver(shop.hookledger, { id, metadata: {} }, { id })
+  const arrived = `select from inbox_events join inbox_ignored using (event_key) where event_id = $1
+    union all select from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid))`
+  while ((await app.query(arrived, [id])).rowCount === 0) await sleep(20)
 }
 
 it(`fulfills each order at most once, and reports all other money (seed ${seed})`, async () => {
@@ -110,7 +130,10 @@ it(`fulfills each order at most once, and reports all other money (seed ${seed})
     const buyer = async () => {
       for (let life; (life = lives.pop());) await life()
     }
-    const buying = Promise.all(Array.from({ length: 4 }, buyer))
+    const buying = Promise.all(Array.from({ length: 8 }, buyer))
+    // Buyers who wait for a worker send nothing, so other traffic brings it to the fatal step.
+    for (let n = 0; victim.isRunning(); n++)
+      await deliver(shop.hookledger, { id: `other-${n}`, metadata: {} }).then(() => sleep(100))
     expect((await victim.exited).signal).toBe('SIGKILL')
     await survivor.start()
     await buying
