@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util'
 import { cpus } from 'node:os'
 import { benchAccept } from './accept.ts'
+import { benchAccount } from './account.ts'
 import { benchBacklog } from './backlog.ts'
 import { benchBilling } from './billing.ts'
 import { benchColdImport } from './cold-import.ts'
@@ -45,6 +46,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   console: benchConsole,
   support: benchSupport,
   'import-rows': benchImportRows,
+  account: benchAccount,
   billing: benchBilling,
   'hot-subject': benchHotSubject,
   'locked-account': benchLockedAccount,

@@ -99,6 +99,9 @@ export type {
   SetTopUpRequest,
 } from './app/billing/purchases/purchases.ts'
 export type { TopUp, TopUpStopped } from './billing/top-ups.ts'
+export type { Account } from './billing/account/account.ts'
+export type { Invoice, UpcomingInvoice } from './billing/account/statements.ts'
+export type { Quote } from './app/billing/reads/quote.ts'
 export type { BillingOverview } from './billing/overview.ts'
 export type { Loss, LossKind } from './billing/actions.ts'
 export type { BillingAdapter } from './billing/adapter.ts'

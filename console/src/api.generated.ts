@@ -2788,6 +2788,13 @@ interface Responses {
       address: string | null
       account: {
         is_free: boolean
+        status: string
+        unpaid_change:
+          | {
+              product: string
+              quantity: number
+            }[]
+          | null
         plans: {
           order_id: string
           subscription_id: string

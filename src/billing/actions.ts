@@ -215,6 +215,16 @@ export interface CurrentPrice {
   readonly trial?: Interval | undefined
   /** The product's name at the provider. It is needed only `withName`. */
   readonly name?: string | undefined
+  /** Describes a price without an `amount`, and is needed only `withName`. A unit can cost a fraction of a minor unit. */
+  readonly tiers?:
+    | readonly {
+        readonly upTo: number | null
+        readonly unitAmount: number
+        readonly flatAmount: number
+      }[]
+    | undefined
+  /** With `volume`, the tier that a quantity reaches prices all its units. */
+  readonly tiersMode?: 'graduated' | 'volume' | undefined
   /** The provider raises a lower quantity to this one. Default: 1. */
   readonly minQuantity?: number | undefined
   /** Whatever `cannotUpdate` needs to know of a change's price. It is not stored. */
@@ -246,6 +256,8 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
    * Otherwise it comes first, and billing schedules the old change again if the new one is refused.
    */
   readonly keepsSchedule?: boolean | undefined
+  /** True if the provider does not say what share of a period it prorates, so that `cannotUpdate` refuses plans with credits. */
+  readonly hidesShare?: boolean | undefined
   /** Null if the catalogue id names no single price. */
   price(api: Api, id: string, withName?: boolean): Promise<CurrentPrice | null>
   subscription(api: Api, id: string): Promise<CurrentSubscription<Subscribed>>
@@ -320,6 +332,8 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
     readonly amount: number
     readonly currency: string
     readonly credit?: number | undefined
+    /** The end of the period that the change bills. */
+    readonly periodEnd?: string | undefined
   }>
   /** Required if `subscription` can return `unpaid`. */
   payment?(api: Api, invoice: string): Promise<ChangePayment>

@@ -9,6 +9,7 @@ import type { FetchInput } from '../workflow/gathering.ts'
 import type { Name } from '../workflow/order.ts'
 import type { MadeEvent, ProviderRecord } from '../workflow/records.ts'
 import type { AnyEvent } from '../workflow/workflow.ts'
+import type { BillingStatements } from './account/statements.ts'
 import type { BillingActions, Plan } from './actions.ts'
 import type { Buyer, Sale, SaleFacts, Subscription } from './facts.ts'
 import type { PurchaseAdapter } from './purchases.ts'
@@ -204,6 +205,8 @@ export interface BillingAdapter<Api = unknown> {
   checkSetup?(api: Api, firstIds: readonly string[]): Promise<readonly SetupRemark[]>
   /** For `change`, `cancel`, `resume`, `refund` and `prices`. */
   readonly actions?: BillingActions<Api> | undefined
+  /** For `invoices` and `upcoming`. Without it, the stored sales are the invoices. */
+  readonly statements?: BillingStatements<Api> | undefined
   /** For products with a `meter`. */
   readonly usage?: BillingUsage<Api> | undefined
   /** For `buy`, `saveCard` and top-up. It needs `actions`. */

@@ -196,6 +196,9 @@ export interface Subscription extends SubscriptionTerms {
   readonly schedule?: string | undefined
   /** A change that applies later, with all items that the subscription will then have. */
   readonly scheduled?: { readonly at: string; readonly items: readonly Item[] } | undefined
+  /** A change that applies once its invoice is paid, with all items that it would leave. */
+  readonly unpaidChange?:
+    { readonly expiresAt?: string | undefined; readonly items: readonly Item[] } | undefined
   /** True if the event is the provider's notice that the trial ends soon. */
   readonly isTrialEnding?: boolean | undefined
   /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */

@@ -115,14 +115,21 @@ export async function subscriptionsOf(
   })
 }
 
-const runningStates = ['active', 'trialing', 'past_due', 'paused', 'unpaid']
+/** The states of a subscription that has started and not ended. */
+export const runningStates: readonly string[] = [
+  'active',
+  'trialing',
+  'past_due',
+  'paused',
+  'unpaid',
+]
 
 /** Prefers a product of a group to an add-on, then a subscription that is being paid, then the newest. */
-function currentPlan(
+export function currentPlan<S extends Pick<Subscribed, 'state' | 'items'>>(
   { products }: Catalogue,
-  subscriptions: readonly Subscribed[],
-): BillingOverview['plan'] {
-  const rank = ({ product, state }: Subscribed & { product: string }): number => {
+  subscriptions: readonly S[],
+): (S & S['items'][number]) | null {
+  const rank = ({ product, state }: S & { product: string }): number => {
     const { group, meter } = products.get(product) ?? {}
     const kind = group !== undefined ? 0 : meter === undefined ? 1 : 2
     return kind * runningStates.length + runningStates.indexOf(state)

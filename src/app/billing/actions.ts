@@ -76,7 +76,14 @@ export interface Planned extends Found {
   readonly reading?: Reading
 }
 
-const commandFields = ['subject', 'subscription', 'key', 'reason', 'actor']
+/** The fields that every command has. */
+export const commandFields: readonly string[] = [
+  'subject',
+  'subscription',
+  'key',
+  'reason',
+  'actor',
+]
 
 /** Creates them. */
 export function createActions(parts: BillingParts): Actions {

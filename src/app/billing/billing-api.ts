@@ -35,6 +35,7 @@ import { moveSubscription, previewMove } from './move-subscription.ts'
 import { previewTakeBack, takeBackCredits } from './take-back-credits.ts'
 import { cachedPrices, type ListedPrice } from './prices.ts'
 import { createPurchases, type Purchases } from './purchases/purchases.ts'
+import { createReads, type Reads } from './reads/reads.ts'
 import { checkFields } from './request-fields.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
 
@@ -51,7 +52,11 @@ export interface Billing<
   Credit extends string = string,
   Meter extends string = string,
 >
-  extends Actions<Product>, Purchases<Product, Credit>, Corrections<Credit> {
+  extends
+    Actions<Product>,
+    Reads<Product, Entitlement, Credit, Meter>,
+    Purchases<Product, Credit>,
+    Corrections<Credit> {
   /**
    * Creates a checkout. Redirect the buyer to its `url`.
    *
@@ -157,6 +162,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): Billing {
   return Object.freeze<Billing>({
     ...createActions(parts),
     ...createPurchases(parts, allowanceOf),
+    ...createReads(parts, connection),
     prices: cachedPrices(parts),
     isProduct: (value): value is string => catalogue().products.has(value as string),
     checkout: (request) => checkout(parts, request),

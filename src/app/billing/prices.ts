@@ -1,4 +1,5 @@
 /** The catalogue's prices as the providers have them. */
+import type { CurrentPrice } from '../../billing/actions.ts'
 import type { Interval } from '../../billing/facts.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { money } from '../../core/money.ts'
@@ -13,6 +14,9 @@ export interface ListedPrice<Product extends string = string> {
   readonly price: string
   /** Minor units for one unit. Null for tiered and metered prices. */
   readonly amount: number | null
+  /** Describes a price without an `amount`. Absent if the provider's scheme has no such form. */
+  readonly tiers?: CurrentPrice['tiers']
+  readonly tiersMode?: CurrentPrice['tiersMode']
   readonly currency: string
   /** Null for a one-time price. */
   readonly interval: Interval['unit'] | null
@@ -63,7 +67,8 @@ async function fetchPrices({ config }: BillingParts): Promise<ListedPrice[]> {
       const found = await seller.call((api) => actionsOf(seller).price(api, price, true), 10_000)
       if (found === null) return []
       const { unit: interval = null, count: intervalCount = null } = found.interval ?? {}
-      const cost = { amount: found.amount, currency: currencyOf(found) }
+      const { amount, tiers, tiersMode } = found
+      const cost = { amount, ...(tiers && { tiers, tiersMode }), currency: currencyOf(found) }
       return [
         {
           product,

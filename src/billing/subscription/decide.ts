@@ -24,6 +24,7 @@ import { recalled } from './memo.ts'
 import { milestones } from './milestones.ts'
 import { nextMemo, productKey } from './next-memo.ts'
 import { isNeverPaid, isUnpaidUntil, lacksPeriod } from './paid-time.ts'
+import { startingName } from './starting.ts'
 
 /** The statuses that can give access. */
 export const standings: Readonly<Partial<Record<string, AccessInput<Item>['standing']>>> = {
@@ -78,7 +79,9 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
   if (subject === undefined && isServed && to !== 'ended')
     return withExtras(awaitSubject(source, input.customer?.id ?? order.id, [], orBySync), { learn })
   const at = receivedOnClock(event, context)
-  return follow(setup, input, { subscription, source, subject, to, learn, at })
+  const payer = ownership === 'ours' && to === 'pending' ? input.customer?.id : undefined
+  const names = payer === undefined ? learn : [...learn, startingName(payer, id)]
+  return follow(setup, input, { subscription, source, subject, to, learn: names, at })
 }
 
 /** A list entry has no bills, so it cannot show what a scheduled end hides. The stored state stands. */

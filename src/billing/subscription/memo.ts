@@ -19,6 +19,9 @@ export interface Memo {
   readonly trialEnd?: string | undefined
   /** A change that applies later, with all listed items that the subscription will then have. */
   readonly scheduled?: { readonly at: string; readonly items: readonly MemoItem[] } | undefined
+  /** A change that applies once its invoice is paid. */
+  readonly unpaidChange?:
+    { readonly expiresAt?: string | undefined; readonly items: readonly MemoItem[] } | undefined
   /** The provider's mode of paused collection. */
   readonly pause?: string | undefined
   readonly returnsUnusedTime?: boolean | undefined

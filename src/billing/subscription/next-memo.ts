@@ -38,7 +38,7 @@ export function nextMemo(
     followed.to === subscription.status &&
     followed.subject !== undefined &&
     bills.needsBills !== true
-  const { createdAt, prices, scheduled } = subscription
+  const { createdAt, prices, scheduled, unpaidChange } = subscription
   return {
     keys: rememberedKeys(items, before, isListed),
     hasPaidTime,
@@ -46,6 +46,10 @@ export function nextMemo(
     givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
     ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },
     scheduled: scheduled && { at: scheduled.at, items: listed(recalled(scheduled.items, before)) },
+    unpaidChange: unpaidChange && {
+      ...unpaidChange,
+      items: listed(recalled(unpaidChange.items, before)),
+    },
     ...bills,
     // A dry run reads past renewals again, which may bill earlier prices.
     prices: prices && { ...before?.prices, ...prices },

@@ -18,7 +18,9 @@ export function termsOf(subscription: Subscription): string | undefined {
     [...ids, quantity, ...(pricing ? [pricing] : [interval?.count, interval?.unit])].join(' '),
   )
   const next = schedule ?? scheduled?.items.map(({ ids, quantity }) => [...ids, quantity])
-  return JSON.stringify([status, endsAt, trialEnd, ...sold.sort(), ...(next ? [next] : [])])
+  const unpaid = subscription.unpaidChange?.items.map(({ ids, quantity }) => [...ids, quantity])
+  const changes = [next, unpaid && { unpaid }].filter(Boolean)
+  return JSON.stringify([status, endsAt, trialEnd, ...sold.sort(), ...changes])
 }
 
 /** Whether an unfetched view of a subscription shows exactly the stored state. */

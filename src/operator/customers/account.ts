@@ -1,11 +1,13 @@
 /** A customer's plans, balances and credit history. It reads only the database, so it works while a provider is down. */
 import { z } from 'zod'
+import { readBuyerAccount } from '../../app/billing/reads/reads.ts'
+import { billingOf } from '../../app/billing/sellers.ts'
 import { presentName, type Catalogue } from '../../billing/catalogue.ts'
-import { holdingsOf } from '../../billing/credits/access.ts'
 import { historyOf } from '../../billing/credits/history.ts'
 import { creditBalances } from '../../billing/credits/reads.ts'
 import { mergedSubjectsSql, subscriptionsOf } from '../../billing/overview.ts'
 import { memoSql } from '../../billing/subscription/memo.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { count, digits, flag, text, time, type View } from '../shared/columns.ts'
 import { readSavedCard, savedCardView } from './top-ups.ts'
@@ -41,6 +43,9 @@ const planView = z.strictObject({
 export const accountView = z.strictObject({
   /** Whether the free plan applies. */
   is_free: flag,
+  /** What the buyer's own page shows: the status of `billing.account`, and a change that awaits its payment. */
+  status: text,
+  unpaid_change: itemsView.nullable(),
   plans: z.array(planView),
   ...savedCardView.shape,
   /** What the app sees: every credit of the catalogue, with the free plan's allowance. */
@@ -71,21 +76,25 @@ export const accountView = z.strictObject({
 
 export async function readAccount(
   db: Database,
-  catalogue: Catalogue,
+  config: ResolvedConfig,
   subject: string,
 ): Promise<View<typeof accountView>> {
-  const [plans, sales, held, stored, { entries }] = await Promise.all([
+  const { catalogue } = billingOf(config)
+  const [plans, sales, account, stored, { entries }] = await Promise.all([
     readPlans(db, catalogue, subject),
     saleKinds(db, subject),
-    holdingsOf(catalogue, db.schema, db, { subject, withCredits: true }),
+    readBuyerAccount(config, db.schema, db, subject),
     creditBalances(db.schema, db, subject),
     historyOf(db.schema, db, { subject, limit: 100 }),
   ])
   return {
-    is_free: held.isFree,
+    is_free: account.free,
+    status: account.status,
+    unpaid_change:
+      account.unpaidChange?.items.map(({ product, quantity }) => ({ product, quantity })) ?? null,
     ...(await readSavedCard(db, subject)),
     plans,
-    balances: [...held.balances].map(([credit, balance]) => {
+    balances: Object.entries(account.balances).map(([credit, balance]) => {
       const parts = stored.find((each) => each.credit === credit)
       return {
         credit,

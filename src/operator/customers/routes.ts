@@ -95,7 +95,7 @@ export const customerRoutes: readonly ApiRoute[] = [
       const catalogue = parts.config.billing?.catalogue
       const [addresses, account, access, problems, activity, events] = await Promise.all([
         only === undefined ? [] : addressesOf(context, [only]),
-        only === undefined || catalogue === undefined ? null : readAccount(db, catalogue, only),
+        only === undefined || catalogue === undefined ? null : readAccount(db, parts.config, only),
         only === undefined ? null : readSubject(db, only),
         customerProblems(db, match),
         customerActivity(db, match),

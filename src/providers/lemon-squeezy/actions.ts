@@ -126,6 +126,7 @@ function cannotChange(
 
 /** The actions of every Lemon Squeezy source. */
 export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Sold> = {
+  hidesShare: true,
   supports: ['next_invoice', 'noCredit', 'none'],
   async price(api, id) {
     const variant = id.startsWith('product:') ? null : await orMissing(get(api, 'variant', id))

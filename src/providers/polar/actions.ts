@@ -163,6 +163,7 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
     return {
       id,
       amount: another === undefined ? (base?.unitAmount ?? null) : null,
+      ...(another === undefined && base?.tiered),
       costOf: (quantity) => totalCost(fixed, quantity),
       currency,
       interval: intervalOf(found),

@@ -1,5 +1,6 @@
 /** Polar's prices. A product can have a fixed price, one for seats or units, and metered ones. */
 import * as z from 'zod'
+import type { CurrentPrice } from '../../billing/actions.ts'
 import { id, optional } from '../seller/translate.ts'
 import { tieredCost } from '../tiers.ts'
 
@@ -14,6 +15,7 @@ export interface Price {
   readonly minQuantity: number
   /** Undefined if it has several tiers. */
   readonly unitAmount: number | undefined
+  readonly tiered: Pick<CurrentPrice, 'tiers' | 'tiersMode'>
   /** One period of a quantity. Undefined if the buyer chooses the amount. */
   costOf(quantity: number): number | undefined
 }
@@ -61,6 +63,17 @@ export const price: z.ZodType<Price> = z
       isCounted: type === 'seat_based' || type === 'unit_based',
       minQuantity: seats?.tiers[0]?.min_seats ?? given.minimum_units ?? 1,
       unitAmount: flat ?? (tiers.length === 1 ? tiers[0]?.unit : undefined),
+      tiered:
+        tiers.length > 1 && (mode === 'volume' || mode === 'graduated')
+          ? {
+              tiersMode: mode,
+              tiers: tiers.map(({ upTo = null, unit: unitAmount }) => ({
+                upTo,
+                unitAmount,
+                flatAmount: 0,
+              })),
+            }
+          : {},
       costOf(quantity) {
         const cost = flat ?? tieredCost(mode, tiers, quantity)
         return cost && Math.min(cost, given.cap_amount ?? Infinity)

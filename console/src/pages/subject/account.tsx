@@ -60,6 +60,12 @@ export function AccountSummary({
             {mayOperate && <MoveButton plan={plan} />}
           </PlanSummary>
         ))}
+        {account.status === 'confirming' && (
+          <p className="plan">The first payment is not confirmed yet.</p>
+        )}
+        {account.unpaid_change !== null && (
+          <p className="plan">A change to {itemsText(account.unpaid_change)} awaits its payment.</p>
+        )}
         {isFree && current.length > 0 && <p className="plan">The free plan applies.</p>}
       </Section>
       {balances.length > 0 && (

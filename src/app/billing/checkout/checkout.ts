@@ -234,7 +234,7 @@ export async function portal(
 }
 
 /** After a move or merge, a subscription can have another customer than the subject's purchases. */
-async function portalCustomer(
+export async function portalCustomer(
   db: Database,
   seller: Seller,
   subject: string,

@@ -13,6 +13,7 @@ import { metadataIn, required } from './fields.ts'
 import { fetchPayments, paymentFacts } from './invoice-payments.ts'
 import { isMetered } from './line-amounts.ts'
 import { fetchReturns, returnFacts } from './returns.ts'
+import { tiersOf } from './statements.ts'
 import type { Subscribed } from './schedules.ts'
 import { deferred, discounts, forfeits } from './stakes.ts'
 import { needsAuthentication, prepare, preview, update, wasAccepted } from './updates.ts'
@@ -71,7 +72,8 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
     const amount = amountOf(price)
     const interval = intervalOf(recordIn({ ...price }, 'recurring') ?? {})
     const name = withName === true ? await productName(api, price) : undefined
-    return { id: price.id, amount, currency: price.currency, interval, isUsage, name }
+    const tiered = withName === true && amount === null ? await tiersOf(api, price) : {}
+    return { id: price.id, ...tiered, amount, currency: price.currency, interval, isUsage, name }
   },
   subscription: currentSubscription,
   bills: currentBills,

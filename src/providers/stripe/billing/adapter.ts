@@ -11,6 +11,7 @@ import { paymentEvents } from './invoice-payments.ts'
 import { invoiceEvents } from './invoices.ts'
 import { purchaseEvents } from './purchases.ts'
 import { returnEvents } from './returns.ts'
+import { stripeStatements } from './statements.ts'
 import { subscriptionEvents } from './subscriptions.ts'
 import { stripeUsage } from './usage.ts'
 
@@ -52,6 +53,7 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   },
   checkSetup,
   actions: stripeActions,
+  statements: stripeStatements,
   purchases: stripePurchases,
   usage: stripeUsage,
 }

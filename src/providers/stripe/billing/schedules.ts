@@ -8,6 +8,7 @@ import { idOf } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
 import { termsOf } from '../subscription/period.ts'
 import { priceIds } from '../subscription/prices.ts'
+import { intervalOf } from '../subscription/period.ts'
 import { itemParams, required } from './fields.ts'
 import { isMetered } from './line-amounts.ts'
 
@@ -152,7 +153,8 @@ export async function fetchScheduled(
     const id = idOf(price) ?? ''
     const known = subscription.items.data.find((item) => item.price.id === id)?.price
     const whole = { id, ...(known ?? (await unlessRefused(api.prices.retrieve(id)))) }
-    return { ...priceIds(whole), quantity, isUsage: isMetered(whole) }
+    const interval = intervalOf({ ...whole.recurring })
+    return { ...priceIds(whole), quantity, interval, isUsage: isMetered(whole) }
   })
   return { at, items: await Promise.all(items) }
 }

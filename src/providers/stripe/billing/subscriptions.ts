@@ -6,7 +6,7 @@ import { names } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, recordsIn, timeOf, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
 import { retrieveSubscription, withDetails } from '../subscription/look.ts'
-import { termsOf, type LookedSubscription } from '../subscription/period.ts'
+import { itemOf, termsOf, type LookedSubscription } from '../subscription/period.ts'
 import {
   pausedCollection,
   pausedCollections,
@@ -106,6 +106,12 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       status: statusOf(found.status),
       schedule: idIn(found, 'schedule') ?? undefined,
       scheduled: found['scheduled_change'] as Subscription['scheduled'],
+      unpaidChange: found.pending_update
+        ? {
+            expiresAt: timeOf(found.pending_update.expires_at),
+            items: found.pending_update.subscription_items?.map(itemOf) ?? terms.items,
+          }
+        : undefined,
       pause: pausedCollection(found) ?? undefined,
     }
   },

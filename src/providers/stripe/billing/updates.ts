@@ -1,6 +1,7 @@
 /** The requests that change, cancel and resume a subscription. */
 import type Stripe from 'stripe'
 import type {
+  BillingActions,
   CancelFeedback,
   Change,
   Command,
@@ -9,7 +10,7 @@ import type {
 } from '../../../billing/actions.ts'
 import { itemsOf, targetOf } from '../../../billing/commands/items.ts'
 import { idOf } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { timeOf, idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
 import { pagesOf, type PageParameters } from '../subscription/pages.ts'
 import { currentBills } from './current.ts'
@@ -178,7 +179,7 @@ export async function preview(
   current: Current,
   to: Plan,
   change: Change = { kind: 'change', when: 'now', to },
-): Promise<{ readonly amount: number; readonly currency: string; readonly credit: number }> {
+): ReturnType<NonNullable<BillingActions['preview']>> {
   const { id, status, raw } = current
   const details = detailsOf(api, current, change)
   // In classic billing mode, the first price that costs something starts a new period.
@@ -192,12 +193,14 @@ export async function preview(
     amount_due: amount,
     total,
     currency,
+    lines,
   } = await api.invoices.createPreview({
     subscription: id,
     subscription_details: details,
     ...discountsOf(current, change),
   })
-  return { amount, currency, credit: Math.max(0, -total) }
+  const ends = lines.data.flatMap((line) => (line.amount > 0 && timeOf(line.period.end)) || [])
+  return { amount, currency, credit: Math.max(0, -total), periodEnd: ends.sort().at(-1) }
 }
 
 /** Every event names the idempotency key of the request that caused it. */

@@ -93,7 +93,8 @@ function billsOf(
   return { bills: bills.map((bill) => ({ ...bill, lines: bill.lines.map(withItem) })), unknown }
 }
 
-function itemOf(item: Stripe.SubscriptionItem): StripeItem {
+/** Translates an item of a subscription or of its pending update. */
+export function itemOf(item: Stripe.SubscriptionItem): StripeItem {
   const price = embeddedPrice({ ...item }) ?? {}
   return {
     ...priceIds(price),
