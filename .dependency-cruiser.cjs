@@ -9,7 +9,7 @@ const layers = [
   // Library
   ['reconciliation', 'repair', 'app', 'import', 'parts.ts', 'hookledger.ts'],
   // Interfaces
-  ['operator', 'http', 'api', 'server', 'dev', 'cli'],
+  ['operator', 'http', 'api', 'buyer', 'server', 'dev', 'cli'],
 ].flat()
 const target = (name) =>
   name.endsWith('.ts') ? `^src/${name.replace('.', '\\.')}$` : `^src/${name}/`

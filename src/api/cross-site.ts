@@ -22,15 +22,20 @@ export function requireOwnPage(
   door: Pick<Door, 'origins'>,
   visitor: Visitor,
 ): void {
+  requireSameOrigin(request, door.origins)
+  if (!isEqual(request.headers.get(csrfHeader), visitor.csrf))
+    throw crossSite(`${csrfHeader} is not that of this session: reload the page`)
+}
+
+/** The checks that need no session. Without `origins`, the request's own host is expected. */
+export function requireSameOrigin(request: Request, origins: readonly string[]): void {
   const type = request.headers.get('content-type')?.split(';')[0]?.trim().toLowerCase()
   if (type !== 'application/json') throw new WrongContentType()
   const site = request.headers.get('sec-fetch-site')
   if (site !== null && site !== 'same-origin') throw crossSite('it came from another site')
   const origin = request.headers.get('origin')
   if (origin === null) throw crossSite('origin is missing')
-  if (!isOwnOrigin(origin, request, door.origins)) throw crossSite('origin is another one')
-  if (!isEqual(request.headers.get(csrfHeader), visitor.csrf))
-    throw crossSite(`${csrfHeader} is not that of this session: reload the page`)
+  if (!isOwnOrigin(origin, request, origins)) throw crossSite('origin is another one')
 }
 
 function isOwnOrigin(origin: string, request: Request, origins: readonly string[]): boolean {

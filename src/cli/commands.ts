@@ -9,6 +9,7 @@ export const commands: Readonly<Record<string, Lazy>> = {
   start: async () => (await import('./commands/start.ts')).startCommand,
   console: async () => (await import('./commands/console.ts')).consoleCommand,
   init: async () => (await import('./commands/init.ts')).initCommand,
+  add: async () => (await import('./commands/add.ts')).addCommand,
   migrate: async () => (await import('./commands/migrate.ts')).migrateCommand,
   doctor: async () => (await import('./commands/doctor.ts')).doctorCommand,
   status: async () => (await import('./commands/status.ts')).statusCommand,

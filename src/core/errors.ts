@@ -63,6 +63,9 @@ export const errorCodes: Readonly<Record<ErrorCode, boolean>> = {
   HKL_BILLING_UNSUPPORTED: false,
   HKL_BILLING_UNAVAILABLE: true,
   HKL_BILLING_BUSY: true,
+  HKL_BUYER_STALE: false,
+  HKL_BUYER_REFUSED: false,
+  HKL_BUYER_RATE_LIMITED: true,
   HKL_CREDIT_INVALID: false,
   HKL_CREDIT_KEY: false,
   HKL_ADOPT_INVALID: false,
@@ -147,6 +150,9 @@ export type ErrorCode =
   | 'HKL_BILLING_UNSUPPORTED'
   | 'HKL_BILLING_UNAVAILABLE'
   | 'HKL_BILLING_BUSY'
+  | 'HKL_BUYER_STALE'
+  | 'HKL_BUYER_REFUSED'
+  | 'HKL_BUYER_RATE_LIMITED'
   | 'HKL_CREDIT_INVALID'
   | 'HKL_CREDIT_KEY'
   | 'HKL_ADOPT_INVALID'

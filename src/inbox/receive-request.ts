@@ -101,7 +101,7 @@ function judge(request: Request, bodyBytes: number): [string, RequestRefusal] | 
 }
 
 /** The exact bytes, or why there are none. */
-async function readBody(
+export async function readBody(
   request: Request,
   limits: RequestReceiverOptions['limits'],
 ): Promise<Uint8Array | [string, RequestRefusal]> {

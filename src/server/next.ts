@@ -3,6 +3,7 @@
  * reads no configuration, so `next build` needs neither secrets nor a database.
  */
 import { hash, timingSafeEqual } from 'node:crypto'
+import type { Buyer, BuyerHandler, BuyerOptions } from '../buyer/index.ts'
 import { HookledgerError } from '../core/errors.ts'
 import type { Hookledger } from '../hookledger.ts'
 import { processWide } from '../runtime/process-wide.ts'
@@ -87,6 +88,25 @@ export function consoleRoutes(
     // Next.js passes a proxy, which the Request constructor cannot copy.
     const { url, method, headers, body, signal } = request
     return mounted.fetch(new Request(url, { method, headers, body, signal, duplex: 'half' }))
+  }
+  return { GET: handler, POST: handler }
+}
+
+/**
+ * Serves the billing page's requests from a catch-all route, such as `app/api/billing/[...path]/route.ts`.
+ *
+ * @example export const { GET, POST } = buyerRoutes(hookledger, { prefix: '/api/billing', pageUrl, authorize, offers })
+ */
+export function buyerRoutes<B extends Buyer>(
+  hookledger: Hookledger,
+  options: BuyerOptions<B>,
+): { readonly GET: RouteHandler; readonly POST: RouteHandler } {
+  let mounted: BuyerHandler | undefined
+  const handler: RouteHandler = async (request) => {
+    const { createBuyer } = await import('../buyer/index.ts')
+    logProblems(hookledger)
+    mounted ??= createBuyer(hookledger, options)
+    return mounted.fetch(request)
   }
   return { GET: handler, POST: handler }
 }

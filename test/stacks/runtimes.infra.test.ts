@@ -139,6 +139,13 @@ async function expectActionAndCalls(shop: Shop, runBackgroundWork: () => Promise
   const cancel = () => billing('cancel', { subject, key: 'cancel' })
   await expect.poll(cancel, patience).toMatchObject({ status: 'done' })
   expect(double.all('subscription')).toMatchObject([{ cancel_at_period_end: true }])
+  const buyer = async (path, request?) => (await fetch(`${shop.url}/buyer/${path}`, request)).json()
+  expect(await buyer('offers')).toMatchObject({ offers: [{ prices: [{ amount: 2000 }] }] })
+  await expect.poll(() => buyer('account'), patience).toMatchObject({ status: 'ending' })
+  const headers = { origin: 'https://shop.example', 'content-type': 'application/json' }
+  const body = JSON.stringify({ key: 'resume', revision: (await buyer('account')).revision })
+  const resume = () => buyer('resume', { method: 'POST', headers, body })
+  await expect.poll(resume, patience).toMatchObject({ status: 'done' })
 
   const email = 'outbox@example.com'
   await post('/outbox', { to: 'email', key: 'welcome', body: { text: 'Grüße' } })

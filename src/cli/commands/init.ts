@@ -29,7 +29,12 @@ interface InitReport {
   readonly existing_webhooks?: readonly string[]
 }
 
-const configs = ['hookledger.config.ts', 'hookledger.config.js', 'hookledger.config.mjs']
+/** The names that a configuration can have. */
+export const configs: readonly string[] = [
+  'hookledger.config.ts',
+  'hookledger.config.js',
+  'hookledger.config.mjs',
+]
 
 /** The command. */
 export const initCommand: CommandDef = command(
@@ -80,7 +85,7 @@ export const initCommand: CommandDef = command(
 )
 
 /** Writes a file that is not there; false when it is. */
-function write(file: string, content: string): boolean {
+export function write(file: string, content: string): boolean {
   mkdirSync(dirname(file), { recursive: true })
   try {
     writeFileSync(file, content, { flag: 'wx' })

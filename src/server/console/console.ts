@@ -3,7 +3,7 @@
  * server. Without somebody who says who may come in it is not made at all.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { getRequestListener } from '@hono/node-server'
+import { nodeMount } from '../../http/node-mount.ts'
 import type { Door } from '../../operator/shared/door.ts'
 import { createApi } from '../../api/handler.ts'
 import { routesBelow } from '../../api/routes.ts'
@@ -100,22 +100,7 @@ export function mountConsole(
       )
     return page.answer(name)
   }
-  const listener = getRequestListener(fetch, { overrideGlobalObjects: false })
-  return {
-    fetch,
-    isOwn,
-    node(request, response, next) {
-      // Express cuts what it is mounted below from `url`
-      const { originalUrl = request.url ?? '/' } = request as { originalUrl?: string }
-      const path = originalUrl.split('?')[0] ?? '/'
-      if (next !== undefined && !isOwn(path)) {
-        next()
-        return
-      }
-      request.url = originalUrl
-      void listener(request, response)
-    },
-  }
+  return { fetch, isOwn, node: nodeMount(fetch, isOwn) }
 }
 
 /** The same request as it would be without the prefix. */

@@ -1,0 +1,308 @@
+/** `hookledger/client`: calls the buyer's routes from a browser, and keeps the account current. It imports only types. */
+import type { Action } from '../app/billing/action-operations.ts'
+import type { Quote } from '../app/billing/reads/quote.ts'
+import type { Confirmation } from '../app/confirm/confirm.ts'
+import type { Account } from '../billing/account/account.ts'
+import type { InvoicePage, UpcomingInvoice } from '../billing/account/statements.ts'
+import type { OfferList } from './offers.ts'
+import type { Choice } from './options.ts'
+
+export type { Choice }
+
+/** A result as the routes send it: every currency has its `exponent`, the decimal digits of its minor unit. */
+export type Sent<T> = T extends readonly (infer Item)[]
+  ? readonly Sent<Item>[]
+  : T extends object
+    ? { readonly [Field in keyof T as Exclude<Field, 'detail'>]: Sent<T[Field]> } & (T extends {
+        readonly currency: unknown
+      }
+        ? { readonly exponent: number }
+        : unknown)
+    : T
+
+/** What a page renders. A part is undefined until it has loaded. */
+export interface BillingSnapshot {
+  /** Null for a visitor. */
+  readonly account?: (Account & { readonly canManage: boolean }) | null | undefined
+  readonly offers?: Sent<OfferList> | undefined
+  /** All pages that were loaded. */
+  readonly invoices?: Sent<InvoicePage> | undefined
+  readonly upcoming?: Sent<UpcomingInvoice> | null | undefined
+  /** Set once the buyer has returned from a checkout. */
+  readonly checkout?: 'pending' | 'confirmed' | undefined
+  /** The error code of each part whose last load failed. */
+  readonly errors: { readonly [Name in Part]?: string | undefined }
+}
+
+type Part = 'account' | 'offers' | 'invoices' | 'upcoming'
+type Link = { readonly url: string }
+
+/** The account that the buyer agreed on. Default: that of the last quote for a change or cancellation, or else the snapshot's. */
+type Seen = { readonly revision?: string | undefined }
+
+/** One method per route. A repeated action keeps its key until it has a final result, so it charges once. */
+export interface BillingClient {
+  offers(): Promise<Sent<OfferList>>
+  account(): Promise<Exclude<BillingSnapshot['account'], undefined>>
+  invoices(page?: { readonly cursor?: string | null }): Promise<Sent<InvoicePage>>
+  upcoming(): Promise<Sent<UpcomingInvoice> | null>
+  /** Send the buyer to `url`. The client confirms the checkout when they return. */
+  checkout(choice: Choice & Seen): Promise<Link>
+  confirm(checkout: { readonly id: string }): Promise<Confirmation>
+  quote(request: (Choice | { readonly cancel: true }) & Seen): Promise<Sent<Quote>>
+  /** `dueNow` is that of the quote which the buyer accepted. */
+  change(request: Choice & Seen & { readonly dueNow: number | null }): Promise<Sent<Action>>
+  cancel(request?: Seen & { readonly feedback?: string | undefined }): Promise<Sent<Action>>
+  resume(request?: Seen): Promise<Sent<Action>>
+  keep(request?: Seen): Promise<Sent<Action>>
+  portal(request?: { readonly flow?: 'payment_method' }): Promise<Link>
+  topUp(request: Seen & { readonly product: string; readonly on: boolean }): Promise<unknown>
+  /** Loads everything again, as after a sign-in or a switch of teams. Failures go to the snapshot. */
+  readonly refresh: () => Promise<void>
+  /**
+   * While it has a listener, the client loads, polls what is pending, and reloads on focus. Invoices
+   * and the next charge cost provider requests, so it loads them only for a listener with `invoices`.
+   */
+  readonly subscribe: (listener: () => void, needs?: { readonly invoices: boolean }) => () => void
+  readonly snapshot: () => BillingSnapshot
+}
+
+/** A request that failed. Without a response, `status` is 0 and `code` is `network`. */
+export class BillingClientError extends Error {
+  readonly status: number
+  readonly code: string
+
+  constructor(status: number, code: string, message: string = code) {
+    super(message)
+    this.status = status
+    this.code = code
+  }
+}
+
+/** Creates a client. It makes no request until it is used. */
+export function createBillingClient({ prefix }: { readonly prefix: string }): BillingClient {
+  const store = new Store(prefix)
+  const keys = new Map<string, string>()
+  let quoted: string | undefined
+  const revision = async (): Promise<string | undefined> =>
+    (store.state.account ?? (await store.account()))?.revision
+  const post = async <T>(path: string, body: Seen = {}): Promise<T> => {
+    try {
+      return await store.send(path, { ...body, revision: body.revision ?? (await revision()) })
+    } catch (error) {
+      if ([401, 403, 409].includes((error as BillingClientError).status)) await store.refresh()
+      throw error
+    }
+  }
+  const act = async (path: string, body: Seen = {}, agreed?: string): Promise<Sent<Action>> => {
+    const request = { ...body, revision: body.revision ?? agreed ?? (await revision()) }
+    const intent = path + JSON.stringify(request)
+    const key = keys.get(intent) ?? crypto.randomUUID()
+    keys.set(intent, key)
+    const result = await retried(() => post<Sent<Action>>(path, { key, ...request } as Seen))
+    await store.refresh(true)
+    if (result.status !== 'pending') keys.clear()
+    quoted = undefined
+    return result
+  }
+  return {
+    offers: () => store.load('offers'),
+    account: () => store.account(),
+    invoices: ({ cursor } = {}) => (cursor ? store.moreInvoices(cursor) : store.load('invoices')),
+    upcoming: () => store.load('upcoming'),
+    async checkout(choice) {
+      const checkout = await post<Link & { readonly id: string }>('checkout', choice)
+      const { revision: before, balances = {} } = store.state.account ?? {}
+      savedCheckout({ id: checkout.id, revision: before, balances })
+      return checkout
+    },
+    confirm: (checkout) => store.send('confirm', checkout),
+    async quote(request) {
+      quoted = request.revision ?? (await revision())
+      return post('quote', { ...request, revision: quoted })
+    },
+    change: (request) => act('change', request, quoted),
+    cancel: (request) => act('cancel', request, quoted),
+    resume: (request) => act('resume', request),
+    keep: (request) => act('keep', request),
+    portal: (request) => post('portal', request as Seen),
+    topUp: (request) => post('top-up', request).finally(() => store.refresh()),
+    refresh: () => store.refresh(true),
+    subscribe: (listener, needs) => store.subscribe(listener, needs?.invoices === true),
+    snapshot: () => store.state,
+  }
+}
+
+async function retried<T>(send: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await send()
+    } catch (error) {
+      const { status } = error as BillingClientError
+      if (attempt === 3 || (status > 0 && status < 500)) throw error
+      await new Promise((resolve) => setTimeout(resolve, 500 * attempt))
+    }
+  }
+}
+
+/** The package is compiled without the DOM's types. */
+const browser = globalThis as Partial<EventTarget> & {
+  readonly location?: { readonly href: string }
+  readonly history?: { state: unknown; replaceState(state: unknown, title: '', url: URL): void }
+  readonly sessionStorage?: Record<string, string | undefined>
+}
+
+/** A checkout, and the account before it. */
+type Saved = Seen & Pick<Account, 'balances'> & { readonly id: string }
+
+/** Not every provider can put the id into the return address. If storage is blocked, the webhook fulfills it. */
+function savedCheckout(checkout?: Saved): Saved | undefined {
+  try {
+    const storage = browser.sessionStorage ?? {}
+    if (checkout !== undefined) storage['hookledger.checkout'] = JSON.stringify(checkout)
+    return JSON.parse(storage['hookledger.checkout'] ?? '') as Saved
+  } catch {
+    return undefined
+  }
+}
+
+/** Lemon Squeezy does not say what became of a checkout, so only the account shows it. */
+function showsPurchase({ revision, balances }: Account): boolean {
+  const before = savedCheckout()
+  const hasGrown = ([credit, balance]: [string, number]): boolean =>
+    balance > (before?.balances[credit] ?? 0)
+  return revision !== before?.revision || Object.entries(balances).some(hasGrown)
+}
+
+/** The snapshot, and the requests that keep it current. */
+class Store {
+  state: BillingSnapshot = { errors: {} }
+  readonly #prefix: string
+  /** With whether each needs invoices. */
+  readonly #listeners = new Map<() => void, boolean>()
+  /** The newest request of each part. The response to an older one is not shown. */
+  readonly #newest: { [Name in Part]?: unknown } = {}
+  #timer: ReturnType<typeof setTimeout> | undefined
+  #polls = 0
+
+  constructor(prefix: string) {
+    this.#prefix = prefix
+  }
+
+  async send<T>(path: string, body?: object): Promise<T> {
+    const headers = { 'content-type': 'application/json' }
+    const request = body && { method: 'POST', headers, body: JSON.stringify(body) }
+    const response = await fetch(`${this.#prefix}/${path}`, request).catch(() => undefined)
+    const result = await response?.json().catch(() => undefined)
+    if (response?.ok && result !== undefined) return result as T
+    const { code = 'network', message } = (result ?? {}) as Record<string, string | undefined>
+    throw new BillingClientError(response?.ok === false ? response.status : 0, code, message)
+  }
+
+  async load<T>(part: Part, request: Promise<T> = this.send(part)): Promise<T> {
+    this.#newest[part] = request
+    const show = (loaded: object, code?: string): void => {
+      if (this.#newest[part] === request)
+        this.#set({ ...loaded, errors: { ...this.state.errors, [part]: code } })
+    }
+    await request.then(
+      (value) => show({ [part]: value }),
+      ({ code }: BillingClientError) => show({}, code),
+    )
+    return request
+  }
+
+  account(): ReturnType<BillingClient['account']> {
+    const request = this.send<null>('account').catch((error: BillingClientError) => {
+      if (error.status !== 401) throw error
+      return null
+    })
+    return this.load('account', request)
+  }
+
+  async moreInvoices(cursor: string): Promise<Sent<InvoicePage>> {
+    const page = await this.send<Sent<InvoicePage>>(`invoices?cursor=${encodeURIComponent(cursor)}`)
+    const { invoices: shown } = this.state
+    if (shown?.cursor === cursor)
+      this.#set({ invoices: { ...page, invoices: [...shown.invoices, ...page.invoices] } })
+    return page
+  }
+
+  async refresh(isForced = false): Promise<void> {
+    const { account: before, offers, checkout } = this.state
+    const loads = offers ? [] : [this.load('offers').catch(() => {})]
+    const isDecided = checkout === 'pending' && (await this.#confirm())
+    const account = await this.account().catch(() => before)
+    const isConfirmed =
+      isDecided || (this.state.checkout === 'pending' && account && showsPurchase(account))
+    if (isConfirmed) this.#set({ checkout: 'confirmed' })
+    const isOther = account?.revision !== before?.revision
+    if (isOther) this.#set({ invoices: undefined, upcoming: undefined })
+    if (isForced || isConfirmed || isOther || account?.can.pay !== before?.can.pay)
+      this.#newest.invoices = this.#newest.upcoming = undefined
+    this.#loadInvoices()
+    this.#poll()
+    await Promise.all(loads)
+  }
+
+  subscribe(listener: () => void, needsInvoices: boolean): () => void {
+    if (this.#listeners.set(listener, needsInvoices).size === 1) {
+      const url = browser.location && new URL(browser.location.href)
+      if (url?.searchParams.get('checkout') === 'returned') {
+        url.searchParams.delete('checkout')
+        browser.history?.replaceState(browser.history.state, '', url)
+        if (savedCheckout() !== undefined) this.#set({ checkout: 'pending' })
+      }
+      for (const type of ['focus', 'pageshow']) browser.addEventListener?.(type, this.#wake)
+      this.#wake()
+    } else if (needsInvoices) this.#loadInvoices()
+    return () => {
+      if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return
+      clearTimeout(this.#timer)
+      for (const type of ['focus', 'pageshow']) browser.removeEventListener?.(type, this.#wake)
+    }
+  }
+
+  /** An invoice's page does not lead back, so the buyer returns by switching tabs or going back. */
+  readonly #wake = (event?: Event & { readonly persisted?: boolean }): void => {
+    if (event?.persisted === false) return
+    this.#polls = 0
+    void this.refresh()
+  }
+
+  #loadInvoices(): void {
+    const { account, errors } = this.state
+    if (!account?.canManage || !account.can.portal || ![...this.#listeners.values()].includes(true))
+      return
+    for (const part of ['invoices', 'upcoming'] as const)
+      if (this.#newest[part] === undefined || errors[part]) void this.load(part).catch(() => {})
+  }
+
+  async #confirm(): Promise<boolean> {
+    const result = await this.send<Confirmation>('confirm', { id: savedCheckout()?.id }).catch(
+      () => {},
+    )
+    if (result?.outcome === 'unknown') this.#set({ checkout: undefined })
+    return result?.outcome === 'decided' && result.state !== 'pending'
+  }
+
+  /** The pauses grow from a second to a minute, because a bank debit takes days. */
+  #poll(): void {
+    clearTimeout(this.#timer)
+    const { account, checkout, errors } = this.state
+    const isWaiting =
+      checkout === 'pending' ||
+      account?.pending ||
+      account?.can.pay ||
+      account?.topUps.some(({ state }) => state === 'buying') ||
+      errors.account ||
+      errors.offers
+    if (!isWaiting || this.#listeners.size === 0) this.#polls = 0
+    else this.#timer = setTimeout(() => this.refresh(), Math.min(1000 * 2 ** this.#polls++, 60_000))
+  }
+
+  #set(changed: Partial<BillingSnapshot>): void {
+    this.state = { ...this.state, ...changed }
+    for (const listener of this.#listeners.keys()) listener()
+  }
+}

@@ -1,0 +1,138 @@
+/** An action does what the buyer saw and agreed to, and does it once. */
+import { createHash } from 'node:crypto'
+import { recordedAction, type Action } from '../app/billing/action-operations.ts'
+import type { ResumeRequest } from '../app/billing/actions.ts'
+import type { PlanChange } from '../app/billing/change-request.ts'
+import type { Account } from '../billing/account/account.ts'
+import { invalid } from '../config/config-problem.ts'
+import { HookledgerError } from '../core/errors.ts'
+import { partsOf, type Hookledger } from '../hookledger.ts'
+import { badInput, choose, lowers, type Chosen, type Shelf } from './choices.ts'
+import type { Buyer, BuyerOptions, Choice } from './options.ts'
+
+/** One request of a signed-in buyer. */
+export interface Visit {
+  readonly hookledger: Hookledger
+  readonly options: BuyerOptions
+  readonly buyer: Buyer
+  readonly page: URL
+  readonly shelf: () => Promise<Shelf>
+}
+
+type Plan = NonNullable<Account['plan']>
+
+/** The error for a page that shows something else than what would happen. */
+export function stale(): HookledgerError {
+  return new HookledgerError(
+    'HKL_BUYER_STALE',
+    'the account or the amount has changed: review it again',
+  )
+}
+
+/** The buyer's name in the audit log. */
+export function actorOf({ actor = 'buyer' }: Buyer): string {
+  return actor
+}
+
+/** The revision includes the subject, so this also notices a team that was switched in another tab. */
+export async function agreedAccount(
+  { hookledger, buyer }: Visit,
+  { revision }: { readonly revision: string },
+): Promise<Account> {
+  const account = await hookledger.billing.account(buyer.subject)
+  if (account.revision !== revision) throw stale()
+  return account
+}
+
+/** @throws HookledgerError HKL_API_INPUT_INVALID if no subscription runs */
+export function planIn({ plan }: Account): Plan {
+  if (plan === null) throw badInput('the account has no plan: start one with a checkout')
+  return plan
+}
+
+/** Checks a choice against the offers and the app's own rule. */
+export async function chosenBy(
+  { options, buyer, shelf }: Visit,
+  given: Choice,
+  plan?: Plan,
+): Promise<Chosen & { readonly choice: Choice }> {
+  const { product } = given
+  const rule = options.offers.find((each) => each.product === product)?.quantity
+  const decided = typeof rule === 'function' ? await rule(buyer) : 1
+  if (!Number.isSafeInteger(decided) || decided < 1)
+    throw invalid(`the quantity of the offer "${product}" must return a positive integer`)
+  const chosen = choose(await shelf(), given, plan, decided)
+  const choice = {
+    product,
+    price: chosen.price.price,
+    quantity: chosen.quantity,
+    addOns: chosen.addOns,
+  }
+  const message = await options.refuse?.(buyer, choice)
+  if (message) throw new HookledgerError('HKL_BUYER_REFUSED', message)
+  return { ...chosen, choice }
+}
+
+/** The argument of `quote` and `change`. Nothing is paid in a trial, so all its changes apply now. */
+export async function changeOf(visit: Visit, account: Account, given: Choice): Promise<PlanChange> {
+  const plan = planIn(account)
+  const chosen = await chosenBy(visit, given, plan)
+  const { offer, price, quantity } = chosen
+  const isMetered = offer.meter !== null && price.amount === null && quantity === 1
+  const waits = plan.state !== 'trialing' && lowers(await visit.shelf(), plan, chosen)
+  return {
+    ...chosen.choice,
+    quantity: isMetered ? undefined : quantity,
+    subject: visit.buyer.subject,
+    subscription: plan.order,
+    when: waits ? 'period_end' : 'now',
+    resume: plan.endsAt !== null,
+  }
+}
+
+/**
+ * A known key is looked up first, because its action has changed the account: the same request would
+ * now be stale, or mean other arguments.
+ */
+export async function once(
+  visit: Visit,
+  body: { readonly key: string; readonly revision: string },
+  intent: string,
+  act: (request: ResumeRequest, account: Account) => Promise<Action>,
+): Promise<Action> {
+  const { subject } = visit.buyer
+  // Keys of actions are global, so one buyer must not be able to use or guess another's.
+  const key = createHash('sha256')
+    .update(JSON.stringify(['buyer', subject, body.key]))
+    .digest('hex')
+  const request = { subject, key, actor: actorOf(visit.buyer), reason: `billing page: ${intent}` }
+  const known = await knownAction(visit, request)
+  if (known !== undefined) return known
+  try {
+    const account = await agreedAccount(visit, body)
+    return await act({ ...request, subscription: planIn(account).order }, account)
+  } catch (error) {
+    // The other request of a double click may have recorded it meanwhile.
+    const raced = await knownAction(visit, request)
+    if (raced === undefined) throw error
+    return raced
+  }
+}
+
+/** The audit record tells what the key was used for. Another request must not be reported as done. */
+async function knownAction(
+  { hookledger }: Visit,
+  { subject, key, reason }: Record<'subject' | 'key' | 'reason', string>,
+): Promise<Action | undefined> {
+  const parts = partsOf(hookledger)
+  const action = await recordedAction(parts, { key, subject })
+  if (action === undefined) return undefined
+  const s = parts.database().schema
+  const same = await parts.database().query({
+    text: `select 1 from ${s}outbox_operations p join ${s}operator_acts a on a.target = 'order:' || p.order_id
+      where p.operation_id = $1::text::uuid and a.details ->> 'operation' = $1::text and a.reason = $2`,
+    values: [action.operation, reason],
+  })
+  if (same.length > 0) return action
+  throw new HookledgerError('HKL_OUTBOX_CHANGED', "a buyer's key was used for another request")
+}

@@ -1,0 +1,42 @@
+/** What keeps browsers from using up the provider's rate limit. */
+import { HookledgerError } from '../core/errors.ts'
+
+const minuteMs = 60_000
+const perMinute = 20
+const failureMs = 5000
+
+/** Returns a function that counts a subject's request, and throws HKL_BUYER_RATE_LIMITED beyond the limit. */
+export function createRateLimit(): (subject: string) => void {
+  // A Map keeps its insertion order, so the windows that have ended come first.
+  const windows = new Map<string, { readonly ends: number; count: number }>()
+  return (subject) => {
+    const now = Date.now()
+    for (const [name, { ends }] of windows) {
+      if (ends > now) break
+      windows.delete(name)
+    }
+    const window = windows.get(subject) ?? { ends: now + minuteMs, count: 0 }
+    windows.set(subject, window)
+    if (++window.count > perMinute)
+      throw new HookledgerError('HKL_BUYER_RATE_LIMITED', 'too many requests: wait a minute')
+  }
+}
+
+/**
+ * Keeps a result for a minute, and a failure briefly. On Workers every request has its own instance
+ * and price cache. A request there cannot await another's work either, so only settled results are shared.
+ */
+export function remembered<T>(fetch: () => Promise<T>): () => Promise<T> {
+  let last: (PromiseSettledResult<T> & { readonly until: number }) | undefined
+  return async () => {
+    if (last === undefined || last.until <= Date.now()) {
+      const [result] = await Promise.allSettled([fetch()])
+      last = {
+        ...result,
+        until: Date.now() + (result.status === 'fulfilled' ? minuteMs : failureMs),
+      }
+    }
+    if (last.status === 'rejected') throw last.reason
+    return last.value
+  }
+}

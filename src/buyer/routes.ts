@@ -1,0 +1,193 @@
+/** The routes of a signed-in buyer. Each body is an allow list, and none names a subject, a URL or a timing. */
+import * as z from 'zod'
+import type { Action } from '../app/billing/action-operations.ts'
+import { sellersOf } from '../app/billing/sellers.ts'
+import { HookledgerError } from '../core/errors.ts'
+import { partsOf } from '../hookledger.ts'
+import { badInput } from './choices.ts'
+import {
+  actorOf,
+  agreedAccount,
+  changeOf,
+  chosenBy,
+  once,
+  planIn,
+  stale,
+  type Visit,
+} from './consent.ts'
+import type { Choice } from './options.ts'
+
+/** By default, a route needs a manager and counts toward the rate limit. */
+export interface Route {
+  readonly admitsMembers?: true
+  /** True if it never calls the provider. */
+  readonly isLocal?: true
+  /** @throws HookledgerError HKL_API_INPUT_INVALID */
+  accept(input: unknown): (visit: Visit) => Promise<unknown>
+}
+
+function route<Body>(
+  shape: z.ZodType<Body>,
+  run: (visit: Visit, body: Body) => Promise<unknown>,
+): Route {
+  return {
+    accept(input) {
+      const { data, error } = shape.safeParse(input)
+      const [issue] = error?.issues ?? []
+      if (issue !== undefined)
+        throw badInput(`${issue.path.join('.') || 'request'}: ${issue.message}`)
+      return (visit) => run(visit, data as Body)
+    },
+  }
+}
+
+const name = z.string().regex(/^[^\p{Cc}\p{Cs}]{1,255}$/u, 'must be text of 1 to 255 characters')
+const nothing = z.strictObject({})
+const agreed = z.strictObject({ revision: name })
+const keyed = agreed.extend({ key: name })
+const choice = {
+  product: name,
+  price: name.optional(),
+  quantity: z.int().min(1).optional(),
+  addOns: z.record(name, z.int().min(0)).optional(),
+}
+
+/** By method and path. */
+export const routes: Readonly<Record<string, Route | undefined>> = {
+  'GET /account': {
+    ...route(nothing, async ({ hookledger, buyer }) => ({
+      ...(await hookledger.billing.account(buyer.subject)),
+      canManage: buyer.canManage === true,
+    })),
+    admitsMembers: true,
+    isLocal: true,
+  },
+  'GET /invoices': route(
+    z.strictObject({ cursor: name.optional() }),
+    ({ hookledger, buyer }, { cursor }) =>
+      hookledger.billing.invoices({ subject: buyer.subject, cursor }),
+  ),
+  'GET /upcoming': route(nothing, ({ hookledger, buyer }) =>
+    hookledger.billing.upcoming({ subject: buyer.subject }),
+  ),
+  'POST /checkout': route(agreed.extend(choice), checkout),
+  'POST /confirm': {
+    ...route(agreed.partial().extend({ id: name }), ({ hookledger, buyer }, { id }) =>
+      hookledger.billing.confirm({ subject: buyer.subject, id }),
+    ),
+    admitsMembers: true,
+  },
+  'POST /quote': route(
+    z.union([agreed.extend(choice), agreed.extend({ cancel: z.literal(true) })]),
+    async (visit, body) => {
+      const account = await agreedAccount(visit, body)
+      const { subject } = visit.buyer
+      return visit.hookledger.billing.quote(
+        'cancel' in body
+          ? { subject, subscription: planIn(account).order, cancel: true }
+          : await changeOf(visit, account, body),
+      )
+    },
+  ),
+  'POST /change': route(keyed.extend({ ...choice, dueNow: z.int().min(0).nullable() }), change),
+  'POST /cancel': route(keyed.extend({ feedback: z.string().max(500).optional() }), (visit, body) =>
+    once(visit, body, 'cancel', (request) =>
+      visit.hookledger.billing.cancel({ ...request, feedback: body.feedback?.trim() || undefined }),
+    ),
+  ),
+  'POST /resume': route(keyed, (visit, body) =>
+    once(visit, body, 'resume', (request) => visit.hookledger.billing.resume(request)),
+  ),
+  'POST /keep': route(keyed, (visit, body) =>
+    once(visit, body, 'keep the plan', async (request, account) => {
+      const { product, quantity } = planIn(account)
+      const { billing } = visit.hookledger
+      const isUsage = partsOf(visit.hookledger).config.billing?.catalogue.products.get(
+        product,
+      )?.meter
+      const kept = { ...request, product, quantity: isUsage ? undefined : quantity }
+      // If the change has applied since the last webhook, asking for the stored plan would be a new one.
+      if ((await billing.quote(kept)).changesItems) throw stale()
+      return billing.change(kept)
+    }),
+  ),
+  'POST /portal': route(
+    agreed.extend({ flow: z.literal('payment_method').optional() }),
+    async (visit, body) => {
+      const { hookledger, buyer, page } = visit
+      const { plan } = await agreedAccount(visit, body)
+      return hookledger.billing.portal({
+        subject: buyer.subject,
+        subscription: plan?.order,
+        returnUrl: page.href,
+        flow: body.flow,
+      })
+    },
+  ),
+  'POST /top-up': route(agreed.extend({ product: name, on: z.boolean() }), topUp),
+}
+
+type Agreed = z.infer<typeof agreed>
+
+async function checkout(visit: Visit, body: Agreed & Choice): Promise<unknown> {
+  const { hookledger, options, buyer, page } = visit
+  const { can } = await agreedAccount(visit, body)
+  const { offer, price, choice: chosen } = await chosenBy(visit, body)
+  if (price.interval !== null && !can.checkout)
+    throw new HookledgerError(
+      'HKL_BILLING_SUBSCRIBED',
+      'a buyer with a plan tried to start another',
+    )
+  const [seller] = sellersOf(partsOf(hookledger).config, price.source)
+  const returned = new URL(page)
+  returned.searchParams.set('checkout', 'returned')
+  return hookledger.billing.checkout({
+    ...chosen,
+    subject: buyer.subject,
+    successUrl: returned.href,
+    cancelUrl: page.href,
+    saveCard: offer.topUp !== null && seller?.adapter.purchases !== undefined,
+    params: {
+      ...(buyer.email && { customer_email: buyer.email }),
+      ...(await options.checkoutParams?.(buyer, chosen)),
+    },
+  })
+}
+
+function change(
+  visit: Visit,
+  body: z.infer<typeof keyed> & Choice & { readonly dueNow: number | null },
+): Promise<Action> {
+  const { billing } = visit.hookledger
+  const { product, price, quantity, addOns = {} } = body
+  const named = [product, price, quantity, ...Object.entries(addOns).sort().flat()]
+  const intent = `change to ${named.filter((each) => each !== undefined).join(' ')}`
+  return once(visit, body, intent, async (request, account) => {
+    const wanted = await changeOf(visit, account, body)
+    const { dueNow, refusal } = await billing.quote(wanted)
+    const isAgreed = dueNow === null ? body.dueNow === null : dueNow <= (body.dueNow ?? 0)
+    if (!isAgreed) throw stale()
+    // A refused quote has no amount, so nothing may be charged if its cause has just gone.
+    if (refusal !== null) return { status: 'refused', code: refusal.code } as Action
+    return billing.change({ ...request, ...wanted })
+  })
+}
+
+/** A rule can be turned off even after its offer has gone. */
+async function topUp(
+  visit: Visit,
+  body: Agreed & { readonly product: string; readonly on: boolean },
+): Promise<unknown> {
+  const { hookledger, options, buyer } = visit
+  const { product, on } = body
+  const { topUps } = await agreedAccount(visit, body)
+  const by = { subject: buyer.subject, actor: actorOf(buyer) }
+  const rule = options.offers.find((each) => each.product === product)?.topUp
+  const { credit } = topUps.find((each) => each.product === product) ?? {}
+  if (!on && credit !== undefined) return hookledger.billing.removeTopUp({ ...by, credit })
+  if (rule === undefined) throw badInput('top-up is not on offer for the product')
+  if (!on) return { removed: false }
+  const { quantity } = await chosenBy(visit, { product })
+  await hookledger.billing.setTopUp({ ...by, ...rule, product, quantity })
+  return {}
+}
