@@ -10,6 +10,7 @@ export const hookledger = createHookledger({
   environment: apiKey?.includes('_live_') ? 'live' : 'test',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   billing: {
+    strict: true,
     free: {
       unless: ['pro'],
       entitlements: { seats: 1 },

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { stockCatalogue } from '../../src/dev/testing/stripe/catalogue-prices.ts'
@@ -70,17 +71,26 @@ async function serve(cwd: string, [command, ...args]: string[], variables: objec
   return url
 }
 
-/** A new visitor on the pricing page. */
+/** A new buyer on the billing page. */
 async function visit(url: string) {
-  const page = await browser.newPage()
+  const page = await browser.newPage({ timezoneId: 'UTC' })
   onTestFinished(() => page.close())
   page.setDefaultTimeout(patient.timeout)
   const button = (name: string) => page.getByRole('button', { name, exact: true })
   const click = (name: string) => button(name).click()
   await page.goto(url)
+  await page.getByRole('link', { name: 'Sign in to start' }).first().click()
+  const dialog = page.getByRole('dialog')
   return {
     page,
     click,
+    billing: () => page.goto(`${url}/billing`),
+    /** Confirms the open dialog once it shows these terms. */
+    async agree(terms: RegExp) {
+      await expect.poll(() => dialog.innerText(), patient).toMatch(terms)
+      await dialog.getByRole('button').last().click()
+      await dialog.waitFor({ state: 'hidden' })
+    },
     see: (text: string | RegExp) => page.locator('main').getByText(text).first().waitFor(),
     account: async () => (await page.goto(`${url}/account`), page.locator('main').innerText()),
     /** Resolves with the address of the checkout page. */
@@ -151,12 +161,10 @@ async function expectPackToWork({ url, cron, events, deliver, settle, clock, adv
   const now = new Date(clock.now())
   await advance((Date.UTC(now.getUTCFullYear() + 1, 2, 1, 6) - now.getTime()) / 86_400_000)
   const { page, click, see, account, startCheckout, notices } = await visit(url)
-  const checkout = await startCheckout('Buy for $49.00')
+  const checkout = await startCheckout('Buy Pack')
   await click('Pay')
-  await page.getByRole('link', { name: 'Go to your account' }).waitFor()
+  await see('Thank you')
   await deliver(events)
-  await page.reload()
-  expect(await page.locator('h1').innerText()).toBe('Thank you')
   expect(await account()).toContain('Balance: 600 credits')
   await page.getByLabel('Text').fill(`Hello. Webhooks ${'repeat and '.repeat(30)}get lost.`)
   await click('Summarize')
@@ -186,10 +194,9 @@ async function expectPackToWork({ url, cron, events, deliver, settle, clock, adv
 
 /** From the free plan on March 1, through a trial and a paid month, to yearly Pro and back. */
 async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
-  const { page, click, see, account, startCheckout, notices } = await visit(url)
-  await see('$190.00 per seat a year')
-  await click('Start for free')
-  await see('Plan: Free')
+  const { page, click, see, account, billing, agree, startCheckout, notices } = await visit(url)
+  await see('100 credits left')
+  await account()
   const addMember = async (name: string) => {
     await page.getByLabel('Name').fill(name)
     await click('Add member')
@@ -197,19 +204,21 @@ async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
   await addMember('Grace')
   await see('All seats are taken')
 
-  await page.goto(url)
+  await billing()
+  await see('100 credits left')
   await page.getByLabel('Seats').fill('2')
-  await startCheckout('$20.00 per seat a month')
+  await startCheckout('Start 14-day free trial')
   await see('Free trial of 14 days')
   await click('Pay')
   await see('Thank you')
   await settle()
-  expect(await account()).toMatch(/Balance: 200 credits.*Your trial ends on Mar 15/s)
+  await see(/Your trial ends on Mar 15.*next charge is \$40\.00/)
+  expect(await account()).toContain('Balance: 200 credits')
   await addMember('Grace')
   await see('Team: 2 of 2 seats')
 
   await advance(29)
-  expect(await account()).toMatch(/Balance: 4,000 credits.*every month\. Renews on Apr 15/s)
+  expect(await account()).toContain('Balance: 4,000 credits')
   expect(await page.locator('#usage tr').allInnerTexts()).toEqual([
     expect.stringMatching(/^Mar 18.*Expired\s-200$/),
     expect.stringMatching(/^Mar 15.*Added\s\+4,000$/),
@@ -218,53 +227,75 @@ async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
   expect(await notices()).toEqual(['Your trial ends soon.'])
 
   // From here on, the page must be right before any webhook arrives.
-  const review = async (period: string, seats: string) => {
-    await page.getByLabel('Billing period').selectOption(period)
-    await page.getByLabel('Seats').fill(seats)
-    await click('Review change')
+  const review = async (seats: string, action = 'Review change') => {
+    await page.getByLabel('Yearly', { exact: true }).check()
+    await page.getByRole('spinbutton', { name: 'Seats' }).fill(seats)
+    await click(action)
   }
-  await review('Yearly', '3')
+  const payInvoice = async () => {
+    await click('Pay now')
+    await Promise.all([page.waitForResponse((o) => o.request().method() === 'POST'), click('Pay')])
+    await settle()
+    await billing()
+  }
+  await billing()
+  await see('Your next charge is $40.00 on Apr 15')
+  await review('3', 'Switch to Pro')
   // Three years of a seat, less the unused 16 of 31 days of two monthly seats.
-  await see(/Due today: \$549\.3[56]/)
-  await click('Confirm change')
-  await see('3 seats, billed every year. Renews on Mar 30')
-  await see('Team: 2 of 3 seats')
-  await click('Cancel subscription')
-  await see('Ends on Mar 30')
-  await click('Resume subscription')
-  await see('Renews on Mar 30')
+  await agree(/Due today\s+\$549\.3[56].*changes\s+Now.*Renews on Mar 30.*\$570\.00/s)
+  await see('Pro (3 seats, yearly)')
+  await review('1')
+  await see('Your team needs 2 seats')
+  await click('Go back')
+  await click('Cancel plan')
+  await agree(/Your access ends\s+Mar 30/)
+  await see('Your plan ends on Mar 30')
+  await click('Resume plan')
+  await agree(/renews on Mar 30/)
+  await see('Your next charge is $570.00 on Mar 30')
 
-  double.setCard(double.all('subscription')[0].customer, 'declines')
-  await review('Yearly', '4')
-  await click('Confirm change')
+  // A buyer may ask the provider 20 times a minute, and no person clicks this fast.
+  await sleep(60_000)
+  const { customer } = double.all('subscription')[0]
+  double.setCard(customer, 'authenticates')
+  await review('4')
+  await agree(/Due today\s+\$1(89|90)/)
   await page.waitForURL(/\/i\/in_/)
-  const invoice = page.url()
   expect(await account()).toContain('Team: 2 of 3 seats')
-  await page.goto(invoice)
-  await Promise.all([page.waitForEvent('load'), click('Pay')])
-  await settle()
-  expect(await account()).toContain('Team: 2 of 4 seats')
+  await billing()
+  await see('Your change to Pro (4 seats, yearly) applies once')
+  await see(/^Due$/)
+  await payInvoice()
+  await see(/^Pro \(4 seats, yearly\)$/)
 
+  double.setCard(customer, 'declines')
   await advance(371)
-  expect(await account()).toMatch(/Balance: 100 credits.*A payment is outstanding.*2 of 1 seat/s)
-  await advance(14)
-  expect(await account()).toContain('Plan: Free')
-  expect(await notices()).toEqual(['A payment failed.', 'Your trial ends soon.'])
-  await page.goto(url)
-  await startCheckout('$20.00 per seat a month')
+  await billing()
+  await see('Your payment of $760.00 failed. Your access has ended.')
+  await payInvoice()
+  await see('Your next charge is $760.00')
+  await advance(385)
+  expect(await account()).toMatch(/Balance: 100 credits.*2 of 1 seat/s)
+  expect((await notices()).slice(-2)).toEqual(['A payment failed.', 'Your trial ends soon.'])
+  await billing()
+  await see('Your plan ended on')
+  await page.getByLabel('Seats').fill('2')
+  await startCheckout('Choose Pro')
   expect(await page.locator('main').innerText()).not.toContain('trial')
 }
 
 /** Business with overage up to a cap, the add-on, and a downgrade. The invoices are the judge. */
 async function expectUsageToWork({ url, cron, double, settle, advance }: App) {
-  const { page, click, see, account, startCheckout } = await visit(url)
-  await startCheckout('$150.00 a month')
+  const { page, click, see, account, billing, agree, startCheckout } = await visit(url)
+  await startCheckout('Choose Business')
   await click('Pay')
   await see('Thank you')
   await settle()
+  await page.getByRole('form', { name: 'Business' }).getByLabel('Archive').check()
+  await click('Review change')
+  await agree(/Due today\s+\$5\.00/)
+  await see('Business + Archive')
   await account()
-  await click('Add the archive')
-  await see('Remove the archive')
   await page.getByLabel('Spending cap').fill('3')
   await click('Save cap')
   await see('Your spending cap is saved')
@@ -277,19 +308,24 @@ async function expectUsageToWork({ url, cron, double, settle, advance }: App) {
   await findKeywords(51)
   await see('would pass your spending cap')
 
-  await click('Switch to Pro when the period ends')
-  await see('Changes to Pro on')
-  await click('Keep Business')
-  await see('Renews on')
-  await click('Switch to Pro when the period ends')
-  await see('Changes to Pro on')
-  expect(await account()).toContain('Plan: Business')
+  const downgrade = async () => {
+    await click('Switch to Pro')
+    await agree(/Due today\s+\$0\.00/)
+    await see('Your plan changes to Pro + Archive (monthly) on')
+  }
+  await billing()
+  await downgrade()
+  await click('Keep my plan')
+  await agree(/Nothing is due today/)
+  expect(double.all('subscription').at(-1).schedule).toBeNull()
+  await downgrade()
   await advance(1)
   await expect
     .poll(async () => (await cron(), double.all('billing.meter_event')), patient)
     .toHaveLength(1)
   await advance(31)
-  expect(await account()).toMatch(/Plan: Pro.*Remove the archive/s)
+  await billing()
+  await see(/^Pro \+ Archive/)
   const { customer } = double.all('subscription').at(-1)
   const invoices = double.all('invoice').filter((each) => each.customer === customer)
   // The renewal bills one seat of Pro, the archive and 250 words.
@@ -298,17 +334,13 @@ async function expectUsageToWork({ url, cron, double, settle, advance }: App) {
 
 /** One shortage buys one pack, and a decline stops the rule. */
 async function expectTopUpToWork({ url, cron, double, settle }: App) {
-  const { page, click, see, account, startCheckout } = await visit(url)
-  await click('Start for free')
-  await click('Turn on top-up')
-  await see('Buy a pack or subscribe first')
-  await page.goto(url)
-  await startCheckout('Buy for $49.00')
+  const { page, click, see, account, billing, agree, startCheckout } = await visit(url)
+  await startCheckout('Buy Pack')
   await click('Pay')
   await see('Thank you')
+  await page.getByRole('switch').click()
+  await agree(/Below 100 credits.*\$49\.00.*3 times a month/)
   await account()
-  await click('Turn on top-up')
-  await see('Top-up is on')
   const spendDown = async (from: number) => {
     for (let balance = from - 50; balance >= 50; balance -= 50) {
       await page.getByLabel('Text').fill(`${'word '.repeat(50)}end.`)
@@ -318,11 +350,13 @@ async function expectTopUpToWork({ url, cron, double, settle }: App) {
   }
   const afterCron = async () => (await cron(), await settle(), account())
   await spendDown(600)
-  await expect.poll(afterCron, patient).toMatch(/Balance: 550 credits.*Top-up is on/s)
+  await expect.poll(afterCron, patient).toContain('Balance: 550 credits')
   const { customer } = double.all('invoice').at(-1)
   double.setCard(customer, 'declines')
   await spendDown(550)
-  await expect.poll(afterCron, patient).toMatch(/Balance: 50 credits.*Top-up has stopped/s)
+  expect(await afterCron()).toContain('Balance: 50 credits')
+  await billing()
+  await see('Top-up has stopped')
   const invoices = double.all('invoice').filter((each) => each.customer === customer)
   expect(invoices.map(({ status }) => status)).toEqual(['paid', 'void'])
 }
@@ -410,7 +444,7 @@ it('starts with one command, and keeps one pool across hot reloads', async () =>
       .toEqual({ edit, pools: 1 })
   }
   const { account, startCheckout } = await visit(url)
-  const checkout = await startCheckout('Buy for $9.00')
+  const checkout = await startCheckout('Buy Pack')
   // Without the success page, only the forwarded webhook can fulfill the purchase.
   await fetch(checkout, {
     method: 'POST',

@@ -11,6 +11,7 @@ export default function Layout({ children }: { children: ReactNode }) {
           <strong>Summaries</strong>
           <a href="/">Pricing</a>
           <a href="/account">Account</a>
+          <a href="/billing">Billing</a>
         </nav>
         <main>{children}</main>
       </body>

@@ -3,12 +3,15 @@ import { hash, randomUUID } from 'node:crypto'
 import { cookies } from 'next/headers'
 import { redirect } from 'next/navigation'
 
-/** The visitor's subject. Sends a visitor without an account to the pricing page. */
-export async function requireSubject(): Promise<string> {
+export async function currentSubject(): Promise<string | undefined> {
   const token = (await cookies()).get('account')?.value
-  if (!token) redirect('/')
   // Subjects appear in Stripe and in the console, so they must not reveal the cookie.
-  return `user:${hash('sha256', token).slice(0, 24)}`
+  return token && `user:${hash('sha256', token).slice(0, 24)}`
+}
+
+/** Sends a visitor without an account to the pricing page. */
+export async function requireSubject(): Promise<string> {
+  return (await currentSubject()) || redirect('/')
 }
 
 export async function ensureAccount(): Promise<void> {

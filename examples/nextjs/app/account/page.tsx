@@ -5,11 +5,10 @@ import { messages } from '@/lib/messages'
 import { notices, summaries } from '@/lib/schema'
 import { requireSubject } from '@/lib/session'
 import { createSummary } from '../actions'
+import { BillingBanner } from '../billing/billing'
 import { RequestId } from '../fields'
 import { Keywords } from './keywords'
-import { Plan } from './plan'
 import { Team } from './team'
-import { TopUp } from './top-up'
 import { Usage } from './usage'
 
 export default async function Account({ searchParams }: PageProps<'/account'>) {
@@ -32,7 +31,8 @@ export default async function Account({ searchParams }: PageProps<'/account'>) {
       .limit(5),
   ])
   return (
-    <>
+    <div className="account">
+      <BillingBanner />
       <h1>Balance: {balances.credits.toLocaleString('en')} credits</h1>
       {message && <p role="status">{message}</p>}
       <section>
@@ -50,8 +50,6 @@ export default async function Account({ searchParams }: PageProps<'/account'>) {
         ))}
       </section>
       {entitlements.keywords > 0 && <Keywords subject={subject} />}
-      <Plan subject={subject} />
-      <TopUp subject={subject} />
       <Team subject={subject} seats={entitlements.seats} />
       <Usage subject={subject} cursor={query.cursor} />
       {inbox.length > 0 && (
@@ -64,6 +62,6 @@ export default async function Account({ searchParams }: PageProps<'/account'>) {
           </ul>
         </section>
       )}
-    </>
+    </div>
   )
 }
