@@ -155,6 +155,18 @@ it('confirms a checkout without its webhook, and shows a name as text', async ()
   await see(/Thank you.*Your trial ends/s)
 })
 
+it('charges nothing, and says why, if the plan changed while the dialog was open', async () => {
+  const { subscribe, visit, see, button, billing, charges } = await serve()
+  await subscribe('ada')
+  await visit('ada', /2 seats/)
+  await button('Switch to Scale').click()
+  await see(/Due today/)
+  await billing.cancel({ subject: 'ada', key: 'other tab' })
+  await button('Confirm and pay').click()
+  await see(/Your plan ends on.*Please review it again/s)
+  expect(charges('ada')).toEqual([6000])
+})
+
 it('renders the account during an outage', async () => {
   const { subscribe, outage, visit } = await serve()
   await subscribe('ada')

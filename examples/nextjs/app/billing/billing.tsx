@@ -185,7 +185,7 @@ export function Billing(props: PageProps) {
       {account === undefined && errors.account && <Note tone="bad">{texts.unavailable}</Note>}
       {account && <Plan account={account} />}
       {account && <Balances account={account} />}
-      <Offers {...props} key={account?.revision} />
+      <Offers {...props} />
       {account?.canManage && <Invoices />}
     </Frame>
   )
@@ -193,10 +193,9 @@ export function Billing(props: PageProps) {
 
 /** Only the offers, for a public page. */
 export function Pricing(props: PageProps) {
-  const { account } = useBilling()
   return (
     <Frame>
-      <Offers {...props} key={account?.revision} />
+      <Offers {...props} />
     </Frame>
   )
 }
@@ -423,7 +422,8 @@ function TopUp({ account, product }: { account: Account; product: string }) {
 
 function Offers(props: PageProps) {
   const { offers, account, errors } = useBilling()
-  const [picked, pick] = useState(account?.plan ? periodOf(account.plan) : '')
+  const [picked = account?.plan ? periodOf(account.plan) : '', pick] = useState<string>()
+  const [ask, dialog] = useQuestion()
   const group = useId()
   if (!offers) return <Note>{errors.offers ? texts.unavailable : texts.loading}</Note>
   const all = offers.offers.flatMap((offer) => offer.prices.map((price) => ({ offer, price })))
@@ -437,7 +437,9 @@ function Offers(props: PageProps) {
   })
   const extras = all.filter(({ price }) => !price.interval)
   const cards = (some: typeof all) =>
-    some.map((each) => <OfferCard key={each.price.price} {...each} {...props} />)
+    some.map((each) => (
+      <OfferCard key={each.price.price + account?.revision} ask={ask} {...each} {...props} />
+    ))
   return (
     <>
       {plans.length > 0 && (
@@ -483,11 +485,17 @@ function Offers(props: PageProps) {
           <div className="hl-grid hl-narrow">{cards(extras)}</div>
         </section>
       )}
+      {dialog}
     </>
   )
 }
 
-function OfferCard({ offer, price, ...props }: PageProps & { offer: Offer; price: Price }) {
+function OfferCard({
+  offer,
+  price,
+  ask,
+  ...props
+}: PageProps & { offer: Offer; price: Price; ask(question: Question): void }) {
   const { account, checkout } = useBilling()
   const { product } = offer
   const period = periodOf(price)
@@ -495,7 +503,6 @@ function OfferCard({ offer, price, ...props }: PageProps & { offer: Offer; price
   const { min = 1, max = 1 } = offer.quantity ?? {}
   const held = (name: string) => plan?.items.find((each) => each.product === name)?.quantity ?? 0
   const [typed, setTyped] = useState<Words>({})
-  const [ask, dialog] = useQuestion()
   const { run, error, isBusy } = useRun()
 
   const beside = <P extends Offer['with'][number]>(some: readonly P[]) =>
@@ -566,56 +573,53 @@ function OfferCard({ offer, price, ...props }: PageProps & { offer: Offer; price
       />
     )
   return (
-    <>
-      <form
-        className={`hl-card ${keepsPrice ? 'hl-current' : ''}`}
-        aria-label={name}
-        onSubmit={(event) => (event.preventDefault(), submit())}
-      >
-        <h3>{name}</h3>
-        <p>
-          <strong className="hl-price">
-            {price.amount === null ? texts.tiered : money(price.amount, price)}
-          </strong>{' '}
-          {period && <span className="hl-muted">{texts.per(period, perSeat)}</span>}
-        </p>
-        <List
-          lines={[
-            ...(props.features?.[product] ?? featuresOf(offer, period, perSeat)),
-            ...tiersOf(price),
-            ...beside(offer.with).map((each) => priceLine(each.price)),
-          ]}
-        />
-        {max > min && (
-          <label className="hl-field">
-            {period ? texts.seats : texts.quantity}
-            {count(product, quantity, min, max)}
-          </label>
-        )}
-        {quantity > 1 && price.amount !== null && (
-          <p className="hl-muted">{texts.total(money(price.amount * quantity, price))}</p>
-        )}
-        {addOns.map((each) => (
-          <label className="hl-field" key={each.product}>
-            {priceLine(each.price)}
-            {count(each.product, each.quantity, 0, each.max)}
-          </label>
-        ))}
-        {offer.topUp && <p className="hl-muted">{texts.savesCard}</p>}
-        {error && <Note tone="bad">{error}</Note>}
-        {account === null && <SignIn {...props} />}
-        {account?.canManage && (
-          <button
-            className="hl-primary"
-            disabled={!isAllowed || checkout === 'pending'}
-            aria-busy={isBusy}
-          >
-            {isCurrent ? texts.current : plan && isInGoodStanding ? change : start}
-          </button>
-        )}
-      </form>
-      {dialog}
-    </>
+    <form
+      className={`hl-card ${keepsPrice ? 'hl-current' : ''}`}
+      aria-label={name}
+      onSubmit={(event) => (event.preventDefault(), submit())}
+    >
+      <h3>{name}</h3>
+      <p>
+        <strong className="hl-price">
+          {price.amount === null ? texts.tiered : money(price.amount, price)}
+        </strong>{' '}
+        {period && <span className="hl-muted">{texts.per(period, perSeat)}</span>}
+      </p>
+      <List
+        lines={[
+          ...(props.features?.[product] ?? featuresOf(offer, period, perSeat)),
+          ...tiersOf(price),
+          ...beside(offer.with).map((each) => priceLine(each.price)),
+        ]}
+      />
+      {max > min && (
+        <label className="hl-field">
+          {period ? texts.seats : texts.quantity}
+          {count(product, quantity, min, max)}
+        </label>
+      )}
+      {quantity > 1 && price.amount !== null && (
+        <p className="hl-muted">{texts.total(money(price.amount * quantity, price))}</p>
+      )}
+      {addOns.map((each) => (
+        <label className="hl-field" key={each.product}>
+          {priceLine(each.price)}
+          {count(each.product, each.quantity, 0, each.max)}
+        </label>
+      ))}
+      {offer.topUp && <p className="hl-muted">{texts.savesCard}</p>}
+      {error && <Note tone="bad">{error}</Note>}
+      {account === null && <SignIn {...props} />}
+      {account?.canManage && (
+        <button
+          className="hl-primary"
+          disabled={!isAllowed || checkout === 'pending'}
+          aria-busy={isBusy}
+        >
+          {isCurrent ? texts.current : plan && isInGoodStanding ? change : start}
+        </button>
+      )}
+    </form>
   )
 }
 
