@@ -21,7 +21,9 @@ export function effectText({ order, type, reference }: EffectKey): string {
 
 /** All of them. */
 export function askedEffects(double: StripeVerbs): ReadonlySet<string> {
-  return new Set([...ofLicenses(double), ...ofSubscriptions(double)].map(effectText))
+  return new Set(
+    [...ofLicenses(double), ...ofSubscriptions(double), ...ofTickets(double)].map(effectText),
+  )
 }
 
 /** Who may use what by which order, as `order/subject/entitlement`. */
@@ -41,6 +43,13 @@ function* ofRefund(order: string, id: string, status: string | null): Iterable<E
     yield { order, type: 'refund', reference: id }
   if (status === 'failed' || status === 'canceled')
     yield { order, type: 'refund:reversed', reference: id }
+}
+
+/** Billing grants nothing for the checkout of a ticket order, and records it as a receipt. */
+function* ofTickets(double: StripeVerbs): Iterable<EffectKey> {
+  for (const { id, payment_intent: intent } of double.all('checkout.session'))
+    if (double.find('payment_intent', idOf(intent) ?? '')?.metadata['hookledger_order'])
+      yield { order: `stripe:sale:${id}`, type: 'receipt', reference: id }
 }
 
 function* ofLicenses(double: StripeVerbs): Iterable<EffectKey> {

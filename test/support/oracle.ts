@@ -97,7 +97,7 @@ const safety: Readonly<Record<string, string>> = {
   I11_blank: `select decision_id::text from hookledger.ledger_decisions where btrim(reason) = '' or btrim(actor) = ''`,
   // every state is left as often as it is entered, but for where the order began and where it is
   I11_broken_chain: `select o.order_id || ' ' || v.state from hookledger.orders o
-    cross join lateral (select case o.workflow when 'credits' then 'open' when 'subscriptions' then 'incomplete' when 'saas' then 'unseen' else 'pending' end as first) b
+    cross join lateral (select case o.workflow when 'credits' then 'open' when 'subscriptions' then 'incomplete' when 'saas' then 'unseen' when 'app-orders' then 'unpaid' else 'pending' end as first) b
     cross join lateral (
       select m.state, sum(m.step) as over from (
         select d.from_state as state, 1 as step from hookledger.ledger_decisions d where d.order_id = o.order_id and d.from_state is not null and d.to_state is not null
