@@ -76,13 +76,20 @@ end $$;
 
 -- The lots that follow these orders to `target`. A sale's lots stay together. Those of a sale that is over, with
 -- nothing left, or in debt stay behind, so that its refund is owed by the subject that spent the credits.
+-- A plan change stays together with the sales that it takes from. Apart from them, it would take its share again.
 create or replace function /* schema */movable_credit_lots(orders text[], target text) returns setof /* schema */credit_lots
 language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
   select l.* from /* schema */credit_lots l
   where l.account_id is distinct from (/* schema */find_credit_account(target)).account_id and l.order_id = any (array(
-    select x.order_id from /* schema */credit_lots x where x.order_id = any (orders) group by x.order_id
-    having min(x.remaining) >= 0 and bool_or(x.period_end > /* schema */billing_time(statement_timestamp())
-      or (x.remaining > 0 and x.expires_at > /* schema */billing_time(statement_timestamp())))))
+    with recursive lots as (select * from /* schema */credit_lots x where x.order_id = any (orders)),
+    changed as (select distinct x.order_id, x.period_end from lots x where x.period_end in (select period_end from lots where reduces > 0)),
+    moving as (
+      select x.order_id from lots x group by x.order_id
+      having min(x.remaining) >= 0 and bool_or(x.period_end > /* schema */billing_time(statement_timestamp())
+        or (x.remaining > 0 and x.expires_at > /* schema */billing_time(statement_timestamp())))
+      union
+      select other.order_id from moving join changed own using (order_id) join changed other using (period_end))
+    select order_id from moving))
   order by l.lot_id
 $$;
 
@@ -123,9 +130,10 @@ declare
   copy /* schema */credit_lots;
 begin
   for part in
-    select e.entry_id, e.amount, l.lot_id, l.account_id from /* schema */credit_entries e,
+    -- What only pays the debt that stayed behind is not passed on.
+    select e.entry_id, least(e.amount, l.granted - l.revoked - l.spent) as amount, l.lot_id, l.account_id from /* schema */credit_entries e,
       lateral (select * from /* schema */credit_lots x where x.lot_id = e.lot_id and x.moved_to is not null offset 0) l
-    where e.account_id = spender and e.credit = credit_name and e.key = spend_key and e.kind = 'unspend'
+    where e.account_id = spender and e.credit = credit_name and e.key = spend_key and e.kind = 'unspend' and l.granted > l.revoked + l.spent
   loop
     -- The copy can move again until its account is locked.
     loop
@@ -163,7 +171,9 @@ begin
       update /* schema */credit_lots l set account_id = account where l.lot_id = lot.lot_id;
       continue;
     end if;
-    unspent := case when lot.closed then 0 else lot.remaining end;
+    unspent := case when lot.closed then 0 else greatest(lot.remaining, 0) end;
+    -- Debt stays on the old lot, with the subject that spent the credits.
+    lot.spent := lot.spent + least(lot.remaining, 0);
     update /* schema */credit_lots l set order_id = null, lot_key = null, subscription_id = null, trial = false, superseded = false,
       sale_total = null, sale_returned = null, refunded = 0, omitted = false, ends_with_renewal = false, revoked = l.revoked + unspent
     where l.lot_id = lot.lot_id;

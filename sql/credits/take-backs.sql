@@ -80,7 +80,8 @@ begin
       and (not own_product_only or (l.aliases || l.product) && (minus.aliases || minus.product))
     -- With monthly credits, what this change and later ones sold goes last. Otherwise more seats in mid-year would
     -- empty the last months of both sales, and leave the credits of both in the first.
-    order by case when bool_or(isfinite(l.starts_at)) over () then (greatest(l.period_start, minus.period_start), l.order_id = minus.order_id) end,
+    order by case when bool_or(isfinite(l.starts_at)) over () then (greatest(l.period_start, minus.period_start),
+        l.order_id = minus.order_id and l.period_start >= minus.period_start) end,
       greatest(l.starts_at, l.period_start) desc, l.order_id desc, l.lot_key desc
   loop
     amount := least(lot.kept - lot.lost, round(need * lot.rate));

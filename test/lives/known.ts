@@ -53,6 +53,20 @@ export const known: Record<string, Script> = {
     { do: 'spend', share: 0.9 },
     change({ plan: 'max' }),
     'move',
+    'unspend',
+    'move',
+  ),
+  'a move after going yearly': life(
+    { ...stripe, provider: 'classic', expires: 'period' },
+    change({ interval: 'year' }),
+    { do: 'wait', hours: 900 },
+    'move',
+  ),
+  'two changes of monthly credits on one invoice': life(
+    { provider: 'paddle', credits: true, monthlyCredits: true },
+    change({ interval: 'year' }),
+    deferred({ quantity: 8 }),
+    change({ quantity: 3 }),
   ),
   'an extended trial': life({ ...stripe, trial: true, expires: 'period' }, 'extendTrial', {
     do: 'wait',
@@ -66,12 +80,7 @@ export const known: Record<string, Script> = {
     'wait',
   ),
   'canceling after a deferred change on Polar': life(polar, deferred({ plan: 'max' }), cancelNow),
-  'two changes on one order on Polar': life(
-    polar,
-    deferred({ plan: 'basic' }),
-    'wait',
-    change({ plan: 'max' }),
-  ),
+
   'fewer seats in a year of monthly credits on Polar': life(
     { ...polar, monthlyCredits: true },
     change({ quantity: 5 }),

@@ -14,6 +14,7 @@ const { values: flags, positionals } = parseArgs({
 
 function scriptsOf(argument: string, index: number): [name: string, Script][] {
   if (argument === 'known') return Object.entries(known)
+  if (known[argument]) return [[argument, known[argument]]]
   if (argument.startsWith('{')) return [[`script ${index + 1}`, JSON.parse(argument)]]
   const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(argument) ?? []
   const length = Number(last) - Number(first) + 1

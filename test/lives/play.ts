@@ -1,8 +1,10 @@
 /** Plays a script against the oracle, and shrinks one that fails. */
+import { partsOf } from '../../src/hookledger.ts'
+import { auditChecks, defaultAuditLimits, runCheck } from '../../src/operator/audit/audit.ts'
 import { day, hour, minute, sum } from './books.ts'
 import { Life } from './life.ts'
 import { checkFindings, checkLosses } from './oracle/findings.ts'
-import { Violation } from './oracle/history.ts'
+import { demand, Violation } from './oracle/history.ts'
 import { isStripe, type Script } from './script.ts'
 import { openSeller } from './sellers.ts'
 import { steps } from './steps.ts'
@@ -80,6 +82,10 @@ async function finish(life: Life): Promise<void> {
     if (!history.cardWorks) await life.pass(30 * day)
     open = await life.reconcile()
     await life.checkHoldings()
+  }
+  for (const check of auditChecks.filter(({ name }) => /^(credit|usage|top_up)_/.test(name))) {
+    const result = await runCheck(partsOf(life.app).database(), check, defaultAuditLimits)
+    demand(result.holds, `the audit fails (${check.name})`, result)
   }
   checkFindings(life.books(), history, life.findings)
   checkLosses(life.books(), history, open)

@@ -165,6 +165,10 @@ function onPolar(seller: any, shop: Shop): Dialect {
   const seen: { id: string; at: number; seats: number }[] = []
   const seatsAt = (id: string, start: number) =>
     seen.findLast((each) => each.id === id && each.at <= start + lagMs)!.seats
+  // Billing reads one page of products, which has 100 on Polar and three in the simulator.
+  const page = seller.page.bind(seller)
+  seller.page = (list: string, ...rest: unknown[]) =>
+    list === 'products' ? [seller.all(list), 1] : page(list, ...rest)
   const billedSeats = new Map<string, number>()
   const linesOf = (order: any, item: any): Line[] => {
     const start = time(item.start_timestamp ?? order.created_at)!
@@ -304,9 +308,11 @@ function onLemonSqueezy(seller: any, shop: Shop): Dialect {
   return {
     stock: ({ id, amount }) => (seller.get('prices', id).unit_price = amount),
     subscription(row, amounts) {
+      const [latest] = seller.filter('subscription-invoices', { subscription_id: row.id })
       if (row.status !== 'cancelled') running.set(row.id, statuses[row.status] ?? row.status)
       return {
-        status: running.get(row.id)!,
+        status:
+          row.status === 'cancelled' && latest.status === 'void' ? 'paused' : running.get(row.id)!,
         terms: termsOf([itemOf(row)]),
         periodEnd: time(seller.nextWork({ ...row, status: 'cancelled' }).at)!,
         endsAt: time(row.ends_at),

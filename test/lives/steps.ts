@@ -7,6 +7,7 @@ import {
   hour,
   keptShare,
   minute,
+  sum,
   withChoice,
   type Bill,
   type Subscription,
@@ -321,8 +322,12 @@ export const steps: Record<string, Act> = {
   },
   move: subscribed(async (life, _, { id }) => {
     const to = subjects.find((subject) => subject !== life.subject)!
+    const total = async () =>
+      sum(await Promise.all(subjects.map((each) => life.app.billing.balance(each, credit))), Number)
+    const before = await total()
     const moved = await life.app.billing.moveSubscription({ subscription: id, to, ...signed })
     life.trace('result', moved)
+    demand((await total()) === before, 'a move changed the sum of credits', { before, moved })
     if (moved.customer && life.payers.get(life.subject) === moved.customer)
       life.payers.delete(life.subject)
     if (moved.customer && !life.payers.has(to)) life.payers.set(to, moved.customer)

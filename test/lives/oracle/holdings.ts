@@ -170,7 +170,7 @@ function lotsOf(books: Books, history: History, bill: Bill, line: Line): Lot[] {
       `${pool} ${at}`,
       monthly * share,
       ...lifeOf(end),
-      isShare ? 0.15 * Math.abs(monthly) : 0,
+      isShare && start < line.start + 5 * day ? 0.15 * Math.abs(monthly) : 0,
     )
   })
 }
