@@ -151,7 +151,8 @@ function renewalLines(known: History, paid: Invoice): Line[] {
   }
   const before = paidBefore(known, paid)
   const left = (paid.subtotal - plan.cost) / (plan.cost - (before?.plan.cost ?? NaN))
-  const isExact = !(paid.tax_inclusive && paid.tax)
+  // A subtotal of 0 may hide a larger credit, so it does not tell when the plan was changed.
+  const isExact = paid.subtotal !== 0 && !(paid.tax_inclusive && paid.tax)
   if (before && isExact && sameInterval(before.plan, plan) && left > 0 && left <= 1)
     return [{ ...whole, amount: undefined }, ...halves(before, plan, left)]
   return [whole, unexplained(before?.plan ?? plan)]

@@ -243,6 +243,9 @@ function seatsAdded(context: Context, own: readonly Group[]): Map<Group, number 
   const earlier = listed
     .slice(listed.findIndex(({ id }) => id === order.id) + 1)
     .filter((each) => each.created_at <= order.created_at && each.status !== 'draft')
+    .filter((each) => each.billing_reason !== 'subscription_meter_cycle')
+    // Nearly every order states its count, and a large team has hundreds in a period.
+    .slice(0, 3)
     .reverse()
     .flatMap((each) => {
       const words = new Vocabulary()

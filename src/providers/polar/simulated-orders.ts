@@ -76,13 +76,13 @@ export abstract class SimulatedOrders extends SimulatedAccount {
     const isNewPeriod = old['end_timestamp'] !== next['end_timestamp']
     const start_timestamp = isNewPeriod ? next['start_timestamp'] : this.now()
     const left = this.shareLeft(old['start_timestamp'], old['end_timestamp'])
-    const prorated = (item: Item, amount: number): Item => ({
-      ...{ ...item, start_timestamp, proration: true, isCredit: amount < 0 },
-      amount: before['discount_id'] ? 0 : Math.trunc(amount),
+    const prorated = (item: Item, amount: number, isCredit = amount < 0): Item => ({
+      ...{ ...item, start_timestamp, proration: true, isCredit },
+      amount: before['discount_id'] ? 0 : Math.trunc(amount) || 0,
     })
     if (before['product_id'] !== after['product_id'])
       return [
-        prorated(old, -old.amount * left),
+        prorated(old, -old.amount * left, true),
         prorated(next, next.amount * (isNewPeriod ? 1 : left)),
       ]
     const item = prorated(next, (next.amount - old.amount) * left)

@@ -91,6 +91,11 @@ const purchase = (total, fields) =>
 
 it.each([
   [
+    'a renewal that costs nothing does not tell when a downgrade was made',
+    [start(large, 2, 5000, { at: 'now-30d' }), update(small, 1), invoice(91, 'renewal', 0, 'now')],
+    { tokens: 1200 + 100, findings: ['unknown_proration'] },
+  ],
+  [
     'a paid upgrade grants its share, and stays paid in a pause',
     [started, update(large, 2), invoice(91, 'updated', 1500, 'now'), update(large, 2, paused)],
     { access: { large: 2 }, until: 'now+15d', tokens: 700 },

@@ -139,6 +139,22 @@ it("reports another sender's units on the order", async () => {
   ])
 })
 
+it('reports the usage that a switch in the portal discards, also with included units', async () => {
+  const shop = await meteredShop()
+  const { seller, current } = shop
+  const credit = { name: 'meter.credited', source: 'system', metadata: { meter_id: 'meter', units: 100 } }
+  seller.add('events', { ...credit, customer_id: current.customer_id, timestamp: seller.now() })
+  await shop.report(900)
+  await shop.pass(1)
+  seller.changeProduct(current.id, ids.max)
+  await shop.settle()
+  await shop.pass(30)
+  expect([shop.billed(), await shop.reconcile()]).toEqual([[], ['usage_mismatch']])
+  expect(await shop.rows('select severity, evidence from findings')).toMatchObject([
+    { severity: 'high', evidence: { reported: '900', provider: '0', worth: '9.00 USD' } },
+  ])
+})
+
 it.each([
   [{}, undefined],
   [{ aggregation: { func: 'count' } }, 'aggregation sum'],
