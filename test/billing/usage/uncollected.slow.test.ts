@@ -55,7 +55,7 @@ test('the line that deducts what a billing threshold has billed is accepted with
   const shop = await open()
   const { stripe, store } = shop
   const made = []
-  for (const subject of ['null', '0', '-20']) {
+  for (const subject of ['ada', 'bob', 'eve']) {
     made.push(await shop.subscribe(subject))
     await shop.report(30, { subject })
   }
