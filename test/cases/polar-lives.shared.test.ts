@@ -85,15 +85,28 @@ async function checkHoldings(rows, { at, expected: { access, credits } = {} }) {
   expect(balance, at).toBeLessThanOrEqual(credits[1])
 }
 
+/** What a call must announce. Lost money also opens `money_forfeited`, which did not exist when the lives were recorded. */
+const announced = {
+  'deferred-upgrade-cancel-now': ['proration'],
+  'usage-cancel-now': ['usage'],
+  'usage-scheduled-change': ['usage'],
+  'usage-upgrade': ['usage'],
+}
+
+/** A declined change now schedules the earlier one again. The recording has no response to that, so it is rejected. */
+const unrecorded = { 'scheduled-declined': [{ body: { proration_behavior: 'next_period' } }] }
+
 test('finds the lives', () => expect(files.length).toBeGreaterThanOrEqual(46))
 
 test.each(files)('%s', async (file) => {
   const life = JSON.parse(readFileSync(new URL(file, folder), 'utf8'))
   const { api, hookledger, rows, moveTo, settle, reconciler } = await start(life)
+  const losses = []
   for (const step of life.steps) {
     await moveTo(step.at)
     api.expect(step.requests)
-    if (step.call) await call(hookledger, step.call, step.expected)
+    const result = step.call && (await call(hookledger, step.call, step.expected))
+    losses.push(...(result?.losses ?? []).map(({ kind }) => kind))
     api.store(step.objects)
     await moveTo(step.until)
     const webhooks = step.lost ? [] : (step.webhooks ?? [])
@@ -104,9 +117,13 @@ test.each(files)('%s', async (file) => {
     if (step.requests || webhooks.length > 0) await settle()
     await checkHoldings(rows, step)
   }
-  expect([api.unexpected, api.unsent()]).toEqual([[], []])
+  expect([api.unexpected, api.unsent()]).toMatchObject([unrecorded[life.name] ?? [], []])
   expect(await rows(`select error from reconciliation_runs where error is not null`)).toEqual([])
   const open = await rows(`select kind, evidence from findings where state = 'open' order by kind`)
   const kinds = open.map(({ kind }) => kind)
-  expect(kinds, JSON.stringify(open)).toEqual(life.findings)
+  expect(kinds, JSON.stringify(open)).toEqual([
+    ...losses.map(() => 'money_forfeited'),
+    ...life.findings,
+  ])
+  expect(losses).toEqual(announced[life.name] ?? [])
 })

@@ -10,7 +10,8 @@ const line = (quantity, from = 0, to = 30, more = {}) => ({
   period: { start: at(from), end: at(to) },
   ...more,
 })
-const plan = (day, more = {}) => line(1, day, day + 30, { price: 'plan', issuedAt: at(day), ...more })
+const plan = (day, more = {}) =>
+  line(1, day, day + 30, { price: 'plan', issuedAt: at(day), ...more })
 const ended = { next: null, state: 'ended', keepsPrice: false }
 
 /** A unit costs one cent. */
@@ -34,24 +35,50 @@ const early = (day) => day - 4 * minutes
 const open = [line(700, 0, 30, { unpaid: 'open' })]
 
 it.each([
-  ['lines that start early', [line(700, early(0), early(30)), line(9, early(30), 60)], {}, 'billed'],
+  [
+    'lines that start early',
+    [line(700, early(0), early(30)), line(9, early(30), 60)],
+    {},
+    'billed',
+  ],
   ['an invoice that is retried', open, {}, 'followed'],
   ['an invoice that stays open', open, { now: ms(125) }, '0 of 700'],
-  ['a void invoice that was replaced', [line(700, 0, 30, { unpaid: 'void' }), line(700)], {}, 'billed'],
+  [
+    'a void invoice that was replaced',
+    [line(700, 0, 30, { unpaid: 'void' }), line(700)],
+    {},
+    'billed',
+  ],
   ['an unknown quantity', [line(null)], {}, 'unknown'],
-  ['an unknown quantity that is unpaid', [line(null, 0, 30, { unpaid: 'stopped', amount: 700 })], {}, '0 of 700'],
+  [
+    'an unknown quantity that is unpaid',
+    [line(null, 0, 30, { unpaid: 'stopped', amount: 700 })],
+    {},
+    '0 of 700',
+  ],
   ['a removed price before the next invoice', [plan(0)], { next: null }, 'waits'],
   ['a removed price that the next invoice lacks', [plan(33)], { next: null }, '0 of 700'],
   ['a renewal that never came', [plan(0)], {}, '0 of 700'],
   ['a few cents at an end', [], { ...ended, sent: [[3, 3]] }, '0 of 3 small'],
-  ['a few cents after a failed card', [plan(0, { unpaid: 'stopped' })], { ...ended, sent: [[3, 3]] }, '0 of 3 negligible'],
+  [
+    'a few cents after a failed card',
+    [plan(0, { unpaid: 'stopped' })],
+    { ...ended, sent: [[3, 3]] },
+    '0 of 3 negligible',
+  ],
   ['a few cents that a paid renewal lacks', [line(697)], {}, '697 of 700'],
 ])('by timestamps: %s', async (_, lines, period, expected) =>
   expect(await compare(false, lines, period)).toBe(expected),
 )
 
 const before = (to) => line(1, -30, to, { issuedAt: at(0) })
-const late = { sent: [[40, early(0)], [700, 3], [5, early(30)]] }
+const late = {
+  sent: [
+    [40, early(0)],
+    [700, 3],
+    [5, early(30)],
+  ],
+}
 
 it.each([
   ['whole periods', [before(0), line(700), line(9, 30, 60, { issuedAt: at(60) })], {}, 'billed'],

@@ -30,7 +30,10 @@ export async function withForecast(
   if (isComplete || reading.refusal !== undefined || isOver(current)) return reading
   const stakes = await readStakes(reader, current, request.command, reading.bills)
   const forfeitsOf = (sent: Command): readonly LossKind[] =>
-    reader.actions.forfeits?.(current, sent) ?? []
+    reader.actions.forfeits?.(
+      resumes === undefined ? current : { ...current, ends: 'never' },
+      sent,
+    ) ?? []
   let { command } = reading
   const forfeits = [
     ...(held ? [] : forfeitsOf(command)),
@@ -159,7 +162,7 @@ async function readStakes(
     nowMs: Date.now() + (row?.offsetMs ?? 0),
     bills,
     units: new Map(Object.entries(row?.units ?? {}).filter(isPresent)),
-    deferred: bills && (await readDeferred(reader, current, bills)),
+    deferred: bills && (await readDeferred(reader, current, command, bills)),
     discounts: await unlessRefused(reader, actions.discounts?.(api, current, addsCoupon)),
   })
 }
@@ -167,12 +170,15 @@ async function readStakes(
 async function readDeferred(
   reader: Reader,
   current: CurrentSubscription,
+  command: Command,
   [newest]: readonly CurrentBill[],
 ): Promise<readonly number[] | undefined> {
   const { actions, api } = reader
   if (current.ends === 'ended' || current.status === 'trialing') return []
   if (actions.deferred !== undefined) return unlessRefused(reader, actions.deferred(api, current))
   const changes = await unbilledSince(reader, newest?.id)
+  if (changes.length === 0 && command.kind === 'cancel' && command.when === 'now')
+    return (await unlessRefused(reader, actions.deferredInPortal?.(api, current))) ?? []
   return changes.map(
     ({ listFrom, listTo, share }, at) => (listTo - (changes[at - 1]?.listTo ?? listFrom)) * share,
   )

@@ -3,7 +3,7 @@ import * as z from 'zod'
 import type { BillingActions, Change, CurrentBill } from '../../billing/actions.ts'
 import type { CurrentSubscription, RecordName } from '../../billing/actions.ts'
 import { actionFailure } from '../seller/action-failure.ts'
-import { presentBills } from '../seller/bills.ts'
+import { forfeitsAtEnd, presentBills } from '../seller/bills.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
 import { id, optional, read, time } from '../seller/translate.ts'
@@ -29,7 +29,9 @@ const subscription = resource(
 )
 const paid = z.object({ status: z.string(), total: cents, refunded_amount: optional(cents) })
 const payment = resource(paid)
-const invoice = resource(paid.extend({ billing_reason: z.string(), subscription_id: id }))
+const invoice = resource(
+  paid.extend({ billing_reason: z.string(), subscription_id: id, currency: optional(z.string()) }),
+)
 const portal = resource(z.object({ urls: z.object({ update_payment_method: z.string() }) }))
 
 interface Invoice {
@@ -72,6 +74,7 @@ async function fetchSubscription(api: RestApi, id: string): Promise<Current> {
   return {
     ...{ id, plan, ids, interval },
     customer: current.customer_id,
+    currency: latest?.currency,
     itemCount: 1,
     status: new Vocabulary().meaning('status', given, statuses) ?? { unknown: status },
     // While a payment is retried, `renews_at` is the next attempt.
@@ -176,8 +179,7 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Sold> 
     to.price !== plan.price && to.quantity > 1
       ? 'Lemon Squeezy would drop all seats but one: change the quantity to 1, then the product, then the quantity again'
       : undefined,
-  // Only a renewal bills a deferred proration.
-  forfeits: (_, { kind }) => (kind === 'cancel' ? ['proration'] : []),
+  forfeits: forfeitsAtEnd,
   update(api, { id, plan, raw }, command) {
     const patch = (type: string, of: string, attributes: Json): Promise<unknown> =>
       api.patch(path`/v1/${type}/${of}`, body(type, of, attributes))

@@ -9,10 +9,10 @@ import type {
   When,
 } from '../../billing/actions.ts'
 import { actionFailure } from '../seller/action-failure.ts'
-import { presentBills, withReturns } from '../seller/bills.ts'
+import { forfeitsAtEnd, presentBills, withReturns } from '../seller/bills.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { orMissing, path, RestError, type RestApi } from '../seller/rest-api.ts'
-import { id, optional, read } from '../seller/translate.ts'
+import { id, optional, read, time } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { returnsOf } from './adjustments.ts'
 import { recentTransactions, statuses } from './events.ts'
@@ -35,7 +35,8 @@ const subscription = z.object({
   customer_id: optional(id),
   items: z.tuple([item], item),
   current_billing_period: period,
-  scheduled_change: optional(z.object({ action: z.string() })),
+  scheduled_change: optional(z.object({ action: z.string(), effective_at: optional(time) })),
+  currency_code: optional(z.string()),
 })
 const totals = z.object({ grand_total: amount })
 const preview = z.object({
@@ -165,6 +166,8 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
       periodStart: current.current_billing_period?.start,
       periodEnd: current.current_billing_period?.end,
       ends: status === 'canceled' ? 'ended' : change?.action === 'cancel' ? 'period_end' : 'never',
+      endsAt: change?.action === 'cancel' ? change.effective_at : undefined,
+      currency: current.currency_code,
       hasScheduledPause: change?.action === 'pause',
       raw: undefined,
     }
@@ -188,8 +191,7 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
       : undefined
   },
   deferred,
-  // Paddle makes no closing transaction.
-  forfeits: (_, { kind }) => (kind === 'cancel' ? ['proration'] : []),
+  forfeits: forfeitsAtEnd,
   update(api, current, command) {
     if (command.kind === 'resume') return unschedule(api, current)
     if (command.kind === 'cancel') return cancel(api, current, command.when)

@@ -55,6 +55,7 @@ export class SimulatedVendor extends SimulatedAccount {
       this.#emit(
         'subscription.created',
         this.add('subscriptions', {
+          currency_code: 'USD',
           status: trial_period ? 'trialing' : 'active',
           items: items.map((item) => ({ ...item, product: { id: item.price?.['product_id'] } })),
           custom_data,

@@ -21,7 +21,9 @@ export class PaddleSimulator extends SimulatedVendor implements SellerSimulator 
     if (this.find('customers', body?.customer_id ?? '')?.['status'] === 'archived')
       throw rejection('entity_archived')
     const prices = (body?.items ?? []).map(({ price_id }) => this.find('prices', price_id))
-    const trials = prices.flatMap((each) => (each?.['billing_cycle'] ? JSON.stringify(each['trial_period'] ?? null) : []))
+    const trials = prices.flatMap((each) =>
+      each?.['billing_cycle'] ? JSON.stringify(each['trial_period'] ?? null) : [],
+    )
     if (new Set(trials).size > 1) throw rejection('transaction_price_different_trial_period')
     if (body) return { data: this.add(list, list === 'transactions' ? this.draft(body) : body) }
     if (query['include'] === 'next_transaction') return { data: this.#withNextTransaction(id) }

@@ -2,16 +2,27 @@
 import * as z from 'zod'
 import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
 import type { CurrentPrice, CurrentSubscription } from '../../billing/actions.ts'
+import type { PortalChanges } from '../../billing/portal-changes.ts'
 import { actionFailure } from '../seller/action-failure.ts'
 import { presentBills, withReturns } from '../seller/bills.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
-import { id, intervalUnit, optional, periodFrom, read, time } from '../seller/translate.ts'
+import {
+  id,
+  intervalUnit,
+  lengthOf,
+  optional,
+  periodFrom,
+  read,
+  time,
+} from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { returnsOf, statuses } from './events.ts'
 import { pages } from './lists.ts'
 import { price, totalCost } from './prices.ts'
 import { polarRefunds, type Sold } from './refunds.ts'
+import { countsOf } from './seats.ts'
+import { unitsOf } from './usage.ts'
 
 const recurrence = z.object({
   recurring_interval: optional(intervalUnit),
@@ -33,6 +44,9 @@ const subscription = recurrence.extend({
   product_id: id,
   status: z.string(),
   customer_id: id,
+  currency: optional(z.string()),
+  discount_id: optional(id),
+  modified_at: optional(time),
   current_period_start: optional(time),
   current_period_end: optional(time),
   current_meter_period_end: optional(time),
@@ -47,6 +61,15 @@ const orders = z.array(
     status: z.string(),
     billing_reason: z.string(),
     total_amount: z.int(),
+    product_id: optional(id),
+    items: z.array(
+      z.object({
+        label: optional(z.string()),
+        amount: optional(z.int()),
+        proration: z.boolean(),
+        start_timestamp: optional(time),
+      }),
+    ),
     next_payment_attempt_at: optional(time),
   }),
 )
@@ -57,6 +80,8 @@ type Current = CurrentSubscription<{
   readonly trialStart: string | undefined
   /** True if its meters have a cycle of their own. */
   readonly hasMeterCycle: boolean
+  readonly hasDiscount: boolean
+  readonly changedAt: string | undefined
 }>
 
 /** A change may wait this long before it is sent. */
@@ -122,8 +147,24 @@ function billOf(order: z.infer<typeof orders>[number], isOverdue: boolean): Curr
   })
   if (status === null) return []
   const reason = /^subscription_(create|cycle)$/.test(order.billing_reason) ? 'period' : 'change'
+  const used = order.items.filter(({ label }) => unitsOf(label) !== undefined)
+  const usage = used.reduce(
+    (sum, { label, amount = 0 }) => ({
+      units: sum.units + (unitsOf(label) ?? 0),
+      amount: sum.amount + amount,
+    }),
+    { units: 0, amount: 0 },
+  )
   return [
-    { id: order.id, reason, status: status ?? 'failed', total: order.total_amount, willRetry },
+    {
+      id: order.id,
+      reason,
+      status: status ?? 'failed',
+      total: order.total_amount,
+      willRetry,
+      isStopped: order.status === 'void',
+      ...(used.length > 0 && { usage }),
+    },
   ]
 }
 
@@ -146,8 +187,36 @@ async function bills(
   return present.map((bill) => withReturns(bill, returned))
 }
 
+/**
+ * The portal defers a proration by default, and the API does not list it. A plan that differs from its
+ * last order shows it. The change happened at the subscription's last update at the latest.
+ */
+async function deferredInPortal(api: RestApi, current: Current): Promise<number[]> {
+  const { id: subscription_id, plan, periodStart: start = '', periodEnd: end = '', raw } = current
+  const listed = await pages('order', { subscription_id, sorting: '-created_at' })(api, undefined)
+  const last = read(orders, listed.items).find(
+    (each) => each.billing_reason !== 'subscription_meter_cycle',
+  )
+  const [count = 1] = (raw.field && last ? last.items : [])
+    .toSorted((a, b) => String(b.start_timestamp).localeCompare(String(a.start_timestamp)))
+    .flatMap((each) => countsOf(each)?.to ?? [])
+  const billed = last?.product_id
+  // A discount can make a change of seats free.
+  if (
+    billed === undefined ||
+    (billed === plan.price && (count === plan.quantity || raw.hasDiscount))
+  )
+    return []
+  const costOf = async (id: string, quantity: number): Promise<number> =>
+    (await polarActions.price(api, id))?.costOf?.(quantity) ?? NaN
+  const added = (await costOf(plan.price, plan.quantity)) - (await costOf(billed, count))
+  const share = lengthOf({ start: raw.changedAt ?? '', end }) / lengthOf({ start, end })
+  return share > 0 && added > 0 ? [added * share] : []
+}
+
 /** The actions of every Polar source. A cancellation withdraws a scheduled pause by itself. */
-export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
+export const polarActions: BillingActions<RestApi, Current['raw'], Sold> &
+  PortalChanges<RestApi, Current['raw']> = {
   permissions: ['refunds:write', 'subscriptions:write'],
   supports: ['dropChange', 'endNow', 'endTrial', 'next_invoice'],
   resumes: 'before',
@@ -183,6 +252,7 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
       customer: current.customer_id,
       plan: { price, quantity },
       ids: [price],
+      currency: current.currency,
       itemCount: 1,
       interval: intervalOf(current),
       status: new Vocabulary().meaning('status', status, statuses) ?? { unknown: status },
@@ -197,11 +267,14 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
       raw: {
         field: seats !== undefined ? 'seats' : units !== undefined ? 'units' : undefined,
         trialStart: current.trial_start,
+        hasDiscount: current.discount_id !== undefined,
+        changedAt: current.modified_at,
         hasMeterCycle: current.current_meter_period_end !== undefined,
       },
     }
   },
   bills,
+  deferredInPortal,
   prepare: (api, { id }) => api.patch(path`/v1/subscriptions/${id}`, { pending_update: null }),
   cannotUpdate: (current, command, _, price) =>
     command.kind === 'change' ? cannotChange(current, command, price) : undefined,

@@ -114,6 +114,7 @@ export class SimulatedOrganization extends SimulatedOrders {
           trial_start: trial_end && this.now(),
           trial_end,
           checkout_id,
+          currency: 'usd',
           started_at: this.now(),
           prices,
         })

@@ -81,7 +81,7 @@ function meterOf(found: z.infer<typeof meter>): ProviderMeter<Counted> {
 }
 
 /** Only an item's label has its units, as in `Events — (1,200 consumed units) × $0.01`. */
-function unitsOf(label = ''): number | undefined {
+export function unitsOf(label: string = ''): number | undefined {
   const [, units] = /— \(([\d,.]+) consumed units\)/.exec(label) ?? []
   return units === undefined ? undefined : Number(units.replaceAll(',', ''))
 }

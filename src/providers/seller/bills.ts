@@ -1,5 +1,5 @@
 /** A subscription's bills, as actions need them. */
-import type { CurrentBill } from '../../billing/actions.ts'
+import type { Command, CurrentBill, CurrentSubscription, LossKind } from '../../billing/actions.ts'
 import type { SaleFacts } from '../../billing/facts.ts'
 
 /** Of bills that are sorted newest first: those since the latest renewal, and earlier ones that are owed. */
@@ -24,4 +24,15 @@ export function withReturns(
     .reduce((sum, { money }) => sum + Number(money.amount), 0)
   const isDisputed = disputes.some((each) => each.payment === bill.id && each.status === 'open')
   return { ...bill, returned: Math.min(returned, Math.max(0, bill.total)), isDisputed }
+}
+
+/**
+ * For a provider that makes no closing bill, so that only a renewal collects a deferred proration. A new
+ * interval bills a whole period, and neither Paddle nor Lemon Squeezy says that a scheduled end moves with it.
+ */
+export function forfeitsAtEnd({ ends, status }: CurrentSubscription, command: Command): LossKind[] {
+  if (command.kind !== 'change') return command.kind === 'cancel' ? ['proration'] : []
+  return command.isNewInterval === true && ends !== 'never' && status === 'active'
+    ? ['paid_time']
+    : []
 }

@@ -23,9 +23,14 @@ test('usage on an invoice that nothing collects is reported by its worth, until 
   await shop.skip(3 * hour)
   await shop.reconciled()
   expect(
-    await store.bench.rows(`select severity, evidence from findings where kind = 'usage_mismatch' order by severity`),
+    await store.bench.rows(
+      `select severity, evidence from findings where kind = 'usage_mismatch' order by severity`,
+    ),
   ).toMatchObject([
-    { severity: 'high', evidence: { worth: '400.00 USD', provider: '0', unpaid_invoices: invoice } },
+    {
+      severity: 'high',
+      evidence: { worth: '400.00 USD', provider: '0', unpaid_invoices: invoice },
+    },
     { severity: 'low', evidence: { worth: '2.00 USD' } },
   ])
   stripe.payInvoice(invoice, { outcome: 'paid' })
@@ -67,10 +72,14 @@ test('the line that deducts what a billing threshold has billed is accepted with
   const events = structuredClone(store.take())
   for (const [index, quantity] of [null, 0, -20].entries()) {
     const { id, latest_invoice } = stripe.find('subscription', made[index].id)
-    const invoice = events.find(({ type, data }) => type === 'invoice.paid' && data.object.id === latest_invoice).data.object
+    const invoice = events.find(
+      ({ type, data }) => type === 'invoice.paid' && data.object.id === latest_invoice,
+    ).data.object
     const used = invoice.lines.data.find((line) => line.quantity === 20)
     invoice.lines.data.push({ ...used, id: `il_deducted${index}`, amount: -20, quantity })
-    const api = { invoices: { list: async () => ({ object: 'list', data: [invoice], has_more: false }) } }
+    const api = {
+      invoices: { list: async () => ({ object: 'list', data: [invoice], has_more: false }) },
+    }
     const lines = await usage.invoiced(api, { subscription: id, since: new Date(0).toISOString() })
     expect(lines.at(-1)).toMatchObject({ amount: -20, quantity: null })
   }
@@ -104,7 +113,9 @@ test('a downgrade before a sent invoice is due is reported once that is overdue 
     shop.runStripe()
     await store.deliver()
     await store.reconcile()
-    return store.column(`select evidence ->> 'subject' from findings where kind = 'balance_unbacked' and state = 'open' order by 1`)
+    return store.column(
+      `select evidence ->> 'subject' from findings where kind = 'balance_unbacked' and state = 'open' order by 1`,
+    )
   }
   await store.deliver()
   await shop.skip(5 * day)

@@ -91,7 +91,13 @@ const both = sell('txn', [line('pack', 1, 2000), line('pack', 3, 6000)])
 it.each([
   [
     'a switch that costs nothing still takes back the unused time',
-    [...started, sell('txn2', [line('large', 2, 0, { proration }), line('small', -2, 0, { proration })], { origin: 'subscription_update', subscription_id: 'sub' })],
+    [
+      ...started,
+      sell('txn2', [line('large', 2, 0, { proration }), line('small', -2, 0, { proration })], {
+        origin: 'subscription_update',
+        subscription_id: 'sub',
+      }),
+    ],
     { tokens: 200 - 100 + 600 },
   ],
   [

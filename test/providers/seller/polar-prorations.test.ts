@@ -67,7 +67,10 @@ it('grants the seats that were held, for any changes that cost something', () =>
     held[name] += seats * (30 - steps.length * 3) + scheduled * 30
     for (const each of names) expect(granted(each), each).toBeCloseTo(held[each], 1)
   }
-  fc.assert(fc.property(product, count, fc.array(step, { maxLength: 8 }), count, life), { seed: 1, numRuns: 60 })
+  fc.assert(fc.property(product, count, fc.array(step, { maxLength: 8 }), count, life), {
+    seed: 1,
+    numRuns: 60,
+  })
 })
 
 it.each([
@@ -97,5 +100,7 @@ it.each([
   change(15, 3, 'prorate')
   end(polar, id)
   polar.advance(20)
-  expect(polar.all('orders').map((each) => each.total_amount)).toEqual(totals.map((total) => expect.closeTo(total, -1)))
+  expect(polar.all('orders').map((each) => each.total_amount)).toEqual(
+    totals.map((total) => expect.closeTo(total, -1)),
+  )
 })

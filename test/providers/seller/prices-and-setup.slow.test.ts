@@ -18,12 +18,16 @@ it('changes tiered seats on Polar in both directions, and has nothing to refund 
   await shop.subscribe(subject, { quantity: 9 })
   await shop.settle()
   for (const quantity of [11, 10, 2, 6]) {
-    expect(await billing.change({ subject, key: `${quantity}`, quantity })).toMatchObject({ status: 'done' })
+    expect(await billing.change({ subject, key: `${quantity}`, quantity })).toMatchObject({
+      status: 'done',
+    })
     await shop.settle()
     expect(await billing.balance(subject, 'tokens')).toBeCloseTo(quantity * 200, -1)
   }
   const order = `polar:sale:${seller.all('orders')[0].id}`
-  await expect(billing.refund({ order, key: 'back', reason: 'test', actor: 'test' })).rejects.toThrow('nothing of the sale is left')
+  await expect(
+    billing.refund({ order, key: 'back', reason: 'test', actor: 'test' }),
+  ).rejects.toThrow('nothing of the sale is left')
   const reconciler = await partsOf(shop.hookledger).reconciler({ decides: true })
   await reconciler.run({ actor: 'test', how: 'deep' })
   expect(await shop.findings()).toEqual([])
@@ -36,9 +40,15 @@ it("sells a Paddle plan with the add-on's price that has its trial", async () =>
   }))
   seller.addPrice('with_trial', 'month')
   seller.get('prices', ids.max).trial_period = { interval: 'day', frequency: 30 }
-  for (const id of [ids.pro, 'with_trial']) seller.get('prices', id).trial_period = { interval: 'day', frequency: 7 }
+  for (const id of [ids.pro, 'with_trial'])
+    seller.get('prices', id).trial_period = { interval: 'day', frequency: 7 }
   const addOnOf = async (product) => {
-    const { id } = await billing.checkout({ subject, product, addOns: { servers: 1 }, successUrl: 'https://app.example' })
+    const { id } = await billing.checkout({
+      subject,
+      product,
+      addOns: { servers: 1 },
+      successUrl: 'https://app.example',
+    })
     return seller.get('transactions', id).items[1].price_id
   }
   expect([await addOnOf('pro'), await addOnOf('basic')]).toEqual(['with_trial', ids.servers])
@@ -48,15 +58,18 @@ it("sells a Paddle plan with the add-on's price that has its trial", async () =>
 it.each([
   ['polar', 'refunds', 'refunds:read'],
   ['paddle', 'adjustments', 'adjustment.read'],
-])('doctor fails for a key of %s that cannot read %s, and asks only for real events', async (name, list, permission) => {
-  const { seller, hookledger } = await actingShop(name)
-  const { config } = partsOf(hookledger)
-  expect(await catalogueProblems(config)).toEqual([])
-  const respond = seller.respond.bind(seller)
-  seller.respond = (request) => {
-    if (request.url.pathname.includes(list)) throw new Rejection(403, {})
-    return respond(request)
-  }
-  expect(await catalogueProblems(config)).toEqual([expect.stringContaining(permission)])
-  expect(sourceNeeds(config)[0].event_types.join()).not.toMatch(/dispute|refresh/)
-})
+])(
+  'doctor fails for a key of %s that cannot read %s, and asks only for real events',
+  async (name, list, permission) => {
+    const { seller, hookledger } = await actingShop(name)
+    const { config } = partsOf(hookledger)
+    expect(await catalogueProblems(config)).toEqual([])
+    const respond = seller.respond.bind(seller)
+    seller.respond = (request) => {
+      if (request.url.pathname.includes(list)) throw new Rejection(403, {})
+      return respond(request)
+    }
+    expect(await catalogueProblems(config)).toEqual([expect.stringContaining(permission)])
+    expect(sourceNeeds(config)[0].event_types.join()).not.toMatch(/dispute|refresh/)
+  },
+)

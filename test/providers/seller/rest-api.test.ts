@@ -40,7 +40,10 @@ it.each([
     },
     'body.seats',
   ],
-  [{ detail: [{ loc: ['body', 'function-after[check(), Checkout]', 'customer_email'] }] }, 'body.customer_email'],
+  [
+    { detail: [{ loc: ['body', 'function-after[check(), Checkout]', 'customer_email'] }] },
+    'body.customer_email',
+  ],
   [
     { errors: [{ detail: 'ada@example.com', source: { pointer: '/data/attributes/email' } }] },
     '/data/attributes/email',

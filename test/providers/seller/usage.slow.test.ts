@@ -142,7 +142,11 @@ it("reports another sender's units on the order", async () => {
 it('reports the usage that a switch in the portal discards, also with included units', async () => {
   const shop = await meteredShop()
   const { seller, current } = shop
-  const credit = { name: 'meter.credited', source: 'system', metadata: { meter_id: 'meter', units: 100 } }
+  const credit = {
+    name: 'meter.credited',
+    source: 'system',
+    metadata: { meter_id: 'meter', units: 100 },
+  }
   seller.add('events', { ...credit, customer_id: current.customer_id, timestamp: seller.now() })
   await shop.report(900)
   await shop.pass(1)

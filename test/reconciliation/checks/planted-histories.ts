@@ -95,9 +95,13 @@ export const histories = {
     seller.renew(subscription, true),
   ),
   polarSeats: paid(mockPolar, { seats: 3, tokens: 300 }, undefined, { quantity: 3 }),
-  polarEnd: paid(mockPolar, { tokens: 100 }, (seller, { subscription }) =>
-    seller.end(subscription),
-  ),
+  polarEnd: paid(mockPolar, { tokens: 100 }, (seller, { subscription: id }) => {
+    seller.end(id)
+    // The closing order that follows a scheduled end
+    const subscription = seller.get('subscriptions', id)
+    const items = [{ proration: false, product_price_id: 'usage', amount: 0 }]
+    seller.bill(subscription, { subscription, billing_reason: 'subscription_cycle', items })
+  }),
   polarPause: paid(mockPolar, { seats: 1, tokens: 100 }, (seller, { subscription }) =>
     seller.pause(subscription),
   ),

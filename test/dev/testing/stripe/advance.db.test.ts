@@ -207,7 +207,7 @@ test('one settle completes a top-up', async () => {
 test('one long step sends the usage of a yearly price before Stripe would reject it', async () => {
   const events = { ids: { stripe: 'events_yearly' }, meter: 'events' }
   const { simulated, billing, checkout } = await open({ with: ['events'] }, { events })
-  await simulated.pay(await checkout({ price: 'pro_yearly' }))
+  await simulated.pay((await checkout({ price: 'pro_yearly' })).id)
   await billing.report({ subject, meter: 'events', amount: 70, key: 'job' })
   await simulated.advance({ days: 367 })
   expect(simulated.double.all('invoice').map(({ total }) => total)).toEqual([20_000, 20_070])

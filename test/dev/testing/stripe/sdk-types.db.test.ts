@@ -179,7 +179,10 @@ test('the requests of usage match the SDK', async () => {
     expect(await shop.billing.cancel(request)).toMatchObject({ status: 'done' })
   }
   const { billing, calls } = shop.store.parts.config.sources.get('stripe').source
-  const rate = await billing.usage.rate(calls.client('', new AbortController().signal), 'price_events')
+  const rate = await billing.usage.rate(
+    calls.client('', new AbortController().signal),
+    'price_events',
+  )
   expect(rate.costOf(15)).toBe(10)
   expect(mismatches(traffic)).toEqual([])
   expect(traffic.filter(({ path }) => /meter_events$|event_summaries$/.test(path))).toHaveLength(2)

@@ -1,0 +1,69 @@
+/** What an action loses at Polar, Paddle and Lemon Squeezy is announced, and a change must allow it. */
+import { expect, it } from 'vitest'
+import { actingShop, ids } from './acting-shop.ts'
+
+const loss = (kind, text = '') => ({ kind, detail: expect.stringContaining(text) })
+
+it.each(['paddle', 'lemonSqueezy'])(
+  '%s loses a deferred proration at any end, and may cut a new year short',
+  async (name) => {
+    const { billing, subscribe, settle, findings } = await actingShop(name)
+    for (const subject of ['ada', 'bob']) await subscribe(subject, { quantity: 1 })
+    await settle()
+    await billing.change({ subject: 'ada', key: 'up', product: 'max', prorate: 'next_invoice' })
+    expect(await billing.cancel({ subject: 'ada', key: 'end' })).toMatchObject({
+      status: 'done',
+      losses: [loss('proration', 'USD')],
+    })
+
+    expect(await billing.cancel({ subject: 'bob', key: 'stop' })).not.toHaveProperty('losses')
+    const yearly = { subject: 'bob', product: 'yearly' }
+    expect(await billing.change({ ...yearly, key: 'year' })).toMatchObject({
+      code: 'would_lose',
+      losses: [loss('paid_time')],
+    })
+    expect(await billing.change({ ...yearly, key: 'stay', resume: true })).toMatchObject({
+      status: 'done',
+    })
+    expect(await findings()).toEqual(['money_forfeited'])
+  },
+)
+
+it('Polar loses usage with its product, and everything unbilled at an end now', async () => {
+  const shop = await actingShop('polar', (all) => ({
+    ...all,
+    pro: { ...all.pro, meter: 'events' },
+  }))
+  const { seller, billing } = shop
+  const sold = {}
+  for (const subject of ['using', 'portal', 'overdue'])
+    sold[subject] = await shop.subscribe(subject)
+  await shop.settle()
+  const change = (key, to) => billing.change({ subject: 'using', key, ...to })
+  const end = async (subject) =>
+    (await billing.cancel({ subject, key: subject, when: 'now' })).losses
+
+  await billing.report({ subject: 'using', meter: 'events', amount: 700, key: 'job' })
+  for (const when of ['now', 'period_end'])
+    expect(await change(when, { product: 'max', when })).toMatchObject({
+      code: 'would_lose',
+      losses: [loss('usage', '700')],
+    })
+  expect(await change('seats', { quantity: 3 })).toMatchObject({ status: 'done' })
+  expect(await end('using')).toEqual([loss('usage', '700')])
+
+  seller.proratesLater = true
+  seller.changeProduct(sold.portal.id, ids.max)
+  expect(await end('portal')).toEqual([loss('proration', '16.00 USD')])
+
+  const { customer_id } = sold.overdue.current
+  seller.add('events', {
+    name: 'usage',
+    customer_id,
+    timestamp: seller.now(),
+    metadata: { units: 900 },
+  })
+  seller.renew(sold.overdue.id, false)
+  expect(await end('overdue')).toEqual([loss('usage', '900 units (9.00 USD)')])
+  expect(await shop.findings()).toEqual(Array(3).fill('money_forfeited'))
+})
