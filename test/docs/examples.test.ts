@@ -83,3 +83,10 @@ describe.each(withRunnable)('the examples of $path that say they run', (document
     await expect(project.load(file ?? '')).resolves.toBeDefined()
   })
 })
+
+it('sets the environment in every configuration file, because the first migration fixes it', () => {
+  const files = examples.filter(({ file }) => file === 'hookledger.config.ts')
+  expect(files).not.toEqual([])
+  const unset = files.filter(({ text }) => !text.includes('environment:'))
+  expect(unset.map(({ page }) => page)).toEqual([])
+})
