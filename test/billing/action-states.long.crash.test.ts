@@ -10,6 +10,7 @@ const open = useStore()
 /** These always run, and must have this result. A refusal of everything would satisfy the oracle too. */
 const known = {
   'past due: downgrade': 'unpaid',
+  'a draft renewal: cancel': 'done',
   'past due: cancel': 'done',
   'past due on a change: cancel': 'done',
   'refunded: downgrade': 'done',

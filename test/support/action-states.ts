@@ -76,10 +76,11 @@ export async function playPairs(driver: Driver, pairs: readonly [string, string]
   const played = []
   for (const [at, [state, action]] of pairs.entries()) {
     const subject = `buyer-${at}`
+    const start = { ...(await driver.money(subject)) }
     let last
     for (const [step, call] of actions[action].entries())
       last = await play(driver, subject, call, `${subject}-${step}`)
-    played.push({ subject, name: `${state}: ${action}`, ...last })
+    played.push({ subject, name: `${state}: ${action}`, start, ...last })
   }
   await driver.settle()
   for (const each of played)
@@ -110,7 +111,7 @@ async function play(driver: Driver, subject: string, [method, options = {}]: Cal
 }
 
 function* faultsOf(
-  { method, options, preview, status, result, detail, before, after },
+  { method, options, preview, status, result, detail, start, before, after },
   end: Money,
 ) {
   const same = (a, b) => a.product === b.product && a.quantity === b.quantity
@@ -119,7 +120,15 @@ function* faultsOf(
   if (status === 'pending') yield 'it did not end'
   const promised = credited + Math.max(0, -(after.accrued ?? 0))
   if (promised > Math.max(0, before.kept)) yield `${promised} of balance for ${before.kept} kept`
-  if (charged <= 0 && credited >= 0 && after.tokens > before.tokens && !before.isFree)
+  // A cancellation collects a drafted renewal, whose credits then arrive.
+  const isDraftPaid = after.underWay < start.underWay && after.paid > start.paid
+  if (
+    charged <= 0 &&
+    !isDraftPaid &&
+    credited >= 0 &&
+    after.tokens > before.tokens &&
+    !before.isFree
+  )
     yield 'credits without a payment'
   if (status === 'refused' || status === 'throws') {
     if (!detail) yield 'it names no next step'
