@@ -85,9 +85,10 @@ async function checkHoldings(rows, { at, expected: { access, credits } = {} }) {
   expect(balance, at).toBeLessThanOrEqual(credits[1])
 }
 
-/** What a call must announce. Lost money also opens `money_forfeited`, which did not exist when the lives were recorded. */
+/** What a call must announce. Each loss also opens a finding, which 0.4.0 did not do when the lives were recorded. */
 const announced = {
   'deferred-upgrade-cancel-now': ['proration'],
+  'scheduled-declined': ['schedule'],
   'usage-cancel-now': ['usage'],
   'usage-scheduled-change': ['usage'],
   'usage-upgrade': ['usage'],
@@ -122,7 +123,7 @@ test.each(files)('%s', async (file) => {
   const open = await rows(`select kind, evidence from findings where state = 'open' order by kind`)
   const kinds = open.map(({ kind }) => kind)
   expect(kinds, JSON.stringify(open)).toEqual([
-    ...losses.map(() => 'money_forfeited'),
+    ...losses.map((kind) => (kind === 'schedule' ? 'action_differs' : 'money_forfeited')),
     ...life.findings,
   ])
   expect(losses).toEqual(announced[life.name] ?? [])
