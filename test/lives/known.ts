@@ -92,6 +92,13 @@ export const known: Record<string, Script> = {
     'cancel',
     change({ interval: 'year' }),
   ),
+  'canceling a pause on Lemon Squeezy': life({ provider: 'lemon' }, 'pause', 'renewal', 'cancel'),
+  'a deferred upgrade while set to cancel on Lemon Squeezy': life(
+    { provider: 'lemon' },
+    'cancel',
+    deferred({ plan: 'max' }),
+    'renewal',
+  ),
   'a change in a trial on Lemon Squeezy': life(
     { provider: 'lemon', trial: true },
     change({ plan: 'max', prorate: 'none' }),

@@ -165,10 +165,6 @@ function onPolar(seller: any, shop: Shop): Dialect {
   const seen: { id: string; at: number; seats: number }[] = []
   const seatsAt = (id: string, start: number) =>
     seen.findLast((each) => each.id === id && each.at <= start + lagMs)!.seats
-  // Billing reads one page of products, which has 100 on Polar and three in the simulator.
-  const page = seller.page.bind(seller)
-  seller.page = (list: string, ...rest: unknown[]) =>
-    list === 'products' ? [seller.all(list), 1] : page(list, ...rest)
   const billedSeats = new Map<string, number>()
   const linesOf = (order: any, item: any): Line[] => {
     const start = time(item.start_timestamp ?? order.created_at)!

@@ -13,7 +13,15 @@ import {
   type Subscription,
 } from './books.ts'
 import { subjects, type Life } from './life.ts'
-import { charged, checkAction, newBills, type Call, type Outcome } from './oracle/actions.ts'
+import {
+  charged,
+  checkAction,
+  checkOffer,
+  checkQuote,
+  newBills,
+  type Call,
+  type Outcome,
+} from './oracle/actions.ts'
 import { demand } from './oracle/history.ts'
 import { isStripe, priceOf, type Step } from './script.ts'
 
@@ -56,8 +64,10 @@ async function action(
   step: Step,
   send: (key: string) => Promise<Outcome>,
 ): Promise<Call> {
+  const { can } = await life.app.billing.account(life.subject)
   const made = await call(life, step, send)
   checkAction(made, life.history)
+  checkOffer(made, life.history, can)
   return made
 }
 
@@ -109,7 +119,11 @@ async function change(life: Life, step: Step, running: Subscription): Promise<vo
     ...(servers !== undefined && { addOns: { servers } }),
   }
   noteChange(life, running)
+  const [hadUnsentUsage, quotedAt] = [life.hasUnsentUsage, Date.now()]
+  const quote = await billing.quote(request).catch(thrown)
+  life.trace('quote', quote)
   let made = await action(life, step, (key) => billing.change({ ...request, key }))
+  if ('dueNow' in quote && !hadUnsentUsage) checkQuote(made, quote, Date.now() - quotedAt)
   if (made.outcome.code === 'would_lose' && step.insists) {
     const allowLoss = made.outcome.losses!.map(({ kind }) => kind) as never
     made = await action(life, step, (key) => billing.change({ ...request, key, allowLoss }))

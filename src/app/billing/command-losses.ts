@@ -46,7 +46,17 @@ export async function withForecast(
     else command = { ...command, keptCoupons: hidden.map(({ coupon }) => coupon) }
   }
   const named = [...ruleOf(command).names, ...(fate === 'own' ? (['schedule'] as const) : [])]
-  const losses = expectedLosses(stakes, command, forfeits).filter(
+  // A charge that is deferred now is lost too, if the scheduled end bills none.
+  const { listFrom = 0, listTo = 0, share = 0 } = reading.unbilled ?? {}
+  const isNeverBilled =
+    share > 0 &&
+    current.status === 'active' &&
+    current.ends === 'period_end' &&
+    resumes === undefined &&
+    forfeitsOf({ kind: 'cancel', when: 'period_end' }).includes('proration')
+  if (isNeverBilled) forfeits.push('proration')
+  const atStake = isNeverBilled ? { ...stakes, deferred: [(listTo - listFrom) * share] } : stakes
+  const losses = expectedLosses(atStake, command, forfeits).filter(
     ({ kind }) => !named.includes(kind),
   )
   const refusal =

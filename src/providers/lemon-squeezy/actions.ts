@@ -62,7 +62,10 @@ const numberOf = ({ id }: RecordName): string => id.replace(/^[a-z]+-/, '')
 async function fetchSubscription(api: RestApi, id: string): Promise<Current> {
   const current = read(subscription, await get(api, 'subscription', id))
   const { status, variant_id: price, first_subscription_item: bought } = current
-  const priced = bought && (await api.getOnce<Json>(path`/v1/prices/${bought.price_id}`))['data']
+  // A trial has no item yet, so the variant's newest price gives the interval.
+  const priced = bought
+    ? (await api.getOnce<Json>(path`/v1/prices/${bought.price_id}`))['data']
+    : (await pages('price', 'variant_id', price)(api, undefined)).items[0]
   const { ids, quantity, interval } = planOf(current, bought, priced).item
   const listed = await pages('subscription-invoice', 'subscription_id', id)(api, undefined)
   const invoices = read(z.array(invoice), listed.items)

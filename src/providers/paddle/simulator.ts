@@ -99,7 +99,12 @@ export class PaddleSimulator extends SimulatedVendor implements SellerSimulator 
         result,
       }
       const billing_period = subscription['current_billing_period']
-      const immediate_transaction = isBilled ? { billing_period, details, adjustments: [] } : null
+      const unbilled = this.takeUnbilled<Order['items'][number]>(id)
+      this.addUnbilled(id, unbilled)
+      const billed = this.draft({ items: [...unbilled, ...lines] })['details']
+      const immediate_transaction = isBilled
+        ? { billing_period, details: billed, adjustments: [] }
+        : null
       return { ...subscription, currency_code, immediate_transaction, update_summary }
     }
     if (isBilled && total >= 0 && !this.cardsWork) throw rejection('subscription_payment_declined')

@@ -1,8 +1,8 @@
 /** An action does what it names, and nothing else changes at the provider. */
 import { isDeepStrictEqual as same } from 'node:util'
-import { billsOf, minute, paidUntil, sum, withChoice } from '../books.ts'
+import { billsOf, day, minute, paidUntil, sum, withChoice } from '../books.ts'
 import type { Books, Subscription } from '../books.ts'
-import type { Step } from '../script.ts'
+import { priceOf, type Step } from '../script.ts'
 import { demand, type History } from './history.ts'
 
 /** A call's result. A coded error has the status `thrown`. */
@@ -125,4 +125,55 @@ function checkRefusal({ step, outcome, before }: Call, history: History, was: Su
   }
   const code = outcome.code ?? outcome.status
   demand(reasons[code], `refused without a reason (${code})`, { outcome, was })
+}
+
+/** What a page offers is not refused for the subscription's state. A downgrade also depends on the money kept. */
+export function checkOffer(
+  { step, outcome, before }: Call,
+  { shop }: History,
+  can: Record<'change' | 'schedule' | 'cancel' | 'resume', boolean>,
+): void {
+  const name = step.do === 'change' && step.when === 'period_end' ? 'schedule' : step.do
+  const { terms } = before.subscriptions.at(-1)!
+  const to = withChoice(terms, step)
+  const mayLower =
+    shop.tiers === 'volume' ||
+    step.coupon ||
+    to.quantity < terms.quantity ||
+    to.servers < terms.servers ||
+    priceOf(to.plan, to.interval).amount < priceOf(terms.plan, terms.interval).amount ||
+    to.interval !== terms.interval
+  const isForState: Record<string, unknown> = {
+    paused: true,
+    HKL_BILLING_NO_CUSTOMER: true,
+    ending: step.resume,
+    unpaid: name !== 'change' || !mayLower,
+  }
+  demand(
+    !(can[name as 'change'] && isForState[outcome.code ?? '']),
+    'an offered action was refused',
+    outcome,
+  )
+}
+
+/** The charge is the quoted one, except for the proration of the real time that the two calls took. */
+export function checkQuote(
+  call: Call,
+  quote: { dueNow: number | null; refusal: object | null },
+  elapsedMs: number,
+): void {
+  if (call.outcome.status !== 'done') return
+  demand(quote.refusal === null, 'a quote refused what was done', quote)
+  const bills = newBills(call)
+  const due = sum(bills, (bill) => bill.due)
+  const perMonth = sum([call.before, call.after], ({ subscriptions }) => {
+    const { plan, quantity } = subscriptions.at(-1)!.terms
+    return priceOf(plan, 'month').amount * quantity
+  })
+  // Paddle rounds a share to five digits, which is five minutes of a year.
+  const slack = 2 + (perMonth * (elapsedMs + 5 * minute)) / (28 * day)
+  demand(Math.abs(due - (quote.dueNow ?? due)) <= slack, 'the charge differs from the quote', {
+    due,
+    quote,
+  })
 }

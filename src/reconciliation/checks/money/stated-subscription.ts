@@ -15,8 +15,8 @@ const states = new Map<string | undefined, readonly string[]>([
   ['paused', ['paused']],
   ['canceled', ['ended']],
   ['expired', ['ended']],
-  // Lemon Squeezy's word for a subscription that runs until its end, paid or not.
-  ['cancelled', ['active', 'past_due']],
+  // Lemon Squeezy's word for a subscription that runs until its end, paid or not. It also hides a pause.
+  ['cancelled', ['active', 'past_due', 'paused']],
 ])
 
 const billStatuses = new Map<string | undefined, readonly string[]>([
