@@ -124,6 +124,7 @@ it('quotes the credit and the debt of a downgrade now, and a cancellation that e
   expect(quote.balances.tokens).toBeCloseTo(await billing.balance(subject, 'tokens'), -1)
 
   await enter.past_due('late')
+  expect((await billing.invoices({ subject: 'late' })).invoices[0].url).toContain('/i/in_')
   expect(await billing.quote({ subject: 'late', cancel: true })).toMatchObject({
     when: 'now',
     next: null,

@@ -41,6 +41,15 @@ export function readComputed(
   )
 }
 
+/** A renewal is made outside any request, so only a later one tells where its page is served. */
+export function withInvoicePages(found: object, origin: string): object {
+  const read = found as Stripe.Invoice | Stripe.ApiList<object>
+  if (read.object === 'list' && read.url === '/v1/invoices')
+    return { ...read, data: read.data.map((each) => withInvoicePages(each, origin)) }
+  if (read.object !== 'invoice' || read.status === 'draft') return found
+  return { ...read, hosted_invoice_url: read.hosted_invoice_url ?? `${origin}/i/${read.id}` }
+}
+
 function invoiceItems(store: Store, parameters: Parameters): Stripe.InvoiceItem[] {
   const prorations = store.list('pending_lines').flatMap(({ id, data }) => {
     const { customer } = store.find('subscription', id.slice('pending_'.length))!

@@ -6,7 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Cut, errorAnswer, send, suffer, type Answer } from './api-answer.ts'
 import { listPage, oldestOf, retrieve, type ReadView } from './api-collections.ts'
-import { readComputed } from './api-computed.ts'
+import { readComputed, withInvoicePages } from './api-computed.ts'
 import { StripeApiError } from './api-error.ts'
 import { checkPermission, selectedAccount, type KeyAccess } from './api-keys.ts'
 import { readLines } from './api-lines.ts'
@@ -193,7 +193,7 @@ export class ApiServer {
       readLines(context, call.path, parameters) ??
       this.#setup(call, parameters)
     if (!found) throw unknownUrl(call)
-    const body = render(call, found, context)
+    const body = render(call, withInvoicePages(found, call.origin), context)
     // A test clock reports `advancing` once, so that a caller has to wait for it.
     const clock = /^\/v1\/test_helpers\/test_clocks\/(\w+)$/.exec(call.path)?.[1]
     if (clock) finishAdvance(bindVerbs(state, call.account), clock)
