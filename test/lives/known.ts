@@ -68,6 +68,15 @@ export const known: Record<string, Script> = {
     deferred({ quantity: 8 }),
     change({ quantity: 3 }),
   ),
+  'the present seats in place of a negotiated renewal': life(
+    stripe,
+    'dashboardSchedule',
+    change({ quantity: 1, when: 'period_end', insists: true }),
+  ),
+  'a scheduled change without usage on Polar': life(
+    { ...polar, meter: 'own' },
+    change({ plan: 'max', when: 'period_end', insists: true }),
+  ),
   'an extended trial': life({ ...stripe, trial: true, expires: 'period' }, 'extendTrial', {
     do: 'wait',
     hours: 500,

@@ -121,7 +121,8 @@ export async function settleLosses(
   })
   if (surprises.length > 0)
     await openFinding(attempt, finding('action_differs', about, figures(surprises)))
-  if (money.length > 0) {
+  // A scheduled change has lost nothing yet, and can be withdrawn. Reconciliation reports what its renewal leaves out.
+  if (money.length > 0 && !(command.kind === 'change' && command.when === 'period_end')) {
     const draft = finding('money_forfeited', about, figures(money))
     // Units without a price count as nothing here. Reconciliation prices them, and alerts if they matter.
     const total = money.reduce((sum, { amount = 0 }) => sum + amount, 0)

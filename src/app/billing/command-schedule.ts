@@ -36,6 +36,8 @@ export async function scheduleFate(
   const units = (items: readonly Plan[], id: string): number | undefined =>
     items.find(({ price }) => price === id)?.quantity
   const isPlanKept = [start, next].every((items) => units(items, change.to.price) !== undefined)
+  const namesNextCount = change.when === 'period_end' && named?.quantity === true
+  if (namesNextCount && units(next, change.to.price) !== change.to.quantity) return 'lost'
   if (isConfirmation) return named?.price === true && !isPlanKept ? 'lost' : 'kept'
   if (change.when === 'period_end') return isSameItems(next, target) ? 'kept' : 'lost'
   if (!hasTerms && isSameItems(next, target)) return 'own'
