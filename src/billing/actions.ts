@@ -307,6 +307,8 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
    * Without it, billing estimates them from its own changes with `prorate: 'next_invoice'`.
    */
   deferred?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly number[]>
+  /** Without `deferred`: estimates those of changes in the provider's portal. Billing asks before a cancellation now. */
+  deferredInPortal?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly number[]>
   /** The discounts that apply. The customer's are needed only `withInherited`. */
   discounts?(
     api: Api,

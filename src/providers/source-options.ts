@@ -5,7 +5,7 @@
 import { HookledgerError } from '../core/errors.ts'
 import type { Payments } from '../orders/payments.ts'
 import type { Environment } from '../workflow/event.ts'
-import type { CustomRecords } from './custom-records.ts'
+import type { Records } from '../workflow/records.ts'
 import { defaultToleranceSeconds } from './signature.ts'
 
 /** The options that every source has. */
@@ -19,7 +19,7 @@ export interface SourceOptions {
   /** Translates the provider's payments for `orders`. It replaces the source's own translation. */
   readonly payments?: Payments | undefined
   /** The provider's records, from `customRecords`, for reconciliation. They replace the source's own. */
-  readonly records?: CustomRecords | undefined
+  readonly records?: (Records & { readonly problem?: HookledgerError | undefined }) | undefined
 }
 
 /** The common options, checked. */

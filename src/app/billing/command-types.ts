@@ -2,7 +2,6 @@
 import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
 import type { CurrentPrice, CurrentSubscription, Ending, Loss } from '../../billing/actions.ts'
 import type { LossKind, Plan, Preparation, Refusal, UnbilledChange } from '../../billing/actions.ts'
-import type { PortalChanges } from '../../billing/portal-changes.ts'
 import type { Named } from '../../billing/commands/items.ts'
 import type { Stakes, ValuedLoss } from '../../billing/commands/losses.ts'
 import type { BillingParts } from './sellers.ts'
@@ -36,7 +35,7 @@ export interface SubscriptionRequest {
 /** A provider's client, and billing's configuration and clock. */
 export interface Reader {
   readonly parts: Pick<BillingParts, 'config' | 'database'>
-  readonly actions: BillingActions & PortalChanges
+  readonly actions: BillingActions
   readonly api: unknown
   readonly order: string
 }

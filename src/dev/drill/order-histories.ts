@@ -4,22 +4,16 @@
  */
 import type { ResolvedConfig } from '../../config/options.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { tagKey, type OrdersOptions } from '../../orders/options.ts'
+import { tagKey } from '../../orders/options.ts'
 import type { ProviderPayment } from '../../orders/payments.ts'
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
 import { slugOf } from './drill-case.ts'
 import type { DrillConfig } from './drill-config.ts'
-import { readRow, type ExpectedOrder } from './oracle/own-order.ts'
+import { readRow } from './oracle/own-order.ts'
 import type { Asked } from './oracle/verdict.ts'
+import type { OwnOrder } from './own-order.ts'
 import type { PlayedHistory } from './played-history.ts'
 import { listsPayments, neutralType } from './world/stand-in-records.ts'
-
-/** What a history of the app's own order has besides its last event. */
-export interface OwnOrder extends ExpectedOrder {
-  readonly before: readonly object[]
-  readonly options: OrdersOptions
-  readonly insert: NonNullable<DrillConfig['order']>
-}
 
 /** A row that was inserted for one case. */
 export interface InsertedOrder {

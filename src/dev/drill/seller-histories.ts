@@ -7,7 +7,7 @@ import { simulateSeller } from '../testing/simulate-seller.ts'
 import { inferInterval } from '../testing/stripe/catalogue-prices.ts'
 import type { AnyEvent, History, Workflow } from '../../workflow/workflow.ts'
 import { appCalls, type DrilledCatalogue } from './catalogue-histories.ts'
-import type { OwnOrder } from './order-histories.ts'
+import type { OwnOrder } from './own-order.ts'
 import { namedEvents, type Purchase } from './world/live-account.ts'
 
 /** A history with the account in which it happened. Its `respond` does not reach child processes. */

@@ -2,7 +2,6 @@
 import * as z from 'zod'
 import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
 import type { CurrentPrice, CurrentSubscription } from '../../billing/actions.ts'
-import type { PortalChanges } from '../../billing/portal-changes.ts'
 import { actionFailure } from '../seller/action-failure.ts'
 import { presentBills, withReturns } from '../seller/bills.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
@@ -215,8 +214,7 @@ async function deferredInPortal(api: RestApi, current: Current): Promise<number[
 }
 
 /** The actions of every Polar source. A cancellation withdraws a scheduled pause by itself. */
-export const polarActions: BillingActions<RestApi, Current['raw'], Sold> &
-  PortalChanges<RestApi, Current['raw']> = {
+export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
   permissions: ['refunds:write', 'subscriptions:write'],
   supports: ['dropChange', 'endNow', 'endTrial', 'next_invoice'],
   resumes: 'before',
