@@ -122,8 +122,10 @@ test.each(files)('%s', async (file) => {
   expect(await rows(`select error from reconciliation_runs where error is not null`)).toEqual([])
   const open = await rows(`select kind, evidence from findings where state = 'open' order by kind`)
   const kinds = open.map(({ kind }) => kind)
+  // What a scheduled change loses is reported by reconciliation, after the renewal.
+  const lostAtOnce = life.name === 'usage-scheduled-change' ? [] : losses
   expect(kinds, JSON.stringify(open)).toEqual([
-    ...losses.map((kind) => (kind === 'schedule' ? 'action_differs' : 'money_forfeited')),
+    ...lostAtOnce.map((kind) => (kind === 'schedule' ? 'action_differs' : 'money_forfeited')),
     ...life.findings,
   ])
   expect(losses).toEqual(announced[life.name] ?? [])
