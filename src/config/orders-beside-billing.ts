@@ -2,7 +2,8 @@
  * Keeps billing from taking a payment of the app's own orders for one of its sales. A checkout that is tagged
  * only on its payment looks like any other, so billing fetches that payment before it decides.
  */
-import type { SaleEvents } from '../billing/adapter.ts'
+import type { BulkReader, SaleEvents } from '../billing/adapter.ts'
+import type { ProviderPayment } from '../orders/payments.ts'
 import { fetchPayment } from '../orders/records.ts'
 import { namedOrder } from '../orders/routing.ts'
 import type { Source } from '../providers/provider.ts'
@@ -23,9 +24,12 @@ export function besideOrders<Configured extends { readonly source: Source }>(
     const { billing } = configured.source
     if (billing === undefined || orders?.sources.has(name) !== true) continue
     const sales = billing.sales.map((events) => yielding(events, orders))
+    const read = billing.bulk?.bind(billing)
+    const bulk: typeof read =
+      read && (async (list) => yieldingBulk(await read(list), billing.sales, orders))
     adapted.set(name, {
       ...configured,
-      source: { ...configured.source, billing: { ...billing, sales } },
+      source: { ...configured.source, billing: { ...billing, sales, ...(bulk && { bulk }) } },
     })
   }
   return adapted
@@ -36,24 +40,52 @@ function yielding(events: SaleEvents, orders: ResolvedOrders): SaleEvents {
   if (gather === undefined) return events
   return {
     ...events,
-    async gather(input) {
-      const fetched = await gather(input)
-      const payments = orders.sources.get(input.source)?.payments
-      const { opens, subscription, tag } = events.route(input.event)
-      if (payments === undefined || (opens !== undefined && (subscription ?? tag) !== undefined))
-        return fetched
-      const { sale, payment } = events.facts(input.event, fetched)
-      if (sale === undefined || payment === undefined || sale.subscription !== undefined)
-        return fetched
-      const paid = await fetchPayment(payments, payment.id, input.signal)
-      const order = paid && namedOrder(orders, paid, input.source)
-      return order
-        ? ({ ownOrder: { id: sale.id, of: `${order} in your orders table` } } satisfies Marked)
-        : fetched
-    },
+    gather: async (input) => marked(events, orders, input, await gather(input)),
     facts(event, fetched) {
       const receipt = (fetched as Marked | null | undefined)?.ownOrder
       return receipt === undefined ? events.facts(event, fetched) : { receipt }
     },
   }
+}
+
+/** A large import reads its sales from lists, without `gather`. */
+function yieldingBulk(
+  reader: BulkReader,
+  sales: readonly SaleEvents[],
+  orders: ResolvedOrders,
+): BulkReader {
+  return {
+    buyer: (...given) => reader.buyer(...given),
+    async gather(input, record) {
+      const fetched = await reader.gather(input, record)
+      const events = sales.find(({ types }) => types.includes(String(input.event['type'])))
+      return fetched === undefined || events?.gather === undefined
+        ? fetched
+        : marked(events, orders, input, fetched)
+    },
+  }
+}
+
+/** Returns `fetched`, unless the checkout or its payment names one of the app's orders. */
+async function marked(
+  events: SaleEvents,
+  orders: ResolvedOrders,
+  { event, source, signal }: Parameters<BulkReader['gather']>[0],
+  fetched: unknown,
+): Promise<unknown> {
+  const payments = orders.sources.get(source)?.payments
+  const { opens, subscription, tag } = events.route(event)
+  if (payments === undefined || (opens !== undefined && (subscription ?? tag) !== undefined))
+    return fetched
+  const { sale, payment } = events.facts(event, fetched)
+  if (sale === undefined || payment === undefined || sale.subscription !== undefined) return fetched
+  const orderOf = (paid: ProviderPayment | null): string | null | undefined =>
+    paid && namedOrder(orders, paid, source)
+  const order =
+    orderOf(
+      payments.types.includes(String(event['type'])) ? payments.read(event as never) : null,
+    ) ?? orderOf(await fetchPayment(payments, payment.id, signal))
+  return order
+    ? ({ ownOrder: { id: sale.id, of: `${order} in your orders table` } } satisfies Marked)
+    : fetched
 }

@@ -11,6 +11,7 @@ import { billingOrderId } from '../../billing/routing.ts'
 import { afterErasure, buyerSearch, ownershipOf, subjectOf } from '../../billing/subject.ts'
 import { standings } from '../../billing/subscription/decide.ts'
 import { requireKnown } from '../../config/config-problem.ts'
+import { besideOrders } from '../../config/orders-beside-billing.ts'
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
 import { isPseudonym } from '../../core/recorded-text.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
@@ -59,7 +60,8 @@ export async function importBilling(
   parts: BillingParts,
   options: ImportOptions,
 ): Promise<ImportReport> {
-  const sellers = sellersOf(parts.config, options.source)
+  const sources = besideOrders(parts.config.sources, parts.config.orders)
+  const sellers = sellersOf({ ...parts.config, sources }, options.source)
   if (options.takeOver !== undefined) {
     const db = parts.database()
     const rows = await db.query<{ workflow: string }>({
