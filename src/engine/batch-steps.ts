@@ -32,6 +32,8 @@ interface StepEvent {
   readonly row: ClaimedRow
   readonly event: InboxEvent
   readonly decisionId: bigint
+  /** The decision that is lost if the step fails. */
+  readonly outcome?: Outcome
 }
 
 /** A decided batch whose user functions have not run. */
@@ -99,7 +101,7 @@ export class BatchSteps {
       const order = plan.checkpoints.get(event) ?? plan.after.get(orderId ?? '')
       const orders = order?.stored === true ? [order] : []
       const write = this.#writes.step({ settled, orders })
-      const done = await this.#step({ row: each.row, event, decisionId }, async (step) => {
+      const done = await this.#step({ ...each, event, decisionId }, async (step) => {
         const tx = await write.open(step)
         const after = new Map(orders.map((one) => [one.id, one]))
         await this.#timed(() =>
@@ -203,10 +205,18 @@ export class BatchSteps {
     }
   }
 
-  #fail({ row, event, decisionId }: StepEvent, error: unknown): void {
+  #fail({ row, event, decisionId, outcome }: StepEvent, error: unknown): void {
+    // A dead letter names the payment that it could not record, so that a later refund can find it.
+    const evidence = outcome?.payment
+      ? { workflow: outcome.workflow, payment: outcome.payment.id }
+      : {}
     const verdict = judgeEventFailure(error, row.attempts, this.#ctx.limits)
     if (verdict.dead)
-      this.#settle(row, deadOutcome(event, decisionId, verdict.reason), verdict.poison)
+      this.#settle(
+        row,
+        { ...deadOutcome(event, decisionId, verdict.reason), evidence },
+        verdict.poison,
+      )
     else this.results.retried.push({ row, delayMs: verdict.delayMs, error: verdict.error })
   }
 

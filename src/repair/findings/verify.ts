@@ -9,6 +9,7 @@ import { readOnlySetup } from '../../reconciliation/preview/preview.ts'
 import { fetchRecord } from './ask.ts'
 import { readFinding, type FindingRow } from './finding.ts'
 import { endsWhenRecorded, freshPlan } from './fresh-plan.ts'
+import { replayDeadPayments } from './orders/dead-payments.ts'
 import { createPatience } from './patience.ts'
 import { readChoice } from './plan.ts'
 import type { RepairContext } from './ports.ts'
@@ -139,6 +140,7 @@ export async function verifyAll(
 ): Promise<VerifyReport> {
   let verified = 0
   let waiting = 0
+  await replayDeadPayments(context)
   const patience = createPatience()
   for (const repair of await unverifiedRepairs(context, atOnce)) {
     signal?.throwIfAborted()
