@@ -66,13 +66,13 @@ export const ticketOrders: OrdersOptions = {
     )
   },
   // A ticket is valid while its order is paid. After a failed refund, the order takes its seats again.
-  async changed({ db, order }) {
-    if (!order.fulfilled) return
-    const status = order.state === 'refunded' || order.state === 'lost' ? 'returned' : 'paid'
-    await db.query('update tickets.orders set status = $2 where id = $1 and status <> $2', [
-      order.id,
-      status,
-    ])
+  async changed({ db, order: { id, state, fulfilled, kept }, restoring }) {
+    const set = 'update tickets.orders set status = $2 where id = $1 and status <> $2'
+    if (fulfilled && (state === 'refunded' || state === 'lost'))
+      await db.query(set, [id, 'returned'])
+    else if (restoring) await db.query(set, [id, state === 'paid' ? 'paid' : 'expired'])
+    else if (state === 'paid')
+      await db.query(`${set} and status = 'returned' and total <= $3`, [id, 'paid', kept.amount])
   },
 }
 

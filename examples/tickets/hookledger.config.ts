@@ -10,8 +10,9 @@ export const hookledger = createHookledger({
   destinations: { email: emailDestination(process.env['SHOP_EMAIL_URL']) },
   orders: {
     ...ticketOrders,
-    async fulfill({ db, order, outbox }) {
-      await ticketOrders.fulfill({ db, order, outbox })
+    async fulfill(input) {
+      const { db, order, outbox } = input
+      await ticketOrders.fulfill(input)
       const { rows } = await db.query<{ email: string }>(
         'select email from tickets.orders where id = $1',
         [order.id],

@@ -14,6 +14,7 @@ import { tagKey } from './options.ts'
 import { recordPayment } from './record.ts'
 import type { AppRow } from './rows.ts'
 import {
+  contradicts,
   flawOf,
   hashOf,
   isExternal,
@@ -80,7 +81,8 @@ export function decideOrder(input: OrderInput, report: Report, rowWaitMs: number
   if (isDue && !isPaused && row !== undefined) addFulfillment(facts, row)
   return change(input, facts, {
     captured,
-    hasNews,
+    // A pending refund changes nothing that a hook is told.
+    hasNews: captured !== undefined || facts.added.some(({ type }) => type !== 'pendingRefund'),
     isPaused,
     isRestore: command?.action === 'restore',
   })
@@ -113,6 +115,9 @@ function change(
     ...snapshot,
     problems: hashOf(flags),
     runsHook: row !== undefined && (isHookDue || isRestore),
+    ...(isRestore &&
+      !isExternal(facts, row) &&
+      contradicts(row, snapshot.state) && { restoring: true }),
   })
   const isFulfilling = facts.added.some(({ type }) => type === 'fulfillment')
   const why = isPaused

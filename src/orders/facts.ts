@@ -1,4 +1,5 @@
 /** What the ledger holds of one order. Each fact is an effect with a key of its own, so their order does not matter. */
+import { fingerprint } from '../core/fingerprint.ts'
 import type { AnyEffectClaim } from '../workflow/decision.ts'
 import { viewEffects } from '../workflow/fold-context.ts'
 import type { Effect, LedgerPayment, OrderLedger } from '../workflow/order.ts'
@@ -24,6 +25,12 @@ export interface FactData {
   refund: PaymentKey
   /** A refund that arrived before its payment. It becomes a `refund` when the payment is recorded. */
   earlyRefund: PaymentKey & { readonly amount: string; readonly currency: string }
+  /** It counts until a `refund` with its id succeeds or fails. */
+  pendingRefund: PaymentKey & {
+    readonly refund: string
+    readonly amount: string
+    readonly receivedMs: number
+  }
   dispute: PaymentKey & {
     readonly dispute: string
     readonly status: 'open' | 'won' | 'lost'
@@ -40,7 +47,11 @@ export interface FactData {
   acceptance: PaymentKey
   fulfillment: Snapshot & { readonly total: string; readonly rowHash: string }
   /** `problems` is a hash of the order's findings, and `runsHook` says whether `changed` is called. */
-  change: Snapshot & { readonly problems: string; readonly runsHook: boolean }
+  change: Snapshot & {
+    readonly problems: string
+    readonly runsHook: boolean
+    readonly restoring?: true
+  }
 }
 
 /** A captured payment, and what is left of it. */
@@ -50,6 +61,8 @@ export interface Capture extends PaymentKey {
   readonly kept: bigint
   /** The part of `kept` that an operator's refund is about to return. */
   readonly leaving: bigint
+  /** The part of `kept` that the provider has begun to refund. */
+  readonly pending: bigint
   readonly isLost: boolean
   readonly isDisputed: boolean
 }
@@ -150,6 +163,13 @@ export class OrderFacts {
       .filter((each) => each.status === 'processing' && !hasFailed(each) && !this.payment(each))
   }
 
+  /** Whether the refund has succeeded or failed. Its reference has a suffix if another payment's refund has its id. */
+  hasEnded(key: PaymentKey, refund: string): boolean {
+    return this.all('refund', key).some(
+      ({ reference }) => reference === refund || reference === `${refund}:${fingerprint(key)}`,
+    )
+  }
+
   get captures(): Capture[] {
     return this.payments.map(({ sourceId: source, id: payment, amount, currency }) => {
       const key = { source, payment }
@@ -163,12 +183,18 @@ export class OrderFacts {
       const leaving = isLost
         ? 0n
         : largest(requests.map(({ data }) => BigInt(data.upTo) - refunded))
+      const pending = sum(
+        this.all('pendingRefund', key).map(({ data }) =>
+          this.hasEnded(key, data.refund) ? 0n : BigInt(data.amount),
+        ),
+      )
       return {
         ...key,
         currency,
         refunded,
         kept,
         leaving,
+        pending: pending < kept ? pending : kept,
         isLost,
         isDisputed: statuses.includes('open'),
       }

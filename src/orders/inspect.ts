@@ -36,7 +36,8 @@ export async function inspectOrders(
   for (const id of ids) {
     const [order, row] = [orders.get(id), found.get(id)]
     const facts = OrderFacts.of(order)
-    const difference = rowDifference(facts, row) ?? (await canceledWork(db, tx, id, facts))
+    const difference =
+      rowDifference(facts, row, Date.now()) ?? (await canceledWork(db, tx, id, facts))
     inspected.push({ id, order, row, facts, difference })
   }
   return inspected

@@ -26,6 +26,8 @@ export interface OrderHookInput {
   readonly order: OrderStatus
   /** Records calls to other systems, which are sent after the commit. */
   readonly outbox: HandlerOutbox
+  /** True in `changed` during the `restore` repair: make the row agree with `order.state`, whatever it says now. */
+  readonly restoring: boolean
 }
 
 /** Fulfills the orders in your own table. */

@@ -25,7 +25,7 @@ export function recordPayment(
   const isNew = amount !== undefined && amount.amount > 0n && facts.payment(key) === undefined
   if (isNew) facts.payments.push({ id, sourceId, ...amount, applied: true })
   if (facts.payment(key) === undefined) recordAttempt(facts, key, payment, origin)
-  recordRefunds(facts, key, payment)
+  recordRefunds(facts, key, payment, origin)
   recordDisputes(facts, key, payment, origin)
   return isNew ? { id, money: amount } : undefined
 }
@@ -55,6 +55,7 @@ function recordRefunds(
   facts: OrderFacts,
   key: PaymentKey,
   { refunds = [] }: ProviderPayment,
+  { event }: Origin,
 ): void {
   const add = (reference: string, amount: Money): void =>
     facts.payment(key) === undefined
@@ -63,6 +64,15 @@ function recordRefunds(
   for (const { id, amount, status } of refunds) {
     if (status === 'failed') facts.failRefund(refundReference(facts, key, id), key)
     if (status === 'succeeded') add(refundReference(facts, key, id), amount)
+    if (status !== 'pending' || facts.hasEnded(key, id)) continue
+    const receivedMs = event.receivedAt.getTime()
+    if (!facts.all('pendingRefund', key).some(({ data }) => data.refund === id))
+      facts.append('pendingRefund', {
+        ...key,
+        refund: id,
+        amount: String(amount.amount),
+        receivedMs,
+      })
   }
   for (const { reference, data } of facts.all('earlyRefund', key))
     add(reference, money(data.amount, data.currency))

@@ -14,6 +14,9 @@ export const moneyKinds: readonly string[] = [
   'overpaid',
 ]
 
+/** After this time, a refund that is still pending no longer explains a closed row. */
+const pendingRefundMs = 14 * 86_400_000
+
 const rowStates: readonly (string | null)[] = ['open', 'paid', 'closed', 'external']
 
 /** The first rule that matches wins. An order that is `paid` and has no fulfillment is due for one. */
@@ -110,14 +113,33 @@ export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean 
   return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))
 }
 
+/** Whether only one of the two counts as paid. During a dispute, the row may have either state. */
+export function contradicts(row: AppRow | undefined, state: OrderState): boolean {
+  if (row === undefined || row.state === 'external' || state === 'disputed') return false
+  return (row.state === 'paid') !== (state === 'paid')
+}
+
 /** How the row contradicts the ledger, or null. A row that is gone may have been archived. */
-export function rowDifference(facts: OrderFacts, row: AppRow | undefined): string | null {
+export function rowDifference(
+  facts: OrderFacts,
+  row: AppRow | undefined,
+  nowMs: number,
+): string | null {
   if (row === undefined || row.state === 'external' || isExternal(facts, row)) return null
   // A held payment already has a finding, which gives the row's state as its reason.
   if (problemsOf(facts, row).some(({ kind }) => kind === 'payment_held')) return null
   const state = facts.lastChange?.state ?? 'unpaid'
-  if (state === 'disputed' || (row.state === 'paid') === (state === 'paid')) return null
+  if (!contradicts(row, state)) return null
+  if (row.state === 'closed' && isBeingRefunded(facts, nowMs)) return null
   return `the row is ${rowStates.includes(row.state) ? row.state : quoted(row.state)}, but the order is ${state}`
+}
+
+/** An app closes its row when it requests a refund, which can take days. An operator's refund keeps its finding. */
+function isBeingRefunded(facts: OrderFacts, nowMs: number): boolean {
+  return (
+    nowMs - (facts.last('pendingRefund')?.receivedMs ?? 0) < pendingRefundMs &&
+    facts.captures.every(({ kept, pending, leaving }) => pending === kept && leaving === 0n)
+  )
 }
 
 function whyHeld(facts: OrderFacts, row: AppRow): string | null {
@@ -128,7 +150,9 @@ function whyHeld(facts: OrderFacts, row: AppRow): string | null {
     return row.state === 'paid' ? 'the row is already paid' : 'the row is closed'
   if (isCovered(facts, row)) return null
   const kept = keptCaptures(facts)
-  if (kept.some(({ leaving }) => leaving > 0n)) return 'the payment is being refunded'
+  const isEnough = keptIn(kept, row.currency ?? '') >= (totalOf(row) ?? 0n)
+  if (kept.some(({ leaving, pending }) => leaving > 0n || (pending > 0n && isEnough)))
+    return 'the payment is being refunded'
   const total = formatMoney({ amount: totalOf(row) ?? 0n, currency: row.currency ?? '' })
   if (kept.some(({ currency }) => currency !== row.currency))
     return `the total of ${total} is in another currency`
@@ -137,7 +161,7 @@ function whyHeld(facts: OrderFacts, row: AppRow): string | null {
 
 function isCovered(facts: OrderFacts, row: AppRow): boolean {
   const own = facts.captures.filter(({ currency }) => currency === row.currency)
-  const staying = sum(own.map(({ kept, leaving }) => kept - leaving))
+  const staying = sum(own.map(({ kept, leaving, pending }) => kept - largest([leaving, pending])))
   return staying > 0n && staying >= (totalOf(row) ?? 0n)
 }
 

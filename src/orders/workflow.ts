@@ -89,6 +89,7 @@ function effectsOf({ options, rows }: OrdersSetup): Record<keyof FactData, Effec
     attempt: {},
     refund: {},
     earlyRefund: {},
+    pendingRefund: {},
     dispute: {},
     latePayment: {},
     refundRequest: {},
@@ -118,6 +119,7 @@ function hookInput(
   return {
     db,
     order: statusOf(id, effect.data as Snapshot),
+    restoring: effect.data['restoring'] === true,
     outbox: { add: (operation) => send({ ...operation, order: id }, whileStates) },
   }
 }

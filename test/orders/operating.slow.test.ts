@@ -14,6 +14,7 @@ import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { partsOf } from '../../src/hookledger.ts'
+import { importBilling } from '../../src/import/billing/import.ts'
 import { appOrderChecks } from '../../src/operator/audit/app-orders.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
@@ -202,7 +203,7 @@ it('shares a Stripe account with billing, even for a price in the catalogue', as
   const sessions = [
     { paymentIntentMetadata: orders.tag(1) },
     { paymentIntentMetadata: orders.tag(2), lines },
-    { metadata: orders.tag(3) },
+    { metadata: orders.tag(3), lines },
     { lines },
   ]
   const intents: string[] = []
@@ -260,7 +261,43 @@ it("opens no finding for a shop's history at Stripe, and refunds a new order tha
   await shop.repair('paid_there', { choice: 'refund' })
   await shop.send()
   await shop.reconcile()
-  expect((await shop.summary()).replaceAll(/ (dead_event|endpoint_unfit)/g, '')).toBe('refunded')
+  await shop.decide()
+  expect((await shop.summary()).replace(' endpoint_unfit', '')).toBe('refunded')
+})
+
+// With 50 subscriptions, the import reads its sales from lists.
+it.each([0, 50])('imports no order as a sale, beside %i subscriptions', async (subscriptions) => {
+  const secret = 'whsec_shop_import_0123456789'
+  const double = createStripeDouble({ signingSecret: secret, clock: () => Date.now() - 7_200_000 })
+  const served = await serveStripeDouble(double)
+  onTestFinished(() => served.close())
+  const lines = [{ price: double.createPrice({ unitAmount: 4900, lookupKey: 'pro' }).id }]
+  const monthly = double.createPrice({ unitAmount: 900, interval: 'month' }).id
+  for (let made = 0; made < subscriptions; made++)
+    double.createSubscription({
+      customer: double.createCustomer({}).id,
+      price: monthly,
+      trialDays: 7,
+    })
+  for (const tags of [
+    { paymentIntentMetadata: { hookledger_order: 'shop:1' } },
+    { metadata: { cart: '2' } },
+  ])
+    double.completeSession(double.createSession({ ...tags, lines }).id)
+  const shop = await openShop({
+    before: `${threeCarts}; update shop.carts set status = 'paid'`,
+    sources: {
+      stripe: stripe({ signingSecrets: [secret], apiKey: 'sk_test_ours', apiBase: served.url }),
+    },
+    orders: { idOf: ({ metadata }) => metadata['cart'] },
+    billing: { products: { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } } },
+    gather: { callsPerSecond: 10_000, callsPerSecondPerAccount: 10_000 },
+  })
+  const sale = double.completeSession(double.createSession({ lines }).id).id
+  const { unfinished } = await importBilling(shop.parts, {})
+  expect(unfinished.filter(({ id }) => id.startsWith('cs_'))).toEqual([
+    { id: sale, reason: expect.stringContaining('no subject') },
+  ])
 })
 
 it('works with separate roles, and names the right that is missing', async () => {

@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs'
+import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import { PermanentError } from 'hookledger'
 import { attempt, dispute, paid, refund, useOwnShop, type Step } from './own-scene.ts'
@@ -17,6 +19,21 @@ it.each<[string, Step[], string]>([
     'a refund that failed',
     [paid(), refund(), refund(4900, 'failed')],
     'paid fulfilled row_differs',
+  ],
+  [
+    'a cancellation with a pending refund',
+    [paid(), cancel, refund(4900, 'pending')],
+    'paid fulfilled',
+  ],
+  [
+    'a cancellation whose refund fails',
+    [paid(), cancel, refund(4900, 'pending'), refund(4900, 'failed')],
+    'paid fulfilled row_differs',
+  ],
+  [
+    'a row reopened during its refund',
+    [cancel, paid(), refund(4900, 'pending'), reopen],
+    'held payment_held',
   ],
   ['a reopened row', [cancel, paid(), reopen], 'paid fulfilled'],
   [
@@ -167,8 +184,53 @@ it('offers a refund when fulfill fails, after which the payment cannot ship', as
   await shop.play(paid())
   await shop.reconcile()
   await shop.play(refund())
-  // The webhook and its recovered copy stay dead letters until they are replayed.
-  expect(await shop.summary()).toBe('refunded dead_event dead_event')
+  expect(await shop.summary()).toBe('refunded')
+})
+
+it('replays a failed payment only after its refund at the provider', async () => {
+  const provider = new Provider()
+  let calls = 0
+  const shop = await openShop({
+    provider,
+    sources: { pay: provider.source(['list']) },
+    orders: { fulfill: () => (calls++, Promise.reject(new PermanentError('sold out'))) },
+  })
+  await shop.play(paid(), paid())
+  for (const steps of [[], [refund(4900, 'pending'), refund()], []]) {
+    await shop.play(...steps)
+    await shop.reconcile()
+    await shop.decide()
+  }
+  expect([await shop.summary(), calls]).toEqual(['refunded', 2])
+})
+
+it('rolls back a restore that leaves the row wrong', async () => {
+  const shop = await openShop()
+  await shop.play(paid(), cancel)
+  await shop.reconcile()
+  await expect(shop.repair('row_differs', { choice: 'restore' })).rejects.toThrow(
+    'did not end the difference',
+  )
+  expect(await shop.column('select count(*) from shop.calls')).toEqual(['2'])
+  expect(await shop.column(`select state from findings where kind = 'row_differs'`)).toEqual([
+    'open',
+  ])
+})
+
+it('sets restoring only for the repair of a row that differs', async () => {
+  const told: boolean[] = []
+  const shop = await openShop({
+    orders: {
+      async changed({ db, restoring }) {
+        told.push(restoring)
+        if (restoring) await db.query(`update shop.carts set ${markPaid}`)
+      },
+    },
+  })
+  await shop.play(paid(), cancel, refund(100))
+  await shop.reconcile()
+  await shop.repair('row_differs', { choice: 'restore' })
+  expect([await shop.summary(), told]).toEqual(['paid fulfilled', [false, false, true]])
 })
 
 it('runs changed in the commit of restore, and of a payment that is struck out', async () => {
@@ -200,3 +262,26 @@ it('runs changed in the commit of restore, and of a payment that is struck out',
     ['pending'],
   ])
 })
+
+it.each(['docs/guides/orders.md', 'src/cli/commands/init-files.ts'])(
+  'restores rows with the changed hook of %s',
+  async (file) => {
+    const [hook] = /async changed\(.*?\n {4}},/s.exec(readFileSync(file, 'utf8'))!
+    const adapted = hook
+      .replace('public.orders', 'shop.carts')
+      .replace(/(, |status = )'refunded'/g, `$1'returned'`)
+    const shop = await openShop({ orders: runInNewContext(`({ ${adapted} })`) })
+    const statuses: string[] = []
+    const note = async () => statuses.push(...(await shop.column('select status from shop.carts')))
+    for (const steps of [[markPaid], [paid(), cancel]]) {
+      await shop.play(...steps)
+      await shop.reconcile()
+      await shop.repair('row_differs', { choice: 'restore' }).then(note)
+    }
+    // A return without its shipping costs must not make the row paid again.
+    await shop.play(`status = 'returned'`, refund(4400)).then(note)
+    await shop.play(refund(4400, 'failed')).then(note)
+    await shop.play(refund()).then(note)
+    expect(statuses).toEqual(['pending', 'paid', 'returned', 'paid', 'returned'])
+  },
+)

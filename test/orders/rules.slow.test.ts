@@ -46,6 +46,17 @@ it.each<[string, Step[], string]>([
     [paid(), refund(), paid(4900, 'p2')],
     'paid fulfilled payment_held',
   ],
+  ['a pending refund before its payment', [refund(4900, 'pending'), paid()], 'held payment_held'],
+  [
+    'the rest of a payment that is being refunded',
+    [paid(900), refund(900, 'pending'), paid(4000, 'p2')],
+    'held payment_held',
+  ],
+  [
+    'a pending refund that fails',
+    [refund(4900, 'pending'), paid(), refund(4900, 'failed')],
+    'paid fulfilled',
+  ],
   ['a pending refund', [paid(), refund(4900, 'pending')], 'paid fulfilled'],
   [
     'a failure that overtakes its refund',
@@ -84,7 +95,15 @@ it.each<[string, Step[], string]>([
 
 it('tells the hooks each new fact once, and cancels an unsent parcel', async () => {
   const shop = await openShop()
-  await shop.play(attempt('open'), paid(), paid(), refund(900), refund(900), refund(4000))
+  await shop.play(
+    attempt('open'),
+    paid(),
+    paid(),
+    refund(900, 'pending'),
+    refund(900),
+    refund(900),
+    refund(4000),
+  )
   await shop.send()
   expect(
     await shop.column(`select concat_ws(' ', hook, state, kept) from shop.calls order by number`),

@@ -81,15 +81,15 @@ const orders = `  destinations: {
       await db.query("update public.orders set status = 'paid' where id = $1", [order.id])
       await outbox.add({ to: 'warehouse', key: order.id, body: { order: order.id } })
     },
-    // Runs after every new fact. A refund can fail, so an order can become paid again.
-    async changed({ db, order }) {
-      if (order.fulfilled && (order.state === 'refunded' || order.state === 'lost'))
-        await db.query("update public.orders set status = 'refunded' where id = $1", [order.id])
-      if (order.state === 'paid')
-        await db.query(
-          "update public.orders set status = 'paid' where id = $1 and status in ('pending', 'refunded')",
-          [order.id],
-        )
+    // Runs after every new fact.
+    async changed({ db, order: { id, state, fulfilled, kept }, restoring }) {
+      const set = 'update public.orders set status = $2 where id = $1'
+      if (fulfilled && (state === 'refunded' || state === 'lost')) await db.query(set, [id, 'refunded'])
+      // An operator has chosen to overwrite the row.
+      else if (restoring) await db.query(set, [id, state === 'paid' ? 'paid' : 'pending'])
+      // A refund has failed, and the whole total is back.
+      else if (state === 'paid')
+        await db.query(set + " and status = 'refunded' and total <= $3", [id, 'paid', kept.amount])
     },
   },
 })

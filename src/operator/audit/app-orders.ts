@@ -45,6 +45,9 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
         from ${orders.rows.from} left join ${s}orders o on o.order_id = r.id::text collate "C"
         where exists (select from ${s}earlier_paid_rows where bucket = -1) and coalesce(o.workflow, '${workflow}') = '${workflow}'
           and r.state::text <> 'external' and o.state is distinct from 'disputed'
+          and not (r.state::text = 'closed' and exists (select from ${s}fulfillment_effects x
+            join ${s}ledger_decisions d on d.decision_id = x.decision_id
+            where x.order_id = o.order_id and x.effect_type = 'pendingRefund' and d.decided_at > now() - interval '14 days'))
           and (r.state::text = 'paid') <> (o.state is not distinct from 'paid')
           and (${hasEffect(s, 'fulfillment')} or not exists (select from ${s}earlier_paid_rows h
             where h.bucket = ${idHashSql} & ${bucketMask} and ${idHashSql} = any (h.hashes)))

@@ -3,6 +3,7 @@ import type { ResolvedOrders } from '../../../config/orders.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { commandEvent, fetchedEvent, type Command } from '../../../orders/events.ts'
 import { numbered, OrderFacts } from '../../../orders/facts.ts'
+import { inspectOrders } from '../../../orders/inspect.ts'
 import { recordPayment } from '../../../orders/record.ts'
 import { refundedOf } from '../../../orders/records.ts'
 import type { AppRow } from '../../../orders/rows.ts'
@@ -53,6 +54,20 @@ export async function chooseOrderRepair(
     return data['runsHook'] === true && orders.options.changed ? 'runs your changed hook' : []
   })
   return { ...chosen, change: change && { ...change, notes: [...change.notes, ...hooks] } }
+}
+
+/** Call it after the hook has run. @throws HookledgerError HKL_REPAIR_IMPOSSIBLE, which rolls the repair back */
+export async function requireRestored(
+  { db, orders }: RepairContext,
+  tx: Executor,
+  { kind, orderId }: FindingRow,
+): Promise<void> {
+  if (orders === null || orderId === null || kind !== 'row_differs') return
+  const [after] = await inspectOrders(db, tx, orders.rows, [orderId])
+  if (after?.difference)
+    throw impossible(
+      `nothing was applied, because your changed hook did not end the difference (${after.difference}): have it write the row when restoring is true, or correct this yourself and choose keep`,
+    )
 }
 
 async function choose(
