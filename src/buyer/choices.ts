@@ -41,8 +41,11 @@ export function choose(shelf: Shelf, choice: Choice, plan?: Plan, decided?: numb
   if (plan !== undefined && price.interval === null) throw badInput('the product is no plan')
 
   const { min, max } = offer.quantity ?? { min: decided ?? 1, max: decided ?? 1 }
-  const { quantity = Math.min(Math.max(plan?.quantity ?? min, min), max) } = choice
-  if (quantity < min || quantity > max) throw badInput(`the quantity must be from ${min} to ${max}`)
+  // The seller may have agreed on seats outside the range. They stay while the product does.
+  const held = offer.quantity !== null && plan?.product === offer.product ? plan.quantity : 0
+  const { quantity = held || Math.min(Math.max(plan?.quantity ?? min, min), max) } = choice
+  if (quantity !== held && (quantity < min || quantity > max))
+    throw badInput(`the quantity must be from ${min} to ${max}`)
 
   const mostOf = (of: ListedOffer, name: string): number | undefined =>
     of.addOns.find(({ product }) => product === name)?.max
@@ -75,8 +78,10 @@ export function lowers(
 ): boolean {
   const present = priceOf(shelf, plan)
   const rank = shelf.offers.findIndex(({ product }) => product === plan.product)
+  // Costs are compared per day, because a year of a low plan can cost more than a month of a high one.
   const costsNoLess =
-    (price.amount ?? -1) * quantity >= (present?.amount ?? Infinity) * plan.quantity
+    (price.amount ?? -1) * quantity * daysOf(present ?? plan) >=
+    (present?.amount ?? Infinity) * plan.quantity * daysOf(price)
   const addedDays = daysOf(price) - daysOf(present ?? plan)
   // The order of the offers ranks neither a retired product nor two prices of one product.
   const isUnranked =

@@ -106,8 +106,12 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
         product,
       )?.meter
       const kept = { ...request, product, quantity: isUsage ? undefined : quantity }
+      const { changesItems, keepsSchedule } = await billing.quote(kept)
       // If the change has applied since the last webhook, asking for the stored plan would be a new one.
-      if ((await billing.quote(kept)).changesItems) throw stale()
+      if (changesItems) throw stale()
+      // The call would leave a schedule that was made at the provider in place, and report success.
+      if (keepsSchedule && account.unpaidChange === null)
+        return { status: 'refused', code: 'would_lose' } as Action
       return billing.change(kept)
     }),
   ),

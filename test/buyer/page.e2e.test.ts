@@ -167,6 +167,35 @@ it('charges nothing, and says why, if the plan changed while the dialog was open
   expect(charges('ada')).toEqual([6000])
 })
 
+it('states agreed terms, limits per seat and a charge without a preview correctly', async () => {
+  const { subscribe, negotiate, visit, see, button, page } = await serve()
+  const edit = (path, change) =>
+    page.route(`**/${path}`, async (route) => {
+      const json = await (await route.fetch()).json()
+      change(json)
+      await route.fulfill({ json })
+    })
+  await edit('offers', ({ offers }) =>
+    Object.assign(offers[1], { entitlements: { boards: 5, sites: 2 }, flat: ['sites'] }),
+  )
+  await subscribe('ada', { price: 'plus_retired_monthly', quantity: 80 })
+  await visit('ada', /keep your earlier one.*5 boards per seat\n2 sites\n.*Current plan/s)
+  expect(await page.getByText('in total').count()).toBe(0)
+  // Polar and Lemon Squeezy give neither the amount nor the new period's end.
+  await edit('quote', (quote) =>
+    Object.assign(quote, { dueNow: null, next: { ...quote.next, at: null } }),
+  )
+  await page.getByLabel('Yearly').check()
+  await button('Switch to Plus').click()
+  await see(/80 seats, yearly.*The full new price.*\$24,000/s)
+
+  await subscribe('bob', {}, negotiate)
+  await visit('bob', /9 seats/)
+  await page.getByRole('spinbutton', { name: 'Seats' }).fill('3')
+  await button('Review change').click()
+  await see(/scheduled change still applies/)
+})
+
 it('renders the account during an outage', async () => {
   const { subscribe, outage, visit } = await serve()
   await subscribe('ada')

@@ -192,6 +192,36 @@ it('does not turn "keep" into an upgrade once the downgrade has applied', async 
   expect(charges('ada')).toEqual([6000, 1000])
 })
 
+it('respects agreed terms: seats outside the offer, and a retired plan that costs more a month', async () => {
+  const { subscribe, post } = await open()
+  const yearly = { product: 'plus', price: 'plus_yearly' }
+  await subscribe('ada', { quantity: 80 })
+  expect
+    .soft((await post('ada', 'quote', yearly)).body)
+    .toMatchObject({ when: 'now', next: { amount: 80 * 30_000 } })
+  expect((await post('ada', 'quote', { ...yearly, quantity: 79 })).status).toBe(400)
+  await subscribe('bob', { price: 'secret_monthly', quantity: 1 })
+  for (const [quantity, when] of [
+    [1, 'period_end'],
+    [4, 'now'],
+  ])
+    expect((await post('bob', 'quote', { ...yearly, quantity })).body.when).toBe(when)
+})
+
+it('respects agreed terms: "keep" is done only if the scheduled change is gone', async () => {
+  const { subscribe, negotiate, change, act, billing } = await open()
+  await subscribe('ada')
+  for (const servers of [2, 0]) await change('ada', { product: 'plus', addOns: { servers } })
+  expect(await act('ada', 'keep')).toMatchObject({ status: 'done' })
+  expect.soft((await billing.account('ada')).scheduled).toBeNull()
+
+  await subscribe('bob', {}, negotiate)
+  expect.soft(await act('bob', 'keep')).toMatchObject({ status: 'refused', code: 'would_lose' })
+  const { quote } = await change('bob', { product: 'plus', quantity: 3 })
+  expect((await billing.account('bob')).scheduled.items).toMatchObject([{ quantity: 9 }])
+  expect(quote.keepsSchedule).toBe(true)
+})
+
 it('passes feedback on, and resumes with a change', async () => {
   const { subscribe, act, change, stripe, billing } = await open()
   const { id } = await subscribe('ada')

@@ -27,6 +27,7 @@ const prices = {
   plus_yearly: { amount: 30_000 },
   plus_retired_monthly: { amount: 2500 },
   scale: { amount: 19_900 },
+  secret: { amount: 9000 },
   events: { amount: 0.5, included: 10_000 },
   servers: { amount: 500 },
   pack: { amount: 900 },
@@ -115,6 +116,13 @@ export function useShop() {
       await store.deliver()
       return made
     }
+    /** The seller schedules nine seats in the Dashboard. */
+    const negotiate = ({ id }) => {
+      const { id: schedule, phases } = stripe.createSchedule(id)
+      const [{ items, start_date: start, end_date: end }] = phases
+      const next = { items: [{ price: items[0].price, quantity: 9 }] }
+      stripe.updateSchedule(schedule, { phases: [{ items, start, end }, next] })
+    }
     const failRenewal = ({ id, customer, items }) => {
       store.clockMs = items.data[0].current_period_end * 1000
       stripe.setCard(customer, 'declines')
@@ -160,6 +168,7 @@ export function useShop() {
       stripe,
       billing: store.billing,
       subscribe,
+      negotiate,
       enter,
       charges,
       outage,

@@ -71,6 +71,7 @@ const texts = {
   seatCount: (count: number) => `${count} seats`,
   quantity: 'Quantity',
   total: (amount: string) => `${amount} in total`,
+  earlierPrice: 'This is the price for new customers. You keep your earlier one.',
   tiered: 'Varies',
   tier: (from: number, to: number | null, price: string) =>
     `${to ? `${number(from)}–${number(to)}` : from > 1 ? `From ${number(from)}` : 'All'}: ${price}`,
@@ -115,6 +116,7 @@ const texts = {
   cancelTitle: 'Cancel your plan?',
   dueToday: 'Due today',
   prorated: 'The difference for the rest of the period',
+  newPeriod: 'The full new price, less your unused time',
   unbilled: 'Anything that is not billed yet',
   credited: 'Added to your balance',
   applies: 'Your access changes',
@@ -125,6 +127,7 @@ const texts = {
   atPlanPrice: 'At your plan’s price',
   resumes: 'This also withdraws your cancellation.',
   replaces: 'This withdraws the change that you scheduled.',
+  stays: 'The scheduled change still applies on its date.',
   usageGrows: 'Usage is billed too, and can still grow before the charge.',
   negative: (credit: string) => `Your ${credit} will fall below zero.`,
   losses: {
@@ -502,6 +505,8 @@ function OfferCard({
   const plan = period && !account?.can.checkout ? account?.plan : undefined
   const { min = 1, max = 1 } = offer.quantity ?? {}
   const held = (name: string) => plan?.items.find((each) => each.product === name)?.quantity ?? 0
+  // The seller may have agreed on a number outside the offer's range. It stays while the product does.
+  const agreed = (name: string) => (plan?.product === product && held(name)) || undefined
   const [typed, setTyped] = useState<Words>({})
   const { run, error, isBusy } = useRun()
 
@@ -513,13 +518,17 @@ function OfferCard({
     })
   const addOns = beside(offer.addOns).map((each) => ({
     ...each,
-    quantity: Number(typed[each.product] ?? Math.min(held(each.product), each.max)),
+    quantity: Number(
+      typed[each.product] ?? agreed(each.product) ?? Math.min(held(each.product), each.max),
+    ),
   }))
-  const quantity = Number(typed[product] ?? Math.min(Math.max(plan?.quantity ?? 1, min), max))
+  const nearest = Math.min(Math.max(plan?.quantity ?? 1, min), max)
+  const quantity = offer.quantity ? Number(typed[product] ?? agreed(product) ?? nearest) : 1
   const isOwn = plan?.product === product && periodOf(plan) === period
   // A subscriber on a retired price keeps it when only the seats change.
   const keepsPrice =
     isOwn && (plan.price === price.price || !offer.prices.some((o) => o.price === plan.price))
+  const isRetired = keepsPrice && plan.price !== price.price
   const isCurrent =
     keepsPrice &&
     (!offer.quantity || quantity === plan.quantity) &&
@@ -566,8 +575,7 @@ function OfferCard({
       <input
         type="number"
         required
-        min={least}
-        max={most}
+        {...(value !== agreed(of) && { min: least, max: most })}
         value={typed[of] ?? value}
         onChange={({ target }) => setTyped({ ...typed, [of]: target.value })}
       />
@@ -585,6 +593,7 @@ function OfferCard({
         </strong>{' '}
         {period && <span className="hl-muted">{texts.per(period, perSeat)}</span>}
       </p>
+      {isRetired && <p className="hl-muted">{texts.earlierPrice}</p>}
       <List
         lines={[
           ...(props.features?.[product] ?? featuresOf(offer, period, perSeat)),
@@ -598,7 +607,7 @@ function OfferCard({
           {count(product, quantity, min, max)}
         </label>
       )}
-      {quantity > 1 && price.amount !== null && (
+      {quantity > 1 && price.amount !== null && !isRetired && (
         <p className="hl-muted">{texts.total(money(price.amount * quantity, price))}</p>
       )}
       {addOns.map((each) => (
@@ -781,7 +790,7 @@ function Terms({
   isCancel: boolean
 }) {
   const { dueNow, credited, effectiveAt, next } = quote
-  const unknown = isCancel ? texts.unbilled : texts.prorated
+  const unknown = isCancel ? texts.unbilled : next?.at ? texts.prorated : texts.newPeriod
   const rows = [
     [texts.dueToday, dueNow === null ? unknown : money(dueNow, quote)],
     [texts.credited, credited && money(credited, quote)],
@@ -798,7 +807,7 @@ function Terms({
   ].filter(([, value]) => value)
   const notes = [
     quote.resumes && texts.resumes,
-    account.scheduled && texts.replaces,
+    account.scheduled && (quote.keepsSchedule ? texts.stays : texts.replaces),
     Object.values(account.usage).some(({ billable }) => billable) && texts.usageGrows,
     ...Object.entries(quote.balances).map(([credit, after]) => after < 0 && texts.negative(credit)),
     ...quote.losses.map(({ kind }) => texts.losses[kind]),
@@ -958,7 +967,7 @@ function describe(items: readonly Item[]): string {
 
 function featuresOf(
   of:
-    | Pick<Offer, 'entitlements' | 'credits'>
+    | Pick<Offer, 'entitlements' | 'flat' | 'credits'>
     | NonNullable<NonNullable<BillingSnapshot['offers']>['free']>,
   period = '',
   perSeat = false,
@@ -971,7 +980,9 @@ function featuresOf(
     ...Object.entries(of.entitlements).map(([name, limit]) =>
       limit === 1
         ? capitalized(name)
-        : `${limit >= 1e15 ? texts.unlimited : number(limit)} ${name}`,
+        : limit >= 1e15
+          ? `${texts.unlimited} ${name}`
+          : texts.allowance(limit, name, '', perSeat && 'flat' in of && !of.flat.includes(name)),
     ),
   ]
 }

@@ -38,6 +38,8 @@ export interface Quote<Credit extends string = string> {
   readonly changesItems: boolean
   /** True if it withdraws a scheduled cancellation. */
   readonly resumes: boolean
+  /** True if a change that was scheduled at the provider will still apply afterwards. */
+  readonly keepsSchedule: boolean
   readonly losses: readonly Loss[]
   readonly refusal: Refusal | null
 }
@@ -85,6 +87,7 @@ async function quoteCancel(
   return {
     ...{ dueNow: mayCharge ? null : 0, credited: 0, currency: currencyOf({ currency }), when },
     effectiveAt: when === 'now' ? now : (current.periodEnd ?? null),
+    keepsSchedule: false,
     ...{ next: null, balances, changesItems: false, resumes: false, losses, refusal: null },
   }
 }
@@ -113,6 +116,7 @@ async function quoteChange(
   const isNewPeriod = isBilled && (isNewInterval || endTrial)
   const isProrated = isBilled && prorate === undefined && step === undefined
   const unknown = due === undefined && (isProrated || isNewPeriod) ? null : 0
+  const keepsSchedule = reading.fate === 'kept'
   const renews = !refusal && (resumes || current.ends === 'never')
   const at = isNewPeriod ? (due?.periodEnd ?? null) : periodEnd
   return {
@@ -120,13 +124,11 @@ async function quoteChange(
     credited: due?.credit ?? unknown,
     currency: currencyOf(due ?? { currency: current.currency ?? price.currency }),
     effectiveAt: when === 'now' ? now : periodEnd,
-    next: renews
-      ? { at, amount: reading.fate === 'kept' ? null : await renewalOf(resolved, change) }
-      : null,
+    next: renews ? { at, amount: keepsSchedule ? null : await renewalOf(resolved, change) } : null,
     balances: isProrated
       ? balancesAfter(parts, request, resolved, change, { now, balances })
       : balances,
-    ...{ when, changesItems, resumes, losses: reading.losses ?? [], refusal },
+    ...{ when, changesItems, resumes, keepsSchedule, losses: reading.losses ?? [], refusal },
   }
 }
 
