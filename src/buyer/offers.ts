@@ -47,16 +47,15 @@ export function listOffers(
       product,
       ids.map((id) => all.find((each) => each.product === product && each.price === id)),
     )
-    // A further product is sold at its first price with the plan's interval.
+    // A further product is sold at its first price with the plan's interval. Usage may have another.
     const beside = (name: string): PricedProduct =>
       priced(
         name,
-        own.prices.map((plan) =>
-          all.find(
-            (each) =>
-              each.product === name && each.source === plan.source && daysOf(each) === daysOf(plan),
-          ),
-        ),
+        own.prices.map((plan) => {
+          const its = all.filter((each) => each.product === name && each.source === plan.source)
+          const other = products.get(name)?.meter === undefined ? undefined : its[0]
+          return its.find((each) => daysOf(each) === daysOf(plan)) ?? other
+        }),
       )
     return {
       ...own,

@@ -383,10 +383,11 @@ it('caches prices for five minutes, and through an outage', async () => {
   stripe.createPrice({ id: 'price_calls', unitAmount: 2, interval: 'month', metered: true })
   const prices = await billing.prices()
   const name = (id) => stripe.find('product', stripe.find('price', id).product).name
+  const tiered = [[{ upTo: null, unitAmount: 2, flatAmount: 0 }], 'graduated']
   expect(prices.map(Object.values)).toEqual([
     ['pack', 'stripe', 'price_pack', 1000, 'USD', null, null, name('price_pack'), null],
     ['annual', 'stripe', 'annual', 12_000, 'USD', 'year', 1, name('price_annual'), null],
-    ['calls', 'stripe', 'price_calls', null, 'USD', 'month', 1, name('price_calls'), 7],
+    ['calls', 'stripe', 'price_calls', null, 'USD', 'month', 1, name('price_calls'), 7, ...tiered],
   ])
   const outage = stripe.fault({ respond: failure(503) })
   expect([await billing.prices(), outage.hits]).toEqual([prices, 0])

@@ -68,7 +68,7 @@ async function fetchPrices({ config }: BillingParts): Promise<ListedPrice[]> {
       if (found === null) return []
       const { unit: interval = null, count: intervalCount = null } = found.interval ?? {}
       const { amount, tiers, tiersMode } = found
-      const cost = { amount, ...(tiers && { tiers, tiersMode }), currency: currencyOf(found) }
+      const cost = { amount, currency: currencyOf(found) }
       return [
         {
           product,
@@ -79,6 +79,7 @@ async function fetchPrices({ config }: BillingParts): Promise<ListedPrice[]> {
           intervalCount,
           name: found.name ?? null,
           trialDays,
+          ...(tiers && { tiers, tiersMode }),
         },
       ]
     }),

@@ -166,6 +166,10 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
 const byTable: Readonly<Record<string, readonly string[]>> = {
   // product names and price ids
   credit_lots: ['aliases'],
+  card_purchases: ['add_ons'],
+  top_up_rules: ['add_ons'],
+  // a hash of the configuration, and its metered prices
+  workflow_versions: ['stamp', 'meters'],
   // an order's id, which an erasure keeps
   check_rotations: ['after_order'],
   // two hashes

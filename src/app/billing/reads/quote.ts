@@ -48,11 +48,11 @@ type Present = Pick<Quote, 'balances'> & { readonly now: string }
 
 /** It reads the same table as the action, and writes nothing. */
 export async function quote(parts: BillingParts, request: QuoteRequest): Promise<Quote> {
+  const own = request?.cancel ? ['cancel', 'when', 'feedback'] : changeFields
+  checkFields(parts, 'quote', request, [...commandFields, ...own])
   const subject = checkedSubject(request?.subject)
   if (request.cancel !== undefined && request.cancel !== true)
     throw invalid('cancel must be true: omit it for a change')
-  const own = request.cancel ? ['cancel', 'when', 'feedback'] : changeFields
-  checkFields(parts, 'quote', request, [...commandFields, ...own])
   const db = parts.database()
   const [[clock], held] = await Promise.all([
     db.query<{ ms: number }>({ text: `select ${clockOffsetSql(db.schema)} as ms` }),

@@ -15,6 +15,7 @@ test('stripe 17 sells, renews and refunds', async () => {
   expect(sdkVersion()).toBe('2024-09-30.acacia')
   const store = await open()
   const { billing, stripe } = store
+  stripe.setWebhookEndpoints([{ url: 'https://shop.example/webhooks/stripe' }])
   const successUrl = 'https://example.com/thanks'
   const { id } = await billing.checkout({ subject: 'ada', product: 'solo', successUrl })
   const subscription = stripe.completeSession(id).subscription as string

@@ -112,7 +112,9 @@ describe('eventsOf', () => {
       const id = object['id'] as string
       const fact = `${event.eventType} ${id}`
       if (!alwaysTrue.has(event.eventType)) expect(real).toContain(fact)
-      expect(object).toEqual(double.find(object['object'] as ObjectKind, id))
+      // The simulator adds the address of an invoice's page when it serves the invoice.
+      const page = object['object'] === 'invoice' && { hosted_invoice_url: null }
+      expect({ ...object, ...page }).toEqual(double.find(object['object'] as ObjectKind, id))
     }
   })
 
