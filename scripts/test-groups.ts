@@ -14,10 +14,14 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/infrastructure\/pooler\.infra/,
   ],
   patroni: [/\.patroni\./],
-  tools: [/^test\/(dev|examples)\/.*\.(crash|slow)\./, /^test\/cli\/dev\.crash/],
+  tools: [
+    /^test\/(dev|examples)\/.*\.(crash|slow)\./,
+    /^test\/cli\/dev\.crash/,
+    /\/testing-projects\./,
+  ],
   console: [/\.(e2e|prom)\./],
   stacks: [/^test\/stacks\/.*\.(infra|slow)\./, /^test\/cases\/packed\./, /\/nats\.slow/],
-  faults: [/\.(infra|long)\./],
+  faults: [/\.(infra|long)\./, /^test\/campaign\/judge\.db/],
 }
 
 /** Every test file, relative to the checkout. */
