@@ -49,7 +49,10 @@ function writeExportLists(source, target) {
     const declared = text.match(/(?<=^export (?:interface|type|class|const|function) )\w+/gm) ?? []
     const from = join(process.cwd(), exportsOf('.')[entry].default.replace('dist', 'src'))
     const file = join(target, `exports-${index}.ts`)
-    const names = [...lists.map((list) => list.replace(/\btype |\w+ as /g, '')), `{ ${[...new Set(declared)]} }`]
+    const names = [
+      ...lists.map((list) => list.replace(/\btype |\w+ as /g, '')),
+      `{ ${[...new Set(declared)]} }`,
+    ]
     writeFileSync(file, names.map((list) => `export type ${list} from '${from}'\n`).join(''))
     return file
   })
