@@ -93,6 +93,8 @@ describe('pgbouncer in transaction mode', () => {
     const pooler = await openPooler(Number(new URL(proxy.url).port), 4)
     add(() => pooler.kill())
     const receiver = receiverBehind(pooler)
+    // The very first statement for a source stores nothing, so the fault must meet a later one.
+    await receiver.ingest(signed(eventBody('evt_0')))
     const { struck } = proxy.arm({ mode: 'black-hole', match: /inbox_events/ })
     const first = receiver.ingest(signed(eventBody('evt_1')))
     expect((await struck).committed).toBe(true)
@@ -101,7 +103,7 @@ describe('pgbouncer in transaction mode', () => {
     await pooler.start()
     const again = storedEvents(await receiver.ingest(signed(eventBody('evt_1'))))
     expect(again).toMatchObject([{ eventId: 'evt_1', duplicate: true }])
-    expect(await cluster.ask('select event_id from hookledger.inbox_events')).toHaveLength(1)
+    expect(await cluster.ask('select event_id from hookledger.inbox_events')).toHaveLength(2)
   })
 
   it('hands on what a neighbor has set, and what was answered 200 is flushed all the same', async () => {
