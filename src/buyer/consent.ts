@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { recordedAction, type Action } from '../app/billing/action-operations.ts'
 import type { ResumeRequest } from '../app/billing/actions.ts'
-import type { PlanChange } from '../app/billing/change-request.ts'
+import type { PlanChange } from '../app/billing/commands/change-request.ts'
 import type { Account } from '../billing/account/account.ts'
 import { invalid } from '../config/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'

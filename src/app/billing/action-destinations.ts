@@ -5,7 +5,7 @@ import type { Destination, DestinationContract, OutgoingRequest } from '../../ou
 import type { Destinations } from '../../outbox/outbox-port.ts'
 import { failureOf, historyOf } from './action-attempt.ts'
 import type { Attempt, AttemptParts, Attempts } from './action-attempt.ts'
-import { commandAttempts } from './command-attempt.ts'
+import { commandAttempts } from './commands/command-attempt.ts'
 import { purchaseDestinations } from './purchases/purchase-destination.ts'
 import { refundAttempts } from './refund-attempt.ts'
 import { usageDestinations } from './usage-sending.ts'

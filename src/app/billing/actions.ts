@@ -11,17 +11,17 @@ import {
   checkedFeedback,
   checkedWhen,
   type PlanChange,
-} from './change-request.ts'
-import { resolveChange, withCataloguePlan, type Resolved } from './change-target.ts'
-import { commandsOf, detailsOf, isOutdated, queuedBehind } from './command-queue.ts'
-import { readCommand } from './command-reading.ts'
-import type { Reading, SubscriptionRequest } from './command-types.ts'
+} from './commands/change-request.ts'
+import { resolveChange, withCataloguePlan, type Resolved } from './commands/change-target.ts'
+import { commandsOf, detailsOf, isOutdated, queuedBehind } from './commands/command-queue.ts'
+import { readCommand } from './commands/command-reading.ts'
+import type { Reading, SubscriptionRequest } from './commands/command-types.ts'
 import { currencyOf } from './prices.ts'
 import { refund, type RefundRequest } from './refunds.ts'
 import { checkFields } from './request-fields.ts'
 import { checkedSubject, type BillingParts } from './sellers.ts'
-import { findSubscription, requireChargeable } from './subscription-commands.ts'
-import type { Found, SubscriptionChoice } from './subscription-commands.ts'
+import { findSubscription, requireChargeable } from './commands/subscription-commands.ts'
+import type { Found, SubscriptionChoice } from './commands/subscription-commands.ts'
 
 /** The argument of `billing.resume`. */
 export interface ResumeRequest extends SubscriptionChoice {

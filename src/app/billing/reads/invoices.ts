@@ -13,7 +13,7 @@ import { invalid, sellerOfOrder } from '../action-operations.ts'
 import { portalCustomer } from '../checkout/checkout.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts } from '../sellers.ts'
-import { findSubscription, requireChargeable } from '../subscription-commands.ts'
+import { findSubscription, requireChargeable } from '../commands/subscription-commands.ts'
 
 /** The argument of `billing.invoices`. */
 export interface InvoicesRequest {

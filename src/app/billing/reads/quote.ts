@@ -7,12 +7,17 @@ import { isSameItems, itemsOf, targetOf } from '../../../billing/commands/items.
 import { holdingsOf } from '../../../billing/credits/access.ts'
 import { actionsOf, invalid } from '../action-operations.ts'
 import { commandFields, planCancel, planChange } from '../actions.ts'
-import { changeFields, checkedChange, checkedWhen, type PlanChange } from '../change-request.ts'
-import { resolveChange, type Resolved } from '../change-target.ts'
+import {
+  changeFields,
+  checkedChange,
+  checkedWhen,
+  type PlanChange,
+} from '../commands/change-request.ts'
+import { resolveChange, type Resolved } from '../commands/change-target.ts'
 import { currencyOf } from '../prices.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, type BillingParts, type Seller } from '../sellers.ts'
-import type { SubscriptionChoice } from '../subscription-commands.ts'
+import type { SubscriptionChoice } from '../commands/subscription-commands.ts'
 
 type Cancellation = SubscriptionChoice & { readonly cancel: true; readonly when?: When | undefined }
 

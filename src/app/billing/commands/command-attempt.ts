@@ -2,20 +2,20 @@
  * An attempt at a change, cancellation or resumption. It fetches, tests the postcondition, applies the
  * queue's rules, reads the table and sends one missing request, until none is missing.
  */
-import type { Command, Ending, Loss, Preparation, Refusal } from '../../billing/actions.ts'
-import { isSameItems, itemsOf, nextItemsOf, withPlan } from '../../billing/commands/items.ts'
-import { lossesAsFields, scheduleLoss } from '../../billing/commands/losses.ts'
-import type { CallOutcome, LookupOutcome } from '../../outbox/destination.ts'
-import { finding } from '../../workflow/finding-kinds.ts'
-import { afterFailure, failureOf, inFlightMs, notShown, openFinding } from './action-attempt.ts'
-import type { Attempt, Attempts } from './action-attempt.ts'
+import type { Command, Ending, Loss, Preparation, Refusal } from '../../../billing/actions.ts'
+import { isSameItems, itemsOf, nextItemsOf, withPlan } from '../../../billing/commands/items.ts'
+import { lossesAsFields, scheduleLoss } from '../../../billing/commands/losses.ts'
+import type { CallOutcome, LookupOutcome } from '../../../outbox/destination.ts'
+import { finding } from '../../../workflow/finding-kinds.ts'
+import { afterFailure, failureOf, inFlightMs, notShown, openFinding } from '../action-attempt.ts'
+import type { Attempt, Attempts } from '../action-attempt.ts'
 import { nextForecast, settleLosses } from './command-losses.ts'
 import { commandsOf, obsoleteBy, requestOf, type StoredRequest } from './command-queue.ts'
 import { readCommand } from './command-reading.ts'
 import { scheduleMark } from './command-schedule.ts'
 import type { Forecast, Reading, SubscriptionRequest } from './command-types.ts'
-import { queueRefetch } from './refetch.ts'
-import { awaitUsage } from './usage-sending.ts'
+import { queueRefetch } from '../refetch.ts'
+import { awaitUsage } from '../usage-sending.ts'
 
 /** The `status` of an unfinished call's outcome records how far it got. */
 const accepted = 200

@@ -1,17 +1,17 @@
 /** Tests a command's postcondition and reads the table, with only the requests that its cell depends on. */
-import type { BillingActions, Change, CurrentBill } from '../../billing/actions.ts'
-import type { CurrentPrice, CurrentSubscription, Ending, Plan } from '../../billing/actions.ts'
-import type { Preparation, Step, UnbilledChange } from '../../billing/actions.ts'
-import { clockOffsetSql } from '../../billing/clock.ts'
-import * as conditions from '../../billing/commands/conditions.ts'
-import { isSameInterval, isSameItems, itemsOf, narrowed } from '../../billing/commands/items.ts'
-import { isCutShort, targetOf } from '../../billing/commands/items.ts'
-import { ruleOf } from '../../billing/commands/rules.ts'
-import { decide, type Intent, type Standing } from '../../billing/commands/table.ts'
+import type { BillingActions, Change, CurrentBill } from '../../../billing/actions.ts'
+import type { CurrentPrice, CurrentSubscription, Ending, Plan } from '../../../billing/actions.ts'
+import type { Preparation, Step, UnbilledChange } from '../../../billing/actions.ts'
+import { clockOffsetSql } from '../../../billing/clock.ts'
+import * as conditions from '../../../billing/commands/conditions.ts'
+import { isSameInterval, isSameItems, itemsOf, narrowed } from '../../../billing/commands/items.ts'
+import { isCutShort, targetOf } from '../../../billing/commands/items.ts'
+import { ruleOf } from '../../../billing/commands/rules.ts'
+import { decide, type Intent, type Standing } from '../../../billing/commands/table.ts'
 import { readBills, unbilledSince, withForecast } from './command-losses.ts'
 import { scheduleFate } from './command-schedule.ts'
 import type { Reader, Reading, SubscriptionRequest } from './command-types.ts'
-import { billingOf } from './sellers.ts'
+import { billingOf } from '../sellers.ts'
 
 /** Once the provider has accepted the command, only its result is of interest. */
 export async function readCommand(

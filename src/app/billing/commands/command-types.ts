@@ -1,10 +1,16 @@
 /** What the steps of a command pass to each other. */
-import type { BillingActions, Change, Command, CurrentBill } from '../../billing/actions.ts'
-import type { CurrentPrice, CurrentSubscription, Ending, Loss } from '../../billing/actions.ts'
-import type { LossKind, Plan, Preparation, Refusal, UnbilledChange } from '../../billing/actions.ts'
-import type { Named } from '../../billing/commands/items.ts'
-import type { Stakes, ValuedLoss } from '../../billing/commands/losses.ts'
-import type { BillingParts } from './sellers.ts'
+import type { BillingActions, Change, Command, CurrentBill } from '../../../billing/actions.ts'
+import type { CurrentPrice, CurrentSubscription, Ending, Loss } from '../../../billing/actions.ts'
+import type {
+  LossKind,
+  Plan,
+  Preparation,
+  Refusal,
+  UnbilledChange,
+} from '../../../billing/actions.ts'
+import type { Named } from '../../../billing/commands/items.ts'
+import type { Stakes, ValuedLoss } from '../../../billing/commands/losses.ts'
+import type { BillingParts } from '../sellers.ts'
 
 /** A command, and the state in which it was given. */
 export interface SubscriptionRequest {

@@ -1,10 +1,10 @@
 /** The argument of `change` and `previewChange`, and the checks that need no subscription. */
-import type { CancelFeedback, Change, LossKind, When } from '../../billing/actions.ts'
-import { lossKinds } from '../../billing/commands/losses.ts'
-import { checkedName } from '../../billing/credits/input.ts'
-import { invalid } from './action-operations.ts'
-import { checkedAddOns, type AddOns } from './add-ons.ts'
-import { checkedSubject } from './sellers.ts'
+import type { CancelFeedback, Change, LossKind, When } from '../../../billing/actions.ts'
+import { lossKinds } from '../../../billing/commands/losses.ts'
+import { checkedName } from '../../../billing/credits/input.ts'
+import { invalid } from '../action-operations.ts'
+import { checkedAddOns, type AddOns } from '../add-ons.ts'
+import { checkedSubject } from '../sellers.ts'
 import type { SubscriptionChoice } from './subscription-commands.ts'
 
 /** The argument of `billing.previewChange`. What is omitted stays as it is. */

@@ -1,6 +1,6 @@
 /** Turns a request for a change into its absolute target. */
-import type { Change, CurrentItem, CurrentPrice } from '../../billing/actions.ts'
-import { productOf, type Catalogue, type CatalogueProduct } from '../../billing/catalogue.ts'
+import type { Change, CurrentItem, CurrentPrice } from '../../../billing/actions.ts'
+import { productOf, type Catalogue, type CatalogueProduct } from '../../../billing/catalogue.ts'
 import {
   asPlan,
   isSameInterval,
@@ -8,15 +8,15 @@ import {
   itemsOf,
   withPlan,
   type Named,
-} from '../../billing/commands/items.ts'
-import { memoSql, recalled, type Memo } from '../../billing/subscription/memo.ts'
-import { requireKnown } from '../../config/config-problem.ts'
-import { invalid, refuseUnsupported, unsupported } from './action-operations.ts'
-import { addOnsOf, companionsOf, idsOf, meteredQuantity, newItem } from './add-ons.ts'
-import { pricesUpTo, requireFeature, requireQuantity, type NewItem } from './add-ons.ts'
+} from '../../../billing/commands/items.ts'
+import { memoSql, recalled, type Memo } from '../../../billing/subscription/memo.ts'
+import { requireKnown } from '../../../config/config-problem.ts'
+import { invalid, refuseUnsupported, unsupported } from '../action-operations.ts'
+import { addOnsOf, companionsOf, idsOf, meteredQuantity, newItem } from '../add-ons.ts'
+import { pricesUpTo, requireFeature, requireQuantity, type NewItem } from '../add-ons.ts'
 import type { ChangeOptions, PlanChange } from './change-request.ts'
-import { planOf } from './checkout/eligibility.ts'
-import { billingOf, type BillingParts, type Seller } from './sellers.ts'
+import { planOf } from '../checkout/eligibility.ts'
+import { billingOf, type BillingParts, type Seller } from '../sellers.ts'
 import { findSubscription, requireChargeable, type Found } from './subscription-commands.ts'
 
 /** A subscription, whose `plan` is the plan's item, and the change that is asked of it. */

@@ -1,19 +1,19 @@
 /** Reads a subscription's stakes before and after a command, and reports what was lost. */
-import type { Command, CurrentBill, CurrentSubscription, Ending } from '../../billing/actions.ts'
-import type { Loss, LossKind, UnbilledChange } from '../../billing/actions.ts'
-import { clockOffsetSql } from '../../billing/clock.ts'
-import { isOver } from '../../billing/commands/conditions.ts'
-import { itemsOf } from '../../billing/commands/items.ts'
+import type { Command, CurrentBill, CurrentSubscription, Ending } from '../../../billing/actions.ts'
+import type { Loss, LossKind, UnbilledChange } from '../../../billing/actions.ts'
+import { clockOffsetSql } from '../../../billing/clock.ts'
+import { isOver } from '../../../billing/commands/conditions.ts'
+import { itemsOf } from '../../../billing/commands/items.ts'
 import {
   expectedLosses,
   lossesAsFields,
   lossRefusal,
   lostBetween,
-} from '../../billing/commands/losses.ts'
-import { stakesOf, withEarlier, type Stakes } from '../../billing/commands/losses.ts'
-import { ruleOf } from '../../billing/commands/rules.ts'
-import { finding } from '../../workflow/finding-kinds.ts'
-import { openFinding, type Attempt } from './action-attempt.ts'
+} from '../../../billing/commands/losses.ts'
+import { stakesOf, withEarlier, type Stakes } from '../../../billing/commands/losses.ts'
+import { ruleOf } from '../../../billing/commands/rules.ts'
+import { finding } from '../../../workflow/finding-kinds.ts'
+import { openFinding, type Attempt } from '../action-attempt.ts'
 import type { Forecast, Reader, Reading, SubscriptionRequest } from './command-types.ts'
 
 /** Less than this many minor units is not worth an alert. */

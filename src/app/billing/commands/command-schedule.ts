@@ -1,12 +1,12 @@
 /** Who made a subscription's scheduled change, and what another change does to it. */
-import type { Change, CurrentSubscription, Plan } from '../../billing/actions.ts'
+import type { Change, CurrentSubscription, Plan } from '../../../billing/actions.ts'
 import {
   isSameItems,
   itemsOf,
   itemsText,
   nextItemsOf,
   targetOf,
-} from '../../billing/commands/items.ts'
+} from '../../../billing/commands/items.ts'
 import { commandsOf } from './command-queue.ts'
 import type { Reader, ScheduleFate, SubscriptionRequest } from './command-types.ts'
 

@@ -1,9 +1,9 @@
 /** How a subscription's commands are stored, and the rules among those that wait. */
-import type { Command, Plan, RefusalCode, When } from '../../billing/actions.ts'
-import { isSameItems, itemsOf, itemsText, mayFollow } from '../../billing/commands/items.ts'
-import { lossesField } from '../../billing/commands/losses.ts'
-import { actionOf, ruleOf } from '../../billing/commands/rules.ts'
-import type { Executor } from '../../postgres/executor.ts'
+import type { Command, Plan, RefusalCode, When } from '../../../billing/actions.ts'
+import { isSameItems, itemsOf, itemsText, mayFollow } from '../../../billing/commands/items.ts'
+import { lossesField } from '../../../billing/commands/losses.ts'
+import { actionOf, ruleOf } from '../../../billing/commands/rules.ts'
+import type { Executor } from '../../../postgres/executor.ts'
 import type { Forecast, Reading, SubscriptionRequest } from './command-types.ts'
 
 /** A worker of 0.3.0 fails on `v2` before it sends, and one of 0.4.0 on `v3`. They so leave it to a newer one. */
