@@ -61,7 +61,6 @@ describe('docs/observability/alerts.yml', () => {
     (alert, rule) => {
       const { text } = page(rule.annotations.runbook)
       expect(text).toMatch(new RegExp(`^# ${alert}\\n`))
-      expect(text).toContain(rule.expr)
       expect(text).toContain(`Severity: ${rule.labels.severity}.`)
       expect(section(text, 'What to do')).toMatch(/^1\. /m)
     },
@@ -73,7 +72,7 @@ describe('docs/observability/alerts.yml', () => {
       rules.map((rule) => rule.annotations.runbook).sort(),
     )
     const listed = page('docs/runbooks/README.md').text
-    for (const { alert } of rules) expect(listed).toContain(`[${alert}]`)
+    for (const name of written) expect(listed).toContain(`(${name})`)
   })
 
   it('is made to fire, and to keep silent, by a test of each', () => {

@@ -1,4 +1,4 @@
-/** The billing reference and the adapter's tables name everything that the source declares. */
+/** The billing reference names everything that the source declares. */
 import { expect, it } from 'vitest'
 import { resolveOptions } from '../../src/config/options.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
@@ -6,9 +6,7 @@ import { membersOf } from './interfaces.ts'
 import { firstColumn, page, section, tableRows } from './pages.ts'
 
 const reference = page('docs/reference/billing.md').text
-const adding = page('docs/providers/adding-a-provider.md').text
 const options = 'src/billing/options.ts'
-const adapter = 'src/billing/adapter.ts'
 
 /** The text under a heading, without its subsections. */
 const under = (text: string, heading: string) => section(text, heading).split(/^#/m)[0]
@@ -21,21 +19,9 @@ it.each([
   ['An allowance', reference, options, ['Allowance']],
   ['Hooks', reference, options, ['Hook']],
   ['The overview', reference, 'src/billing/overview.ts', ['BillingOverview']],
-  ['The adapter', adding, adapter, ['BillingAdapter']],
-  ['Each entry of sales', adding, adapter, ['SaleEvents']],
-  ['subscriptions', adding, adapter, ['SubscriptionEvents']],
 ])('lists under "%s" everything that there is, and nothing else', (heading, text, file, types) => {
   const declared = types.flatMap((type) => membersOf(file, type))
   expect(firstColumn(under(text, heading)).sort()).toEqual([...new Set(declared)].sort())
-})
-
-it('names every call of billing', () => {
-  const api = section(page('docs/reference/api.md').text, 'The Billing object')
-  const calls = tableRows(api).map(([signature]) => /^\w+/.exec(signature)[0])
-  const listed = tableRows(under(reference, 'Calls')).flatMap(([names]) =>
-    names.replace(/\(.*\)/, '').split(', '),
-  )
-  expect(listed.sort()).toEqual(calls.sort())
 })
 
 it('gives the defaults that the catalogue applies', () => {

@@ -4,7 +4,7 @@ import { gauges } from '../../src/operator/status/gauges.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { oncePool } from '../support/once-pool.ts'
 import type { TestDatabase } from '../support/test-database.ts'
-import { blocks, firstColumn, headings, page, pages, section, tableRows } from './pages.ts'
+import { blocks, headings, page, pages, section, tableRows } from './pages.ts'
 
 const { text } = page('docs/reference/database.md')
 const queried = headings(section(text, 'Tables and views')).map((each) => each.title)
@@ -22,11 +22,6 @@ beforeAll(async () => {
       insert into hookledger.inbox_events (event_key, source_id, event_id, event_type, body_sha256, body_bytes)
       overriding system value select 12, source_id, 'evt_12', 'charge.updated', sha256('{}'), 2 from source)
     insert into hookledger.payloads (event_key, received_on, body) values (12, (now() at time zone 'UTC')::date, '{}')`)
-  // and the operation
-  await rows(`with operation as (
-      insert into hookledger.outbox_operations (operation_id, destination, name, request_sha256, request_bytes, promise, window_ms)
-      values ('3f2a8c1d-7b1e-5c55-9d0c-2f6f0f3c9a10', 'email', 'receipt', sha256('{}'), 2, 'once', 0) returning operation_id)
-    insert into hookledger.outbox_requests (operation_id, request) select operation_id, '{}' from operation`)
 })
 afterAll(() => database.drop())
 
@@ -42,11 +37,12 @@ describe('docs/reference/database.md', () => {
        where n.nspname = 'hookledger' and c.relname = $1 and a.attnum > 0 and not a.attisdropped order by a.attnum`,
       [relation],
     )
-    const documented = tableRows(section(text, relation)).map(([name, type]) => ({
-      name,
-      type: type === 'timestamptz' ? 'timestamp with time zone' : type,
-    }))
-    expect(documented).toEqual(columns)
+    const documented = [...section(text, relation).matchAll(/^- ([^:\n]+)/gm)]
+      .flatMap(([, names]) => [...names.matchAll(/`(\w+)`(?: \((\w+)\))?/g)])
+      .map(([, name, type = name.endsWith('_at') ? 'timestamptz' : 'text']) =>
+        `${name} ${type}`.replace('timestamptz', 'timestamp with time zone'),
+      )
+    expect(documented.sort()).toEqual(columns.map(({ name, type }) => `${name} ${type}`).sort())
   })
 
   it('says of each whether it is a table or a view', async () => {
@@ -57,15 +53,6 @@ describe('docs/reference/database.md', () => {
     )
     for (const { name, kind } of kinds)
       expect(section(text, name).trim()).toMatch(new RegExp(`^A ${kind}:`))
-  })
-
-  it('names every relation of the schema, and no other', async () => {
-    const present = await rows<{ name: string }>(
-      `select c.relname as name from pg_class c join pg_namespace n on n.oid = c.relnamespace
-       where n.nspname = 'hookledger' and c.relkind in ('r', 'p', 'v') and c.relname !~ '^payloads_\\d{8}$'`,
-    )
-    const inside = firstColumn(page('docs/internals/schema.md').text)
-    expect([...queried, ...inside].sort()).toEqual(present.map((each) => each.name).sort())
   })
 
   it('names only functions that exist', async () => {

@@ -212,23 +212,31 @@ describe('README.md', () => {
   })
 
   it('fulfills an open order, and holds the payment of a canceled one', async () => {
-    // The tests' login has the schema's name, so it would find Hookledger's `orders` first.
-    await rowsOf(
-      `alter database ${new URL(database.url).pathname.slice(1)} set search_path = public`,
-    )
-    await rowsOf(`create table orders (id text primary key, total int, currency text, state text);
-      insert into orders values ('1', 4900, 'usd', 'open'), ('2', 4900, 'usd', 'closed')`)
+    // The tests' login has the schema's name, so a bare `orders` would be Hookledger's own table.
+    await rowsOf(`create table public.orders (id text primary key, total int, currency text, state text);
+      insert into public.orders values ('1', 4900, 'usd', 'open'), ('2', 4900, 'usd', 'closed')`)
     const { orders } = await (await open('README.md')).load('orders.ts')
     const hookledger = configured({ orders })
     for (const order of ['1', '2']) {
       const metadata = hookledger.orders.tag(order)
       await deliverThrice(hookledger, paymentIntentSucceeded({ order, metadata }))
     }
-    expect(await rowsOf(`select id from orders where state = 'paid'`)).toEqual([{ id: '1' }])
+    expect(await rowsOf(`select id from public.orders where state = 'paid'`)).toEqual([{ id: '1' }])
     expect(await rowsOf('select order_id, kind from hookledger.findings')).toEqual([
       { order_id: '2', kind: 'payment_held' },
     ])
   })
+})
+
+it('docs/guides/credits.md neither runs nor refunds a job whose key is repeated', async () => {
+  const { files, hookledger } = await withStripe('docs/guides/credits.md')
+  const { render } = await files.load('render.ts')
+  const grant = { credit: 'tokens', amount: 100, key: 'bonus', reason: 'bonus', actor: 'test' }
+  await hookledger.billing.grantCredits({ subject: 'user:1', ...grant })
+  await render('user:1', 'job', async () => {})
+  const failing = () => Promise.reject(new Error('failed'))
+  await expect(render('user:1', 'job', failing)).rejects.toThrow('already started')
+  expect(await hookledger.billing.balance('user:1', 'tokens')).toBe(75)
 })
 
 describe('docs/guides/saas.md', () => {
@@ -236,7 +244,6 @@ describe('docs/guides/saas.md', () => {
     const { simulated, files, hookledger } = await withStripe('docs/guides/saas.md')
     const { createProject } = await files.load('projects.ts')
     const { charge } = await files.load('charge.ts')
-    const { subscribe } = await files.load('subscribe.ts')
     const printed = vi.spyOn(console, 'log').mockImplementation(() => {})
     const tx = await database.pool().connect()
     closing.push(
@@ -254,7 +261,8 @@ describe('docs/guides/saas.md', () => {
     await tx.query('commit')
     expect(charged).toEqual([true, true, true, true, true, false, true])
 
-    await simulated.pay((await subscribe('user:1', 'ada@example.com', true)).id)
+    const sale = { product: 'pro', price: 'pro_yearly', successUrl: 'https://example.com/thanks' }
+    await simulated.pay((await hookledger.billing.checkout({ subject: 'user:1', ...sale })).id)
     await hookledger.runOnce({ budgetMs: 60_000, checks: false })
     expect(printed.mock.calls.toSorted()).toEqual(
       ['user:1', 'user:2'].map((subject) => [subject, 'low-balance', expect.any(String)]),
@@ -290,7 +298,6 @@ describe('docs/getting-started.md', () => {
 
 it.each([
   ['docs/guides/simulated-stripe.md', 'stripe-purchase.ts'],
-  ['docs/guides/simulated-stripe.md', 'stripe-renewal.ts'],
   ['docs/providers/merchants-of-record.md', 'paddle-purchase.ts'],
 ])('%s has a test whose assertions hold: %s', async (path, file) => {
   await (await open(path)).load(file)

@@ -102,7 +102,7 @@ export function firstColumn(text: string): string[] {
   return tableRows(text).flatMap(([names = '']) => names.split(', '))
 }
 
-/** The fenced blocks of a document. */
+/** The fenced blocks of a document, and the files that it links after a `file` comment. */
 export function blocks({ path, text }: Page): Block[] {
   const found: Block[] = []
   const fence = /(?:^<!-- file: ([\w./-]+)(, run)? -->\n\n?)?^```(\w*)\n([\s\S]*?)^```$/gm
@@ -110,6 +110,12 @@ export function blocks({ path, text }: Page): Block[] {
     const [, file = null, run, language = '', body = ''] = match
     const line = text.slice(0, match.index).split('\n').length
     found.push({ page: path, line, language, file, run: run !== undefined, text: body })
+  }
+  for (const match of text.matchAll(/<!-- file: ([\w.-]+) -->\[[^\]]+\]\(([^)]+)\)/g)) {
+    const [, file = null, target = ''] = match
+    const line = text.slice(0, match.index).split('\n').length
+    const linked = page(join(path, '..', target)).text
+    found.push({ page: path, line, language: 'ts', file, run: false, text: linked })
   }
   return found
 }

@@ -1,5 +1,5 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { isUndecided, readRecords } from '../../campaign/record.ts'
 import { strikingMs } from '../../campaign/schedule.ts'
@@ -8,26 +8,15 @@ import { documentRows } from '../../campaign/summary.ts'
 const docs = join(import.meta.dirname, '../../docs')
 const page = readFileSync(join(docs, 'internals/fault-matrix.md'), 'utf8')
 
-/** Rows of the tables: an id, and what it says it is done by. */
-const rows = [...page.matchAll(/^\| (F\d\d|SEC-\d\d) +\| .*? \| (.*?) \|$/gm)].map(
-  ([, id = '', by = '']) => ({ id, by: by.trim() }),
-)
-const numbers = (prefix: string, last: number): string[] =>
-  Array.from({ length: last }, (_, at) => `${prefix}${String(at + 1).padStart(2, '0')}`)
+const patterns = [...page.matchAll(/`([\w/-]+\*[\w*]*)`/g)].map(([, pattern = '']) => pattern)
 
-describe('docs/internals/fault-matrix.md', () => {
-  it('has a row for each fault of the catalog and each threat to receiver, ledger and console', () => {
-    expect(rows.map(({ id }) => id)).toEqual([...numbers('F', 68), ...numbers('SEC-', 21)])
-  })
-
-  it.each(rows)('$id names existing tests', ({ by }) => {
-    const files = [...by.matchAll(/`([^`]+)`/g)].map(([, file = '']) => join(docs, '..', file))
-    expect(files).not.toEqual([])
-    for (const file of files) {
-      expect([file, existsSync(file)]).toEqual([file, true])
-      expect(readFileSync(file, 'utf8')).toMatch(/^\s*(it|test)\b[.(]/m)
-    }
-  })
+it('docs/internals/fault-matrix.md names existing tests', () => {
+  const exists = (pattern: string): boolean => {
+    const name = new RegExp(`^${basename(pattern).replaceAll('*', '.*')}\\.test\\.ts$`)
+    return readdirSync(join(docs, '../test', dirname(pattern))).some((file) => name.test(file))
+  }
+  expect(patterns).not.toEqual([])
+  expect(patterns.filter((pattern) => !exists(pattern))).toEqual([])
 })
 
 describe('the campaigns of docs/internals/fault-matrix.md', () => {

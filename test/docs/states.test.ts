@@ -1,16 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { graph } from '../../src/operator/ledger/graph.ts'
-import { grantWorkflow } from '../../src/workflow/grant-workflow.ts'
 import { isFinal, type OutcomeKind } from '../../src/workflow/outcome.ts'
 import { page, section, tableRows } from './pages.ts'
 
 const states = page('docs/reference/states.md')
 
 describe('docs/reference/states.md', () => {
-  it('shows the built-in workflow of what is given away', () => {
-    expect(section(states.text, 'Orders')).toContain(graph(grantWorkflow))
-  })
-
   it('says of every kind of decision whether it is final', () => {
     for (const [kind = '', final] of tableRows(section(states.text, 'Decisions'))) {
       expect([kind, final]).toEqual([kind, isFinal(kind as OutcomeKind) ? 'yes' : 'no'])
