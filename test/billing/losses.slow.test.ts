@@ -436,3 +436,34 @@ it("the guide's seat recipe applies the latest count after a payment and a resum
   await ada.days(31)
   expect([await ada.seats(), await store.findings()]).toEqual([3, []])
 })
+
+it('reports the deferred upgrades that an end in the Dashboard discards, and no other change', async () => {
+  const { store, stripe, buyer } = await open()
+  const deferred = (quantity) => ({ quantity, prorate: 'next_invoice' })
+  const free = { quantity: 4, prorate: 'none' }
+  const changes = {
+    up: [deferred(4)],
+    upAndBack: [deferred(4), deferred(2)],
+    upAfterFree: [free, deferred(5)],
+    down: [deferred(1)],
+    billed: [deferred(3), { quantity: 4 }],
+    free: [free],
+    downAfterFree: [free, deferred(3)],
+  }
+  const buyers = []
+  for (const subject in changes) buyers.push(await buyer(subject, { seats: 2 }))
+  const { current_period_start: start, current_period_end: end } = buyers[0].current().items.data[0]
+  for (const turn of [0, 1]) {
+    await buyers[0].days((end - start) / 4 / 86_400)
+    for (const [at, requests] of Object.values(changes).entries())
+      if (requests[turn]) await buyers[at].change(requests[turn])
+    await store.deliver()
+  }
+  for (const { id } of buyers) stripe.cancelSubscription(id)
+  await store.deliver()
+  for (const _ of [1, 2]) await store.reconcile()
+  expect(
+    await store.column(`select concat_ws(' ', kind, evidence ->> 'subject', round(split_part(evidence ->> 'lost_proration', ' ', 2)::numeric))
+      collate "C" from findings where state = 'open' order by 1`),
+  ).toEqual(['up 120', 'upAfterFree 40', 'upAndBack 40'].map((each) => `money_forfeited ${each}`))
+})

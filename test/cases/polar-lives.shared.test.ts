@@ -85,7 +85,7 @@ async function checkHoldings(rows, { at, expected: { access, credits } = {} }) {
   expect(balance, at).toBeLessThanOrEqual(credits[1])
 }
 
-/** What a call must announce. Each loss also opens a finding, which 0.4.0 did not do when the lives were recorded. */
+/** What a call must announce. */
 const announced = {
   'deferred-upgrade-cancel-now': ['proration'],
   'scheduled-declined': ['schedule'],
@@ -96,6 +96,12 @@ const announced = {
 
 /** A declined change now schedules the earlier one again. The recording has no response to that, so it is rejected. */
 const unrecorded = { 'scheduled-declined': [{ body: { proration_behavior: 'next_period' } }] }
+
+/** The findings beyond the recorded ones: 0.4.0 lost this proration and this schedule silently. */
+const reported = {
+  'deferred-upgrade-cancel-now': ['money_forfeited'],
+  'scheduled-declined': ['action_differs'],
+}
 
 test('finds the lives', () => expect(files.length).toBeGreaterThanOrEqual(46))
 
@@ -122,11 +128,6 @@ test.each(files)('%s', async (file) => {
   expect(await rows(`select error from reconciliation_runs where error is not null`)).toEqual([])
   const open = await rows(`select kind, evidence from findings where state = 'open' order by kind`)
   const kinds = open.map(({ kind }) => kind)
-  // What a scheduled change loses is reported by reconciliation, after the renewal.
-  const lostAtOnce = life.name === 'usage-scheduled-change' ? [] : losses
-  expect(kinds, JSON.stringify(open)).toEqual([
-    ...lostAtOnce.map((kind) => (kind === 'schedule' ? 'action_differs' : 'money_forfeited')),
-    ...life.findings,
-  ])
+  expect(kinds, JSON.stringify(open)).toEqual([...(reported[life.name] ?? []), ...life.findings])
   expect(losses).toEqual(announced[life.name] ?? [])
 })

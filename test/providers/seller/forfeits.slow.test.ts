@@ -1,5 +1,6 @@
 /** What an action loses at Polar, Paddle and Lemon Squeezy is announced, and a change must allow it. */
 import { expect, it } from 'vitest'
+import { partsOf } from '../../../src/hookledger.ts'
 import { actingShop, ids } from './acting-shop.ts'
 
 const loss = (kind, text = '') => ({ kind, detail: expect.stringContaining(text) })
@@ -67,3 +68,36 @@ it('Polar loses usage with its product, and everything unbilled at an end now', 
   expect(await end('overdue')).toEqual([loss('usage', '900 units (9.00 USD)')])
   expect(await shop.findings()).toEqual(Array(3).fill('money_forfeited'))
 })
+
+it.each(['paddle', 'polar', 'lemonSqueezy'])(
+  'an end at %s itself reports a deferred upgrade once, and a resumption withdraws the report',
+  async (name) => {
+    const { hookledger, seller, billing, subscribe, settle, rows } = await actingShop(name)
+    const sold = {}
+    for (const subject of ['app', 'billed', 'canceled', 'down', 'portal', 'resumed'])
+      sold[subject] = (await subscribe(subject, { quantity: 1 })).id
+    await settle()
+    const change = (subject, product, prorate?) =>
+      billing.change({ subject, key: subject, product, prorate })
+    for (const subject of ['app', 'canceled', 'resumed'])
+      await change(subject, 'max', 'next_invoice')
+    await change('down', 'basic', 'next_invoice')
+    await change('billed', 'max')
+    seller.proratesLater = true
+    seller.changeQuantity(sold.portal, 2, true)
+    for (const subject of ['canceled', 'resumed'])
+      await billing.cancel({ subject, key: `end ${subject}` })
+    await billing.resume({ subject: 'resumed', key: 'stay' })
+    await settle()
+    for (const subject in sold) if (subject !== 'resumed') seller.end(sold[subject])
+    await settle()
+    await (
+      await partsOf(hookledger).reconciler({ decides: true })
+    ).run({ actor: 'test', how: 'manual' })
+    const lost = expect.stringMatching(/^about (8|10|16|20)\.00 USD/)
+    expect(
+      await rows(`select o.subject, f.evidence ->> 'lost_proration' as lost
+        from findings f join orders o using (order_id) where f.state = 'open' order by 1`),
+    ).toEqual(['app', 'canceled', 'portal'].map((subject) => ({ subject, lost })))
+  },
+)

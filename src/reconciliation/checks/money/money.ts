@@ -23,6 +23,7 @@ import {
 import { creditMismatches } from './credits.ts'
 import { ignoredPayments } from './ignored.ts'
 import { isExplained } from './item-changes.ts'
+import { lostProrations, readUnbilled, settledForfeits, type Unbilled } from './prorations.ts'
 import { quantityMismatch } from './quantity.ts'
 import { accountIds, groupBy, readAccounts, readClock } from './read.ts'
 import type { Account, Mismatch, Subscription, Terms } from './records.ts'
@@ -64,6 +65,7 @@ interface Result {
 interface Run {
   readonly terms: Terms
   readonly results: Map<string, Result>
+  readonly unbilled: Map<string, Unbilled>
   /** The open findings, by order. */
   readonly reported: ReadonlyMap<string, readonly OpenFinding[]>
 }
@@ -76,7 +78,8 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
   for await (const page of openFindings(db, [...Object.keys(fixes), 'order_unreadable']))
     open.push(...page)
   const results = new Map<string, Result>()
-  const run = { terms, results, reported: groupBy(open, ({ orderId }) => orderId ?? '') }
+  const reported = groupBy(open, ({ orderId }) => orderId ?? '')
+  const run: Run = { terms, results, reported, unbilled: new Map() }
   const unreadable = new UnreadableOrders('money')
   const check: Visit = (tx, ids) =>
     unreadable.isolate(tx, ids, (some) => checkAccounts(db.schema, tx, run, some))
@@ -104,6 +107,7 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
   )
   for (const { sale, money, ...account } of await ignoredPayments(db, window.from))
     found.push(...recordDiffers(account, [['no sale', `a payment of ${money}`]], sale))
+  found.push(...(await lostProrations(deps, window.signal, run.unbilled.values())))
   // A finding whose subscription waits for its fetch is neither confirmed nor resolved.
   const standing = new Set(
     [...results.values()].flatMap(({ certain, access, unproven }) => [
@@ -116,7 +120,7 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
       ({ id, kind, orderId }) => kind in fixes && !standing.has(id) && !unreadable.has(orderId),
     )
     .map(({ id }): Resolution => ({ id, because: 'it matches the payments now' }))
-  return unreadable.report(deps, { found, resolved })
+  return unreadable.report(deps, { found, resolved: [...resolved, ...(await settledForfeits(db))] })
 }
 
 async function checkAccounts(
@@ -129,8 +133,11 @@ async function checkAccounts(
   const nowMs = await readClock(s, tx)
   for (const id of ids) results.delete(id)
   const accounts = await readAccounts(s, tx, ids)
-  const subscriptions = accounts.flatMap((each) => ('memo' in each ? each.orderId : []))
-  const cancellations = await readCancellations(s, tx, subscriptions)
+  const subscriptions = accounts.flatMap((each) => ('memo' in each ? each : []))
+  const orderIds = subscriptions.map(({ orderId }) => orderId)
+  const cancellations = await readCancellations(s, tx, orderIds)
+  for (const each of await readUnbilled(s, tx, run.terms, subscriptions))
+    run.unbilled.set(each.of.orderId, each)
   for (const account of accounts) {
     const certain = creditMismatches(account).map((each) => discrepancyOf(account, each))
     for (const sale of account.sales) {

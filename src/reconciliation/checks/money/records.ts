@@ -21,6 +21,8 @@ export interface Terms {
 export interface Line {
   readonly id: string
   readonly ids: readonly string[]
+  /** The provider's own id among `ids`. */
+  readonly price?: string
   readonly product?: string
   readonly quantity: number
   readonly recurring: boolean
