@@ -27,6 +27,15 @@ begin
   return hold;
 end $$;
 
+-- The hold that another subject settled with this key from credits that have since moved to `account`.
+create or replace function /* schema */moved_hold(account /* schema */credit_accounts, credit_name text, hold_key text)
+returns /* schema */credit_holds language sql stable set search_path = pg_catalog, pg_temp as $$
+  select h.* from /* schema */moved_spend(account, credit_name, hold_key) m
+  join /* schema */credit_accounts a on a.subject = m.subject collate "C"
+  join /* schema */credit_holds h on h.account_id = a.account_id and h.credit = credit_name and h.key = hold_key
+  where m.amount > 0
+$$;
+
 create or replace function /* schema */reserve_credits(asked text, credit_name text, wanted bigint, hold_key text, ms bigint, rule jsonb,
   out outcome text, out balance bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -53,6 +62,8 @@ begin
   elsif hold.key is null and exists (select from /* schema */credit_entries e
     where e.account_id = any (account.merged_ids || account.account_id) and e.credit = credit_name and e.key = hold_key and e.kind <> 'grant') then
     outcome := 'spent';
+  elsif hold.key is null and account.moved_from is not null and (/* schema */moved_hold(account, credit_name, hold_key)).amount = wanted then
+    outcome := 'replayed';
   elsif balance < wanted then
     outcome := 'refused';
   else
@@ -135,12 +146,13 @@ set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan 
 declare
   account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, false);
   moment constant timestamptz := /* schema */billing_time(clock_timestamp());
-  hold constant /* schema */credit_holds := /* schema */find_credit_hold(account, asked, credit_name, hold_key);
+  hold /* schema */credit_holds := /* schema */find_credit_hold(account, asked, credit_name, hold_key);
   excess constant bigint := wanted - case when hold.expires_at > moment then hold.amount else 0 end;
 begin
   if (wanted >= 0) is not true then
     raise exception 'settling needs an amount from 0' using errcode = '22023';
   end if;
+  if hold.key is null then hold := /* schema */moved_hold(account, credit_name, hold_key); end if;
   if hold.key is null then
     outcome := 'unheld';
     return;

@@ -12,9 +12,7 @@ begin
       -- The halves of a change offset each other: left open, an expired lot pays debt before it closes.
       (n."expiresAt" <= /* schema */billing_time(statement_timestamp())) is true and not lots @? '$[*] ? (@.amount < 0)',
       greatest(n.amount, 0), greatest(-n.amount, 0), n."perUnit", n.aliases, n."endsWithRenewal" is true,
-      -- A change that returns all units and sells the new count refills the months itself.
-      case when n."perMonth" is not null and not jsonb_path_exists(lots, '$[*] ? (@.amount > 0 && @.product == $p)', jsonb_build_object('p', n.product))
-        then n."perMonth" end
+      n."perMonth"
     from jsonb_to_recordset(lots) n(key text, credit text, product text, amount bigint, trial boolean, "perUnit" bigint, "perMonth" bigint, aliases text[],
       "startsAt" timestamptz, "expiresAt" timestamptz, "periodStart" timestamptz, "periodEnd" timestamptz, "endsWithRenewal" boolean)
     cross join lateral (select coalesce(n."periodStart", '-infinity') as start) p
@@ -31,16 +29,39 @@ begin
 end $$;
 
 -- Ends the credits with `expires: 'renewal'` once a later period of their subscription has granted the same credit.
--- They never end before their own period does, which matters if the renewal is paid early.
+-- They never end before their own period does, which matters if the renewal is paid early. It also undoes `await_renewal`.
 create or replace function /* schema */end_renewed_lots(account bigint, subscription text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   moment constant timestamptz := /* schema */billing_time(statement_timestamp());
 begin
-  update /* schema */credit_lots l set ends_with_renewal = false, expires_at = least(l.expires_at, greatest(l.period_end, moment))
-  where l.account_id = account and l.subscription_id = subscription and l.ends_with_renewal and not l.closed and exists (
+  update /* schema */credit_lots l set ends_with_renewal = false, usual_expiry = null,
+    expires_at = least(l.expires_at, greatest(case when l.ends_with_renewal then l.period_end else l.usual_expiry end, moment))
+  where l.account_id = account and l.subscription_id = subscription and (l.ends_with_renewal or l.usual_expiry is not null) and not l.closed and exists (
     select from /* schema */credit_lots n
-    where n.account_id = account and n.credit = l.credit and n.subscription_id = subscription and n.granted > 0 and n.period_start >= l.period_end offset 0);
+    where n.account_id = account and n.credit = l.credit and n.subscription_id = subscription and n.granted > 0
+      -- Periods that are computed from the dates of invoices can overlap a little.
+      and n.period_start >= l.period_end - interval '12 hours' and n.period_end > l.period_end + interval '12 hours' offset 0);
+end $$;
+
+-- `awaited` has the credit, start and end of each period whose payment is under way. What is left of the period before
+-- it lasts until that payment succeeds or fails. `usual_expiry` keeps the end that a lot has otherwise.
+create or replace function /* schema */await_renewal(asked text, subscription text, awaited jsonb) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  account bigint := (/* schema */find_credit_account(asked)).account_id;
+begin
+  perform from /* schema */credit_lots l where l.account_id = account and l.subscription_id = subscription and l.usual_expiry is not null;
+  if not found and awaited = '[]' then return; end if;
+  account := (/* schema */lock_credit_account(asked, false)).account_id;
+  update /* schema */credit_lots l set expires_at = l.usual_expiry, usual_expiry = null
+  where l.account_id = account and l.subscription_id = subscription and l.usual_expiry is not null;
+  update /* schema */credit_lots l set usual_expiry = l.expires_at, expires_at = a."end", closed = false
+  from jsonb_to_recordset(awaited) a(credit text, start timestamptz, "end" timestamptz)
+  where l.account_id = account and l.subscription_id = subscription and l.credit = a.credit and l.granted > 0
+    and l.period_end between a.start - interval '12 hours' and a.start + interval '12 hours' and l.expires_at between l.period_end and a."end"
+    and a."end" > /* schema */billing_time(statement_timestamp()) and not exists (select from /* schema */credit_lots n
+      where n.account_id = account and n.subscription_id = subscription and n.credit = l.credit and n.granted > 0 and n.period_start >= a.start);
 end $$;
 
 -- Lets the credits of a trial last until its new end. `rules` has the credits that expire with their period, by product.

@@ -60,7 +60,7 @@ end $$;
 -- Takes `need` credits for the negative line `minus` from the candidate lots, latest first, and returns what it could
 -- not find. `taken` is the total so far, by lot id. Lots of the line's own product give units, so if the line was
 -- priced at 3,000 credits a unit and the lot at 1,000, a need of 1,500 takes 500.
--- A line that returns only some units, such as 2 of 5 seats, takes at most `per_month` from each month.
+-- With monthly credits, it takes at most `per_month` from each month, so that 2 of 5 seats do not empty the last ones.
 create or replace function /* schema */take_from_lots(minus /* schema */credit_lots, candidates bigint[], own_product_only boolean,
   inout need numeric, inout taken jsonb)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -72,7 +72,7 @@ begin
   for lot in
     select l.lot_id::text as id, l.granted - l.refunded as kept, coalesce((taken ->> l.lot_id::text)::bigint, 0) as lost,
       -- Counted back from the period's end in average months. Real ones differ from those by less than a tenth.
-      case when own_product_only and minus.per_month is not null and l.per_unit > 0 and bool_or(isfinite(l.starts_at)) over ()
+      case when minus.per_month is not null and l.per_unit > 0 and bool_or(isfinite(l.starts_at)) over ()
         then ceil(extract(epoch from l.period_end - greatest(l.starts_at, l.period_start)) / 2629800 - 0.1)::integer end as month,
       case when own_product_only then coalesce(l.per_unit::numeric / minus.per_unit, 1) else 1 end as rate
     from /* schema */credit_lots l
@@ -104,6 +104,7 @@ declare
   needs numeric[] := '{}';
   minus record;
   missing numeric;
+  uncapped /* schema */credit_lots;
 begin
   for minus in
     with lots as (
@@ -122,7 +123,12 @@ begin
       needs[minus.n] := missing;
     elsif needs[minus.n] <> 0 and not (minus.lot).old_rules then
       -- The rest comes from any product in that period, or in the same change.
-      select t.taken into taken from /* schema */take_from_lots(minus.lot, minus.same_period || minus.same_change, false, needs[minus.n], taken) t;
+      select t.need, t.taken into missing, taken
+      from /* schema */take_from_lots(minus.lot, minus.same_period || minus.same_change, false, needs[minus.n], taken) t;
+      continue when missing = 0 or (minus.lot).per_month is null;
+      uncapped := minus.lot;
+      uncapped.per_month := null;
+      select t.taken into taken from /* schema */take_from_lots(uncapped, minus.same_period || minus.same_change, false, missing, taken) t;
     end if;
   end loop;
   return taken;

@@ -7,6 +7,7 @@ import { name, present } from '../workflow/resolution.ts'
 import type { AnyEvent, AnyHandler, Workflow } from '../workflow/workflow.ts'
 import type { SaleEvents } from './adapter.ts'
 import { contextLookup } from './context.ts'
+import { pendingRenewalProjection } from './credits/pending-renewals.ts'
 import { creditProjection } from './credits/projection.ts'
 import { trialProjection } from './credits/trial-lots.ts'
 import { interruptedStates } from './event-priority.ts'
@@ -193,9 +194,11 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
   const isMetered = kind === 'subscription' && meterNames(catalogue).length > 0
   const refetch = refetchProjection(setup)
   const followTrials = trialProjection(setup)
+  const awaitRenewals = pendingRenewalProjection(catalogue)
   const projectEvery: Projection = async (sql, changes) => {
     await refetch(sql, changes)
     await followTrials(sql, changes)
+    await awaitRenewals(sql, changes)
     // A memo can have the meters of a newer catalogue.
     if (
       isMetered ||

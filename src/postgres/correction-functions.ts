@@ -6,6 +6,7 @@ export const correctionFunctions: readonly string[] = [
   'move_usage(text, text)',
   'keep_paying_customer(text, text)',
   'extend_trial_lots(text, text, timestamptz, jsonb)',
+  'await_renewal(text, text, jsonb)',
   'register_meters(text[], text, jsonb)',
   'import_balances(jsonb)',
   'match_balances(jsonb, timestamptz, text, text)',

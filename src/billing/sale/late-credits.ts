@@ -1,51 +1,78 @@
-/** Credits that a renewal charges for after their own period, as with `prorate: 'next_invoice'`. Pure. */
+/** Credits that are paid for after their own period, as with `prorate: 'next_invoice'` or a late payment. Pure. */
 import type { SaleLot } from '../credits/line-lots.ts'
 import type { ItemData } from './record.ts'
 
+/** Of one credit's lots: those whose time is over, and the lot with new dates that replaces one of them. */
+type Rescue = (lots: readonly SaleLot[]) => {
+  readonly past: readonly SaleLot[]
+  readonly redate: (lot: SaleLot) => SaleLot
+}
+
+const monthMs = 31 * 86_400_000
+
 /**
- * Gives what could never be spent the dates of the renewal's own credits. Only the net gain moves: of
- * +2,700 and −700, it is 2,000. The other 700 stay to offset the take-back, so switching plans earns nothing.
+ * Gives what could never be spent the dates of the renewal on the same invoice. Without one, it lasts
+ * from the payment for the length of its period, and at most a month.
  */
 export function withLateCredits(items: readonly ItemData[], paidAt: string): ItemData[] {
-  const all = items.flatMap(({ lots }) => lots)
-  const moved = new Map<SaleLot, SaleLot>()
-  for (const credit of new Set(all.map((lot) => lot.credit))) {
-    const lots = all.filter((lot) => lot.credit === credit && lot.trial !== true)
+  const endedBy = (lots: readonly SaleLot[], time: string | undefined): SaleLot[] =>
+    lots.filter(({ periodEnd }) => periodEnd !== undefined && msOf(periodEnd) <= msOf(time))
+  const withRenewal: Rescue = (lots) => {
     const [renewal] = lots
       .filter(({ amount }) => amount > 0)
       .sort((a, b) => msOf(b.periodStart) - msOf(a.periodStart))
-    if (renewal?.periodStart === undefined) continue
-    const past = lots.filter(
-      ({ periodEnd }) => periodEnd !== undefined && msOf(periodEnd) <= msOf(renewal.periodStart),
-    )
-    const isLost = ({ amount, endsWithRenewal, expiresAt }: SaleLot): boolean =>
-      amount > 0 &&
-      (endsWithRenewal === true || (expiresAt !== undefined && msOf(expiresAt) <= msOf(paidAt)))
+    return { past: endedBy(lots, renewal?.periodStart), redate: (lot) => renewal ?? lot }
+  }
+  const fromPayment: Rescue = (lots) => {
+    const isChange = lots.some(({ amount }) => amount < 0)
+    const over = endedBy(lots, paidAt)
+    return {
+      // A year that is paid late has also lost its first month.
+      past: isChange || over.length > 0 ? over : lots.filter((lot) => hasExpired(lot, paidAt)),
+      redate({ endsWithRenewal: _, ...lot }) {
+        const lengthMs = Math.min(msOf(lot.periodEnd) - msOf(lot.periodStart), monthMs)
+        const endMs = Math.max(msOf(paidAt) + lengthMs, msOf(lot.expiresAt))
+        const expiresAt = new Date(endMs).toISOString()
+        // A negative line takes from the lots with its period's end, and must not find the gain.
+        return { ...lot, expiresAt, ...(isChange && { periodEnd: expiresAt }) }
+      },
+    }
+  }
+  return rescued(rescued(items, paidAt, withRenewal), paidAt, fromPayment)
+}
+
+/**
+ * Only the net gain moves: of +2,700 and −700, it is 2,000. The other 700 stay to offset the take-back,
+ * so switching plans earns nothing.
+ */
+function rescued(items: readonly ItemData[], paidAt: string, rescue: Rescue): ItemData[] {
+  const all = items.flatMap(({ lots }) => lots)
+  // Refunds find a line's lots by the key up to its last number.
+  const lastNumber = /(?<=\/)\d+$/
+  const offset = 1 + Math.max(...all.map(({ key }) => Number(lastNumber.exec(key))))
+  const isLost = (lot: SaleLot): boolean =>
+    lot.amount > 0 && (lot.endsWithRenewal === true || hasExpired(lot, paidAt))
+  const replaced = new Map<SaleLot, SaleLot[]>()
+  for (const credit of new Set(all.map((lot) => lot.credit))) {
+    const { past, redate } = rescue(all.filter((lot) => lot.credit === credit && !lot.trial))
     let gain = past.reduce((sum, lot) => sum + (lot.amount < 0 || isLost(lot) ? lot.amount : 0), 0)
     for (const lot of past.filter(isLost).reverse()) {
       const amount = Math.min(gain, lot.amount)
       if (amount <= 0) break
       gain -= amount
       const { product, perUnit } = lot
-      // Refunds find a line's lots by the key up to its last number.
-      const key = lot.key.replace(/\/(\d+)$/, (_, index) => `/${all.length + Number(index)}`)
-      moved.set(lot, {
-        ...renewal,
-        key,
-        product,
-        amount,
-        ...(perUnit !== undefined && { perUnit }),
-      })
+      const key = lot.key.replace(lastNumber, (index) => String(offset + Number(index)))
+      replaced.set(lot, [
+        ...(amount < lot.amount ? [{ ...lot, amount: lot.amount - amount }] : []),
+        { ...redate(lot), key, product, amount, ...(perUnit !== undefined && { perUnit }) },
+      ])
     }
   }
-  const split = (lot: SaleLot): SaleLot[] => {
-    const part = moved.get(lot)
-    if (part === undefined) return [lot]
-    return part.amount === lot.amount
-      ? [part]
-      : [{ ...lot, amount: lot.amount - part.amount }, part]
-  }
-  return items.map((item) => ({ ...item, lots: item.lots.flatMap(split) }))
+  return items.map((item) => ({ ...item, lots: item.lots.flatMap((o) => replaced.get(o) ?? o) }))
+}
+
+function hasExpired({ expiresAt }: SaleLot, at: string): boolean {
+  return expiresAt !== undefined && msOf(expiresAt) <= msOf(at)
 }
 
 function msOf(time: string | undefined): number {

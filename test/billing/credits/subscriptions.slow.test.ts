@@ -104,6 +104,60 @@ it.each(['ada', 'team'])('keeps keys over two moves, with unspend by %s', async 
   expect([await balances(), await store.failedChecks()]).toEqual([[0, 0, 0], []])
 })
 
+it('replays a settled hold after a move, unless its amount shows another job', async () => {
+  const shop = await open(plans())
+  const { billing } = shop
+  const { id } = await shop.subscribe()
+  const work = async (subject, amount) => [
+    await billing.reserve({ ...tokens, subject, key: 'job', amount }),
+    await billing.settle({ ...tokens, subject, key: 'job', amount: 300 }),
+  ]
+  await work('ada', 400)
+  await billing.moveSubscription({ subscription: id, to: 'team', ...by })
+  expect(await work('team', 400)).toMatchObject(Array(2).fill({ replayed: true, balance: 700 }))
+  expect(await work('team', 500)).toMatchObject([{ balance: 200 }, { balance: 400 }])
+})
+
+it.each([
+  ['renewal', 'succeeded', 1000],
+  ['period', 'succeeded', 1000],
+  ['period', 'failed', 0],
+])('keeps what is left (%s) until a slow debit has %s', async (expires, outcome, balance) => {
+  const shop = await open(plans(expires))
+  const { billing, stripe, store } = shop
+  const made = await shop.subscribe()
+  await billing.spend({ ...tokens, amount: 400, key: 'work' })
+  stripe.setCard(made.customer, 'debits')
+  await shop.closePeriod(made)
+  await shop.skip(2 * day)
+  await store.reconcile()
+  await shop.skip(6 * day)
+  await billing.moveSubscription({ subscription: made.id, to: 'team', ...by })
+  expect(await billing.balance('team', 'tokens')).toBe(600)
+  stripe.settleDebit(stripe.find('subscription', made.id).latest_invoice, outcome)
+  await store.deliver()
+  expect([await billing.balance('team', 'tokens'), await store.failedChecks()]).toEqual([
+    balance,
+    [],
+  ])
+})
+
+it.each([
+  [{ product: 'team' }, 1500],
+  [{ quantity: 3 }, 1000],
+])('grants what a final invoice charges for half a past period (%j)', async (change, balance) => {
+  const shop = await open(plans('period', { grace: { days: 0 } }))
+  const made = await shop.subscribe()
+  await shop.skip((Date.parse(shop.periodOf(made).periodEnd) - shop.store.clockMs) / 2)
+  await shop.billing.change({ subject: 'ada', key: 'up', prorate: 'next_invoice', ...change })
+  await shop.billing.cancel({ subject: 'ada', key: 'end' })
+  await shop.closePeriod(made)
+  await shop.skip(10 * day)
+  expect(await shop.billing.balance('ada', 'tokens')).toBeCloseTo(balance, -1)
+  await shop.skip(10 * day)
+  expect([await shop.billing.balance('ada', 'tokens'), await shop.reconciled()]).toEqual([0, []])
+})
+
 const { meter: _, ...unmetered } = products.events
 
 it.each([{}, { minutes: products.minutes }])(
