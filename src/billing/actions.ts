@@ -54,8 +54,10 @@ export interface Change {
  * - `dropPause` withdraws a scheduled pause.
  * - `stopRetries` stops the collection of every bill with `willRetry`.
  * - `collect` has every bill with `isUnattempted` charged. A failed payment is no error.
+ * - `collectArrears` does so too, but first waives what the bill charges for a new period.
  */
-export type Preparation = 'voidChange' | 'dropChange' | 'dropPause' | 'stopRetries' | 'collect'
+export type Preparation =
+  'voidChange' | 'dropChange' | 'dropPause' | 'stopRetries' | 'collect' | 'collectArrears'
 
 /** What the table of actions can add to a command. `endNow` is sent as a cancellation `now`. */
 export type Step = Preparation | 'noCredit' | 'noCharge' | 'endNow'

@@ -25,6 +25,7 @@ const states = {
 const [draft, scheduled, negotiated] = Object.keys(states)
 const scenes = [
   [draft, 'cancel', {}, 'done', 'usage'],
+  [draft, 'cancel', { when: 'now' }, 'done', 'usage'],
   [scheduled, 'change', { quantity: 2 }, 'needs_payment', 'schedule'],
   [negotiated, 'change', { quantity: 2, allowLoss: ['schedule'] }, 'done', 'schedule'],
 ]
@@ -69,7 +70,7 @@ it.each(sampled(1, scenes))(
         subscription: [buyer.current().status, buyer.current().schedule, await buyer.seats()],
         invoices: buyer
           .invoices()
-          .map((each) => [each.status, each.total, each.attempt_count, each.auto_advance]),
+          .map((each) => [each.status, each.amount_due, each.attempt_count, each.auto_advance]),
         findings: await store.column(
           `select kind from findings where state = 'open' and order_id like '%${buyer.id}'`,
         ),

@@ -167,6 +167,21 @@ export const probes: Readonly<Record<string, Probe>> = {
       return billed()
     },
   },
+  'waived-renewal': {
+    question: "Is only the usage due once a credit note cancels a drafted renewal's plan?",
+    async run(lab) {
+      const { api, buyer } = lab
+      const { id, plan } = await planWithUsage(lab, true)
+      await buyer.advance(plan.current_period_end + hour / 2)
+      const invoice = (await api.subscriptions.retrieve(id)).latest_invoice as string
+      const { lines } = await api.invoices.finalizeInvoice(invoice, { auto_advance: true })
+      const { id: invoice_line_item, amount } = lines.data.find(({ quantity }) => quantity === 1)!
+      const line = { type: 'invoice_line_item', invoice_line_item, amount } as const
+      const result = await outcome(api.creditNotes.create({ invoice, lines: [line] }))
+      const { amount_remaining: due, total } = await api.invoices.retrieve(invoice)
+      return `${result}; ${due} of ${total} cents are due`
+    },
+  },
   'late-usage': {
     question: 'Is usage billed if its price is replaced right after it was sent?',
     async run(lab) {

@@ -210,6 +210,7 @@ test('the probes of usage, currencies, Managed Payments and discounts get answer
     'latest-end': expect.stringMatching(/^accepted; it ends after 36[56] days$/),
     'scheduled-update': 'accepted; the schedule is active, and ends with 50 units',
     'item-currency': expect.stringMatching(/^with it .*; without it /),
+    'waived-renewal': 'accepted; 25000 of 26000 cents are due',
     'small-invoice': 'it is paid, with 0 cents due',
     'canceled-card': 'yes',
     'managed-schedule': 'accepted',

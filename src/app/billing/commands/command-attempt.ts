@@ -10,7 +10,13 @@ import { finding } from '../../../workflow/finding-kinds.ts'
 import { afterFailure, failureOf, inFlightMs, notShown, openFinding } from '../action-attempt.ts'
 import type { Attempt, Attempts } from '../action-attempt.ts'
 import { nextForecast, settleLosses } from './command-losses.ts'
-import { commandsOf, obsoleteBy, requestOf, type StoredRequest } from './command-queue.ts'
+import {
+  commandsOf,
+  isCollection,
+  obsoleteBy,
+  requestOf,
+  type StoredRequest,
+} from './command-queue.ts'
 import { readCommand } from './command-reading.ts'
 import { scheduleMark } from './command-schedule.ts'
 import type { Forecast, Reading, SubscriptionRequest } from './command-types.ts'
@@ -136,8 +142,11 @@ class CommandAttempt {
         : { kind: 'uncertain', error: notYetShown }
     if (isComplete) return { kind: 'sent', receipt: await this.#ending(reading, held) }
     // Collecting a draft closes its period for usage, as an end now does.
-    const closing: Command | undefined =
-      step === 'collect' ? { kind: 'cancel', when: 'now' } : held ? undefined : reading.command
+    const closing: Command | undefined = isCollection(step)
+      ? { kind: 'cancel', when: 'now' }
+      : held
+        ? undefined
+        : reading.command
     const error = closing && (await awaitUsage(this.#attempt, closing))
     if (error !== undefined) return { kind: 'retry', error }
     this.#forecast = nextForecast(this.#forecast, reading)
@@ -204,7 +213,7 @@ class CommandAttempt {
     const attempt = this.#attempt
     const { calls, source, operation } = attempt
     // A bill that cannot be charged must not hold up the cancellation. The comparison reports its usage.
-    if (step === 'collect' && (cause === null || calls.failureOf(cause).kind !== 'refused')) {
+    if (isCollection(step) && (cause === null || calls.failureOf(cause).kind !== 'refused')) {
       this.#skipped.add(step)
       return undefined
     }
@@ -355,6 +364,7 @@ const manualSteps: Readonly<Record<Preparation | 'resume', string>> = {
   dropPause: 'withdraw the scheduled pause',
   stopRetries: 'stop the retries of the open invoices',
   collect: 'collect the draft invoice',
+  collectArrears: "collect the last invoice's usage and prorations",
   resume: 'withdraw the cancellation',
 }
 

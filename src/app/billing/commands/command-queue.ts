@@ -132,11 +132,16 @@ function withoutStakes(forecast: Forecast): Forecast {
   return { ...forecast, stakes: { ...forecast.stakes, ...unknown, metered: [], discounts: [] } }
 }
 
+/** Whether the step charges a bill. */
+export function isCollection(step: string | undefined): step is 'collect' | 'collectArrears' {
+  return step === 'collect' || step === 'collectArrears'
+}
+
 /** Whether a worker of 0.4.0 could lose something with this command. */
 function needsLossRule({ current, command, losses = [], preparations }: Reading): boolean {
   return (
     losses.length > 0 ||
-    preparations.includes('collect') ||
+    preparations.some(isCollection) ||
     itemsOf(current).some(({ period }) => period !== undefined) ||
     (command.kind !== 'cancel' && current.scheduled !== undefined) ||
     (command.kind === 'change' && Boolean(command.keptCoupons?.length))

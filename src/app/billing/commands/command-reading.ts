@@ -61,7 +61,8 @@ async function readCancelOrResume(
   const preparations: Preparation[] = steps
     .filter(isPreparation)
     .filter((step) => step !== 'stopRetries')
-  if (collects && can('collect')) preparations.push('collect')
+  const collection = isNow && !hasEnded ? 'collectArrears' : 'collect'
+  if (collects && can(collection)) preparations.push(collection)
   if (stops && can('stopRetries')) preparations.push('stopRetries')
   return {
     ...{ current, command, preparations, refusal, bills },

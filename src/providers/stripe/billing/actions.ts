@@ -45,12 +45,13 @@ async function paymentsOf(api: Stripe, id: string, record: string): Promise<Paym
 
 /** The actions of every Stripe source. */
 export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[]> = {
-  permissions: ['Subscriptions', 'Charges and Refunds', 'Invoices'],
+  permissions: ['Subscriptions', 'Charges and Refunds', 'Invoices', 'Credit notes'],
   supports: [
     'noCredit',
     'endNow',
     'stopRetries',
     'collect',
+    'collectArrears',
     'voidChange',
     'dropChange',
     'next_invoice',

@@ -13,10 +13,11 @@ import { idOf } from '../../../workflow/resolution.ts'
 import { timeOf, idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
 import { pagesOf, type PageParameters } from '../subscription/pages.ts'
+import { invoiceLines, lineDetails } from '../subscription/prices.ts'
 import { currentBills } from './current.ts'
 import { itemParams, required } from './fields.ts'
 import { scheduleChange, unlessRefused, type Current } from './schedules.ts'
-import { deferred, isFlexible, usageLines } from './stakes.ts'
+import { deferred, isFlexible, priceIdOf, sumOf, usageLines } from './stakes.ts'
 
 type Params = Stripe.SubscriptionUpdateParams
 
@@ -141,15 +142,53 @@ function feedbackOf({ reason, comment }: CancelFeedback = {}): Pick<
 }
 
 /** Stripe charges a final invoice itself once it advances, which leaves time for the last usage to count. */
-async function collect(api: Stripe, current: Current, id: string): Promise<unknown> {
+async function collect(
+  api: Stripe,
+  current: Current,
+  id: string,
+  step: Preparation,
+): Promise<unknown> {
   if (current.ends === 'ended') return api.invoices.update(id, { auto_advance: true })
-  let invoice = await api.invoices.retrieve(id)
+  let invoice: Stripe.Invoice = await api.invoices.retrieve(id)
   if (invoice.status === 'draft')
     invoice = await api.invoices.finalizeInvoice(id, { auto_advance: true })
+  if (step === 'collectArrears') invoice = await waiveNewPeriod(api, current, invoice)
   if (invoice.status !== 'open' || invoice.attempted) return undefined
   return api.invoices.pay(id).catch((error: { readonly statusCode?: number }) => {
     if (error.statusCode !== 402) throw error
   })
+}
+
+/** The buyer will not get the renewal's period, so a credit note cancels its lines before the charge. */
+async function waiveNewPeriod(
+  api: Stripe,
+  current: Current,
+  invoice: Stripe.Invoice,
+): Promise<Stripe.Invoice> {
+  const all = await invoiceLines(api, { ...invoice })
+  const ahead = all.filter(
+    (line) =>
+      itemsOf(current).some(({ price, isUsage }) => price === priceIdOf(line) && !isUsage) &&
+      lineDetails(line)['proration'] !== true &&
+      Number(line['amount']) > 0,
+  )
+  const { amount } = sumOf(ahead)
+  if (amount <= 0 || invoice.amount_paid + invoice.pre_payment_credit_notes_amount > 0)
+    return invoice
+  // What the customer's balance has paid of it goes back there.
+  const fromBalance = amount - invoice.amount_remaining
+  const lines = ahead.map((line) => ({
+    type: 'invoice_line_item' as const,
+    invoice_line_item: String(line['id']),
+    amount: Number(line['amount']),
+  }))
+  // Stripe credits a line only up to its amount, so a repeat cannot credit it twice.
+  await api.creditNotes.create({
+    invoice: invoice.id,
+    lines,
+    ...(fromBalance > 0 && { credit_amount: fromBalance }),
+  })
+  return api.invoices.retrieve(invoice.id)
 }
 
 /** Sends a step that clears the way for a command. */
@@ -165,9 +204,9 @@ export async function prepare(api: Stripe, current: Current, step: Preparation):
       keepsEnd ? { preserve_cancel_date: true } : {},
     )
   }
-  if (step === 'collect')
+  if (step === 'collect' || step === 'collectArrears')
     for (const { id, isUnattempted } of await currentBills(api, current, false))
-      if (isUnattempted === true) await collect(api, current, id)
+      if (isUnattempted === true) await collect(api, current, id, step)
   if (step === 'stopRetries')
     for (const { id, willRetry } of await currentBills(api, current, false))
       if (willRetry === true) await api.invoices.update(id, { auto_advance: false })

@@ -6,6 +6,7 @@ import {
   entitlementsOf,
   productOf,
   returnedAmount,
+  returnedFraction,
   signOf,
   type Units,
 } from './lines.ts'
@@ -249,7 +250,11 @@ function paidAfterEnd(
   // The final invoice also collects the deferred prorations of a period that was billed before.
   const isDeferred = ({ share, period }: Line): boolean =>
     Math.abs(share ?? 1) < 1 || earlierEnds.includes(period?.end)
-  const late = sales.filter(
+  const kept = sales.map((sale) => ({
+    ...sale,
+    lines: sale.lines.filter((line) => returnedFraction(sale, line) < 1),
+  }))
+  const late = kept.filter(
     ({ paidAt, state, total, lines, reason }) =>
       state === 'paid' &&
       total > 0 &&

@@ -178,6 +178,11 @@ test('the requests of usage match the SDK', async () => {
     }
     expect(await shop.billing.cancel(request)).toMatchObject({ status: 'done' })
   }
+  const cy = await shop.subscribe('cy')
+  await shop.billing.change({ subject: 'cy', key: 'up', quantity: 5, prorate: 'next_invoice' })
+  shop.stripe.renewSubscription(cy.id)
+  await shop.billing.cancel({ subject: 'cy', key: 'in the draft hour', when: 'now' })
+  expect(shop.stripe.all('credit_note')).toHaveLength(1)
   const { billing, calls } = shop.store.parts.config.sources.get('stripe').source
   const rate = await billing.usage.rate(
     calls.client('', new AbortController().signal),

@@ -9,10 +9,10 @@ import type { Transaction } from './transaction.ts'
 /** What a credit note gives back, in minor units. */
 export interface CreditNoteInput {
   invoice: string
-  /** Default: the named line's amount, or the invoice's total. */
+  /** Default: the named lines' amount after discounts, or the invoice's total. */
   amount?: number
-  /** The id of the invoice line that it credits. */
-  line?: string
+  /** The id of the invoice line that it credits, or of several that it credits in full. */
+  line?: string | string[]
   /** The part that is refunded to the payment method. */
   refund?: number
   /** The part that goes to the customer's balance. The rest is returned outside Stripe. */
@@ -22,18 +22,24 @@ export interface CreditNoteInput {
 /** Issues a credit note: its refund's events, `credit_note.created`, and `invoice.paid` if nothing is due any more. */
 export function createCreditNote(tx: Transaction, input: CreditNoteInput): Stripe.CreditNote {
   const invoice = tx.get('invoice', input.invoice, 'invoice')
-  const line = invoice.lines.data.find(({ id }) => id === input.line)
-  const { amount = line?.amount ?? invoice.total, refund: refunded = 0, balance = 0 } = input
+  const lines = invoice.lines.data.filter(({ id }) => [input.line].flat().includes(id))
+  const named = lines.reduce((sum, line) => sum + netOf(line), 0)
+  const {
+    amount = lines.length > 0 ? named : invoice.total,
+    refund: refunded = 0,
+    balance = 0,
+  } = input
   const { pre_payment_credit_notes_amount: pre, post_payment_credit_notes_amount: post } = invoice
   const isPaid = invoice.status === 'paid'
   if (!isPaid && invoice.status !== 'open')
     throw refused(`This invoice is ${invoice.status}: it cannot be credited.`)
-  if (amount > (isPaid ? invoice.total - pre - post : invoice.amount_remaining))
+  const returned = isPaid ? amount : Math.max(0, amount - invoice.amount_remaining)
+  if (isPaid ? amount > invoice.total - pre - post : returned > balance)
     throw refused('The credit note is larger than what is left of the invoice.')
-  if (refunded + balance > (isPaid ? amount : 0))
+  if (refunded + balance > returned)
     throw refused('The refund and the balance credit are larger than the amount that was paid.')
   const note = tx.create<Stripe.CreditNote>({
-    ...buildCreditNote(tx, invoice, amount, line),
+    ...buildCreditNote(tx, invoice, { amount, returned }, lines),
     customer_balance_transaction: balance > 0 ? `cb${tx.id('transaction')}` : null,
     out_of_band_amount: (isPaid && amount - refunded - balance) || null,
     refunds: refunded > 0 ? [refundFor(tx, invoice, refunded)] : [],
@@ -67,6 +73,10 @@ export function voidCreditNote(tx: Transaction, id: string): Stripe.CreditNote {
   return voided
 }
 
+function netOf({ amount, discount_amounts: discounts }: Stripe.InvoiceLineItem): number {
+  return (discounts ?? []).reduce((rest, each) => rest - each.amount, amount)
+}
+
 function refundFor(
   tx: Transaction,
   { id }: Stripe.Invoice,
@@ -81,8 +91,8 @@ function refundFor(
 function buildCreditNote(
   tx: Transaction,
   invoice: Stripe.Invoice,
-  amount: number,
-  line: Stripe.InvoiceLineItem | undefined,
+  { amount, returned }: { amount: number; returned: number },
+  lines: readonly Stripe.InvoiceLineItem[],
 ): Omit<Stripe.CreditNote, 'customer_balance_transaction' | 'out_of_band_amount' | 'refunds'> {
   const id = tx.id('credit_note')
   const isPaid = invoice.status === 'paid'
@@ -94,9 +104,10 @@ function buildCreditNote(
     metadata: {},
     pretax_credit_amounts: [],
   }
-  const item: Stripe.CreditNoteLineItem = {
+  const itemOf = (line?: Stripe.InvoiceLineItem, at = 0): Stripe.CreditNoteLineItem => ({
     ...common,
-    id: id.replace('cn_', 'cnli_'),
+    ...(line && lines.length > 1 && { amount: netOf(line) }),
+    id: id.replace('cn_', `cnli_${at || ''}`),
     object: 'credit_note_line_item',
     description: line?.description ?? 'Credit',
     ...(line && { invoice_line_item: line.id }),
@@ -106,7 +117,7 @@ function buildCreditNote(
     type: line ? 'invoice_line_item' : 'custom_line_item',
     unit_amount: null,
     unit_amount_decimal: null,
-  }
+  })
   return {
     ...common,
     id,
@@ -118,12 +129,12 @@ function buildCreditNote(
     customer_account: null,
     effective_at: tx.now,
     invoice: invoice.id,
-    lines: list(`/v1/credit_notes/${id}/lines`, [item]),
+    lines: list(`/v1/credit_notes/${id}/lines`, lines.length > 0 ? lines.map(itemOf) : [itemOf()]),
     memo: null,
     number: `${invoice.number}-CN`,
     pdf: `https://pay.stripe.com/credit_notes/${id}/pdf`,
-    post_payment_amount: isPaid ? amount : 0,
-    pre_payment_amount: isPaid ? 0 : amount,
+    post_payment_amount: returned,
+    pre_payment_amount: amount - returned,
     reason: null,
     shipping_cost: null,
     status: 'issued',
@@ -132,7 +143,7 @@ function buildCreditNote(
     total: amount,
     total_excluding_tax: amount,
     total_taxes: [],
-    type: isPaid ? 'post_payment' : 'pre_payment',
+    type: isPaid ? 'post_payment' : returned > 0 ? 'mixed' : 'pre_payment',
     voided_at: null,
   }
 }

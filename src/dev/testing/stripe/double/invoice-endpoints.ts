@@ -1,6 +1,7 @@
 /** The writing endpoints of invoices and their items. */
-import { invalidRequest, StripeApiError } from './api-error.ts'
+import { invalidRequest, refused, StripeApiError } from './api-error.ts'
 import { hasEnded, renewSubscription } from './billing-verbs.ts'
+import { createCreditNote } from './credit-note-verbs.ts'
 import type { Parameters } from './form-parameters.ts'
 import {
   addInvoiceItem,
@@ -21,6 +22,7 @@ import {
   integer,
   metadata,
   nested,
+  nestedList,
   newMetadata,
   oneOf,
   requiredText,
@@ -70,6 +72,19 @@ export const invoiceEndpoints: readonly WriteEndpoint[] = [
   endpoint('POST /v1/invoices/:id/pay', 'off_session payment_method', (given, id) => {
     const method = text(given, 'payment_method')
     return (tx) => chargeInvoice(tx, id, method)
+  }),
+  endpoint('POST /v1/credit_notes', 'credit_amount invoice lines', (given) => {
+    const invoice = requiredText(given, 'invoice')
+    const asked = nestedList(given, 'lines')
+    const line = asked.map((each) => requiredText(each, 'invoice_line_item'))
+    return (tx) => {
+      const { data } = tx.get('invoice', invoice, 'invoice').lines
+      const isWhole = (each: Parameters, at: number): boolean =>
+        data.some(({ id, amount }) => id === line[at] && amount === integer(each, 'amount'))
+      if (asked.length === 0 || !asked.every(isWhole))
+        throw refused('The simulation credits only the whole amounts of invoice lines.')
+      return createCreditNote(tx, { invoice, line, balance: integer(given, 'credit_amount') ?? 0 })
+    }
   }),
   endpoint('POST /v1/invoices/:id/void', '', (_, id) => (tx) => voidInvoice(tx, id)),
   endpoint(
