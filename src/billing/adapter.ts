@@ -134,6 +134,8 @@ export interface CheckoutInput {
   readonly params: Readonly<Record<string, unknown>>
   /** The subject's linked customer. */
   readonly customer: string | undefined
+  /** Whether a customer is linked with another subject. */
+  readonly isAnothers?: ((customer: string) => Promise<boolean>) | undefined
   /** An idempotency key for creating the subject's customer. */
   readonly customerKey: string
   /** Links a customer that the adapter has just created. */

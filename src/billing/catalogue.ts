@@ -62,6 +62,11 @@ export function productOf(
   return ids.map((id) => byId.get(source)?.get(id)).find((each) => each !== undefined)
 }
 
+/** A subject has one subscription per plan: the product's group, or else the product. */
+export function planOf({ name, group }: CatalogueProduct): string {
+  return group === undefined ? `product:${name}` : `group:${group}`
+}
+
 /** The present name of a recorded product. If it was renamed, its ids lead to it. */
 export function presentName(
   { products, byId }: Catalogue,

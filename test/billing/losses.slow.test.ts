@@ -171,6 +171,20 @@ describe('a schedule', () => {
     },
   )
 
+  it('is offered for withdrawal only while it is our own', async () => {
+    const { store, stripe, buyer } = await open()
+    const ada = await buyer('ada', { seats: 3 })
+    const account = () => store.deliver().then(() => store.billing.account('ada'))
+    await ada.change({ quantity: 2, when })
+    expect(await account()).toMatchObject({ can: { keep: true } })
+    stripe.releaseSchedule(ada.current().schedule)
+    ada.negotiate(50)
+    expect(await account()).toMatchObject({
+      scheduled: { items: [{ quantity: 50 }] },
+      can: { keep: false },
+    })
+  })
+
   it('whose settings Stripe rejects is not left behind', async () => {
     const { stripe, buyer } = await open()
     const ada = await buyer('ada', { seats: 3 })
@@ -229,7 +243,7 @@ describe('a cancellation', () => {
       await ada.days(9)
       expect([ada.current().status, ada.invoices()[1]]).toMatchObject([
         state,
-        { status, attempt_count },
+        { status, attempt_count, ...(units > 0 && { amount_due: 1000 }) },
       ])
       expect(await severities(store)).toEqual(isLost ? ['money_forfeited medium'] : [])
     },

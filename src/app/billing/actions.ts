@@ -1,5 +1,6 @@
 /** Actions ask the provider for a change. Access and credits still follow only the provider's facts. */
-import type { CancelFeedback, Command, Loss, Refusal, When } from '../../billing/actions.ts'
+import type { BillingActions, CancelFeedback, Change, Command } from '../../billing/actions.ts'
+import type { Loss, Refusal, When } from '../../billing/actions.ts'
 import { asPlan, isSameItems, itemsOf, targetOf } from '../../billing/commands/items.ts'
 import { lossesField } from '../../billing/commands/losses.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -166,10 +167,7 @@ export async function planCancel(
 }
 
 /** What a change would do and lose, or why it would be refused. It writes nothing. */
-export async function planChange(
-  parts: BillingParts,
-  resolved: Resolved,
-): Promise<Required<Planned>> {
+async function planChange(parts: BillingParts, resolved: Resolved): Promise<Required<Planned>> {
   const { seller, current, change, named, price, hasCredits, allowLoss, version } = resolved
   const actions = actionsOf(seller)
   const request = { ...requestOf(resolved, change), named, allowLoss, version }
@@ -185,19 +183,40 @@ export async function planChange(
   return planned
 }
 
-async function previewChange(parts: BillingParts, resolved: Resolved): Promise<ChangePreview> {
-  const { seller, current, change, price } = resolved
-  const { command, held, refusal, losses } = (await planChange(parts, resolved)).reading
+/** What `previewChange` and `quote` both report. `due` is unknown if the provider has no preview. */
+export interface PricedChange {
+  readonly reading: Reading
+  readonly refusal: Refusal | undefined
+  readonly changesItems: boolean
+  readonly isBilled: boolean
+  readonly due: Awaited<ReturnType<NonNullable<BillingActions['preview']>>> | undefined
+}
+
+/** Plans a change, and asks the provider what it would charge now. */
+export async function priceChange(parts: BillingParts, resolved: Resolved): Promise<PricedChange> {
+  const { seller, current } = resolved
+  const { reading } = await planChange(parts, resolved)
+  const change = reading.command as Change
+  const isRefused = reading.held === undefined || reading.refusal?.code === 'would_lose'
+  const refusal = isRefused ? reading.refusal : undefined
+  const changesItems = !isSameItems(itemsOf(current), targetOf(change))
+  const isCharged = current.status === 'trialing' ? change.endTrial === true : changesItems
+  const isNow = !refusal && change.when === 'now'
   const { preview } = actionsOf(seller)
-  const free = { amount: 0, currency: currencyOf(price), ...lossesField(losses) }
-  if (refusal?.code === 'would_lose') return { ...free, refusal }
-  if (preview === undefined)
+  const due =
+    isNow && (isCharged || changesItems)
+      ? await seller.call(async (api) => preview?.(api, current, change.to, change))
+      : undefined
+  return { reading, refusal, changesItems, isBilled: isNow && isCharged, due }
+}
+
+async function previewChange(parts: BillingParts, resolved: Resolved): Promise<ChangePreview> {
+  const { seller, price } = resolved
+  const { reading, refusal, due } = await priceChange(parts, resolved)
+  if (actionsOf(seller).preview === undefined && refusal?.code !== 'would_lose')
     throw unsupported(seller, 'the provider has no preview: show billing.prices instead')
-  if (refusal !== undefined && held === undefined) return { ...free, refusal }
-  if (command.kind !== 'change' || command.when === 'period_end') return free
-  if (isSameItems(itemsOf(current), targetOf(change)) && command.endTrial !== true) return free
-  const due = await seller.call((api) => preview(api, current, command.to, command))
-  return { ...free, amount: due.amount, currency: currencyOf(due) }
+  const charge = { amount: due?.amount ?? 0, currency: currencyOf(due ?? price) }
+  return { ...charge, ...lossesField(reading.losses), ...(refusal && { refusal }) }
 }
 
 /** A command is recorded even if its target holds now, because an earlier one may still be under way. */

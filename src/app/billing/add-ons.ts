@@ -1,11 +1,10 @@
 /** The prices of the products that are sold beside a plan. */
 import type { CurrentPrice, Feature, Plan } from '../../billing/actions.ts'
-import type { Catalogue, CatalogueProduct } from '../../billing/catalogue.ts'
+import { planOf, type Catalogue, type CatalogueProduct } from '../../billing/catalogue.ts'
 import { asPlan, isSameInterval, isShorter } from '../../billing/commands/items.ts'
 import type { Interval } from '../../billing/facts.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import { actionsOf, invalid, unsupported } from './action-operations.ts'
-import { planOf } from './checkout/eligibility.ts'
 import type { Seller } from './sellers.ts'
 
 /** Quantities by product. */

@@ -25,7 +25,7 @@ export interface AccountAbilities {
   readonly change: boolean
   /** Change it at the period's end. If only `change` is true, offer the portal for a downgrade. */
   readonly schedule: boolean
-  /** Withdraw a scheduled or unpaid change. */
+  /** Withdraw an unpaid change, or one that `change` has scheduled. */
   readonly keep: boolean
   readonly cancel: boolean
   readonly resume: boolean
@@ -106,7 +106,8 @@ export function abilitiesOf(
     checkout: plan === undefined ? status !== 'confirming' : isNeverPaid,
     change: isChangeable && allows('raise'),
     schedule: isChangeable && supports.includes('dropChange') && allows('later'),
-    keep: (isUnpaid || plan?.isScheduled === true) && allows('keep'),
+    keep:
+      (isUnpaid || (plan?.isScheduled === true && plan.ownsSchedule === true)) && allows('keep'),
     cancel: plan?.memo?.endsAt === undefined && allows('cancel'),
     resume: status === 'ending' && allows('resume'),
     pay: portal && !isNeverPaid && (isOwing || isUnpaid),

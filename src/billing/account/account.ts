@@ -6,6 +6,7 @@ import type { Queryable } from '../credits/call.ts'
 import type { Interval, SubscriptionStatus } from '../facts.ts'
 import { currentPlan, runningStates } from '../overview.ts'
 import type { MemoItem } from '../subscription/memo.ts'
+import { hasUsedTrial } from '../subscription/trials.ts'
 import { topUpsOf, type TopUp } from '../top-ups.ts'
 import type { Usage } from '../usage/counting.ts'
 import { meterNames } from '../usage/terms.ts'
@@ -90,7 +91,9 @@ export async function accountOf(
   return {
     ...standing,
     free: held.isFree,
-    trials: unusedTrials(catalogue, stored),
+    trials: [...catalogue.products.values()]
+      .filter((each) => each.trialDays && !hasUsedTrial(catalogue, stored.subscriptions, each))
+      .map(({ name }) => name),
     entitlements: Object.fromEntries(held.entitlements),
     balances: Object.fromEntries(held.balances),
     frozen: stored.frozen,
@@ -154,16 +157,4 @@ function itemsOf(catalogue: Catalogue, items: readonly MemoItem[] = []): Account
     interval: interval?.unit ?? null,
     intervalCount: interval?.count ?? null,
   }))
-}
-
-/** One trial uses up those of its whole group, as in `checkout`. */
-function unusedTrials(catalogue: Catalogue, { subscriptions }: StoredAccount): string[] {
-  const tried = subscriptions
-    .filter(({ hadTrial, memo }) => hadTrial || memo?.trialEnd !== undefined)
-    .flatMap(({ memo }) => itemsOf(catalogue, memo?.items))
-    .flatMap(({ product }) => catalogue.products.get(product) ?? [])
-  return [...catalogue.products.values()]
-    .filter(({ trialDays }) => trialDays)
-    .filter(({ name, group }) => !tried.some((o) => (group ? o.group === group : o.name === name)))
-    .map(({ name }) => name)
 }

@@ -17,6 +17,8 @@ export interface StoredSubscription {
   readonly accessUntil: string | null
   readonly hadTrial: boolean
   readonly hasOpenAction: boolean
+  /** Whether the last change left a schedule of its own, and no fetch has shown another since. */
+  readonly ownsSchedule: boolean | null
   /** Whether the last fetch showed a pending bill that no sale has recorded since. */
   readonly awaitsPayment: boolean
 }
@@ -81,6 +83,12 @@ function subscriptionsSql(s: string): string {
       'hadTrial', exists (select from ${s}ledger_decisions d where d.order_id = o.order_id and d.to_state = 'trialing' offset 0),
       'hasOpenAction', exists (select from ${s}outbox_operations p
         where p.order_id = o.order_id and p.name in ('change', 'cancel', 'resume') and p.finished_at is null offset 0),
+      'ownsSchedule', (select p.name = 'change' and p.receipt ->> 'scheduled' is distinct from '' and not exists (
+          select from ${s}ledger_decisions d where d.order_id = o.order_id and d.decided_at > p.finished_at
+            and d.evidence #> '{memo,scheduled}' <> l.memo -> 'scheduled' offset 0)
+        from (select name, receipt, finished_at from ${s}outbox_operations where order_id = o.order_id offset 0) p
+        where l.memo -> 'scheduled' is not null and p.name in ('change', 'cancel') and p.receipt ->> 'status' <> 'refused'
+        order by p.finished_at desc limit 1),
       'awaitsPayment', exists (select from jsonb_array_elements(l.memo -> 'bills') b
         where b ->> 'status' = 'pending' and not exists (select from ${s}fulfillment_effects e
           where e.order_id = (split_part(o.order_id, ':', 1) || ':sale:' || (b ->> 'id')) collate "C" and e.effect_type = 'sale' offset 0)))

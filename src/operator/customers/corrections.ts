@@ -1,7 +1,7 @@
 /** Takes credits back and moves subscriptions, for the console, the API and the CLI. */
 import { z } from 'zod'
 import { allowanceRules } from '../../app/billing/billing-api.ts'
-import { planOf } from '../../app/billing/checkout/eligibility.ts'
+import { planOf } from '../../billing/catalogue.ts'
 import {
   moveSubscription,
   previewMove,

@@ -42,10 +42,44 @@ function trialOf({ trialDays }: CheckoutInput): Json {
     : { trial_interval: 'day', trial_interval_count: trialDays }
 }
 
+async function ownerOf(api: RestApi, customer: string): Promise<string | undefined> {
+  const { items } = await api.get<{ items: { id: string; role: string }[] }>(
+    path`/v1/customers/${customer}/members`,
+    { role: 'owner' },
+  )
+  return items.find(({ role }) => role === 'owner')?.id
+}
+
+/**
+ * Polar would put the sale on the address's customer, and so into another subject's portal. A team needs
+ * no address of its own. Its owner has it, unless the organization has neither members nor seats enabled.
+ */
+async function createTeam(
+  api: RestApi,
+  { isAnothers }: CheckoutInput,
+  email: string,
+): Promise<string | undefined> {
+  try {
+    const { items } = await api.get<{ items: { id: string }[] }>('/v1/customers/', { email })
+    if (items[0] === undefined || !(await isAnothers?.(items[0].id))) return undefined
+    const team = await api.post<{ id: string }>('/v1/customers/', {
+      type: 'team',
+      owner: { email },
+    })
+    if ((await ownerOf(api, team.id)) !== undefined) return team.id
+    await api.delete(path`/v1/customers/${team.id}`)
+  } catch (error) {
+    // The sale is still right without a customer of its own.
+    if (!(error instanceof RestError && [403, 404, 422].includes(error.status))) throw error
+  }
+  return undefined
+}
+
 async function checkout(api: RestApi, input: CheckoutInput): Promise<{ id: string; url: string }> {
   const quantity = await quantityOf(api, input)
   const { id, url } = await withCustomer(input, {
     create: async (email) => (await api.post<{ id: string }>('/v1/customers/', { email })).id,
+    createSecond: (email) => createTeam(api, input, email),
     open: (customer_id) =>
       api.post<{ id: string; url: string }>('/v1/checkouts/', {
         ...trialOf(input),
@@ -74,12 +108,8 @@ async function portal(
     api.post('/v1/customer-sessions/', { customer_id: customer, member_id, return_url: returnUrl })
   const session = await open().catch(async (error: unknown) => {
     if (!(error instanceof RestError && error.reason.endsWith('member_id'))) throw error
-    const { items } = await api.get<{ items: { id: string; role: string }[] }>(
-      path`/v1/customers/${customer}/members`,
-      { role: 'owner' },
-    )
-    const owner = items.find(({ role }) => role === 'owner')
-    if (owner) return open(owner.id)
+    const owner = await ownerOf(api, customer)
+    if (owner !== undefined) return open(owner)
     throw new HookledgerError(
       'HKL_BILLING_REFUSED',
       `Polar customer ${customer} is a team without an owner: give one of its members that role`,

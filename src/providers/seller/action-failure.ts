@@ -7,6 +7,7 @@ const passingConflicts = [
   '',
   'conflict',
   'concurrent_modification',
+  'subscription_locked_consent_review_period',
   'subscription_locked_processing',
   'subscription_locked_renewal',
   'SubscriptionLocked',

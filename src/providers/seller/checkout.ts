@@ -9,6 +9,8 @@ export const checkoutIdPlaceholder: RegExp = /(?:\{|%7B)CHECKOUT_(?:SESSION_)?ID
 export interface CustomerSteps<T> {
   /** Returns the new customer's id. */
   create(email: string): Promise<string>
+  /** Creates one although the address is taken. Undefined leaves the sale to the address's customer. */
+  createSecond?(email: string): Promise<string | undefined>
   open(customer: string | undefined): Promise<T>
   /** Whether `open` failed because the customer is deleted or archived. */
   isGone(error: RestError, customer: string): boolean | Promise<boolean>
@@ -34,7 +36,8 @@ export async function withCustomer<T>(
   const email = params['customer_email']
   if (typeof email !== 'string') return steps.open(undefined)
   const created = await steps.create(email).catch((error: unknown) => {
-    if (error instanceof RestError && [409, 422].includes(error.status)) return undefined
+    if (error instanceof RestError && [409, 422].includes(error.status))
+      return steps.createSecond?.(email)
     throw error
   })
   if (created !== undefined) await link(created)

@@ -145,7 +145,7 @@ export function restCalls(
     }
     const [response, text] = await (version?.send(once) ?? once())
     if (!response.ok) throw new RestError(request, response, text, fixes)
-    return JSON.parse(text) as T
+    return (response.status === 204 && init.method === 'DELETE' ? {} : JSON.parse(text)) as T
   }
   return {
     client: (_account, signal, rank = priority.interactive): RestApi => ({

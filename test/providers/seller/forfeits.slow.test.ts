@@ -101,3 +101,18 @@ it.each(['paddle', 'polar', 'lemonSqueezy'])(
     ).toEqual(['app', 'canceled', 'portal'].map((subject) => ({ subject, lost })))
   },
 )
+
+it('Polar gets a customer for each subject of one address', async () => {
+  const { seller, billing, settle } = await actingShop('polar')
+  const [successUrl, params] = ['https://app.example', { customer_email: 'ada@example.com' }]
+  const portals = new Set()
+  for (const subject of ['user', 'team', 'club']) {
+    seller.pay((await billing.checkout({ subject, product: 'pro', successUrl, params })).id, false)
+    await settle()
+    portals.add((await billing.portal({ subject, returnUrl: successUrl })).url)
+    expect(await billing.change({ subject, key: subject, product: 'max' })).toMatchObject({
+      status: 'done',
+    })
+  }
+  expect(portals.size).toBe(3)
+})

@@ -1,6 +1,6 @@
 /** The calls around a provider's hosted pages: checkout, its success page and the customer portal. */
 import type { CheckoutResult } from '../../../billing/adapter.ts'
-import type { CatalogueProduct } from '../../../billing/catalogue.ts'
+import { planOf, type CatalogueProduct } from '../../../billing/catalogue.ts'
 import { readCutover } from '../../../billing/context.ts'
 import { checkedName } from '../../../billing/credits/input.ts'
 import { mergedSubjectsSql } from '../../../billing/overview.ts'
@@ -16,7 +16,7 @@ import type { Confirmation } from '../../confirm/confirm.ts'
 import type { Confirm } from '../../confirm/create-confirm.ts'
 import { linkCustomer } from '../../subjects/subjects.ts'
 import { checkedAddOns, checkoutAddOns, requireQuantity, type AddOns } from '../add-ons.ts'
-import { checkEligibility, planOf } from './eligibility.ts'
+import { checkEligibility } from './eligibility.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts, type Seller } from '../sellers.ts'
 import { customerOf } from '../subscription-customer.ts'
@@ -165,8 +165,24 @@ export async function checkout(
       plan: planOf(sold),
       isListed,
       isRecorded,
+      isAnothers: (other) => isAnothers(db, seller, subject, other),
     }),
   )
+}
+
+async function isAnothers(
+  db: Database,
+  { provider }: Seller,
+  subject: string,
+  customer: string,
+): Promise<boolean> {
+  const s = db.schema
+  const rows = await db.query({
+    text: `select 1 from ${s}sources n join ${s}customer_links l using (source_id)
+      where n.provider = $1 and l.customer_id = $2 and l.subject <> all (${mergedSubjectsSql(s, '$3::text')})`,
+    values: [provider, customer, subject],
+  })
+  return rows.length > 0
 }
 
 async function isOneTime(seller: Seller, id: string): Promise<boolean> {

@@ -1,8 +1,9 @@
 /** Whether a subject may buy a product now, and whether it gets the trial. */
-import { presentName, type Catalogue, type CatalogueProduct } from '../../../billing/catalogue.ts'
+import type { Catalogue, CatalogueProduct } from '../../../billing/catalogue.ts'
 import { mergedSubjectsSql } from '../../../billing/overview.ts'
 import { standings } from '../../../billing/subscription/decide.ts'
 import { memoSql, type Memo } from '../../../billing/subscription/memo.ts'
+import { hasUsedTrial, heldInPlan } from '../../../billing/subscription/trials.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import type { Database } from '../../../postgres/executor.ts'
 
@@ -25,11 +26,6 @@ interface History {
     readonly memo: Memo | null
     readonly hadTrial: boolean
   }[]
-}
-
-/** A subject has one subscription per plan: the product's group, or else the product. */
-export function planOf({ name, group }: CatalogueProduct): string {
-  return group === undefined ? `product:${name}` : `group:${group}`
 }
 
 /**
@@ -60,18 +56,11 @@ export async function checkEligibility(
       'HKL_BILLING_INVALID',
       "params names a subscription that is not the subject's: pass the id of one from overview",
     )
-  let { trialDays } = product
-  for (const { order, state, memo, hadTrial } of subscriptions) {
-    const held = (memo?.items ?? [])
-      .flatMap(
-        (item) =>
-          catalogue.products.get(
-            presentName(catalogue, item.product, item.price === undefined ? [] : [item.price]),
-          ) ?? [],
-      )
-      .find((each) => planOf(each) === planOf(product))
+  const trialDays =
+    product.trialDays && (hasUsedTrial(catalogue, subscriptions, product) ? 0 : product.trialDays)
+  for (const { order, state, memo } of subscriptions) {
+    const held = heldInPlan(catalogue, memo, product)
     if (held === undefined) continue
-    if (trialDays !== undefined && (hadTrial || memo?.trialEnd !== undefined)) trialDays = 0
     // Its first payment failed, and the portal cannot collect a voided invoice.
     const isNeverPaid = state === 'unpaid' && memo?.needsBills === true
     if (standings[state] === undefined || isNeverPaid || order === upgrades) continue

@@ -1,6 +1,11 @@
 /** Turns a request for a change into its absolute target. */
 import type { Change, CurrentItem, CurrentPrice } from '../../../billing/actions.ts'
-import { productOf, type Catalogue, type CatalogueProduct } from '../../../billing/catalogue.ts'
+import {
+  planOf,
+  productOf,
+  type Catalogue,
+  type CatalogueProduct,
+} from '../../../billing/catalogue.ts'
 import {
   asPlan,
   isSameInterval,
@@ -15,7 +20,6 @@ import { invalid, refuseUnsupported, unsupported } from '../action-operations.ts
 import { addOnsOf, companionsOf, idsOf, meteredQuantity, newItem } from '../add-ons.ts'
 import { pricesUpTo, requireFeature, requireQuantity, type NewItem } from '../add-ons.ts'
 import type { ChangeOptions, PlanChange } from './change-request.ts'
-import { planOf } from '../checkout/eligibility.ts'
 import { billingOf, type BillingParts, type Seller } from '../sellers.ts'
 import { findSubscription, requireChargeable, type Found } from './subscription-commands.ts'
 

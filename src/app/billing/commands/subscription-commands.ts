@@ -1,12 +1,11 @@
 /** Finds the subscription that an action means. */
 import type { CurrentSubscription } from '../../../billing/actions.ts'
-import type { CatalogueProduct } from '../../../billing/catalogue.ts'
+import { planOf, type CatalogueProduct } from '../../../billing/catalogue.ts'
 import { isOver } from '../../../billing/commands/conditions.ts'
 import { mergedSubjectsSql, subscriptionsOf } from '../../../billing/overview.ts'
 import { standings } from '../../../billing/subscription/decide.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { actionsOf, invalid, objectId, sellerOfOrder } from '../action-operations.ts'
-import { planOf } from '../checkout/eligibility.ts'
 import { billingOf, checkedSubject, type BillingParts, type Seller } from '../sellers.ts'
 
 /** Names a subscription. */

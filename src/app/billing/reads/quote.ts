@@ -3,10 +3,10 @@ import type { Change, CurrentPrice, Loss, Refusal, When } from '../../../billing
 import { creditsAfter, type CreditedItem } from '../../../billing/account/credits-after.ts'
 import { productOf } from '../../../billing/catalogue.ts'
 import { clockOffsetSql } from '../../../billing/clock.ts'
-import { isSameItems, itemsOf, targetOf } from '../../../billing/commands/items.ts'
+import { itemsOf, targetOf } from '../../../billing/commands/items.ts'
 import { holdingsOf } from '../../../billing/credits/access.ts'
 import { actionsOf, invalid } from '../action-operations.ts'
-import { commandFields, planCancel, planChange } from '../actions.ts'
+import { commandFields, planCancel, priceChange } from '../actions.ts'
 import {
   changeFields,
   checkedChange,
@@ -103,21 +103,18 @@ async function quoteChange(
   { now, balances }: Present,
 ): Promise<Quote> {
   const resolved = await resolveChange(parts, request, checkedChange(request))
-  const { seller, current, price } = resolved
-  const { reading } = await planChange(parts, resolved)
+  const { current, price } = resolved
+  const {
+    reading,
+    refusal = null,
+    changesItems,
+    isBilled,
+    due,
+  } = await priceChange(parts, resolved)
   const change = reading.command as Change
   const { when, endTrial, prorate, step, isNewInterval } = change
   const { periodEnd = null } = current
-  const isRefused = reading.held === undefined || reading.refusal?.code === 'would_lose'
-  const refusal = (isRefused && reading.refusal) || null
-  const changesItems = !isSameItems(itemsOf(current), targetOf(change))
   const resumes = reading.resumes !== undefined
-  const isBilled =
-    !refusal && when === 'now' && (current.status === 'trialing' ? endTrial : changesItems)
-  const { preview } = actionsOf(seller)
-  const due = isBilled
-    ? await seller.call(async (api) => preview?.(api, current, change.to, change))
-    : undefined
   const isNewPeriod = isBilled && (isNewInterval || endTrial)
   const isProrated = isBilled && prorate === undefined && step === undefined
   const unknown = due === undefined && (isProrated || isNewPeriod) ? null : 0
