@@ -1,6 +1,6 @@
 /** Compares the access that the rows' products give with what Hookledger gives. */
 import { billingOf, type BillingParts } from '../../app/billing/sellers.ts'
-import { unlimited } from '../../billing/catalogue.ts'
+import { unlimited, type Catalogue } from '../../billing/catalogue.ts'
 import { mergedSubjectsSql } from '../../billing/overview.ts'
 import { memoSql, type Memo } from '../../billing/subscription/memo.ts'
 import { entitlementsOf } from '../../ledger/current-entitlements.ts'
@@ -62,7 +62,8 @@ export async function accessDifferences(
     })
   })
   const orders = await ordersOf(db, [...new Set(found.map(({ own }) => own.subject))])
-  return found.map(({ kind, own, differing, values }) => {
+  const ends = batch.flatMap((own) => endDifferences(catalogue, own, current.get(own.subject) ?? [], ungranted))
+  const quantities = found.map(({ kind, own, differing, values }) => {
     const all = orders.filter(({ subject }) => subject === own.subject)
     const giving = all.filter(({ gives }) => gives.some((name) => differing.includes(name)))
     const why =
@@ -71,6 +72,28 @@ export async function accessDifferences(
         : (elsewhere.get(own.subject) ?? all.slice(0, 3).map(describe).join('; '))
     const reason = why || 'no subscription or purchase was found: check customer, or set manual'
     return difference(kind, own, reason, values)
+  })
+  return [...quantities, ...ends]
+}
+
+/** A later run does not change a manual grant, so a row with a new `until` must not pass as equal. */
+function endDifferences(
+  catalogue: Catalogue,
+  own: AppSubject,
+  held: readonly { readonly entitlement: string; readonly validUntil: Date | null }[],
+  ungranted: AccessNotes['ungranted'],
+): Difference[] {
+  return own.products.flatMap(({ grant, until, ...product }) => {
+    const names = entitlementsOfProduct(catalogue, product)
+    const given = held.find(({ entitlement }) => names.has(entitlement))
+    if (grant === undefined || ungranted.has(grant) || given === undefined) return []
+    const [has, wanted] = [Number(given.validUntil ?? Infinity), Number(until ?? Infinity)]
+    // Another product may rightly last longer.
+    if (has === wanted || (has > wanted && own.products.length > 1)) return []
+    const ends = given.validUntil ? `ends on ${given.validUntil.toISOString()}` : 'has no end'
+    const reason = `its access ${ends}, and an import does not change ${grant}: correct that with "hookledger grant"`
+    const values = Object.fromEntries(names)
+    return difference(has < wanted ? 'access_lost' : 'access_gained', own, reason, { app: values, hookledger: values })
   })
 }
 

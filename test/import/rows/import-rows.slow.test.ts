@@ -295,3 +295,19 @@ describe.each([
     })
   })
 })
+
+test('ends a manual grant at until, and reports a row whose end has changed', async () => {
+  const store = await open()
+  const row = (subject, days) => {
+    const until = new Date(store.clockMs + days * dayMs).toISOString().slice(0, 10)
+    return { subject, product: 'team', manual: true, until }
+  }
+  const first = await run(store.parts, [row('a', 10), row('b', 10), row('c', 10), row('d', -2)])
+  expect(first).toMatchObject({ manual_grants: 3, differences: [] })
+  const again = await run(store.parts, [row('a', 10), row('b', 20), row('c', 5)])
+  expect(kinds(again).sort()).toEqual(['access_gained c', 'access_lost b'])
+  for (const held of [{ seats: 1 }, {}]) {
+    await store.column(`select advance_billing_clock(${6 * dayMs})`)
+    expect([await store.holdings('a'), await store.holdings('d')]).toEqual([held, {}])
+  }
+})
