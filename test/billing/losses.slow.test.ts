@@ -235,6 +235,8 @@ describe('a cancellation', () => {
       if (units > 0) await ada.use(units)
       ada.card(card)
       await ada.toDraft()
+      const { dueNow } = await store.billing.quote({ subject: 'ada', cancel: true, when })
+      expect(dueNow).toBeNull()
       const isLost = units > 0 && status === 'open'
       expect(await ada.cancel({ when })).toEqual({
         ...done,
@@ -248,6 +250,27 @@ describe('a cancellation', () => {
       expect(await severities(store)).toEqual(isLost ? ['money_forfeited medium'] : [])
     },
   )
+
+  it('that abandons a renewal has its deferred upgrade reported, but not a scheduled one', async () => {
+    const { store, buyer } = await open()
+    const [ada, bob] = [await buyer('ada', { seats: 1 }), await buyer('bob')]
+    await ada.change({ quantity: 2, prorate: 'next_invoice' })
+    await bob.change({ quantity: 2, when })
+    await bob.use(11)
+    await ada.days(1)
+    await bob.toDraft()
+    for (const each of [ada, bob]) {
+      each.card('declines')
+      await each.cancel({ when: 'now' })
+    }
+    await store.deliver()
+    await store.reconcile()
+    expect(
+      await store.column(
+        `select evidence ->> 'subject' from findings where evidence ? 'lost_proration'`,
+      ),
+    ).toEqual(['ada'])
+  })
 
   it('announces the usage on a failed renewal, and keeps it as the result of its key', async () => {
     const { store, buyer } = await open()

@@ -21,11 +21,18 @@ it('finds each of them', { timeout: 180_000 }, async () => {
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const options = { billing: { products }, reconcile: { callsPerSecond: 500 } }
-  let env = remoteEnv(database.url, { ...options, source: { signingSecrets: [secret], apiKey: 'sk_test_a' } })
+  let env = remoteEnv(database.url, {
+    ...options,
+    source: { signingSecrets: [secret], apiKey: 'sk_test_a' },
+  })
   const cli = (directory, ...args) =>
     runCliIn(directory, [...args, '--config', 'test/compatibility/remote.config.js'], env)
   await cli(released, 'migrate')
-  const app = fork('test/compatibility/leave-harm.js', { cwd: released, env: { ...process.env, ...env }, execArgv: [] })
+  const app = fork('test/compatibility/leave-harm.js', {
+    cwd: released,
+    env: { ...process.env, ...env },
+    execArgv: [],
+  })
   onTestFinished(() => void app.kill())
   const [source] = await Promise.race([once(app, 'message'), once(app, 'exit')])
   expect(source).toHaveProperty('apiBase')
@@ -42,7 +49,8 @@ it('finds each of them', { timeout: 180_000 }, async () => {
   ])
   await step('Usage that was never')
   await cli(current, 'reconcile', '--deep')
-  const { rows } = await pool.query(`select f.kind, o.subject from hookledger.findings f join hookledger.orders o using (order_id)
+  const { rows } =
+    await pool.query(`select f.kind, o.subject from hookledger.findings f join hookledger.orders o using (order_id)
     where f.state = 'open' and o.subject <> 'top_up' order by 1`)
   expect(rows).toEqual([
     { kind: 'paid_time_cut', subject: 'year' },

@@ -62,7 +62,9 @@ export async function accessDifferences(
     })
   })
   const orders = await ordersOf(db, [...new Set(found.map(({ own }) => own.subject))])
-  const ends = batch.flatMap((own) => endDifferences(catalogue, own, current.get(own.subject) ?? [], ungranted))
+  const ends = batch.flatMap((own) =>
+    endDifferences(catalogue, own, current.get(own.subject) ?? [], ungranted),
+  )
   const quantities = found.map(({ kind, own, differing, values }) => {
     const all = orders.filter(({ subject }) => subject === own.subject)
     const giving = all.filter(({ gives }) => gives.some((name) => differing.includes(name)))
@@ -93,7 +95,10 @@ function endDifferences(
     const ends = given.validUntil ? `ends on ${given.validUntil.toISOString()}` : 'has no end'
     const reason = `its access ${ends}, and an import does not change ${grant}: correct that with "hookledger grant"`
     const values = Object.fromEntries(names)
-    return difference(has < wanted ? 'access_lost' : 'access_gained', own, reason, { app: values, hookledger: values })
+    return difference(has < wanted ? 'access_lost' : 'access_gained', own, reason, {
+      app: values,
+      hookledger: values,
+    })
   })
 }
 

@@ -203,6 +203,7 @@ test('the probes of usage, currencies, Managed Payments and discounts get answer
   })
   const answers = {
     'final-invoice': '25 units were billed as 25 (paid)',
+    'waived-renewal': 'accepted; 25000 of 26000 cents are due',
     'late-usage': '25 units were billed as 25 (paid)',
     'pending-usage': expect.stringMatching(
       /^accepted; at first .* none; in the end .* 25 \(paid\)$/,
@@ -210,7 +211,6 @@ test('the probes of usage, currencies, Managed Payments and discounts get answer
     'latest-end': expect.stringMatching(/^accepted; it ends after 36[56] days$/),
     'scheduled-update': 'accepted; the schedule is active, and ends with 50 units',
     'item-currency': expect.stringMatching(/^with it .*; without it /),
-    'waived-renewal': 'accepted; 25000 of 26000 cents are due',
     'small-invoice': 'it is paid, with 0 cents due',
     'canceled-card': 'yes',
     'managed-schedule': 'accepted',

@@ -31,9 +31,10 @@ async function subscribed(mock, intercept = (_request) => undefined) {
 
 it("waits out Paddle's lock before a renewal, without delaying other customers", async () => {
   let isLocked = true
+  const locks = ['consent_review_period']
   const { seller, shop, billing, id, current, findings } = await subscribed(mockPaddle, () => {
     if (!isLocked) return
-    throw new Rejection(409, { error: { code: 'subscription_locked_renewal' } })
+    throw new Rejection(409, { error: { code: `subscription_locked_${locks.pop() ?? 'renewal'}` } })
   })
   const cancel = () => billing.cancel({ subject, key: 'a' })
   expect(await cancel()).toMatchObject({ status: 'pending' })

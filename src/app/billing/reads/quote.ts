@@ -14,6 +14,7 @@ import {
   type PlanChange,
 } from '../commands/change-request.ts'
 import { resolveChange, type Resolved } from '../commands/change-target.ts'
+import { isCollection } from '../commands/command-queue.ts'
 import { currencyOf } from '../prices.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, type BillingParts, type Seller } from '../sellers.ts'
@@ -83,9 +84,10 @@ async function quoteCancel(
   const { command, losses = [] } = reading
   const when = command.kind === 'cancel' ? command.when : 'period_end'
   const mayCharge =
-    when === 'now' &&
-    (itemsOf(current).some(({ isUsage }) => isUsage) ||
-      (await seller.call(async (api) => actionsOf(seller).deferred?.(api, current)))?.length)
+    reading.preparations.some(isCollection) ||
+    (when === 'now' &&
+      (itemsOf(current).some(({ isUsage }) => isUsage) ||
+        (await seller.call(async (api) => actionsOf(seller).deferred?.(api, current)))?.length))
   const currency = current.currency ?? (await priceOf(seller, current.plan.price))?.currency
   if (currency === undefined)
     throw invalid("the provider does not know the subscription's price: check it there")

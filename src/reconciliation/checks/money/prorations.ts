@@ -2,7 +2,7 @@
  * Finds upgrades that no invoice billed before their subscription ended, whoever ended it. No provider
  * lists what it has discarded, so the amount comes from the stored items and the list prices.
  */
-import type { BillingActions, CurrentPrice } from '../../../billing/actions.ts'
+import type { BillingActions, CurrentBill, CurrentPrice } from '../../../billing/actions.ts'
 import { formatMoney, money } from '../../../core/money.ts'
 import { priority } from '../../../core/priority.ts'
 import type { Database, Executor } from '../../../postgres/executor.ts'
@@ -28,6 +28,8 @@ interface Change {
   readonly from: Units
   readonly to: Units
   readonly share: number
+  /** True if it showed only after the period: its webhook was lost, or it was scheduled for the renewal. */
+  readonly isLate: boolean
 }
 
 /** An ended subscription whose items changed after its last invoice. */
@@ -106,9 +108,9 @@ function unbilledChanges(terms: Terms, { sales }: Subscription, seen: readonly S
     const from = billed ?? steps[at - 1]?.units
     if (!isLater || isWaived || from === undefined) return []
     billed = undefined
-    // If its webhook was lost, the change shows only after the period.
-    const sinceMs = Math.max(paidMs, atMs < endMs ? atMs : (before?.ms ?? 0))
-    return sinceMs < endMs ? { from, to, share: (endMs - sinceMs) / (endMs - startMs) } : []
+    const isLate = atMs >= endMs
+    const sinceMs = Math.max(paidMs, isLate ? (before?.ms ?? 0) : atMs)
+    return sinceMs < endMs ? { from, to, isLate, share: (endMs - sinceMs) / (endMs - startMs) } : []
   })
 }
 
@@ -170,13 +172,20 @@ export async function lostProrations(
 async function judge(
   actions: BillingActions,
   api: unknown,
-  { of: { orderId, subject, memo, sales }, changes }: Unbilled,
+  { of: { orderId, subject, memo, sales }, changes: all }: Unbilled,
 ): Promise<Discrepancy[]> {
   const current = await actions.subscription(api, orderId.replace(/^[^:]+:subscription:/, ''))
   const isClosedByInvoice =
     Date.parse(memo.endedAt ?? '') >= Date.parse(memo.periodEnd ?? '') &&
     !actions.forfeits?.(current, { kind: 'cancel', when: 'period_end' }).includes('proration')
   if (isClosedByInvoice) return []
+  const bills = (await actions.bills?.(api, current, false)) ?? []
+  const unpaid = bills.filter(
+    ({ status, reason, isEarlier }) =>
+      !isEarlier && status !== 'paid' && (status !== 'waived' || reason === 'period'),
+  )
+  if (!unpaid.every(isAbandonedRenewal)) return []
+  const changes = all.filter(({ isLate }) => !isLate || unpaid.length === 0)
   // The catalogue may list a product, or a lookup key that has moved since.
   const known = [...(current.items ?? []), ...sales.flatMap(({ lines }) => lines).reverse()]
   let amount = 0
@@ -190,18 +199,21 @@ async function judge(
         amount += (costOf(price, to.get(id)) - costOf(price, from.get(id))) * share
   }
   if (amount < 1) return []
-  const isInvoiced = (await actions.bills?.(api, current, false))?.some(
-    ({ status, reason, isEarlier }) =>
-      !isEarlier && status !== 'paid' && (status !== 'waived' || reason === 'period'),
-  )
-  if (isInvoiced) return []
   const worth = amount ? `about ${formatMoney(money(Math.round(amount), currency))}` : 'any charge'
   const draft = finding('money_forfeited', `order:${orderId}:proration`, {
     subject,
     order: orderId,
-    lost_proration: `${worth} for the change from ${describe(changes[0]?.from)} to ${describe(changes.at(-1)?.to)}, which no invoice billed before the end`,
+    lost_proration: `${worth} for the change from ${describe(changes[0]?.from)} to ${describe(changes.at(-1)?.to)}, which no invoice collected before the end`,
   })
   return [discrepancy(amount >= smallAmount ? draft : { ...draft, severity: 'low' }, { orderId })]
+}
+
+/** The end has stopped its collection, together with the prorations that it carries. */
+function isAbandonedRenewal(bill: CurrentBill): boolean {
+  const { reason, status, willRetry, isSent, hasArrears } = bill
+  const isStopped =
+    bill.isStopped === true || status === 'waived' || (status === 'failed' && !willRetry && !isSent)
+  return reason === 'period' && isStopped && hasArrears !== false
 }
 
 /** NaN if it is unknown. */
