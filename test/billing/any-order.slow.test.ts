@@ -123,6 +123,10 @@ test.each(seeds)('seed %i', async (seed) => {
     expect(await store.holdings(subject), subject).toEqual(expected(store, sales, subject))
   expect(store.hooks.filter(({ hook }) => hook === 'paid')).toHaveLength(sales.length)
   expect(new Set(store.hooks.map(({ key }) => key)).size).toBe(store.hooks.length)
-  expect((await store.findings()).filter((kind) => kind !== 'refunded_but_running')).toEqual([])
+  // Every canceled subscription had more seats than any invoice billed.
+  const canceled = store.stripe.all('subscription').filter(({ status }) => status === 'canceled')
+  expect((await store.findings()).filter((kind) => kind !== 'refunded_but_running')).toEqual(
+    loss === 'none' ? [] : canceled.map(() => 'money_forfeited'),
+  )
   expect(await store.failedChecks()).toEqual([])
 })

@@ -186,6 +186,14 @@ class Life {
     return periods
   }
 
+  /** What its changes cost that was never paid, once it has ended. */
+  forfeited() {
+    const failed = this.bills.includes(this.overdue) ? [] : (this.overdue?.lines ?? [])
+    const lastPaid = this.keptByPeriod().length - 1
+    const lines = [...this.unbilled, ...failed].filter(({ period }) => period === lastPaid)
+    return this.status === 'ended' ? sum(lines.map(({ amount }) => amount)) : 0
+  }
+
   tokenRange() {
     const periods = this.keptByPeriod()
     const kept = this.trialTokens + tokensPerCent * sum(periods.map((each) => Math.max(0, each)))
@@ -246,7 +254,7 @@ async function expectModel(shop, lives, name) {
     const isUnbacked = life.keptByPeriod().some((kept) => kept < 0)
     const own = findings.filter(
       ({ subject, kind }) =>
-        subject === life.subject && !(isUnbacked && kind === 'balance_unbacked'),
+        subject === life.subject && !(isUnbacked && kind === 'balance_unbacked') && !(life.forfeited() > 0 && kind === 'money_forfeited'),
     )
     if (!own.every(isExcused)) report('findings', own, [])
     if (own.some(isExcused) && life.story.some((each) => each.includes('change'))) continue

@@ -273,7 +273,7 @@ const sets = {
         const previous = { start: new Date(ago(45) * 1000).toJSON(), end: line.period.start }
         return Date.parse(line.period.end) > Date.now() ? { ...line, period: previous } : line
       }),
-      { seats: 1 },
+      { seats: 1, tokens: 4000 },
       'record_differs',
     ],
     [

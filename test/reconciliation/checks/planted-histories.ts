@@ -27,7 +27,10 @@ const subscribed = (plan, days, right, then, options = {}) => ({
   right,
   ...options,
   *history({ store }) {
+    const earlierMs = options.isPaidAtStart ? days * day * 1000 : 0
+    store.clockMs -= earlierMs
     const subscription = store.subscribe(plan, { start: ago(days) })
+    store.clockMs += earlierMs
     yield
     yield* then(store.stripe, subscription.id, store.paymentOf(subscription))
   },
@@ -148,6 +151,7 @@ export const histories = {
       yield stripe.renewSubscription(id, { outcome: 'paid' })
     },
     {
+      isPaidAtStart: true,
       billing: {
         products: {
           team: { ...products.team, credits: { tokens: { amount: 4000, expires: 'period' } } },
