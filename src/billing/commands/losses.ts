@@ -53,6 +53,9 @@ const remedies: Readonly<Record<LossKind, string>> = {
 /** All kinds, in the order in which results list them. */
 export const lossKinds: readonly LossKind[] = Object.keys(remedies) as LossKind[]
 
+/** Less than this many minor units is not worth an alert. */
+export const smallAmount = 500
+
 /** Providers round the ends of periods differently. */
 const slackMs = 86_400_000
 

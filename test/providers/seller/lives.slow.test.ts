@@ -254,7 +254,9 @@ async function expectModel(shop, lives, name) {
     const isUnbacked = life.keptByPeriod().some((kept) => kept < 0)
     const own = findings.filter(
       ({ subject, kind }) =>
-        subject === life.subject && !(isUnbacked && kind === 'balance_unbacked') && !(life.forfeited() > 0 && kind === 'money_forfeited'),
+        subject === life.subject &&
+        !(isUnbacked && kind === 'balance_unbacked') &&
+        !(life.forfeited() > 0 && kind === 'money_forfeited'),
     )
     if (!own.every(isExcused)) report('findings', own, [])
     if (own.some(isExcused) && life.story.some((each) => each.includes('change'))) continue

@@ -10,14 +10,16 @@ import {
   lossRefusal,
   lostBetween,
 } from '../../../billing/commands/losses.ts'
-import { stakesOf, withEarlier, type Stakes } from '../../../billing/commands/losses.ts'
+import {
+  smallAmount,
+  stakesOf,
+  withEarlier,
+  type Stakes,
+} from '../../../billing/commands/losses.ts'
 import { ruleOf } from '../../../billing/commands/rules.ts'
 import { finding } from '../../../workflow/finding-kinds.ts'
 import { openFinding, type Attempt } from '../action-attempt.ts'
 import type { Forecast, Reader, Reading, SubscriptionRequest } from './command-types.ts'
-
-/** Less than this many minor units is not worth an alert. */
-const smallAmount = 500
 
 /** Adds the forecast to the reading of a command that still has something to send. */
 export async function withForecast(

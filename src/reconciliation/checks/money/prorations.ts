@@ -1,15 +1,5 @@
-/**
- * Finds upgrades that no invoice billed before their subscription ended, whoever ended it. No provider
- * lists what it has discarded, so the amount comes from the stored items and the list prices.
- */
-import type { BillingActions, CurrentBill, CurrentPrice } from '../../../billing/actions.ts'
-import { formatMoney, money } from '../../../core/money.ts'
-import { priority } from '../../../core/priority.ts'
-import type { Database, Executor } from '../../../postgres/executor.ts'
-import { tieredCost } from '../../../providers/tiers.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
-import { discrepancy, type Discrepancy, type Resolution } from '../../findings/discrepancy.ts'
-import type { CheckDeps } from '../check.ts'
+/** Finds the changes of items that no paid invoice billed before their subscription ended, whoever ended it. */
+import type { Executor } from '../../../postgres/executor.ts'
 import { addUnits, buysTime, productOf, signOf, sum, type Units } from './lines.ts'
 import { ms, newestMemoFirst } from './read.ts'
 import { dayMs, type Item, type Line, type Subscription, type Terms } from './records.ts'
@@ -40,8 +30,6 @@ export interface Unbilled {
 
 /** A downgrade is priced again at each visit, so older ends are left alone. */
 const recentMs = 35 * dayMs
-/** Less than this many minor units is not worth an alert. */
-const smallAmount = 500
 
 /** Leaves out a subscription whose loss is already reported. */
 export async function readUnbilled(
@@ -139,111 +127,8 @@ function addsUnits({ from, to }: Change): boolean {
   return [...to].some(([id, quantity]) => quantity > (from.get(id) ?? 0))
 }
 
-function describe(units: Units = new Map()): string {
+/** The same units always give the same text. */
+export function describe(units: Units = new Map()): string {
   const held = [...units].flatMap(([id, quantity]) => (quantity > 0 ? `${id} × ${quantity}` : []))
   return held.sort().join(', ')
-}
-
-/** Asks the provider about each suspect. One that it cannot answer for is left to a later run. */
-export async function lostProrations(
-  { sources, billing }: CheckDeps,
-  signal: AbortSignal,
-  suspects: Iterable<Unbilled>,
-): Promise<Discrepancy[]> {
-  const found: Discrepancy[] = []
-  for (const suspect of suspects)
-    for (const { name, account, source } of sources) {
-      const { calls, provider, billing: { actions } = {} } = source
-      const isOwn = suspect.of.orderId.startsWith(`${provider}:`)
-      if (!isOwn || !calls || !actions || !billing?.catalogue.byId.has(name)) continue
-      const limited = AbortSignal.any([signal, AbortSignal.timeout(60_000)])
-      try {
-        const api = calls.client(account, limited, priority.background)
-        found.push(...(await judge(actions, api, suspect)))
-        break
-      } catch (error) {
-        signal.throwIfAborted()
-        if (calls.failureOf(error).kind === 'later') return found
-      }
-    }
-  return found
-}
-
-async function judge(
-  actions: BillingActions,
-  api: unknown,
-  { of: { orderId, subject, memo, sales }, changes: all }: Unbilled,
-): Promise<Discrepancy[]> {
-  const current = await actions.subscription(api, orderId.replace(/^[^:]+:subscription:/, ''))
-  const isClosedByInvoice =
-    Date.parse(memo.endedAt ?? '') >= Date.parse(memo.periodEnd ?? '') &&
-    !actions.forfeits?.(current, { kind: 'cancel', when: 'period_end' }).includes('proration')
-  if (isClosedByInvoice) return []
-  const bills = (await actions.bills?.(api, current, false)) ?? []
-  const unpaid = bills.filter(
-    ({ status, reason, isEarlier }) =>
-      !isEarlier && status !== 'paid' && (status !== 'waived' || reason === 'period'),
-  )
-  if (!unpaid.every(isAbandonedRenewal)) return []
-  const changes = all.filter(({ isLate }) => !isLate || unpaid.length === 0)
-  // The catalogue may list a product, or a lookup key that has moved since.
-  const known = [...(current.items ?? []), ...sales.flatMap(({ lines }) => lines).reverse()]
-  let amount = 0
-  let currency = ''
-  for (const id of new Set(changes.flatMap(({ from, to }) => [...from.keys(), ...to.keys()]))) {
-    const own = known.find(({ ids }) => ids.includes(id))?.price ?? id
-    const price = await actions.price(api, own, true)
-    currency = price?.currency ?? currency
-    for (const { from, to, share } of changes)
-      if (from.get(id) !== to.get(id))
-        amount += (costOf(price, to.get(id)) - costOf(price, from.get(id))) * share
-  }
-  if (amount < 1) return []
-  const worth = amount ? `about ${formatMoney(money(Math.round(amount), currency))}` : 'any charge'
-  const draft = finding('money_forfeited', `order:${orderId}:proration`, {
-    subject,
-    order: orderId,
-    lost_proration: `${worth} for the change from ${describe(changes[0]?.from)} to ${describe(changes.at(-1)?.to)}, which no invoice collected before the end`,
-  })
-  return [discrepancy(amount >= smallAmount ? draft : { ...draft, severity: 'low' }, { orderId })]
-}
-
-/** The end has stopped its collection, together with the prorations that it carries. */
-function isAbandonedRenewal(bill: CurrentBill): boolean {
-  const { reason, status, willRetry, isSent, hasArrears } = bill
-  const isStopped =
-    bill.isStopped === true || status === 'waived' || (status === 'failed' && !willRetry && !isSent)
-  return reason === 'period' && isStopped && hasArrears !== false
-}
-
-/** NaN if it is unknown. */
-function costOf(price: CurrentPrice | null, units = 0): number {
-  if (units === 0) return 0
-  const tiers = price?.tiers?.map((tier) => ({
-    upTo: tier.upTo ?? undefined,
-    unit: tier.unitAmount,
-    flat: tier.flatAmount,
-  }))
-  const tiered = tieredCost(price?.tiersMode ?? '', tiers ?? [], units)
-  return price?.costOf?.(units) ?? tiered ?? (price?.amount ?? NaN) * units
-}
-
-/** The reported losses that staff must not collect, because the buyer would pay twice. */
-export async function settledForfeits(db: Database): Promise<Resolution[]> {
-  const s = db.schema
-  return db.query<Resolution>({
-    text: `select f.finding_id::text as id, case when f.evidence ? 'lost_usage' then 'usage_mismatch reports these units with their price'
-        else 'an invoice bills it after all' end as because
-      from ${s}findings f cross join lateral (select * from ${s}orders where order_id = f.order_id offset 0) o
-      where f.kind = 'money_forfeited' and f.state = 'open' and case
-        when f.evidence ? 'lost_usage' then not f.evidence ? 'lost_proration' and exists (select from ${s}findings u
-          where u.order_id = f.order_id and u.kind || '' = 'usage_mismatch' and u.state = 'open' and u.first_seen_at >= f.first_seen_at offset 0)
-        -- The cancellation was withdrawn.
-        when f.evidence ? 'operation' then o.state <> 'ended' and (select d.decided_at > f.first_seen_at and d.evidence #> '{memo,endsAt}' is null
-          from ${s}ledger_decisions d where d.order_id = f.order_id and d.evidence ? 'memo' order by ${newestMemoFirst} limit 1)
-        -- The final invoice was recorded late.
-        else exists (select from ${s}orders p join ${s}fulfillment_effects e using (order_id)
-          where p.subject = o.subject and e.effect_type = 'sale' and e.recorded_at > f.last_seen_at
-            and e.data ->> 'subscription' = split_part(f.order_id, ':', 3) offset 0) end`,
-  })
 }
