@@ -91,10 +91,12 @@ export abstract class SimulatedOrders extends SimulatedAccount {
   }
 
   /** Assigns the customer's new events to the subscription's metered price. No other price ever bills them. */
-  protected collectUsage({ id, customer_id, prices, trial_end }: Row): string {
+  protected collectUsage({ id, customer_id, prices, trial_end, created_at }: Row): string {
     const entry = `${id} ${String(fieldOf(prices, '1.id'))}`
     for (const event of this.filter('events', { customer_id, name: 'usage', entry: undefined })) {
-      const isDue = Date.parse(event.created_at) + this.usageDelayMs <= Date.parse(this.now())
+      const dueMs = Date.parse(event.created_at) + this.usageDelayMs
+      // Polar reads each event once, so one that found no subscription is never billed.
+      const isDue = Date.parse(created_at) <= dueMs && dueMs <= Date.parse(this.now())
       if (isDue && event.created_at >= String(trial_end ?? '')) event['entry'] = entry
     }
     return entry

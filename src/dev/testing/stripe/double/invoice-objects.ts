@@ -203,9 +203,11 @@ function buildInvoiceLine(
   { item, amount, description, prorated, used }: LineInput,
   period: Period,
 ): Stripe.InvoiceLineItem {
+  // Only this field shows that a line of 0 returns time. Its ids are not simulated.
+  const isFreeCredit = amount === 0 && description.startsWith('Unused time')
   const details = {
     proration: prorated !== undefined,
-    proration_details: { credited_items: null },
+    proration_details: { credited_items: isFreeCredit ? { invoice, invoice_line_items: [] } : null },
     subscription: item.subscription,
   }
   const recurs = item.price.recurring !== null

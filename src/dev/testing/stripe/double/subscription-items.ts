@@ -123,7 +123,12 @@ export function unusedTime(
       const amount = isFlexible(tx, subscription) ? billedRest(tx, item, from) : line.amount
       return { ...line, amount: -amount }
     })
-    .filter(({ amount }) => amount !== 0)
+    .filter(isListed)
+}
+
+/** A full discount leaves a proration on the invoice, with an amount of 0. */
+function isListed({ amount, item, description }: LineInput): boolean {
+  return amount !== 0 || (!isMetered(item.price) && description.includes('100.0% off'))
 }
 
 /** Credits what a change removes, and bills what it adds. Classic mode loses the usage of a removed item. */
@@ -138,7 +143,7 @@ export function prorationLines(
     ...unusedTime(tx, before, from, removed),
     ...itemsOnlyIn(after, before)
       .map((item) => prorate(tx, after, item, from, 'Remaining time'))
-      .filter(({ amount }) => amount !== 0),
+      .filter(isListed),
     ...removed
       .filter(({ price }) => price.recurring?.meter && before.billing_mode.type === 'flexible')
       .map((item) => usageLine(tx, before, item, from)),
