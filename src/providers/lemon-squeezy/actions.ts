@@ -32,6 +32,7 @@ const payment = resource(paid)
 const invoice = resource(
   paid.extend({ billing_reason: z.string(), subscription_id: id, currency: optional(z.string()) }),
 )
+const ordered = resource(z.object({ first_order_item: z.object({ quantity: optional(z.int()) }) }))
 const portal = resource(z.object({ urls: z.object({ update_payment_method: z.string() }) }))
 
 interface Invoice {
@@ -62,11 +63,13 @@ const numberOf = ({ id }: RecordName): string => id.replace(/^[a-z]+-/, '')
 async function fetchSubscription(api: RestApi, id: string): Promise<Current> {
   const current = read(subscription, await get(api, 'subscription', id))
   const { status, variant_id: price, first_subscription_item: bought } = current
-  // A trial has no item yet, so the variant's newest price gives the interval.
+  // A trial has no item yet, so the variant's newest price gives the interval, and the order the seats.
   const priced = bought
     ? (await api.getOnce<Json>(path`/v1/prices/${bought.price_id}`))['data']
     : (await pages('price', 'variant_id', price)(api, undefined)).items[0]
-  const { ids, quantity, interval } = planOf(current, bought, priced).item
+  const first = bought ? undefined : await orMissing(get(api, 'order', current.order_id))
+  const seats = bought ?? read(optional(ordered), first)?.first_order_item
+  const { ids, quantity, interval } = planOf(current, seats, priced).item
   const listed = await pages('subscription-invoice', 'subscription_id', id)(api, undefined)
   const invoices = read(z.array(invoice), listed.items)
   const [latest] = invoices
@@ -178,8 +181,8 @@ export const lemonSqueezyActions: BillingActions<RestApi, Current['raw'], Sold> 
       return "Lemon Squeezy's API cannot resume a subscription that is paid with PayPal: use billing.portal"
     return command.kind === 'change' ? cannotChange(current, command, hasCredits) : undefined
   },
-  refuses: ({ plan }, { to }) =>
-    to.price !== plan.price && to.quantity > 1
+  refuses: ({ plan, raw }, { to }) =>
+    to.price !== plan.price && to.quantity > 1 && raw.item
       ? 'Lemon Squeezy would drop all seats but one: change the quantity to 1, then the product, then the quantity again'
       : undefined,
   forfeits: forfeitsAtEnd,

@@ -86,7 +86,11 @@ function firstLine(paid: Order, price: unknown, current: History['current'] | un
   const trial = current.trial_ends_at
     ? charged <= 0
     : plan.offersTrial && charged + (paid.discount_total ?? 0) <= 0
-  return { ...wholePeriod(paid, plan), ...(trial && { trial, unitAmount: undefined }) }
+  const line = wholePeriod(paid, plan)
+  if (!trial) return line
+  const { created_at: start } = paid
+  const { trial_ends_at: end = '' } = current
+  return { ...line, trial, unitAmount: undefined, ...(start < end && { period: { start, end } }) }
 }
 
 /** The line of an order. `fetched` has its price as `plan`, and its subscription as `current`. */
