@@ -8,7 +8,7 @@ import type { AnyEvent, Shortcut } from '../workflow/workflow.ts'
 import type { SaleEvents } from './adapter.ts'
 import { productOf, unknownIds } from './catalogue.ts'
 import type { SaleFacts } from './facts.ts'
-import type { BillingSetup } from './routing.ts'
+import { billingOrderId, type BillingSetup } from './routing.ts'
 import type { SubscriptionInput } from './subscription/input.ts'
 import { recalled } from './subscription/memo.ts'
 import { judgePayload } from './subscription/renewal.ts'
@@ -78,18 +78,20 @@ export function saleShortcut(
 }
 
 /**
- * Queues a fetch of each subscription that a sale has changed or paid for the first time, or whose
- * response was older than its event. A sale must not restore access itself, because the subscription
- * may have ended since.
+ * Queues a fetch of each subscription that a sale has changed or paid for the first time, whose
+ * paid time a return has changed, or whose response was older than its event. A sale must not restore
+ * access itself, because the subscription may have ended since.
  */
-export function refetchProjection({ adapter }: BillingSetup): Projection {
+export function refetchProjection({ adapter, provider }: BillingSetup): Projection {
   return async (sql, changes) => {
-    const events = changes.flatMap(({ outcome: { event, evidence }, order }) => {
-      const id = evidence['refetches']
+    const returned = await returnsOfPaidTime(provider, sql, changes)
+    const events = changes.flatMap(({ outcome: { event, evidence }, order }, index) => {
+      const id = returned[index] ?? evidence['refetches']
       const made = typeof id === 'string' ? adapter.subscriptions.hint?.(id) : undefined
       if (made === undefined) return []
       const isSale = order.workflow.endsWith('-sale')
-      const cause = isSale ? `paid-by:${order.id}` : `behind:${event.eventId}`
+      const bySale = returned[index] ? `returned-by:${event.eventId}` : `paid-by:${order.id}`
+      const cause = isSale ? bySale : `behind:${event.eventId}`
       const eventId = `object:subscription:${cause}`
       const body = { ...made.body, id: eventId }
       const hint = { ...made, eventId, body, occurredAt: event.occurredAt, apiVersion: null }
@@ -97,6 +99,28 @@ export function refetchProjection({ adapter }: BillingSetup): Projection {
     })
     await injectEvents(sql, sql.schema, events, 'reconciliation', priority.access)
   }
+}
+
+/** For each change, the subscription whose access rests on a sale that was just returned in full, or restored. */
+async function returnsOfPaidTime(
+  provider: string,
+  ...[sql, changes]: Parameters<Projection>
+): Promise<(string | undefined)[]> {
+  const isReturned = (state: string | null): boolean => state === 'refunded' || state === 'lost'
+  const orderOf = (id: string): string => billingOrderId(provider, 'subscription', id)
+  const ids = changes.map(({ outcome: { from, to }, order }) => {
+    if (isReturned(from) === isReturned(to ?? from)) return undefined
+    const id = order.effects.find(({ type }) => type === 'sale')?.data?.['subscription']
+    return typeof id === 'string' ? id : undefined
+  })
+  const orders = ids.flatMap((id) => (id === undefined ? [] : orderOf(id)))
+  if (orders.length === 0) return []
+  const rows = await sql.query<{ id: string }>({
+    text: `select order_id as id from (select * from ${sql.schema}orders where order_id = any ($1::text[]) offset 0) o
+      where state in ('past_due', 'paused', 'unpaid')`,
+    values: [orders],
+  })
+  return ids.map((id) => (id && rows.some((row) => row.id === orderOf(id)) ? id : undefined))
 }
 
 /** The usual path reports what cannot be read. */

@@ -51,7 +51,7 @@ export class NotYet extends Error {
 export type Projection = (
   sql: BuiltInSql,
   changes: readonly {
-    readonly outcome: Pick<Outcome, 'effects' | 'event' | 'evidence'>
+    readonly outcome: Pick<Outcome, 'effects' | 'event' | 'evidence' | 'from' | 'to'>
     readonly order: OrderLedger
   }[],
 ) => Promise<void>

@@ -164,6 +164,10 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
     'imported',
   ].map((each) => `subscription.${each}`),
   route: (event) => opening('subscription', read(owned, event['data'])),
+  hint: (id) => ({
+    eventType: 'subscription.updated',
+    body: { event_type: 'subscription.updated', data: { id } },
+  }),
   snapshot: (event) => (event['event_type'] === 'subscription.updated' ? event['data'] : undefined),
   async fetch({ api, object, withBills, ...search }) {
     const { data } = await api.get<{ data: Json }>(path`/subscriptions/${object.value}`)
