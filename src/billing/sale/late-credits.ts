@@ -55,7 +55,11 @@ function rescued(items: readonly ItemData[], paidAt: string, rescue: Rescue): It
   const replaced = new Map<SaleLot, SaleLot[]>()
   for (const credit of new Set(all.map((lot) => lot.credit))) {
     const { past, redate } = rescue(all.filter((lot) => lot.credit === credit && !lot.trial))
-    let gain = past.reduce((sum, lot) => sum + (lot.amount < 0 || isLost(lot) ? lot.amount : 0), 0)
+    // During grace, a year's last month is still usable, so its part of a take-back offsets nothing that is lost.
+    const hasLastMonth = past.some((lot) => lot.amount > 0 && lot.startsAt && !isLost(lot))
+    const takenBack = ({ amount, perMonth = 0 }: SaleLot): number =>
+      Math.min(0, amount + (hasLastMonth ? perMonth : 0))
+    let gain = past.reduce((sum, lot) => sum + (isLost(lot) ? lot.amount : takenBack(lot)), 0)
     for (const lot of past.filter(isLost).reverse()) {
       const amount = Math.min(gain, lot.amount)
       if (amount <= 0) break
