@@ -28,7 +28,7 @@ export async function scheduleFate(
   const [target, next] = [targetOf(change), nextItemsOf(current)]
   const start = isSameItems(itemsOf(current), target) ? fromItems : itemsOf(current)
   const hasTerms = Boolean(current.scheduledTerms?.length)
-  if (!hasTerms && (await isOwn(reader, current, start))) return 'own'
+  if (!hasTerms && (await isOwn(reader, current, start, target))) return 'own'
   const hasOption = change.endTrial === true || change.coupon !== undefined
   const isConfirmation = isSameItems(start, target) && !hasOption
   // A schedule that changes nothing has nothing to lose, and would only undo this change.
@@ -55,10 +55,12 @@ async function isOwn(
   { parts, order }: Reader,
   current: CurrentSubscription,
   present: readonly Plan[],
+  asked: readonly Plan[],
 ): Promise<boolean> {
   const db = parts.database()
   const next = nextItemsOf(current)
-  let isConfirmed = false
+  // A quote must get the same answer as its call, which is among the commands.
+  let isConfirmed = isSameItems(present, asked)
   for (const { command, isOpen, mark } of (
     await commandsOf(db.schema, db, order, '-infinity')
   ).reverse()) {
