@@ -150,10 +150,22 @@ function paidTimeLosses(before: Stakes, after: Stakes): ValuedLoss[] {
   return [{ kind: 'paid_time', detail }]
 }
 
+/** The bills that a command has made, and that are paid or being collected. Undefined if they were not read. */
+function addedBills(before: Stakes, after: Stakes): Stakes['bills'] {
+  const known = before.bills?.map(({ id }) => id)
+  return known && after.bills?.filter((bill) => !known.includes(bill.id) && !bill.isStopped)
+}
+
+/** Whether those bills state all units that were at stake. A provider can bill usage that it was expected to discard. */
+export function hasBilledUsage(before: Stakes, after: Stakes): boolean {
+  const due = before.metered.reduce((sum, { units = Infinity }) => sum + units, 0)
+  const added = addedBills(before, after) ?? []
+  return due > 0 && added.reduce((sum, { usage }) => sum + (usage?.units ?? 0), 0) >= due
+}
+
 /** Charges that no longer wait must be on a new bill that is being collected. */
 function unbilledLosses(before: Stakes, after: Stakes, command: Command): ValuedLoss[] {
-  const known = before.bills?.map(({ id }) => id)
-  const added = known && after.bills?.filter((bill) => !known.includes(bill.id) && !bill.isStopped)
+  const added = addedBills(before, after)
   if (added === undefined) return []
   const change = command.kind === 'change' ? command : undefined
   const isUsageBilled =

@@ -105,6 +105,12 @@ export async function settledForfeits(db: Database): Promise<Resolution[]> {
       where f.kind = 'money_forfeited' and f.state = 'open' and case
         when f.evidence ? 'lost_usage' then not f.evidence ? 'lost_proration' and exists (select from ${s}findings u
           where u.order_id = f.order_id and u.kind || '' = 'usage_mismatch' and u.state = 'open' and u.first_seen_at >= f.first_seen_at offset 0)
+        -- A later change has billed time from before the cancellation.
+        when f.order_id like 'paddle:%' and exists (select from ${s}orders p join ${s}fulfillment_effects e using (order_id),
+            jsonb_array_elements(case when e.effect_type = 'sale' then e.data -> 'lines' end) l
+          where p.subject = o.subject and e.data ->> 'subscription' = split_part(f.order_id, ':', 3) and e.data ->> 'reason' = 'change'
+            and (e.data ->> 'paidAt')::timestamptz > f.first_seen_at + interval '1 minute'
+            and (l #>> '{period,start}')::timestamptz < f.first_seen_at offset 0) then true
         -- The cancellation was withdrawn.
         when f.evidence ? 'operation' then o.state <> 'ended' and (select d.decided_at > f.first_seen_at and d.evidence #> '{memo,endsAt}' is null
           from ${s}ledger_decisions d where d.order_id = f.order_id and d.evidence ? 'memo' order by ${newestMemoFirst} limit 1)

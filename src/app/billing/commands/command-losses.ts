@@ -6,6 +6,7 @@ import { isOver } from '../../../billing/commands/conditions.ts'
 import { itemsOf } from '../../../billing/commands/items.ts'
 import {
   expectedLosses,
+  hasBilledUsage,
   lossesAsFields,
   lossRefusal,
   lostBetween,
@@ -104,7 +105,7 @@ export async function settleLosses(
   const seen = lostBetween(before, after, command).filter(
     ({ kind }) => !isPaid || !named.includes(kind),
   )
-  const announced = expected.filter(({ bill }) => bill === undefined)
+  const announced = expected.filter(({ kind, bill }) => bill === undefined && !(kind === 'usage' && hasBilledUsage(before, after)))
   const further = seen.filter(
     ({ kind, bill }) => bill !== undefined || !announced.some((each) => each.kind === kind),
   )
