@@ -51,6 +51,8 @@ export interface Line {
   readonly end: number
   /** Lemon Squeezy states no period, so credits follow the calendar, while its simulator has months of 30 days. */
   readonly calendarEnd?: number
+  /** The share of its money that is kept, if a refund names lines. */
+  readonly kept?: number | undefined
 }
 
 export interface Bill {
@@ -58,8 +60,10 @@ export interface Bill {
   readonly customer: string
   readonly subscription: string | undefined
   readonly at: number
-  /** `failed` is still retried. Nothing collects an `abandoned` one. */
-  readonly status: 'paid' | 'draft' | 'failed' | 'abandoned'
+  /** The due date of a sent invoice. */
+  readonly dueAt?: number | undefined
+  /** `pending` is a debit under way or an invoice that is not due. `failed` is still collected, and `abandoned` is not. */
+  readonly status: 'paid' | 'draft' | 'pending' | 'failed' | 'abandoned'
   readonly total: number
   /** What is left for the card after the customer's balance. */
   readonly due: number

@@ -1,8 +1,9 @@
 /** One buyer's life in progress: the app, its provider, and the webhooks and time between them. */
+import { isDeepStrictEqual } from 'node:util'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { drain, type RunOnceParts } from '../../src/engine/run-once.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { day, hour, minute, type Books, type Provider, type Subscription } from './books.ts'
+import { day, hour, minute, sum, type Books, type Provider, type Subscription } from './books.ts'
 import { checkRetries, observe, type Finding } from './oracle/findings.ts'
 import { demand, History } from './oracle/history.ts'
 import { checkAccess, checkCredits } from './oracle/holdings.ts'
@@ -25,7 +26,8 @@ export class Life {
   /** Whether the provider has something of which no webhook has told. */
   isBehind = false
   hasUnsentUsage = false
-  hasTopUp = false
+  /** The subjects that have a top-up rule. */
+  readonly topUps = new Set<string>()
   /** Whether a refund has taken the balance below the threshold since the rule was set. */
   isShortByReturn = false
   readonly #world: World
@@ -65,6 +67,23 @@ export class Life {
 
   key(): string {
     return `key-${++this.#keys}`
+  }
+
+  /** The name that a subject has after a merge. */
+  remaining(subject: string = this.subject): string {
+    return this.history.mergedInto ?? subject
+  }
+
+  async merge(from: string, into: string): Promise<void> {
+    const tx = await this.#world.pool.connect()
+    try {
+      await tx.query('begin')
+      await this.app.mergeSubjects(tx, { from, into, actor: 'support', reason: 'a random life' })
+    } finally {
+      await tx.query('commit')
+      tx.release()
+    }
+    this.history.mergedInto = into
   }
 
   books(): Books {
@@ -147,15 +166,18 @@ export class Life {
 
   async checkHoldings(): Promise<void> {
     const books = this.books()
-    let balance = 0
+    const { mergedInto, facts } = this.history
+    const all = []
     for (const subject of subjects.filter(
-      (each) => this.payers.has(each) || this.history.facts.has('moved'),
+      (each) => this.payers.has(each) || facts.has('moved') || mergedInto,
     )) {
       const access = await this.app.billing.access(subject)
       this.trace(subject, access)
       checkAccess(books, this.history, subject, access.entitlements)
-      balance += access.balances['tokens']!
+      all.push(access)
     }
+    if (mergedInto) demand(isDeepStrictEqual(all[0], all[1]), 'merged subjects differ', all)
+    const balance = sum(all.slice(mergedInto ? 1 : 0), ({ balances }) => balances['tokens']!)
     checkCredits(books, this.history, balance)
     checkRetries(books, this.history)
   }

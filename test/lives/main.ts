@@ -35,7 +35,7 @@ const scripts = (positionals.length > 0 ? positionals : ['1-100']).flatMap(scrip
 const dataDir = makeTestDir(fastestTmpdir())
 const server = await startEmbeddedPostgres({
   dataDir,
-  settings: { autovacuum: 'off', max_wal_size: '128MB' },
+  settings: { autovacuum: 'off', max_wal_size: '128MB', plan_cache_mode: 'force_generic_plan' },
 })
 let isInterrupted = false
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => (isInterrupted = true))

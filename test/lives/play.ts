@@ -32,6 +32,7 @@ export async function play(
     for (const step of script.steps) {
       await life.pass(7 * minute)
       trace(`step ${++played}`, step)
+      const { prorationsToReport } = life.history
       life.webhooks = step.webhooks
       await steps[step.do]!(life, step)
       await life.settle()
@@ -42,6 +43,8 @@ export async function play(
         await life.reconcile()
       }
       await life.checkHoldings()
+      // A run looks at the ends of the last 35 days, and the next step may skip more.
+      if (life.history.prorationsToReport > prorationsToReport) await life.reconcile()
     }
     await finish(life)
     return undefined
@@ -82,12 +85,19 @@ async function finish(life: Life): Promise<void> {
     if (!history.cardWorks) await life.pass(30 * day)
     open = await life.reconcile()
     await life.checkHoldings()
+    // A sent invoice can be paid for 90 days before its usage counts as lost.
+    if (
+      life.books().bills.some(({ status, usage, dueAt }) => status !== 'paid' && usage && dueAt)
+    ) {
+      await life.pass(91 * day)
+      open = await life.reconcile()
+    }
   }
   for (const check of auditChecks.filter(({ name }) => /^(credit|usage|top_up)_/.test(name))) {
     const result = await runCheck(partsOf(life.app).database(), check, defaultAuditLimits)
     demand(result.holds, `the audit fails (${check.name})`, result)
   }
-  checkFindings(life.books(), history, life.findings)
+  checkFindings(life.books(), history, life.findings, open)
   checkLosses(life.books(), history, open)
 }
 

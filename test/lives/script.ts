@@ -22,6 +22,8 @@ export interface Shop {
   readonly tiers?: 'graduated' | 'volume'
   readonly trial?: boolean
   readonly graceDays?: number
+  /** How a subscriber on Stripe pays after the checkout. Default: by card. */
+  readonly paysBy?: 'debit' | 'invoice'
 }
 
 export interface Choice {
@@ -136,7 +138,15 @@ export function productsOf(shop: Shop, release: number): Record<string, Product>
   return products
 }
 
-const corrections = ['refund', 'dashboardRefund', 'dispute', 'closeDispute', 'move', 'dashboardEnd']
+const corrections = [
+  'refund',
+  'dashboardRefund',
+  'dispute',
+  'closeDispute',
+  'move',
+  'merge',
+  'dashboardEnd',
+]
 
 /** An ordinary life has no refund, dispute or correction by support. */
 export const isOrdinary = ({ steps }: Script): boolean =>
@@ -162,6 +172,7 @@ export function generate(seed: number): Script {
     tiers: maybe(canSchedule && 0.25, 'graduated', 'volume'),
     trial: maybe(0.2, true),
     graceDays: maybe(0.3, 0, 7),
+    paysBy: maybe(onStripe && 0.25, 'debit', 'invoice'),
   }
   const seats = () => pick(1, 2, 3, 5, 8)
   const coupon = (chance: number | false) => maybe(chance, 'tenth', 'half', 'first')
@@ -223,6 +234,7 @@ export function generate(seed: number): Script {
     ['dispute', provider !== 'lemon' && 2, () => ({ nth: maybe(0.4, 1) })],
     ['closeDispute', provider !== 'lemon' && 3, () => ({ won: maybe(0.5, true) })],
     ['move', 2],
+    ['merge', 2, () => ({ byTeam: maybe(0.6, true) })],
     ['dashboardEnd', 1],
   ]
   // Each life leaves out some kinds of steps, so that the others meet more often.

@@ -128,14 +128,21 @@ function onPaddle(seller: any): Dialect {
         const adjustments = (action: string): any[] =>
           seller.filter('adjustments', { transaction_id: sale.id, action })
         const [chargeback] = adjustments('chargeback')
+        const refunded = sum(adjustments('refund'), ({ totals }) => Number(totals.total))
+        // The simulator's partial refunds name the first line.
+        const named = Number(sale.details.line_items[0]?.totals.total)
+        const isSplit = refunded > 0 && refunded < Number(sale.details.totals.total) && named > 0
         return {
           ...headOf(sale),
           status: statuses[sale.status],
           total: Number(sale.details.totals.total),
           due: Number(sale.details.totals.grand_total),
-          refunded: sum(adjustments('refund'), ({ totals }) => Number(totals.total)),
+          refunded,
           dispute: chargeback && (chargeback.status === 'reversed' ? 'won' : 'lost'),
-          lines: sale.items.map((item: any) => lineOf(sale, item)),
+          lines: sale.items.map((item: any, at: number) => ({
+            ...lineOf(sale, item),
+            ...(isSplit && { kept: at === 0 ? Math.max(0, 1 - refunded / named) : 1 }),
+          })),
           usage: 0,
         }
       }),
@@ -300,6 +307,7 @@ function onLemonSqueezy(seller: any, shop: Shop): Dialect {
     }
   }
   // `cancelled` hides the status that a subscription had before.
+  const byInvoice: any = { void: 'paused', pending: 'past_due' }
   const running = new Map<string, Subscription['status']>()
   return {
     stock: ({ id, amount }) => (seller.get('prices', id).unit_price = amount),
@@ -307,8 +315,7 @@ function onLemonSqueezy(seller: any, shop: Shop): Dialect {
       const [latest] = seller.filter('subscription-invoices', { subscription_id: row.id })
       if (row.status !== 'cancelled') running.set(row.id, statuses[row.status] ?? row.status)
       return {
-        status:
-          row.status === 'cancelled' && latest.status === 'void' ? 'paused' : running.get(row.id)!,
+        status: (row.status === 'cancelled' && byInvoice[latest.status]) || running.get(row.id)!,
         terms: termsOf([itemOf(row)]),
         periodEnd: time(seller.nextWork({ ...row, status: 'cancelled' }).at)!,
         endsAt: time(row.ends_at),

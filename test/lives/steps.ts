@@ -94,7 +94,8 @@ async function checkout(
   checkPayer(life, subject, life.books().bills.at(-1)!)
 }
 
-function checkPayer({ payers }: Life, subject: string, { customer }: Bill): void {
+function checkPayer(life: Life, name: string, { customer }: Bill): void {
+  const [payers, subject] = [life.payers, life.remaining(name)]
   if (!payers.has(subject)) payers.set(subject, customer)
   demand(payers.get(subject) === customer, "another customer's card was charged", { subject })
 }
@@ -143,8 +144,14 @@ async function mayTopUp(life: Life, run: () => Promise<unknown>, isConsent = fal
   const balance = await life.app.billing.balance(life.subject, credit)
   await run()
   await life.settle()
-  const bought = newBills({ before, after: life.books() }).filter(({ status }) => status === 'paid')
-  demand(bought.length <= Number(life.hasTopUp), 'a top-up had no consent', bought)
+  const bought = newBills({ before, after: life.books() }).filter(
+    ({ status }) => status === 'paid' || status === 'pending',
+  )
+  demand(
+    bought.length <= Number(life.topUps.has(life.remaining())),
+    'a top-up had no consent',
+    bought,
+  )
   if (!bought[0] || life.history.facts.has('moved')) return
   checkPayer(life, life.subject, bought[0])
   demand(
@@ -197,6 +204,9 @@ function dispute(life: Life, bill: Bill, status: 'open' | 'won' | 'lost'): void 
   // Polar has no webhook for a dispute.
   if (life.history.shop.provider === 'polar') life.isBehind = true
 }
+
+const allCredits = async ({ app }: Life): Promise<number> =>
+  sum(await Promise.all(subjects.map((each) => app.billing.balance(each, credit))), Number)
 
 function setCard(life: Life, works: boolean): void {
   life.history.cardWorks = works
@@ -287,7 +297,7 @@ export const steps: Record<string, Act> = {
           maxPerMonth: 3,
           actor: 'buyer',
         })
-        life.hasTopUp = true
+        life.topUps.add(life.remaining())
         life.isShortByReturn = false
       },
       true,
@@ -335,19 +345,32 @@ export const steps: Record<string, Act> = {
     if (bill) dispute(life, bill, won ? 'won' : 'lost')
   },
   move: subscribed(async (life, _, { id }) => {
+    if (life.history.mergedInto) return
     const to = subjects.find((subject) => subject !== life.subject)!
-    const total = async () =>
-      sum(await Promise.all(subjects.map((each) => life.app.billing.balance(each, credit))), Number)
-    const before = await total()
+    const before = await allCredits(life)
     const moved = await life.app.billing.moveSubscription({ subscription: id, to, ...signed })
     life.trace('result', moved)
-    demand((await total()) === before, 'a move changed the sum of credits', { before, moved })
+    demand((await allCredits(life)) === before, 'a move changed the sum of credits', {
+      before,
+      moved,
+    })
     if (moved.customer && life.payers.get(life.subject) === moved.customer)
       life.payers.delete(life.subject)
     if (moved.customer && !life.payers.has(to)) life.payers.set(to, moved.customer)
     life.history.facts.add('moved')
     life.history.owners.set(id, (life.subject = to))
   }),
+  /** The buyer goes on under the same name, which may be the one that was merged away. */
+  async merge(life, { byTeam }) {
+    if (life.history.mergedInto) return
+    const [from, into] = byTeam ? subjects : [subjects[1], subjects[0]]
+    const before = await allCredits(life)
+    await life.merge(from, into)
+    const after = await life.app.billing.balance(into, credit)
+    demand(after === before, 'a merge changed the sum of credits', { before, after })
+    const payer = life.payers.get(into) ?? life.payers.get(from)
+    if (payer) life.payers.set(into, payer)
+  },
   portalChange: subscribed((life, step, running) => {
     const target = withChoice(running.terms, step)
     if (isDeepStrictEqual(target, running.terms) || running.endsAt || running.status === 'paused')

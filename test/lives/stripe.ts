@@ -10,6 +10,7 @@ import {
 import { openInvoices, timeline } from '../../src/dev/testing/stripe/double/timeline.ts'
 import {
   addMonths,
+  day,
   sum,
   termsOf,
   type Bill,
@@ -35,6 +36,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
   stock(double, shop)
   const events: Stripe.Event[] = []
   double.onEvent((event) => events.push(event))
+  const bank = openBank(double, shop)
   const served = await serveStripeDouble(double)
   return {
     source: stripe({
@@ -54,18 +56,14 @@ export async function openStripe(shop: Shop): Promise<Provider> {
         const body = JSON.stringify(event)
         return { type: event.type, body, headers: signStripe(body, signingSecret) }
       }),
-    nextDue: () => ms(timeline(double)[0]?.at) ?? Infinity,
+    nextDue: () => Math.min(ms(timeline(double)[0]?.at) ?? Infinity, bank.nextDue()),
     runDue() {
+      bank.runDue()
       for (const due of timeline(double)) if (due.at * 1000 <= Date.now()) due.run()
     },
     checkoutParams: ({ coupon }) => (coupon ? { discounts: [{ coupon }] } : {}),
-    pay: (id) => double.completeSession(id),
-    setCard(works) {
-      for (const { id } of double.all('customer')) double.setCard(id, works ? 'works' : 'declines')
-      for (const { id, ended_at } of works ? double.all('subscription') : [])
-        for (const invoice of ended_at ? [] : openInvoices(double, id))
-          if (invoice.auto_advance) double.payInvoice(invoice.id)
-    },
+    pay: bank.pay,
+    setCard: bank.setCard,
     change({ id }, { plan, interval, quantity, servers }, isDeferred) {
       const { items, schedule, pending_update } = double.find('subscription', id)!
       if (schedule || pending_update) return
@@ -139,6 +137,52 @@ export async function openStripe(shop: Shop): Promise<Provider> {
     },
     discountCustomer: ({ customer }) => double.discountCustomer(customer, 'loyal'),
     close: () => served.close(),
+  }
+}
+
+const isDebiting = (double: StripeDouble, invoice: string): boolean =>
+  double.find('payment_intent', intentOf(double, invoice))?.status === 'processing'
+
+/** The buyer's payments. A debit or a sent invoice takes four days, and fails or stays unpaid whenever a card would. */
+function openBank(
+  double: StripeDouble,
+  { paysBy }: Shop,
+): Pick<Provider, 'pay' | 'setCard' | 'nextDue' | 'runDue'> {
+  let hasMoney = true
+  const arrivals = new Map<string, number>()
+  const underWay = () =>
+    (paysBy ? double.all('invoice') : []).flatMap((invoice) => {
+      const { id, status, due_date, auto_advance, attempt_count } = invoice
+      const isSent = due_date !== null && auto_advance && hasMoney
+      if (status !== 'open' || !(isSent || isDebiting(double, id))) return []
+      const attempt = `${id} ${attempt_count}`
+      if (!arrivals.has(attempt)) arrivals.set(attempt, Date.now() + 4 * day)
+      return { id, isSent, at: arrivals.get(attempt)! }
+    })
+  return {
+    pay(checkout) {
+      double.completeSession(checkout)
+      const { subscription, customer } = double.find('checkout.session', checkout)!
+      if (paysBy === 'debit') double.setCard(String(customer), 'debits')
+      if (subscription && paysBy === 'invoice')
+        double.changeSubscription(String(subscription), {
+          settings: { collection_method: 'send_invoice', days_until_due: 7 },
+        })
+    },
+    setCard(works) {
+      hasMoney = works
+      for (const { id } of paysBy === 'debit' ? [] : double.all('customer'))
+        double.setCard(id, works ? 'works' : 'declines')
+      for (const { id, ended_at } of works ? double.all('subscription') : [])
+        for (const invoice of ended_at ? [] : openInvoices(double, id))
+          if (invoice.auto_advance && !isDebiting(double, invoice.id)) double.payInvoice(invoice.id)
+    },
+    nextDue: () => Math.min(...underWay().map(({ at }) => at)),
+    runDue() {
+      for (const { id, isSent } of underWay().filter(({ at }) => at <= Date.now()))
+        if (isSent) double.payInvoice(id)
+        else double.settleDebit(id, hasMoney ? 'succeeded' : 'failed')
+    },
   }
 }
 
@@ -239,17 +283,26 @@ function purchases(double: StripeDouble): Bill[] {
 }
 
 function billOf(double: StripeDouble, invoice: Stripe.Invoice): Bill {
-  const { id, status, total } = invoice
+  // The only credit note in a life waives the new period of a canceled renewal.
+  const { id, status, pre_payment_credit_notes_amount: waived } = invoice
+  const total = invoice.total - waived
   const { data } = double.find('invoice_lines', `lines_${id}`) ?? invoice.lines
   const isUsage = (line: Stripe.InvoiceLineItem) =>
     listed(line.pricing?.price_details?.price).kind === 'usage'
+  const dueAt = ms(invoice.due_date)
+  const isPending = status === 'open' && (isDebiting(double, id) || Date.now() < (dueAt ?? 0))
   const collected = status === 'draft' ? 'draft' : 'failed'
+  const unpaid = isPending ? 'pending' : invoice.auto_advance ? collected : 'abandoned'
   return {
     ...{ id, total, due: invoice.amount_due, at: invoice.created * 1000, ...returnsOf(double, id) },
     customer: String(invoice.customer),
     subscription: invoice.parent?.subscription_details?.subscription as string | undefined,
-    status: status === 'paid' ? 'paid' : invoice.auto_advance ? collected : 'abandoned',
-    lines: data.filter((line) => !isUsage(line)).map(lineOf),
+    status: status === 'paid' ? 'paid' : unpaid,
+    dueAt,
+    lines: data
+      .filter((line) => !isUsage(line))
+      .map(lineOf)
+      .filter(({ kind }) => !waived || kind !== 'period'),
     usage: sum(data.filter(isUsage), ({ quantity, period }) =>
       period.start < invoice.created ? (quantity ?? 0) : 0,
     ),

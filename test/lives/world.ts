@@ -3,6 +3,7 @@
  * leave retries, reconciliation windows and the age of findings in real time.
  */
 import pg from 'pg'
+import { keyedPlans } from '../../src/postgres/keyed-plans.ts'
 import { migrate } from '../../src/postgres/migrate.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
 
@@ -22,9 +23,27 @@ const shifted = (name: string, volatility: string): string => `
     return real_${name}() + pg_sequence_last_value('public.ahead_ms') * interval '1 millisecond';
   end $$;`
 
+/** Prepares every query that recurs, because planning costs more than running it on one buyer's rows. */
+function reusePlans(pool: pg.Pool): void {
+  const names = new Map<string, string>()
+  pool.on('connect', (client) => {
+    const send = client.query.bind(client) as (...given: unknown[]) => never
+    client.query = ((query: pg.QueryConfig, ...rest: unknown[]) => {
+      const text = query.text?.replace(`${keyedPlans}; select (`, 'select (') ?? ''
+      if (query.name || !/^\s*(?:select|with|insert|update|delete)\b[^;]*$/.test(text))
+        return send(query, ...rest)
+      const name = names.get(text)
+      if (name) Object.assign(query, { text, name })
+      else names.set(text, `life_${names.size}`)
+      return send(query, ...rest)
+    }) as never
+  })
+}
+
 /** It replaces `Date`, and the time functions of this empty database, so use both for nothing else. */
 export async function openWorld(url: string): Promise<World> {
   const pool = new pg.Pool({ connectionString: url, max: 4, idleTimeoutMillis: 0 })
+  reusePlans(pool)
   await pool.query(`create sequence public.ahead_ms minvalue -9000000000000000;
     ${shifted('now', 'stable')} ${shifted('statement_timestamp', 'stable')} ${shifted('clock_timestamp', 'volatile')}`)
   const realNow = Date.now

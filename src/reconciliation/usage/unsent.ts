@@ -26,7 +26,10 @@ export async function checkUnsentUsage({ db, billing }: CheckDeps): Promise<Chec
   const late = await lateUsage(db.schema, db)
   const withheld = await withheldUsage(db.schema, db)
   withheld.push(...(await unmeteredUsage(db.schema, db, billing.catalogue)))
-  return { found: [...late.map(as('usage_late')), ...withheld.map(as('usage_withheld'))], resolved: await billedAfterAll(db) }
+  return {
+    found: [...late.map(as('usage_late')), ...withheld.map(as('usage_withheld'))],
+    resolved: await billedAfterAll(db),
+  }
 }
 
 /**

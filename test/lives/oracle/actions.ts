@@ -113,7 +113,11 @@ function checkRefusal({ step, outcome, before }: Call, history: History, was: Su
     (bill) => bill.status === 'paid' && !bill.refunded && !bill.dispute,
   )
   const reasons: Record<string, unknown> = {
-    unpaid: !isPaidUp || history.facts.has('unprorated'),
+    // Paddle forgives a deferred charge at the end, so that cannot back a credit.
+    unpaid:
+      !isPaidUp ||
+      history.facts.has('unprorated') ||
+      (history.shop.provider === 'paddle' && was.deferred > 0),
     declined: !history.cardWorks,
     needs_payment: !history.cardWorks,
     ending: was.endsAt,
@@ -134,7 +138,14 @@ export function checkOffer(
   can: Record<'change' | 'schedule' | 'cancel' | 'resume', boolean>,
 ): void {
   const name = step.do === 'change' && step.when === 'period_end' ? 'schedule' : step.do
-  const { terms } = before.subscriptions.at(-1)!
+  const was = before.subscriptions.at(-1)!
+  const { terms } = was
+  // `can` is advice from the stored subscription, which stays active beside a debit or an older failed invoice.
+  const isHidden =
+    was.status === 'active' &&
+    billsOf(before, was).some(
+      ({ status, dueAt }) => ['pending', 'failed'].includes(status) && !dueAt,
+    )
   const to = withChoice(terms, step)
   const mayLower =
     shop.tiers === 'volume' ||
@@ -147,7 +158,7 @@ export function checkOffer(
     paused: true,
     HKL_BILLING_NO_CUSTOMER: true,
     ending: step.resume,
-    unpaid: name !== 'change' || !mayLower,
+    unpaid: name !== 'change' || !(mayLower || isHidden),
   }
   demand(
     !(can[name as 'change'] && isForState[outcome.code ?? '']),

@@ -5,13 +5,16 @@ import { demand, type History } from './history.ts'
 
 export interface Finding {
   readonly kind: string
-  readonly evidence: unknown
+  readonly evidence: object
 }
 
 /** Notes what was paid and lost between two readings of the books. */
 export function observe(before: Books, after: Books, history: History): void {
   for (const { id, status } of after.bills)
     if (status === 'paid' && !history.paidAt.has(id)) history.paidAt.set(id, Date.now())
+  for (const { id, status } of after.bills)
+    if (status === 'pending') history.pendingUntil.set(id, Infinity)
+    else if (history.pendingUntil.get(id) === Infinity) history.pendingUntil.set(id, Date.now())
   const [was, is] = [before.subscriptions.at(-1), after.subscriptions.at(-1)]
   if (!is?.endsAt) history.isCanceled = false
   // Stripe's status follows only the newest invoice, which can be that of a change.
@@ -26,13 +29,26 @@ export function observe(before: Books, after: Books, history: History): void {
   if ((is.endsAt ?? Infinity) < paidUntil(after, is.status === 'ended' ? was : is) - minute)
     history.lost.add('paid_time')
   if (
-    history.isCanceled &&
     is.status === 'ended' &&
     was.deferred > 0 &&
     !newBills({ before, after }).some(({ lines }) => lines.length > 0)
-  )
+  ) {
     history.lost.add('proration')
+    // Reconciliation estimates from list prices, and leaves out a buyer who has not even paid the period.
+    const isPaidUp = billsOf(after, is).every(({ status }) => status === 'paid')
+    if (history.isCanceled || (isPaidUp && was.deferred > 5)) history.prorationsToReport++
+  }
+  if (isDeferredPastEnd(after, history)) history.endangered.add('proration')
+  const hasLeftMeter =
+    history.shop.provider === 'polar' &&
+    (was.terms.plan !== is.terms.plan || was.terms.interval !== is.terms.interval)
+  if (hasLeftMeter && billedUsage(after) < history.used) history.endangered.add('usage')
 }
+
+/** Paddle and Lemon Squeezy make no closing bill. */
+const isDeferredPastEnd = ({ subscriptions }: Books, { shop }: History): boolean =>
+  ['paddle', 'lemon'].includes(shop.provider) &&
+  subscriptions.some(({ endsAt, deferred }) => endsAt && deferred > 0)
 
 /** A buyer who has canceled is not charged for a period days later. */
 export function checkRetries({ bills }: Books, history: History): void {
@@ -58,7 +74,7 @@ export function checkLosses(books: Books, history: History, open: readonly Findi
     'usage was lost silently',
     figures,
   )
-  if (history.lost.has('proration'))
+  if (history.prorationsToReport > 0)
     demand(
       history.accepted.has('proration') || isOpen(/proration/),
       'a proration was lost silently',
@@ -68,8 +84,13 @@ export function checkLosses(books: Books, history: History, open: readonly Findi
     demand(isOpen(/paid_time_cut/), 'an early end is not reported', last)
 }
 
-/** `seen` has every finding that was open after any reconciliation run. */
-export function checkFindings(books: Books, history: History, seen: readonly Finding[]): void {
+/** `seen` has every finding that was open after any reconciliation run, and `open` those of the last. */
+export function checkFindings(
+  books: Books,
+  history: History,
+  seen: readonly Finding[],
+  open: readonly Finding[],
+): void {
   const { facts, lost } = history
   const isReturned = books.bills.some((bill) => bill.refunded > 0 || bill.dispute)
   const isUsageLost = billedUsage(books) < history.used
@@ -79,7 +100,7 @@ export function checkFindings(books: Books, history: History, seen: readonly Fin
       (bill) =>
         keptShare(bill) > 0 &&
         history.paidAt.get(bill.id)! >= (each.endsAt ?? Infinity) &&
-        bill.lines.some(({ kind }) => kind === 'period'),
+        bill.lines.some(({ kind }) => kind === 'period' || bill.at < each.endsAt!),
     ),
   )
   const causes: Record<string, unknown> = {
@@ -94,13 +115,39 @@ export function checkFindings(books: Books, history: History, seen: readonly Fin
     usage_withheld: isUsageLost && facts.has('moved'),
     balance_unbacked:
       hasCredit && (isReturned || facts.has('changedUnpaid') || facts.has('unprorated')),
+    // Flexible mode credits what was billed, so after a free change a line's units and its amount disagree.
+    credits_differ: history.shop.provider === 'flexible' && facts.has('unprorated'),
     quantity_differs: facts.has('changedUnpaid'),
     cancellation_failed: facts.has('portalResume'),
     access_missing: isPaidAfterEnd,
     access_unpaid: facts.has('activeUnpaid'),
-    money_forfeited: isUsageLost || lost.has('proration'),
     paid_time_cut: lost.has('paid_time'),
   }
-
-  for (const { kind, evidence } of seen) demand(causes[kind], `false alarm (${kind})`, evidence)
+  const isProrationAbandoned = books.bills.some(
+    ({ status, total, lines }) =>
+      status === 'abandoned' &&
+      (history.shop.provider === 'lemon'
+        ? total > sum(lines, ({ units, price }) => units * price.amount)
+        : lines.some(({ kind }) => kind === 'proration')),
+  )
+  const forfeited = {
+    usage: isUsageLost,
+    proration: lost.has('proration') || isProrationAbandoned || isDeferredPastEnd(books, history),
+  }
+  // Support collects what this finding names, so it must close if the provider bills that after all.
+  const isForfeited = (finding: Finding): boolean =>
+    Object.entries(forfeited).every(
+      ([kind, isLost]) =>
+        !(`lost_${kind}` in finding.evidence) ||
+        isLost ||
+        (history.endangered.has(kind) && !open.includes(finding)),
+    )
+  for (const finding of seen) {
+    const { kind, evidence } = finding
+    demand(
+      kind === 'money_forfeited' ? isForfeited(finding) : causes[kind],
+      `false alarm (${kind})`,
+      evidence,
+    )
+  }
 }

@@ -8,12 +8,18 @@ export class History {
   used = 0
   /** When each bill was first seen as paid. */
   readonly paidAt = new Map<string, number>()
+  /** When each bill that was pending was decided. */
+  readonly pendingUntil = new Map<string, number>()
+  /** How many ends have lost a proration that a finding must report. */
+  prorationsToReport = 0
   /** The subject of each subscription. */
   readonly owners = new Map<string, string>()
   /** The kinds of losses that a call named and the caller accepted. */
   readonly accepted = new Set<string>()
   /** The kinds of losses that the provider's books showed. */
   readonly lost = new Set<string>()
+  /** The kinds that the provider was at some time set to lose. The buyer may have undone that since. */
+  readonly endangered = new Set<string>()
   /** Circumstances that explain a finding or a refusal. */
   readonly facts = new Set<
     | 'lostWebhook'
@@ -29,6 +35,8 @@ export class History {
   isNegotiated = false
   /** Whether the app's cancellation still stands. */
   isCanceled = false
+  /** The subject that remains after a merge. */
+  mergedInto: string | undefined
   cardWorks = true
 
   constructor(shop: Shop) {

@@ -16,18 +16,30 @@ export function checkAccess(
 ): void {
   const has = held(entitlements)
   const running = books.subscriptions.find(
-    ({ id, status }) => status !== 'ended' && history.owners.get(id) === subject,
+    ({ id, status }) =>
+      status !== 'ended' && (history.mergedInto || history.owners.get(id) === subject),
   )
   const hasAny = Object.keys(has).length > 0
   if (!running) return demand(!hasAny, 'access without a subscription', has)
   const { status, terms } = running
   const items = held({ [terms.plan]: terms.quantity, servers: terms.servers })
+  const bills = billsOf(books, running)
+  // Stripe voids the invoice of a failed first debit, and leaves the subscription active.
+  const isNeverPaid =
+    bills[0]?.status === 'abandoned' &&
+    !bills.some(
+      (bill) =>
+        bill.status === 'paid' &&
+        (bill.total > 0 || bill.lines.some(({ kind }) => kind === 'period')),
+    )
+  if (status === 'active' && isNeverPaid) return demand(!hasAny, 'access without payment', has)
   if (status === 'active' || status === 'trialing')
     return demand(isDeepStrictEqual(has, items), 'access differs from the items', { has, items })
-  const bills = billsOf(books, running)
   const now = Date.now()
   const graceEnd = (bill: Bill | undefined) =>
-    status === 'past_due' && bill ? bill.at + (history.shop.graceDays ?? 3) * day : 0
+    status === 'past_due' && bill
+      ? (bill.dueAt ?? bill.at) + (history.shop.graceDays ?? 3) * day
+      : 0
   const owed = bills.filter((bill) => bill.status !== 'paid')
   const isReturned = bills.some((bill) => bill.refunded > 0 || bill.dispute)
   if (now < graceEnd(owed[0]) - minute || (!isReturned && now < paidUntil(books, running) - minute))
@@ -65,13 +77,8 @@ export function checkCredits(books: Books, history: History, balance: number): v
     )
     const high = sum(own, (lot) => (now < lot.gone ? lot.most + lot.slack : 0))
     // What an unpaid period cannot give back comes from the new plan's share.
-    least += Math.max(
-      low,
-      Math.min(
-        0,
-        sum(own, (lot) => lot.least),
-      ),
-    )
+    const net = sum(own, (lot) => lot.least)
+    least += net < 0 ? net : Math.max(low, 0)
     most += Math.max(0, high)
   }
   // A spend from before the last expiry may have used credits that would be gone by now.
@@ -87,13 +94,25 @@ function lotsOfBill(books: Books, history: History, bill: Bill): Lot[] {
   const lots = (isShare: boolean) =>
     bill.lines
       .filter(({ kind }) => (kind === 'proration') === isShare)
-      .flatMap((line) => lotsOf(books, history, bill, line))
-  const whole = lots(false)
-  const carried = whole[0] && { pool: bill.id, lasts: whole[0].lasts, gone: whole[0].gone }
+      .flatMap((line) => lotsOf(books, history, bill, line).map((lot) => ({ ...lot, line })))
   const paidAt = history.paidAt.get(bill.id)!
+  const isOver = ({ gone, line }: Lot & { line: Line }) =>
+    gone <= paidAt + 2 * minute || (history.shop.expires === 'renewal' && line.end <= paidAt)
+  // Without a renewal, it lasts from the payment for the length of its period, at most 31 days.
+  const fromPayment = (some: readonly (Lot & { line: Line })[]) => {
+    const ends = some.map(({ line }) => paidAt + Math.min(line.end - line.start, 31 * day))
+    const gone = Math.max(...ends, ...some.map((lot) => lot.gone)) + minute
+    return { pool: bill.id, lasts: Math.min(...ends) - minute, gone }
+  }
+  const whole = lots(false).map((lot) => (isOver(lot) ? { ...lot, ...fromPayment([lot]) } : lot))
+  const shares = lots(true)
+  const carried = whole[0] && { pool: bill.id, lasts: whole[0].lasts, gone: whole[0].gone }
+  const late = shares.filter((lot) => isOver(lot) && (carried || lot.line.end <= paidAt))
   return [
     ...whole,
-    ...lots(true).map((lot) => (lot.gone <= paidAt + 2 * minute ? { ...lot, ...carried } : lot)),
+    ...shares.map((lot) =>
+      late.includes(lot) ? { ...lot, ...(carried ?? fromPayment(late)) } : lot,
+    ),
   ]
 }
 
@@ -106,7 +125,7 @@ function lotsOf(books: Books, history: History, bill: Bill, line: Line): Lot[] {
   )
   const paidAt = history.paidAt.get(bill.id)!
   const isMonthly = shop.monthlyCredits && line.price.interval === 'year' && line.kind !== 'trial'
-  const kept = keptRange(bill, related, isMonthly)
+  const kept = keptRange(bill, line, related, isMonthly)
   const lot = (pool: string, amount: number, lasts: number, gone: number, slack = 0): Lot => {
     const amounts = kept.map((share) => share * amount)
     const rounding = amounts.every(Number.isInteger) ? 0 : 1
@@ -134,11 +153,19 @@ function lotsOf(books: Books, history: History, bill: Bill, line: Line): Lot[] {
   )
   const lifeOf = (end: number): [lasts: number, gone: number] => {
     if (!shop.expires) return [Infinity, Infinity]
-    if (shop.expires === 'period') return [end + grace, end + grace]
+    // The remainder may stay while the renewal's payment is under way.
+    const next = books.bills.find(
+      (each) =>
+        each !== bill &&
+        each.subscription === bill.subscription &&
+        each.lines.some(({ kind, start }) => kind === 'period' && Math.abs(start - end) < minute),
+    )
+    const awaited = history.pendingUntil.get(next?.id ?? '') ?? 0
+    if (shop.expires === 'period') return [end + grace, Math.max(end + grace, awaited)]
     const renewal = later.find(({ kind, start }) => kind === 'period' && start > end - minute)
     return [
       Math.min(end, later[0]?.paidAt ?? Infinity),
-      Math.min(end + Math.max(grace, day), renewal?.paidAt ?? Infinity),
+      Math.min(Math.max(end + grace, end + day, awaited), renewal?.paidAt ?? Infinity),
     ]
   }
   if (line.kind === 'trial') {
@@ -176,8 +203,13 @@ function lotsOf(books: Books, history: History, bill: Bill, line: Line): Lot[] {
 }
 
 /** The least and the greatest share of a bill's credits that can be left. */
-function keptRange(bill: Bill, related: readonly Bill[], isMonthly: boolean | undefined): number[] {
-  const kept = keptShare(bill)
+function keptRange(
+  bill: Bill,
+  line: Line,
+  related: readonly Bill[],
+  isMonthly: boolean | undefined,
+): number[] {
+  const kept = line.kept ?? keptShare(bill)
   // A dispute freezes only what is unspent, and a refund takes the latest months first.
   if (bill.dispute === 'open' || (isMonthly && kept > 0 && kept < 1)) return [0, 1]
   // A refund beside a downgrade's balance counts as its payout.

@@ -105,7 +105,9 @@ export async function settleLosses(
   const seen = lostBetween(before, after, command).filter(
     ({ kind }) => !isPaid || !named.includes(kind),
   )
-  const announced = expected.filter(({ kind, bill }) => bill === undefined && !(kind === 'usage' && hasBilledUsage(before, after)))
+  const announced = expected.filter(
+    ({ kind, bill }) => bill === undefined && !(kind === 'usage' && hasBilledUsage(before, after)),
+  )
   const further = seen.filter(
     ({ kind, bill }) => bill !== undefined || !announced.some((each) => each.kind === kind),
   )

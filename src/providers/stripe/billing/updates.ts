@@ -227,21 +227,23 @@ export async function preview(
     details.proration_behavior === 'always_invoice' || change.isNewInterval || wasFree
   const free = { amount: 0, currency: raw.subscription.currency, credit: 0 }
   // Otherwise the preview would be the invoice of the next period.
-  if (status === 'trialing' ? change.endTrial !== true : !isBilled)
-    return free
-  const invoice = await api.invoices.createPreview({
-    subscription: id,
-    subscription_details: details,
-    ...discountsOf(current, change),
-  }).catch((error: unknown) => {
-    if (fieldsOf(error).code !== 'invoice_upcoming_none') throw error
-  })
+  if (status === 'trialing' ? change.endTrial !== true : !isBilled) return free
+  const invoice = await api.invoices
+    .createPreview({
+      subscription: id,
+      subscription_details: details,
+      ...discountsOf(current, change),
+    })
+    .catch((error: unknown) => {
+      if (fieldsOf(error).code !== 'invoice_upcoming_none') throw error
+    })
   if (!invoice) return free
   const { amount_due: amount, total, currency, lines, period_end: issuedAt } = invoice
   // A change that costs nothing may make no invoice. The preview is then the next renewal's.
   const renewsAt = Math.min(...raw.subscription.items.data.map((item) => item.current_period_end))
   const isOfRenewal = (line: Stripe.InvoiceLineItem): boolean =>
-    lineDetails({ ...line })['proration'] !== true && [line.period.start, line.period.end].includes(renewsAt)
+    lineDetails({ ...line })['proration'] !== true &&
+    [line.period.start, line.period.end].includes(renewsAt)
   if (issuedAt >= renewsAt && lines.data.some(isOfRenewal)) return free
   const ends = lines.data.flatMap((line) => (line.amount > 0 && timeOf(line.period.end)) || [])
   return { amount, currency, credit: Math.max(0, -total), periodEnd: ends.sort().at(-1) }

@@ -130,7 +130,8 @@ function planDifferences({ lines, paidAt }: Sale, stated: StatedSale): Differenc
     const { amount, share, period, recurring } = line
     if (amount === undefined || share === null || !recurring) return []
     const lengths = plans.map(({ unit, count }) => intervalMs(unit, count))
-    const fits = line.trial === true || lengths.some((ms) => !(Math.abs(lengthOf(line) - ms) > ms / 10))
+    const fits =
+      line.trial === true || lengths.some((ms) => !(Math.abs(lengthOf(line) - ms) > ms / 10))
     return [
       ...unequal('share', share, 1),
       ...((period ?? plans[0]?.unit) ? apart('start', period?.start, msOf(paidAt)) : []),

@@ -293,5 +293,9 @@ const noComment = { comment: null, feedback: null, feedback_option: null }
 
 /** The free lines that start a trial. */
 export function trialLines(subscription: Stripe.Subscription): LineInput[] {
-  return subscription.items.data.map((item) => ({ item: { ...item, quantity: item.quantity ?? 0 }, amount: 0, description: 'Trial period' }))
+  return subscription.items.data.map((item) => ({
+    item: { ...item, quantity: item.quantity ?? 0 },
+    amount: 0,
+    description: 'Trial period',
+  }))
 }

@@ -207,7 +207,9 @@ function buildInvoiceLine(
   const isFreeCredit = amount === 0 && description.startsWith('Unused time')
   const details = {
     proration: prorated !== undefined,
-    proration_details: { credited_items: isFreeCredit ? { invoice, invoice_line_items: [] } : null },
+    proration_details: {
+      credited_items: isFreeCredit ? { invoice, invoice_line_items: [] } : null,
+    },
     subscription: item.subscription,
   }
   const recurs = item.price.recurring !== null
