@@ -168,6 +168,13 @@ export const known: Record<string, Script> = {
     { do: 'merge', byTeam: true },
     'pack',
   ),
+  'a deferred seat after lowering a refunded period on Paddle': life(
+    { provider: 'paddle' },
+    'refund',
+    deferred({ plan: 'basic' }),
+    deferred({ quantity: 2 }),
+    'dashboardEnd',
+  ),
   'a change in a trial on Lemon Squeezy': life(
     { provider: 'lemon', trial: true },
     change({ plan: 'max', prorate: 'none' }),

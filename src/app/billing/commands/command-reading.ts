@@ -190,9 +190,11 @@ async function weigh(
   const isUnbilled =
     change.prorate !== undefined &&
     (actions.preview === undefined || actions.deferred === undefined)
-  const share = change.prorate === 'none' ? 0 : costs.unused
+  // A period whose money went back is lowered without proration.
+  const isWaived = standing === 'unfunded' && conditions.lowers(costs)
+  const share = change.prorate === 'none' || isWaived ? 0 : costs.unused
   const unbilled =
-    isUnbilled && afterBill !== undefined && listFrom !== null && listTo !== null
+    (isUnbilled || isWaived) && afterBill !== undefined && listFrom !== null && listTo !== null
       ? { afterBill, listFrom, listTo, share }
       : undefined
   if (!conditions.lowers(costs)) return { intent: 'raise', standing, bills, unbilled }

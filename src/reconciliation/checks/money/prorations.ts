@@ -9,7 +9,7 @@ interface Seen {
   readonly items: readonly Item[]
   readonly ms: number
   readonly isPaused: boolean
-  /** The latest `billing.change` before it, if that had `prorate: 'none'`. */
+  /** The latest `billing.change` before it, if that was not prorated. */
   readonly waiver: string | null
 }
 
@@ -48,7 +48,8 @@ export async function readUnbilled(
     text: `select k.id, (select json_agg(json_build_object('items', coalesce(d.evidence #> '{memo,items}', '[]'),
           'ms', ${ms(changedAt)},
           'isPaused', d.to_state = 'paused',
-          'waiver', (select case when a.details ->> 'prorate' = 'none' then a.act_id::text end
+          'waiver', (select case when a.details ->> 'prorate' = 'none' or (select p.receipt ->> 'share' from ${s}outbox_operations p
+              where p.operation_id = (a.details ->> 'operation')::uuid) = '0' then a.act_id::text end
             from (select * from ${s}operator_acts where target = 'order:' || k.id offset 0) a
             where a.act = 'billing change' and a.acted_at <= d.decided_at order by a.act_id desc limit 1)) order by ${newestMemoFirst})
         from ${s}ledger_decisions d where d.order_id = k.id collate "C" and d.evidence ? 'memo') as seen
