@@ -42,7 +42,7 @@ async function play(
   }
 }
 
-describe('answers that come after those to later requests', { timeout: 400_000 }, () => {
+describe('answers that come after those to later requests', () => {
   it('change nothing, whoever holds them back and for how long', async () => {
     const { wrong, slept } = await play({})
     expect(wrong).toEqual([])

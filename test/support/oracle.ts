@@ -149,6 +149,8 @@ export async function findViolations(
     await client.query(
       'set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off',
     )
+    // Without indexes, a nested loop that stale statistics suggest takes minutes for 1,000 events.
+    await client.query('set local enable_nestloop = off; set local jit = off')
     await load(client, history)
     const checks = {
       ...safety,

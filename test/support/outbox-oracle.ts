@@ -164,6 +164,8 @@ export async function findOutboxViolations(
     await client.query(
       'set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off',
     )
+    // Without indexes, a nested loop that stale statistics suggest can take minutes.
+    await client.query('set local enable_nestloop = off; set local jit = off')
     await load(client, history)
     const found: Violation[] = []
     for (const [invariant, sql] of Object.entries({ ...safety, ...(isQuiet ? quiet : {}) })) {

@@ -98,6 +98,8 @@ export async function reconcileViolations(
     await client.query(
       'set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off',
     )
+    // Without indexes, a nested loop that stale statistics suggest can take minutes.
+    await client.query('set local enable_nestloop = off; set local jit = off')
     await client.query(
       `create temporary table listed (id text, created_at timestamptz) on commit drop`,
     )

@@ -21,6 +21,8 @@ export async function judge(
     await db.query(
       'set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off',
     )
+    // Without indexes, a nested loop that stale statistics suggest can take minutes.
+    await db.query('set local enable_nestloop = off; set local jit = off')
     await load(db, history)
     const found: Violation[] = []
     for (const check of [...ledgerChecks, ...outboxChecks]) {
