@@ -1,15 +1,15 @@
 import { describe, it } from 'vitest'
 import { faultActions, type FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { playReceiverFaults, playWorkerFaults } from '../support/fault-cases.ts'
-import { sampled } from '../support/size.ts'
+import { isFull } from '../support/size.ts'
 
 const cases = (letter: 'R' | 'W', last: number): [string, FaultAction][] =>
   Array.from({ length: last + 1 }, (_, step) => `${letter}${step}`).flatMap((step) =>
     faultActions.map((action): [string, FaultAction] => [step, action]),
   )
 
-describe('a worker', () => {
-  it.each(sampled(2, cases('W', 7)))('comes to the same after %s %s', async (step, action) => {
+describe.runIf(isFull)('a worker', () => {
+  it.each(cases('W', 7))('comes to the same after %s %s', async (step, action) => {
     await playWorkerFaults([`${step}:2:${action}`], action)
   })
 })
@@ -20,8 +20,8 @@ describe('a worker that is stopped in its transaction', () => {
   })
 })
 
-describe('a receiver', () => {
-  it.each(sampled(2, cases('R', 10)))('comes to the same after %s %s', async (step, action) => {
+describe.runIf(isFull)('a receiver', () => {
+  it.each(cases('R', 10))('comes to the same after %s %s', async (step, action) => {
     await playReceiverFaults([`${step}:3:${action}`], action)
   })
 })

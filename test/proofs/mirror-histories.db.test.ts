@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { playSubscriptions } from '../support/subscription-campaign.ts'
+import { arrivals, playSubscriptions } from '../support/subscription-campaign.ts'
 import { stripeWorkflow, subscriptionWorkflow } from '../support/subscription-workflow.ts'
 
 const workflows = {
@@ -17,6 +17,8 @@ describe('histories of subscriptions of which a shop hears late, twice, or never
       )
       expect(campaign.wrong).toEqual([])
       expect(campaign.histories).toBe(150)
+      expect([...campaign.arrivals.keys()]).toEqual(Object.keys(arrivals))
+      expect(campaign.healed).toBeGreaterThan(7)
       expect(campaign.calls).toBeGreaterThan(60)
     },
   )

@@ -18,6 +18,7 @@ describe('operations against destinations that behave at random', () => {
       expect([state, totals.states.get(state) ?? 0]).not.toEqual([state, 0])
     for (const outcome of ['sent', 'retry', 'refused', 'uncertain', 'present', 'absent'])
       expect([outcome, totals.outcomes.get(outcome) ?? 0]).not.toEqual([outcome, 0])
+    expect(totals.states.get('sent')).toBeGreaterThan(totals.states.get('dead') ?? 0)
     // new keys are rare in so few campaigns: outbox-forgetting and the long run see to them
   }, 120_000)
 })

@@ -1,18 +1,15 @@
 import { describe, expect, it } from 'vitest'
 import { playCampaign } from '../support/reconcile-campaign.ts'
 import { seedNames } from '../support/reconcile-seeds.ts'
-import { sized } from '../support/size.ts'
+import { isFull } from '../support/size.ts'
 
-const size = sized({ small: 60, full: 1000 })
-// Few histories need more contradictions each to meet every kind.
-const chances = sized({ small: { seeded: 0.7 }, full: {} })
+const size = 1000
 
-describe('many histories of which a shop was told only a part', () => {
+describe.runIf(isFull)('many histories of which a shop was told only a part', () => {
   it('have everything found by one pass, nothing invented, nothing changed by a second one, and are mended by repairs', async () => {
     const { histories, sown, fates } = await playCampaign({
       histories: size,
       kinds: seedNames.length,
-      chances,
       withinMs: 550_000,
     })
     expect(histories).toBeGreaterThanOrEqual(size)

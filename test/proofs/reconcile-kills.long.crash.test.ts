@@ -9,7 +9,7 @@ import {
   type KillBench,
   type ReconcileFault,
 } from '../support/reconcile-kills.ts'
-import { sampled, sized } from '../support/size.ts'
+import { isFull } from '../support/size.ts'
 
 let bench: KillBench | undefined
 
@@ -27,14 +27,14 @@ const mostTimes: Readonly<Record<string, number>> = { C0: 5, C5: 5, C6: 5, C7: 1
 
 function somewhere(seed: number): readonly ReconcileFault[] {
   const random = seededRandom(seed)
-  return Array.from({ length: sized({ small: 2, full: 12 }) }, () => {
+  return Array.from({ length: 12 }, () => {
     const step = reconcileSteps[Math.floor(random() * 7)] ?? 'C1'
     return { step, nth: 1 + Math.floor(random() * (mostTimes[step] ?? 8)), action: 'kill' }
   })
 }
 
-describe('a reconciler', () => {
-  it.each(sampled(2, matrix).map((fault) => [`${fault.step}:${fault.action}`, fault] as const))(
+describe.runIf(isFull)('a reconciler', () => {
+  it.each(matrix.map((fault) => [`${fault.step}:${fault.action}`, fault] as const))(
     'that meets %s comes to the same as if nothing had happened',
     async (_, fault) => {
       bench = await createKillBench()

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check'
 
-const isFull = process.env['HOOKLEDGER_TEST_SIZE'] === 'full'
+export const isFull = process.env['HOOKLEDGER_TEST_SIZE'] === 'full'
 const seed = Number(process.env['HOOKLEDGER_ROUND'] ?? 1)
 
 export const sized = <T>({ small, full }: { small: T; full: T }): T => (isFull ? full : small)
