@@ -82,4 +82,5 @@ for (const [path, methods] of Object.entries(document.paths)) {
     }
   }
 }
-console.log([...lines].join('\n'))
+// An idle connection would keep the process alive for ten seconds.
+process.stdout.write([...lines].join('\n'), () => process.exit(0))

@@ -14,17 +14,12 @@ const cli = (directory, url, ...args) =>
     DATABASE_URL: url,
   })
 
-describe.each(Object.keys(releases))('release %s', { timeout: 180_000 }, (version) => {
-  let files
-  let released
-  let upgraded
-  beforeAll(async () => {
-    files = mkdtempSync(join(tmpdir(), 'hookledger-release-'))
-    ;({ released, upgraded } = await checkOutRelease(version))
-  })
-  afterAll(() => rmSync(files, { recursive: true }))
-
-  it('leaves a database that migrates whole, and whose unfinished work is finished once', async () => {
+// These mostly wait for the releases' retries, so they run side by side.
+it.concurrent.for(Object.keys(releases))(
+  'release %s leaves a database that migrates whole, and whose unfinished work is finished once',
+  { timeout: 240_000 },
+  async (version, { expect, onTestFinished }) => {
+    const { released, upgraded } = await checkOutRelease(version)
     const database = await createTestDatabase()
     const double = createStripeDouble({ signingSecret: secret })
     const served = await serveStripeDouble(double)
@@ -80,7 +75,18 @@ describe.each(Object.keys(releases))('release %s', { timeout: 180_000 }, (versio
       'user:done',
       'user:ready',
     ])
+  },
+)
+
+describe.each(Object.keys(releases))('release %s', { timeout: 180_000 }, (version) => {
+  let files
+  let released
+  let upgraded
+  beforeAll(async () => {
+    files = mkdtempSync(join(tmpdir(), 'hookledger-release-'))
+    ;({ released, upgraded } = await checkOutRelease(version))
   })
+  afterAll(() => rmSync(files, { recursive: true }))
 
   it('leaves dismissed findings that stay dismissed, and saved repair plans that apply', async () => {
     const database = await createTestDatabase()
