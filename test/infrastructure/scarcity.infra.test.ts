@@ -36,13 +36,14 @@ describe('receivers', () => {
     const crowd: Socket[] = Array.from({ length: 200 }, () =>
       connect(shop.frontPort, '127.0.0.1').on('error', () => {}),
     )
+    // Deliveries on open connections may all succeed, so the dropped sockets prove the shortage.
+    await expect.poll(() => crowd.filter(({ destroyed }) => destroyed).length).toBeGreaterThan(100)
     await sleep(5000)
     const to = Date.now()
     for (const socket of crowd) socket.destroy()
     limit(receivers, '--nofile=4096:4096')
     const result = await life
-    const { unavailable, others } = answersBetween(shop, from, to)
-    expect(unavailable + others.length).toBeGreaterThan(0)
+    const { others } = answersBetween(shop, from, to)
     expect(others.filter((status) => status !== null && status < 500)).toEqual([])
     expect(await lostOn(cluster, shop)).toBe(0)
     expect(await shop.rest(120_000)).not.toBeNull()
@@ -55,8 +56,11 @@ describe('receivers', () => {
     const life = shop.live(60, 12_000)
     for (let times = 0; times < 3; times++) {
       await sleep(3000)
+      // A process that is still starting has no request to lose.
+      const ready = shop.fleet.members.filter(({ name }) => name.startsWith('receive'))
+      const pids = ready.map(({ pid }) => pid)
       // no more of it than they have: the next piece that is asked for is refused
-      limit(shop.fleet.pids('receive'), '--as=1000000:1000000')
+      limit(pids, '--as=1000000:1000000')
     }
     const result = await life
     await shop.fleet.ready(60_000)
