@@ -40,8 +40,8 @@ it('finds each of them', { timeout: 180_000 }, async () => {
   await cli(current, 'migrate')
 
   const pool = database.pool()
-  const step = async (title) =>
-    (await pool.query(guide.split(`**${title}`)[1].split(/```(?:sql)?/)[1])).rows
+  const step = async (title: string) =>
+    (await pool.query(guide.split(`**${title}`)[1].split(/```(?:sql)?/)[1]!)).rows
   expect(await step('Top-ups')).toMatchObject([{ subject: 'top_up' }])
   expect(await step('Subjects with several')).toMatchObject([{ subject: 'card' }])
   expect(await step('Credits that expired')).toMatchObject([
