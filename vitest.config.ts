@@ -20,8 +20,7 @@ const alias = Object.entries(exports).flatMap(([entry, { default: file }]) =>
       },
 )
 
-/** Many tests wait for a lease or a child process, so one worker per core leaves cores idle. */
-const maxWorkers = Math.min(availableParallelism() + 1, 6)
+const maxWorkers = Math.min(availableParallelism(), 6)
 
 const globalSetup = ['scripts/compile.mjs', 'test/support/global-postgres.ts']
 
@@ -112,6 +111,8 @@ export default defineConfig({
       project('alerts', ['test/**/*.prom.test.ts']),
       project('infrastructure', ['test/**/*.infra.test.ts'], {
         testTimeout: 240_000,
+        // These mostly wait for simulated traffic, and have deadlines of minutes.
+        maxWorkers: maxWorkers + 1,
         ...after(2),
       }),
       project('patroni', ['test/**/*.patroni.test.ts'], { testTimeout: 900_000, globalSetup: [] }),
