@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createDatabase } from '../../src/postgres/pool.ts'
@@ -36,6 +37,15 @@ async function storedIds(server: CrashPostgres): Promise<string[]> {
     'select event_id from hookledger.inbox_events order by event_key',
   )
   return rows.map(({ event_id }) => event_id)
+}
+
+/** Cancels every wait for a standby until the work ends, and returns how many there were. */
+async function cancelStandbyWaits(server: CrashPostgres, work: Promise<unknown>): Promise<number> {
+  const cancel = `select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'`
+  let canceled = 0
+  while (await Promise.race([work.then(() => false), sleep(20, true)]))
+    canceled += (await queryOnce(server.url, cancel)).length
+  return canceled
 }
 
 /** Nothing flushes by itself: what a commit does not flush, a crash takes. */
@@ -87,20 +97,11 @@ describe('an acknowledged delivery', () => {
     storedEvents(await receiver.ingest(signed(eventBody('evt_warm'))))
     await queryOnce(server.url, `alter system set synchronous_standby_names = 'nobody'`)
     await queryOnce(server.url, 'select pg_reload_conf()')
-    let canceled = 0
-    let answered = false
-    const outcome = receiver.ingest(signed(eventBody('evt_standby'))).finally(() => {
-      answered = true
-    })
-    while (!answered) {
-      const waiting = await queryOnce(
-        server.url,
-        `select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'`,
-      )
-      canceled += waiting.length
-      await new Promise((resolve) => setTimeout(resolve, 20))
-    }
-    expect(canceled).toBeGreaterThan(0)
+    // The reload returns before the checkpointer has made commits wait.
+    const write = `insert into hookledger.rejections (source, reason) values ('probe', random())`
+    await until(async () => (await cancelStandbyWaits(server, queryOnce(server.url, write))) > 0)
+    const outcome = receiver.ingest(signed(eventBody('evt_standby')))
+    expect(await cancelStandbyWaits(server, outcome)).toBeGreaterThan(0)
     expect(await outcome).toMatchObject({ status: 503 })
     await queryOnce(server.url, 'alter system reset synchronous_standby_names')
     await queryOnce(server.url, 'select pg_reload_conf()')
