@@ -1,4 +1,4 @@
-/** Finds the changes of items that no paid invoice billed before their subscription ended, whoever ended it. */
+/** Finds plan or seat changes that were never billed because the subscription ended first. */
 import type { Executor } from '../../../postgres/executor.ts'
 import { addUnits, buysTime, productOf, signOf, sum, type Units } from './lines.ts'
 import { ms, newestMemoFirst } from './read.ts'
