@@ -39,6 +39,11 @@ const providers = {
         : seller.changeProduct(id, to.price),
     lastSale: (seller) => seller.all('orders')[0].id,
     refusesUnpaidChanges: true,
+    // The credit for a downgrade can cover a renewal, which then needs no card.
+    neededNoCard(seller) {
+      const [{ total_amount, applied_balance_amount }] = seller.all('orders')
+      return total_amount + applied_balance_amount <= 0
+    },
   },
   lemonSqueezy: {
     mock: mockLemonSqueezy,
@@ -104,8 +109,9 @@ class Life {
       if (this.provider.keepsPausedPeriods) this.unbilled = []
       return this.seller.skipRenewal?.(this.id)
     }
-    const isPaid = this.below(4) > 0
-    this.seller.renew(this.id, isPaid)
+    const cardWorks = this.below(4) > 0
+    this.seller.renew(this.id, cardWorks)
+    const isPaid = cardWorks || this.provider.neededNoCard?.(this.seller)
     return this.bill(this.later(), this.cost(), isPaid)
   }
 

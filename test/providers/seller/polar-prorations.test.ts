@@ -104,3 +104,18 @@ it.each([
     totals.map((total) => expect.closeTo(total, -1)),
   )
 })
+
+it.each([
+  [1, 'invoice', 'active'],
+  [1, 'prorate', 'active'],
+  [3, 'invoice', 'past_due'],
+])(
+  'in the simulator, going from 4 seats to %i (%s) renews as %s without a card',
+  (seats, proration, status) => {
+    const { polar, id, change } = subscribe('plain', 4)
+    change(6, seats, proration)
+    polar.declineCards()
+    polar.advance(25)
+    expect(polar.get('subscriptions', id).status).toBe(status)
+  },
+)
