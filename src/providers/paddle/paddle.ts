@@ -7,6 +7,8 @@ import { listings } from './lists.ts'
 
 const fixes = {
   adjustment_pending_refund_request: 'wait until Paddle has decided the earlier refund',
+  subscription_locked_consent_review_period:
+    "the buyer is being asked to consent to the renewal, so try again after it, or contact Paddle's support",
   subscription_outstanding_pending_refund: 'wait until Paddle has decided the refund',
   subscription_outstanding_transaction:
     "have the buyer pay the open transaction, or cancel it in Paddle's dashboard",

@@ -2,12 +2,11 @@
 import type { BillingActions } from '../../billing/actions.ts'
 import { RestError } from './rest-api.ts'
 
-/** The conflicts that pass by themselves. Others, such as an unpaid invoice, last until someone acts. */
+/** The conflicts that pass within the attempts' two hours. An unpaid invoice or Paddle's consent review can last for days. */
 const passingConflicts = [
   '',
   'conflict',
   'concurrent_modification',
-  'subscription_locked_consent_review_period',
   'subscription_locked_processing',
   'subscription_locked_renewal',
   'SubscriptionLocked',

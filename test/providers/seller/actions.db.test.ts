@@ -31,10 +31,9 @@ async function subscribed(mock, intercept = (_request) => undefined) {
 
 it("waits out Paddle's lock before a renewal, without delaying other customers", async () => {
   let isLocked = true
-  const locks = ['consent_review_period']
   const { seller, shop, billing, id, current, findings } = await subscribed(mockPaddle, () => {
     if (!isLocked) return
-    throw new Rejection(409, { error: { code: `subscription_locked_${locks.pop() ?? 'renewal'}` } })
+    throw new Rejection(409, { error: { code: 'subscription_locked_renewal' } })
   })
   const cancel = () => billing.cancel({ subject, key: 'a' })
   expect(await cancel()).toMatchObject({ status: 'pending' })
@@ -52,6 +51,23 @@ it("waits out Paddle's lock before a renewal, without delaying other customers",
   expect(await cancel()).toMatchObject({ status: 'done' })
   expect(current.scheduled_change).toMatchObject({ action: 'cancel' })
   expect(await findings()).toEqual(['late_cancellation'])
+})
+
+it("refuses with a next step during Paddle's consent review, which lasts until the renewal", async () => {
+  let isLocked = true
+  const { seller, billing, id, findings } = await subscribed(mockPaddle, () => {
+    if (!isLocked) return
+    throw new Rejection(409, { error: { code: 'subscription_locked_consent_review_period' } })
+  })
+  const detail = expect.stringContaining('try again after it')
+  const refused = { status: 'refused', code: 'provider', detail }
+  expect(await billing.change({ subject, key: 'a', quantity: 2 })).toMatchObject(refused)
+  expect(await billing.cancel({ subject, key: 'b' })).toMatchObject(refused)
+
+  seller.renew(id, true)
+  isLocked = false
+  expect(await billing.cancel({ subject, key: 'c' })).toMatchObject({ status: 'done' })
+  expect(await findings()).toEqual([])
 })
 
 it("withdraws Polar's scheduled change with a change to the present product", async () => {
