@@ -72,6 +72,12 @@ async function historyOf(api: RestApi, current: Resource): Promise<Json> {
   return { first, firstPlan: first && (await priceOfOrder(api, first)), bills }
 }
 
+/** Whether the subscription's access depends on what its invoices have paid for. */
+function needsHistory(current: unknown): boolean {
+  const status = String(fieldOf(current, 'attributes.status'))
+  return ['past_due', 'unpaid', 'paused', 'cancelled'].includes(status)
+}
+
 function opening(
   event: AnyEvent,
   opens: string,
@@ -187,7 +193,10 @@ const invoices: SaleEvents<RestApi> = {
       lines: invoiceLines(event['data'], fetched, words),
       reason: billing_reason === 'renewal' ? 'period' : 'change',
     } as const
-    return { ...saleOf(event, fetched, sale, words), changesSubscription: sale.reason === 'change' }
+    // A renewal that arrives late adds paid time that the subscription's last fetch could not count.
+    const changesSubscription =
+      sale.reason === 'change' || needsHistory(fieldOf(fetched, 'current'))
+    return { ...saleOf(event, fetched, sale, words), changesSubscription }
   },
 }
 
@@ -262,10 +271,10 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
     fieldOf(event, 'meta.event_name') === 'subscription_updated' ? event['data'] : undefined,
   async fetch({ api, object, withBills }) {
     const current = await get(api, 'subscription', object.value)
-    const { status, first_subscription_item: item } = current.attributes
+    const { first_subscription_item: item } = current.attributes
     // Access does not depend on the price.
     const plan = await orMissing(priceAt(api, current, 'first_subscription_item'))
-    if (withBills || ['past_due', 'unpaid', 'paused', 'cancelled'].includes(String(status)))
+    if (withBills || needsHistory(current))
       return { ...current, plan, ...(await historyOf(api, current)) }
     return { ...current, plan, bills: [], first: item ? null : await firstOrderOf(api, current) }
   },

@@ -72,7 +72,8 @@ function wholePeriod(paid: Amounts, plan: Plan): Line {
   const isComparable = bills(paid, plan.cost) && !(tax_inclusive && tax)
   return {
     ...lineOf(plan, 1, interval && periodFrom(created_at, interval)),
-    amount: subtotal && subtotal - setup_fee,
+    // The credit for a downgrade can exceed the renewal, which still buys its period.
+    amount: subtotal && Math.max(0, subtotal - setup_fee),
     unitAmount: isComparable ? plan.unitAmount : undefined,
   }
 }
@@ -152,6 +153,9 @@ function renewalLines(known: History, paid: Invoice): Line[] {
     const [earlier, other] = [plan, first].flatMap((each) => inAmount(each, paid.subtotal) ?? [])
     const isAmbiguous = other !== undefined && other.item.ids[0] !== earlier?.item.ids[0]
     if (earlier) return [wholePeriod(paid, earlier), ...(isAmbiguous ? [unexplained(other)] : [])]
+    // The amount also has a proration. The present plan may be unpaid, so it must not stand in.
+    const renewed = beforeChanges(known, paid)
+    if (renewed) return [wholePeriod(paid, renewed), unexplained(first ?? renewed)]
   }
   const before = paidBefore(known, paid)
   const left = (paid.subtotal - plan.cost) / (plan.cost - (before?.plan.cost ?? NaN))
@@ -172,6 +176,33 @@ function inAmount(plan: Plan | undefined, cost = NaN): Plan | undefined {
   const quantity = cost / (plan?.unitAmount ?? NaN)
   if (plan === undefined || !Number.isInteger(quantity) || quantity < 1) return undefined
   return { ...plan, cost, item: { ...plan.item, quantity } }
+}
+
+/** The plan at a renewal, found by taking the changes that were invoiced since off the present plan's cost. */
+function beforeChanges(known: History, paid: Invoice): Plan | undefined {
+  const plan = currentPlan(known)
+  const { period } = wholePeriod(paid, plan)
+  if (period === undefined) return undefined
+  const later = known.bills?.filter((each) => each.created_at > paid.created_at) ?? []
+  let cost = plan.cost ?? NaN
+  let margin = 1
+  for (const { billing_reason, created_at: start, subtotal = NaN } of later) {
+    const leftMs = lengthOf({ start, end: period.end })
+    if (billing_reason !== 'updated' || leftMs <= dayMs) return undefined
+    const added = (subtotal * lengthOf(period)) / leftMs
+    cost -= added
+    // The period's dates are known only to within a day.
+    margin += (Math.abs(added) * dayMs) / leftMs
+  }
+  const first = firstPlanOf(known)
+  const nearest = [plan, first].map(
+    (each) =>
+      each?.unitAmount && inAmount(each, Math.round(cost / each.unitAmount) * each.unitAmount),
+  )
+  return (
+    [...nearest, first].find((each) => each && Math.abs((each.cost ?? NaN) - cost) <= margin) ||
+    undefined
+  )
 }
 
 function changedAfter(known: History, paid: Invoice): boolean {

@@ -188,6 +188,17 @@ it.each([
     ],
     { access: { small: 3 }, until: 'now+20d', tokens: 500 },
   ],
+  ...[-400, 0, 1300].map((subtotal) => [
+    `a renewal of ${subtotal} after a downgrade pays for its own seats, although it arrives after a failed upgrade`,
+    [
+      start(large, 2, 5000, { at: 'now-45d' }),
+      step({ 'subscription-invoices': [bill(92, 'renewal', subtotal, 'now-15d')] }),
+      invoice(93, 'updated', 1600, 'now-9d', { status: 'pending' }),
+      update(small, 4, { status: 'past_due' }),
+      invoice(92, 'renewal', subtotal, 'now-15d'),
+    ],
+    { access: { small: 2 }, until: 'now+15d', tokens: 1200 + 200, findings: ['unknown_proration'] },
+  ]),
   [
     "a checkout's custom price is no change",
     [start(small, 1, 650), invoice(91, 'renewal', 650, 'now')],
