@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import type { BillingAdapter, CheckoutInput } from '../../billing/adapter.ts'
 import { HookledgerError } from '../../core/errors.ts'
+import { fingerprint } from '../../core/fingerprint.ts'
 import {
   checkoutIdPlaceholder,
   missingPermissions,
@@ -10,12 +11,17 @@ import {
 } from '../seller/checkout.ts'
 import { polarEventKind } from '../seller/event-kinds.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
-import { orMissing, path, RestError, type RestApi } from '../seller/rest-api.ts'
+import { orMissing, path, RestError, type Query, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
 import { polarActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
 import { listings, pages } from './lists.ts'
 import { polarUsage } from './usage.ts'
+
+interface Customer {
+  readonly id: string
+  readonly metadata?: Json
+}
 
 const order = z.object({ id, subscription: optional(z.object({ id })) })
 
@@ -50,24 +56,40 @@ async function ownerOf(api: RestApi, customer: string): Promise<string | undefin
   return items.find(({ role }) => role === 'owner')?.id
 }
 
+/** Polar has no idempotency keys, so this metadata entry lets a repeated checkout find the customer that it made. */
+const markKey = 'hookledger_customer'
+
+const markOf = ({ customerKey }: CheckoutInput, email: string): Record<string, string> => ({
+  [markKey]: `${customerKey}-${fingerprint(email.toLowerCase())}`,
+})
+
 /**
- * Polar would put the sale on the address's customer, and so into another subject's portal. A team needs
- * no address of its own. Its owner has it, unless the organization has neither members nor seats enabled.
+ * The subject's customer for an address that is taken. Polar would put the sale on the address's customer,
+ * and so into another subject's portal. A team needs no address of its own. Its owner has it, unless the
+ * organization has neither members nor seats enabled.
  */
-async function createTeam(
+async function secondCustomer(
   api: RestApi,
-  { isAnothers }: CheckoutInput,
+  input: CheckoutInput,
   email: string,
 ): Promise<string | undefined> {
+  const mark = markOf(input, email)
+  const newest = async (query: Query): Promise<Customer | undefined> =>
+    (await api.get<{ items: Customer[] }>('/v1/customers/', query)).items[0]
+  const isMarked = (each: Customer): boolean => each.metadata?.[markKey] === mark[markKey]
   try {
-    const { items } = await api.get<{ items: { id: string }[] }>('/v1/customers/', { email })
-    if (items[0] === undefined || !(await isAnothers?.(items[0].id))) return undefined
-    const team = await api.post<{ id: string }>('/v1/customers/', {
-      type: 'team',
-      owner: { email },
-    })
+    const first = await newest({ email })
+    if (first === undefined) return undefined
+    if (!(await input.isAnothers?.(first.id))) return isMarked(first) ? first.id : undefined
+    const left = await newest({ [`metadata[${markKey}]`]: mark[markKey] })
+    const body = { type: 'team', owner: { email }, metadata: mark }
+    // A customer keeps its mark when it moves to another subject.
+    const isFree = left !== undefined && isMarked(left) && !(await input.isAnothers?.(left.id))
+    const team = isFree ? left : await api.post<Customer>('/v1/customers/', body)
     if ((await ownerOf(api, team.id)) !== undefined) return team.id
-    await api.delete(path`/v1/customers/${team.id}`)
+    // Deleting a customer revokes its subscriptions, and an earlier one may have been used by hand.
+    const { items } = await pages('order', { customer_id: team.id })(api, undefined)
+    if (items.length === 0) await api.delete(path`/v1/customers/${team.id}`)
   } catch (error) {
     // The sale is still right without a customer of its own.
     if (!(error instanceof RestError && [403, 404, 422].includes(error.status))) throw error
@@ -78,8 +100,9 @@ async function createTeam(
 async function checkout(api: RestApi, input: CheckoutInput): Promise<{ id: string; url: string }> {
   const quantity = await quantityOf(api, input)
   const { id, url } = await withCustomer(input, {
-    create: async (email) => (await api.post<{ id: string }>('/v1/customers/', { email })).id,
-    createSecond: (email) => createTeam(api, input, email),
+    create: async (email) =>
+      (await api.post<Customer>('/v1/customers/', { email, metadata: markOf(input, email) })).id,
+    createSecond: (email) => secondCustomer(api, input, email),
     open: (customer_id) =>
       api.post<{ id: string; url: string }>('/v1/checkouts/', {
         ...trialOf(input),

@@ -31,6 +31,7 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
     if (request.body && list === 'refunds') return this.#refundAsAsked(request.body as Json)
     if (request.body && list === 'events') return this.#ingest(request.body as { events: Json[] })
     if (request.body) return this.#create(list, request.body as Json)
+    if (request.method === 'DELETE' && list === 'customers') this.removeCustomer(id)
     if (request.url.pathname.endsWith('/members'))
       return { items: this.filter('members', { customer_id: id, role: query['role'] }) }
     if (id && list === 'orders') return this.find(list, id) && this.#withRefundable(id)
@@ -40,8 +41,21 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
       return { items: this.all(list).slice(0, 100), pagination: { max_page: 1 } }
     const ignored = /^(page|limit|sorting|(start|end)_timestamp)$/
     const filters = Object.fromEntries(Object.entries(query).filter(([key]) => !ignored.test(key)))
+    if (list === 'customers')
+      return { items: this.#customers(filters), pagination: { max_page: 1 } }
     const [items, max_page] = this.page(list, filters, query['page'])
     return { items, pagination: { max_page } }
+  }
+
+  /** A filter can also be `metadata[key]`. */
+  #customers(filters: Json): Row[] {
+    return this.all('customers').filter(
+      (each) =>
+        !each['deleted_at'] &&
+        Object.entries(filters).every(
+          ([name, value]) => fieldOf(each, name.replace(/^metadata\[(.+)]$/, 'metadata.$1')) === value,
+        ),
+    )
   }
 
   #update(id: string, body: Json): Row {

@@ -9,7 +9,7 @@ export const checkoutIdPlaceholder: RegExp = /(?:\{|%7B)CHECKOUT_(?:SESSION_)?ID
 export interface CustomerSteps<T> {
   /** Returns the new customer's id. */
   create(email: string): Promise<string>
-  /** Creates one although the address is taken. Undefined leaves the sale to the address's customer. */
+  /** Finds or creates one although the address is taken. Undefined leaves the sale to the address's customer. */
   createSecond?(email: string): Promise<string | undefined>
   open(customer: string | undefined): Promise<T>
   /** Whether `open` failed because the customer is deleted or archived. */

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it } from 'vitest'
 import { simulatedSecret } from '../../../src/dev/testing/simulate-seller.ts'
+import { Rejection } from '../../../src/providers/seller/simulated-account.ts'
 import { later } from '../../billing/later.ts'
 import { compiled } from '../../support/compiled.ts'
 import { sampled } from '../../support/size.ts'
@@ -36,6 +37,16 @@ const scenes = [
   ['lemonSqueezy', 'set to cancel', 'change', upgrade],
 ]
 
+function startCall({ seller, database }, provider, method, request) {
+  const source = { signingSecrets: [simulatedSecret], apiKey: 'key', apiBase: seller.apiBase }
+  const call = { provider, source, billing: { products: productsOf(provider) }, method, request }
+  return spawn(
+    process.execPath,
+    [compiled('test/providers/seller/acting-process.ts'), JSON.stringify(call)],
+    { env: { ...process.env, DATABASE_URL: database.url }, stdio: 'inherit' },
+  )
+}
+
 it.each(sampled(3, scenes))(
   '%s ends as without a fault: %s, %s %j',
   async (provider, state, method, options) => {
@@ -62,19 +73,7 @@ it.each(sampled(3, scenes))(
       return { subject, key: subject, ...options }
     }
     async function kill(at, request) {
-      const source = { signingSecrets: [simulatedSecret], apiKey: 'key', apiBase: seller.apiBase }
-      const call = {
-        provider,
-        source,
-        billing: { products: productsOf(provider) },
-        method,
-        request,
-      }
-      const child = spawn(
-        process.execPath,
-        [compiled('test/providers/seller/acting-process.ts'), JSON.stringify(call)],
-        { env: { ...process.env, DATABASE_URL: shop.database.url }, stdio: 'inherit' },
-      )
+      const child = startCall(shop, provider, method, request)
       watch(at, () => child.kill('SIGKILL'))
       expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
     }
@@ -118,5 +117,51 @@ it.each(sampled(3, scenes))(
         paid: expect.closeTo(paid, -1),
       })
     expect(await shop.findings()).toEqual([])
+  },
+)
+
+it.each([
+  ['a new address', false, true],
+  ["another subject's address", true, true],
+  ["another subject's address, where teams get no owner", true, false],
+])(
+  'a repeated checkout on Polar leaves no unlinked customer: %s',
+  async (_, isTaken, hasMembers) => {
+    const shop = await actingShop('polar')
+    const { seller, billing } = shop
+    const respond = seller.respond.bind(seller)
+
+    /** Interrupts a checkout once Polar has carried out its request `at`, and repeats it. */
+    async function play(fault, at) {
+      const subject = `${fault}-${at}`
+      const params = { customer_email: `${subject}@example.com` }
+      const request = { subject, product: 'pro', successUrl: 'https://app.example', params }
+      if (isTaken) await billing.checkout({ ...request, subject: `other-${subject}` })
+      const child = fault === 'kill' && startCall(shop, 'polar', 'checkout', request)
+      const accepted = []
+      seller.respond = (incoming) => {
+        const body = respond(incoming)
+        if (!hasMembers) seller.all('members').length = 0
+        if (accepted.push(incoming.method) !== at + 1) return body
+        if (child) child.kill('SIGKILL')
+        throw new Rejection(504, {})
+      }
+      if (child) expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
+      if (fault === 'drop') await expect(billing.checkout(request)).rejects.toThrow('504')
+      const { customer_id } = seller.get('checkouts', (await billing.checkout(request)).id)
+      const links = await shop.rows('select customer_id, subject from customer_links')
+      expect(links.filter((each) => each.subject === subject)).toEqual(
+        hasMembers ? [{ customer_id, subject }] : [],
+      )
+      expect(seller.filter('customers', { deleted_at: undefined }), subject).toHaveLength(
+        links.length,
+      )
+      return [...accepted]
+    }
+
+    const methods = await play('none', -1)
+    const all = [...methods.keys()]
+    for (const at of all) await play('drop', at)
+    for (const at of new Set([methods.indexOf('POST'), ...sampled(0, all)])) await play('kill', at)
   },
 )

@@ -103,7 +103,7 @@ it.each(['paddle', 'polar', 'lemonSqueezy'])(
 )
 
 it('Polar gets a customer for each subject of one address', async () => {
-  const { seller, billing, settle } = await actingShop('polar')
+  const { seller, billing, settle, rows } = await actingShop('polar')
   const [successUrl, params] = ['https://app.example', { customer_email: 'ada@example.com' }]
   const portals = new Set()
   for (const subject of ['user', 'team', 'club']) {
@@ -115,4 +115,10 @@ it('Polar gets a customer for each subject of one address', async () => {
     })
   }
   expect(portals.size).toBe(3)
+
+  // A customer that has moved to another subject is not found again by its mark.
+  await rows(`update customer_links set subject = 'heir'`)
+  for (const subject of ['user', 'team'])
+    await billing.checkout({ subject, product: 'servers', successUrl, params })
+  expect(seller.all('customers')).toHaveLength(5)
 })

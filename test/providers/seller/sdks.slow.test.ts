@@ -16,7 +16,7 @@ afterEach(() => void vi.unstubAllGlobals())
 
 function checkout(seller, more = {}) {
   const input = { id: seller.ids.monthly, quantity: 2, tag, successUrl, params: {}, link() {} }
-  return seller.source.billing.checkout(apiOf(seller), { ...input, ...more })
+  return seller.source.billing.checkout(apiOf(seller), { ...input, customerKey: 'key', ...more })
 }
 
 /** The checkout's new customer, the checkout and the portal. */
@@ -115,7 +115,8 @@ it("sends what Polar's SDK sends", async () => {
     await requestsOf(mockPolar, async (seller) => {
       const sdk = polarSdk(seller)
       await sdk.products.get(seller.ids.monthly)
-      const { id: customer_id } = await sdk.customers.create({ email })
+      const metadata = { hookledger_customer: 'key-18feb360cbfc6f35' }
+      const { id: customer_id } = await sdk.customers.create({ email, metadata })
       await sdk.checkouts.create({
         products: [seller.ids.monthly],
         seats: 2,
