@@ -24,7 +24,7 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   bulk: readInBulk,
   paymentEvents,
   permissions: {
-    read: ['Customers', 'Prices', 'Products', 'Credit notes'],
+    read: ['Customers', 'Prices', 'Products', 'Credit notes', 'Payment Methods', 'Coupons'],
     write: ['Checkout Sessions', 'Customers', 'Customer portal'],
   },
   checkout: createCheckout,

@@ -8,6 +8,7 @@ import { removedIn, writeEndpoints } from '../../../../src/dev/testing/stripe/do
 import { findLostPayment } from '../../../../src/engine/lost-payments.ts'
 import { importBilling } from '../../../../src/import/billing/import.ts'
 import { syncBilling } from '../../../../src/import/billing/sync.ts'
+import { sourceNeeds } from '../../../../src/operator/status/source-needs.ts'
 import { useStore, type Store } from '../../../billing/store.ts'
 import { failure, withCard } from '../../../billing/top-up/shop.ts'
 import { products, UsageShop } from '../../../billing/usage/shop.ts'
@@ -96,6 +97,8 @@ const scenes: Record<string, (store: Store) => unknown> = {
     await store.link(customer as string, subject)
     await store.deliver()
     stripe.createCoupon({ id: 'TEN', percentOff: 10, months: 3 })
+    stripe.createCoupon({ id: 'LOYAL', percentOff: 5, duration: 'forever' })
+    stripe.discountCustomer(customer, 'LOYAL')
     const change = (key, options) => billing.change({ subject, key, ...options })
     const actions = [
       await change('g', { quantity: 2, coupon: 'TEN', prorate: 'next_invoice' }),
@@ -141,6 +144,37 @@ const scenes: Record<string, (store: Store) => unknown> = {
   },
 }
 
+/** The permissions whose names differ from the first segment of their paths. */
+const permissionNames = {
+  billing_portal: 'customer portal',
+  charges: 'charges and refunds',
+  checkout: 'checkout sessions',
+  invoice_payments: 'invoices',
+  invoiceitems: 'invoices',
+  refunds: 'charges and refunds',
+  subscription_items: 'subscriptions',
+  subscription_schedules: 'subscriptions',
+}
+
+/** The permissions that these requests need, and `doctor` does not list. */
+function unlisted(store: Store, traffic) {
+  const [needs] = sourceNeeds(store.parts.config)
+  const listed = [
+    ...needs.read_permissions.map((name) => `${name} (read)`),
+    ...[...needs.write_permissions, ...needs.action_permissions].flatMap((name) => [
+      `${name} (read)`,
+      `${name} (write)`,
+    ]),
+    ...(needs.usage_permissions ?? []),
+  ].map((each) => each.toLowerCase())
+  const used = traffic.map(({ method, path }) => {
+    const resource = path.replace('/billing/', '/billing_').split('/')[2]
+    const name = permissionNames[resource] ?? resource.replaceAll('_', ' ')
+    return `${name} (${method === 'GET' ? 'read' : 'write'})`
+  })
+  return [...new Set(used)].filter((each) => !listed.includes(each)).sort()
+}
+
 test('requests, responses and events match the SDK', async () => {
   const store = await open({ source: { account: 'acct_simulated' } })
   const traffic = recordTraffic(store.url)
@@ -149,6 +183,8 @@ test('requests, responses and events match the SDK', async () => {
     await store.deliver()
   }
   expect(mismatches(traffic, store.stripe.all('event'))).toEqual([])
+  // A refusal names the account too, and only the shop's own code writes intents.
+  expect(unlisted(store, traffic)).toEqual(['account (read)', 'payment intents (write)'])
   const routes = new Set(traffic.map(({ method, path }) => routeOf(method, path)!.name))
   expect(routes.size).toBeGreaterThanOrEqual(20)
 }, 120_000)
@@ -190,6 +226,7 @@ test('the requests of usage match the SDK', async () => {
   )
   expect(rate.costOf(15)).toBe(10)
   expect(mismatches(traffic)).toEqual([])
+  expect(unlisted(shop.store, traffic)).toEqual([])
   expect(traffic.filter(({ path }) => /meter_events$|event_summaries$/.test(path))).toHaveLength(2)
 }, 120_000)
 
