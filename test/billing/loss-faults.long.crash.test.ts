@@ -21,51 +21,60 @@ const states = {
     buyer.card('authenticates')
   },
   'a negotiated renewal': (buyer) => buyer.negotiate(50),
+  'unbilled usage': (buyer) => buyer.use(510),
+  async 'a draft with usage'(buyer) {
+    await buyer.use(510)
+    await buyer.toDraft()
+  },
 }
-const [draft, scheduled, negotiated] = Object.keys(states)
+const [draft, scheduled, negotiated, unbilled, payable] = Object.keys(states)
 const scenes = [
   [draft, 'cancel', {}, 'done', 'usage'],
   [draft, 'cancel', { when: 'now' }, 'done', 'usage'],
   [scheduled, 'change', { quantity: 2 }, 'needs_payment', 'schedule'],
   [negotiated, 'change', { quantity: 2, allowLoss: ['schedule'] }, 'done', 'schedule'],
+  [unbilled, 'cancel', { when: 'now' }, 'done'],
+  [payable, 'cancel', {}, 'done'],
+  [payable, 'cancel', { when: 'now' }, 'done'],
 ]
 
+/** Makes a call, with the fault after its write `at`. Returns the number of its writes. */
+async function interrupted({ stripe, url, bench, billing }, fault, at, method, request) {
+  const source = { signingSecrets: [stripe.signingSecret], apiKey: 'sk_test_store', apiBase: url }
+  const env = remoteEnv(bench.database.url, { source, billing: { products } })
+  const app = fault === 'kill' && startRemoteApp(current, env)
+  const handle = stripe.handleRequest
+  let writes = 0
+  stripe.handleRequest = (incoming, response) => {
+    if (incoming.method !== 'GET' && ++writes === at)
+      response.end = () => (app ? app.kill() : response.socket.end(timeout))
+    return handle(incoming, response)
+  }
+  if (app) await expect(app.call(method, request)).rejects.toThrow('exited')
+  else await billing[method](request)
+  stripe.handleRequest = handle
+  return writes
+}
+
 it.each(sampled(1, scenes))(
-  'ends as without a fault: %s',
+  'ends as without a fault: %s, %s %j',
   async (state, method, options, status, kind) => {
     const { store, stripe, buyer: subscribe } = await open()
     stripe.configure({ holdsFinalInvoices: true })
-    const source = {
-      signingSecrets: [stripe.signingSecret],
-      apiKey: 'sk_test_store',
-      apiBase: store.url,
-    }
-    const env = remoteEnv(store.bench.database.url, { source, billing: { products } })
-    const handle = stripe.handleRequest
 
     async function play(fault, at) {
       const subject = `${fault}-${at}`
       const buyer = await subscribe(subject)
       await states[state](buyer)
       const request = { subject, key: subject, ...options }
-      const app = fault === 'kill' && startRemoteApp(current, env)
-      let writes = 0
-      stripe.handleRequest = (incoming, response) => {
-        if (incoming.method !== 'GET' && ++writes === at)
-          response.end = () => (app ? app.kill() : response.socket.end(timeout))
-        return handle(incoming, response)
-      }
-      if (app) await expect(app.call(method, request)).rejects.toThrow('exited')
-      else await store.billing[method](request)
-      stripe.handleRequest = handle
+      const writes = await interrupted(store, fault, at, method, request)
       await store.bench.rows(
         `update outbox_operations set leased_until = now() where state = 'sending'`,
       )
       for (const minutes of [0, 11, 0]) await later(store, minutes)
-      expect(await store.billing[method](request), subject).toMatchObject({
-        status,
-        losses: [{ kind }],
-      })
+      const result = await store.billing[method](request)
+      const lost = result.losses?.map((each) => each.kind)
+      expect([result.status, lost], subject).toEqual([status, kind && [kind]])
       const outcome = {
         subscription: [buyer.current().status, buyer.current().schedule, await buyer.seats()],
         invoices: buyer
@@ -86,3 +95,20 @@ it.each(sampled(1, scenes))(
         expect((await play(fault, at)).outcome, `${fault} ${at}`).toEqual(plain.outcome)
   },
 )
+
+it.each(
+  sampled(
+    1,
+    ['drop', 'kill'].flatMap((fault) => [1, 2].map((at) => [fault, at])),
+  ),
+)('a repeated checkout leaves one session of its group open: %s at write %i', async (fault, at) => {
+  const { store, stripe } = await open()
+  const request = { subject: 'ada', product: 'team', successUrl: 'https://app.example' }
+  await store.billing.checkout({ ...request, product: 'gold' })
+  await interrupted(store, fault, at, 'checkout', request)
+  const { id } = await store.billing.checkout(request)
+  expect(stripe.all('checkout.session')).toMatchObject([
+    { status: 'expired' },
+    { id, status: 'open' },
+  ])
+})

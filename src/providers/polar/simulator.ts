@@ -53,7 +53,8 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
       (each) =>
         !each['deleted_at'] &&
         Object.entries(filters).every(
-          ([name, value]) => fieldOf(each, name.replace(/^metadata\[(.+)]$/, 'metadata.$1')) === value,
+          ([name, value]) =>
+            fieldOf(each, name.replace(/^metadata\[(.+)]$/, 'metadata.$1')) === value,
         ),
     )
   }
