@@ -1,4 +1,5 @@
 /** Reads what a billing decision needs from outside its own order, in one statement per batch. */
+import { silentMinutes } from '../ledger/register.ts'
 import type { Database } from '../postgres/executor.ts'
 import { storable } from '../postgres/storable-text.ts'
 import type { Lookup } from '../workflow/built-in.ts'
@@ -61,23 +62,35 @@ function cutoverSql(s: string, workflow: string): string {
     from ${s}workflow_versions where workflow = ${workflow})`
 }
 
+const isRunning = 'other.retired_at is null'
+/**
+ * An app that runs no worker falls silent like a version that was rolled back, although it still spends
+ * and reports. So its meters and top-ups outlast that retirement by a week.
+ */
+const mayBeInUse = `(${isRunning} or (other.retired_at > now() - interval '7 days'
+  and other.retired_at > other.seen_at + interval '${silentMinutes} minutes'))`
+
 /** SQL for the catalogues `other` that count and are newer than this version. */
-function newerSql(s: string, workflow: string, version: string): string {
+function newerSql(s: string, workflow: string, version: string, counts = isRunning): string {
   return `from ${s}workflow_versions mine join ${s}workflow_versions other using (workflow)
-    where workflow = ${workflow} and mine.version = ${version} and other.retired_at is null
+    where workflow = ${workflow} and mine.version = ${version} and ${counts}
       and other.first_registered_at > mine.first_registered_at`
 }
 
+/** `silent` if no worker runs it, though an app may. Undefined if there is none. */
+export type NewerCatalogue = 'running' | 'silent' | undefined
+
 /** Whether a newer catalogue than that of these sale workflows is deployed. */
-export async function hasNewerCatalogue(
+export async function findNewerCatalogue(
   db: Database,
   sales: readonly Workflow[],
-): Promise<boolean> {
-  const rows = await db.query({
-    text: `select 1 ${newerSql(db.schema, 'any ($1::text[])', 'any ($2::text[])')}`,
+): Promise<NewerCatalogue> {
+  const rows = await db.query<{ runs: boolean }>({
+    text: `select ${isRunning} as runs ${newerSql(db.schema, 'any ($1::text[])', 'any ($2::text[])', mayBeInUse)}`,
     values: [sales.map(({ name }) => name), sales.map(({ version }) => version)],
   })
-  return rows.length > 0
+  if (rows.length === 0) return undefined
+  return rows.some(({ runs }) => runs) ? 'running' : 'silent'
 }
 
 /**
@@ -100,8 +113,8 @@ function contextSql(s: string): string {
       case when k.since is not null and exists (select from ${s}erasures)
         then ${s}erased_subject(k.claimed, k.tagged, k.source, k.customer, k.since) end as "erasedAs",
       ${cutoverSql(s, '$2')} as "cutoverMs", ${clockOffsetSql(s)} as "clockOffsetMs",
-      case when k.own = k.parent then (select other.meters ${newerSql(s, '$2', '$3')}
-        order by other.first_registered_at desc limit 1) end as "newerMeters",
+      case when k.own = k.parent then (select other.meters ${newerSql(s, '$2', '$3', mayBeInUse)}
+        order by ${isRunning} desc, other.first_registered_at desc limit 1) end as "newerMeters",
       k.received > now() - interval '10 minutes' and exists (select ${newerSql(s, '$2', '$3')}) as "mayLeave"
     from jsonb_to_recordset($1::text::jsonb)
       as k(index integer, key bigint, own text, parent text, source integer, names jsonb, payment text, received timestamptz,

@@ -44,6 +44,9 @@ function handlerMember(source: string, type: string): string {
 /** Where configurations stand among the versions: no workflow can be named so. */
 export const configurationName = '(configuration)'
 
+/** A newer version is retired once no worker has run it for this long. */
+export const silentMinutes = 15
+
 /** SQL that waits for batches that are ignoring an event, and makes the next ones wait. */
 export function lockVersions(schema: string): string {
   return `select from ${schema}workflow_versions order by workflow, version for update`

@@ -4,7 +4,7 @@
  */
 import { storedPriority } from '../inbox/wake-parts.ts'
 import { insertActions } from '../ledger/operator-actions.ts'
-import { configurationName, type ConfigurationVersion } from '../ledger/register.ts'
+import { configurationName, silentMinutes, type ConfigurationVersion } from '../ledger/register.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import { literal } from '../postgres/literal.ts'
 import type { Job } from '../runtime/jobs.ts'
@@ -18,7 +18,6 @@ export interface Running {
 }
 
 const seenEvery = `interval '5 minutes'`
-const silentMinutes = 15
 const silence = `interval '${silentMinutes} minutes'`
 
 /** SQL for whether a row of `workflow_versions` is one that this process runs. */

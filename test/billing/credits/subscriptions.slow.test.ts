@@ -160,14 +160,22 @@ it.each([
 
 const { meter: _, ...unmetered } = products.events
 
-it.each([{}, { minutes: products.minutes }])(
-  'bills usage although an older catalogue decides (%j)',
-  async (more) => {
+it.each([
+  [{}, 0],
+  [{ minutes: products.minutes }, 0],
+  [{}, 20],
+])(
+  'bills usage although an older catalogue decides (%j, %i minutes after the deploy)',
+  async (more, minutes) => {
     const shop = await open({
       billing: { products: { solo: products.solo, events: unmetered, ...more } },
     })
     const old = shop.store.hookledger
     await shop.store.deploy({ billing: { products } })
+    await shop.store
+      .column(`update workflow_versions set seen_at = seen_at - interval '${minutes} minutes',
+      last_registered_at = last_registered_at - interval '${minutes} minutes'`)
+    await old.runOnce({ budgetMs: 5000, checks: false })
     const made = shop.store.subscribe('solo', { more: [{ price: 'price_events' }] })
     await shop.store.link(String(made.customer), 'ada')
     await shop.store.receive(shop.store.take())

@@ -396,3 +396,27 @@ it('pauses at the monthly limit, and starts nothing when credits expire', async 
   await settle()
   expect(statuses()).toEqual(['paid', 'paid', 'paid'])
 })
+
+it('keeps a rule for a week, with a finding, while only the app has its product', async () => {
+  const { store, billing, set, spend, shown, statuses } = await withRule()
+  const old = store.hookledger
+  await store.deploy({ billing: { ...billing, products: { large: products.pack } } })
+  await set({ product: 'large' })
+  const wait = async (time) => {
+    const moved = ['seen_at', 'last_registered_at', 'retired_at'].map(
+      (column) => `${column} = ${column} - interval '${time}'`,
+    )
+    await store.column(`update workflow_versions set ${moved.join(', ')}`)
+    await old.runOnce({ budgetMs: 5000, checks: false })
+  }
+  await wait('20 minutes')
+  await spend(400)
+  await store.work(old)
+  expect([(await shown()).state, await store.findings()]).toEqual(['buying', ['top_up_failed']])
+  await wait('8 days')
+  await store.column(
+    'update outbox_operations set next_attempt_at = now() where next_attempt_at is not null',
+  )
+  await store.work(old)
+  expect([(await shown()).reason, statuses()]).toEqual(['failed', []])
+})

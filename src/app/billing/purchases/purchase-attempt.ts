@@ -1,6 +1,7 @@
 /** One attempt at a purchase with a saved card. It continues from what the earlier attempts left. */
 import type { BillingActions, Ending, RefusalCode } from '../../../billing/actions.ts'
 import type { Catalogue } from '../../../billing/catalogue.ts'
+import type { NewerCatalogue } from '../../../billing/context.ts'
 import { mergedSubjectsSql } from '../../../billing/overview.ts'
 import type { CardInvoice, CardPurchase, PurchaseAdapter } from '../../../billing/purchases.ts'
 import { billingOrderId } from '../../../billing/routing.ts'
@@ -15,7 +16,7 @@ export interface PurchaseAttempt {
   readonly db: Database
   readonly catalogue: Catalogue
   /** Whether another process runs a newer catalogue. */
-  readonly isOutdated: () => Promise<boolean>
+  readonly newerCatalogue: () => Promise<NewerCatalogue>
   readonly provider: string
   readonly adapter: PurchaseAdapter
   readonly api: unknown
@@ -118,13 +119,28 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
       return { kind: 'retry', error: `the payment of ${invoice.id} is still being processed` }
     stop ??= stopOf(attempt, stored, invoice)
     // If no newer worker takes it within the hour, it expires, and its rule stays on.
-    if (stop?.isOfCatalogue === true && (await attempt.isOutdated()))
+    if (stop?.isOfCatalogue === true && (await leaveToNewer(attempt, stored, stop)))
       return { kind: 'retry', error: `left to a worker with the newer catalogue: ${stop.detail}` }
     if (stop !== undefined)
       return { kind: 'sent', receipt: await giveUp(attempt, stored, invoice, stop) }
     if (!isFirst && invoice?.state === before?.state)
       return { kind: 'retry', error: 'the provider accepted the call, but does not show it' }
   }
+}
+
+/** Whether the purchase waits for a newer catalogue. If no worker runs that, only a top-up waits, with a finding. */
+async function leaveToNewer(
+  attempt: PurchaseAttempt,
+  { credit }: Stored,
+  { detail }: Stop,
+): Promise<boolean> {
+  const newer = await attempt.newerCatalogue()
+  if (newer !== 'silent' || credit === null) return newer === 'running'
+  await attempt.reportFailure(
+    credit,
+    `${detail}. The rule stays on: deploy the newer catalogue to the workers, or replace the rule if that was rolled back`,
+  )
+  return true
 }
 
 function purchaseOf({ catalogue, operation }: PurchaseAttempt, stored: Stored): CardPurchase {

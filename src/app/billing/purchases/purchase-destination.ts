@@ -1,5 +1,5 @@
 /** The outbox destination of purchases. The SQL of top-up also queues a stopped rule's hook there. */
-import { hasNewerCatalogue } from '../../../billing/context.ts'
+import { findNewerCatalogue } from '../../../billing/context.ts'
 import { hookDestinationName } from '../../../billing/hooks.ts'
 import type { TopUpStopped } from '../../../billing/top-ups.ts'
 import { isPseudonym } from '../../../core/recorded-text.ts'
@@ -44,8 +44,8 @@ export function purchaseDestinations(parts: AttemptParts): [string, Destination]
           ...{ provider, adapter, operation, describe },
           db: parts.database(),
           catalogue: billing.catalogue,
-          isOutdated: () =>
-            hasNewerCatalogue(
+          newerCatalogue: () =>
+            findNewerCatalogue(
               parts.database(),
               billing.providers.map(({ sale }) => sale),
             ),
