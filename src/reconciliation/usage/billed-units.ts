@@ -101,7 +101,9 @@ export function billedOnArrival(
       return !other ? 'due' : isWhole(other, start) ? 'optional' : undefined
     }
     if (!isWithin(span, at)) return undefined
-    if (next !== null && isLate(end)) return own && (isWhole(own, end) ? 'optional' : 'due')
+    // After a time without the meter, no next period takes over the last batches.
+    const isCarried = next !== null && (next <= end || lines.length > 0)
+    if (isCarried && isLate(end)) return own && (isWhole(own, end) ? 'optional' : 'due')
     return !own && other && placeOf(other) > start ? undefined : 'due'
   }
   return {
