@@ -227,6 +227,29 @@ export const probes: Readonly<Record<string, Probe>> = {
       return `${result}; it ends after ${Math.round((Number(end) - buyer.now) / (24 * hour))} days`
     },
   },
+  'free-change': {
+    question:
+      'After 1 paid unit became 4 for free, which invoice items do the events of a change to 5 show?',
+    async run({ api, buyer, ...lab }) {
+      const { id, items } = await api.subscriptions.create({
+        customer: buyer.id,
+        items: [{ price: await lab.price() }],
+        billing_mode: { type: 'flexible' },
+      })
+      for (const quantity of [4, 5])
+        await api.subscriptions.update(id, {
+          items: [{ id: items.data[0]!.id, quantity }],
+          proration_behavior: quantity === 4 ? 'none' : 'create_prorations',
+        })
+      await buyer.advance(buyer.now + hour)
+      const { data } = await api.events.list({ type: 'invoiceitem.created', limit: 100 })
+      const shown = data
+        .map((event) => event.data.object as Stripe.InvoiceItem)
+        .filter(({ customer }) => customer === buyer.id)
+        .map(({ quantity, amount }) => `${quantity} for ${amount} cents`)
+      return shown.sort().join(', ') || 'none'
+    },
+  },
   'scheduled-update': {
     question: "Does a change of the quantity keep a schedule's next phase of 50 units?",
     async run({ api, ...lab }) {

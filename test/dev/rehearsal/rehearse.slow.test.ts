@@ -208,6 +208,7 @@ test('the probes of usage, currencies, Managed Payments and discounts get answer
     'pending-usage': expect.stringMatching(
       /^accepted; at first .* none; in the end .* 25 \(paid\)$/,
     ),
+    'free-change': '4 for -1000 cents, 5 for 5000 cents',
     'latest-end': expect.stringMatching(/^accepted; it ends after 36[56] days$/),
     'scheduled-update': 'accepted; the schedule is active, and ends with 50 units',
     'item-currency': expect.stringMatching(/^with it .*; without it /),

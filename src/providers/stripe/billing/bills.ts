@@ -3,6 +3,7 @@ import type Stripe from 'stripe'
 import type { Bill, UnknownValue } from '../../../billing/facts.ts'
 import { recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { invoiceLines, priceFinder, withPrices } from '../subscription/prices.ts'
+import { asBilled } from './credited-lines.ts'
 import { timeIn } from './fields.ts'
 import { readInvoiceLine, unknownOfInvoice } from './invoice-lines.ts'
 
@@ -21,6 +22,7 @@ export async function priceInvoices(
 ): Promise<PricedInvoice[]> {
   const priceOf = priceFinder(api, subscription)
   const priced: PricedInvoice[] = []
+  const known = newestFirst.map((each) => ({ ...each }))
   let isEarlier = false
   for (const invoice of newestFirst) {
     const whole = { ...invoice }
@@ -28,7 +30,8 @@ export async function priceInvoices(
       (line) => Number(recordIn(line, 'period')?.['end']) > periodStart,
     )
     if (isEarlier && !lastsOn) continue
-    priced.push({ ...whole, lines: await withPrices(await invoiceLines(api, whole), priceOf) })
+    const lines = await asBilled(api, subscription, await invoiceLines(api, whole), known)
+    priced.push({ ...whole, lines: await withPrices(lines, priceOf) })
     isEarlier ||= isPaidPeriod(invoice)
   }
   return priced

@@ -12,6 +12,7 @@ import { matching } from '../subscription/pages.ts'
 import { invoiceLines, lineDetails, priceFinder, withPrices } from '../subscription/prices.ts'
 import { fetchSubscriber } from './buyer.ts'
 import { creditNoteFacts, fetchCreditNotes, type FetchedNote } from './credit-notes.ts'
+import { asBilled } from './credited-lines.ts'
 import { metadataIn, moneyIn, objectOf, timeIn, unexpected } from './fields.ts'
 import { readInvoiceLine, unknownOfInvoice } from './invoice-lines.ts'
 import { fetchPayments, ownPayments, paymentFacts, paymentNames } from './invoice-payments.ts'
@@ -84,7 +85,8 @@ async function gather(input: SaleGatherInput<Stripe>): Promise<FetchedInvoice> {
   const data = await invoiceLines(api, invoice)
   const [id] = billedSubscriptions(invoice, data)
   const subscription = id === undefined ? null : { ...(await api.subscriptions.retrieve(id)) }
-  const lines = await withPrices(data, priceFinder(api, subscription ?? {}))
+  const billed = await asBilled(api, subscription ?? {}, data, [invoice])
+  const lines = await withPrices(billed, priceFinder(api, subscription ?? {}))
   const payments = await fetchPayments(api, invoice)
   const metadata = { ...subscriptionMetadataOf(invoice), ...subscription?.metadata }
   const email = textIn(invoice, 'customer_email') ?? undefined

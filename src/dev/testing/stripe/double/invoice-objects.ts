@@ -49,6 +49,10 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     discount_amounts: discountAmounts(shares[index]!, discount),
   }))
   const subtotal = lines.reduce((sum, line) => sum + line.amount, 0)
+  const sentAt = Math.max(
+    input.period.start,
+    input.reason === 'subscription_update' ? tx.billingNow : 0,
+  )
   const days = subscription?.days_until_due ?? null
   return {
     ...defaults.invoice,
@@ -64,7 +68,7 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     currency: subscription?.currency ?? lines[0]?.currency ?? 'usd',
     discounts: [...(input.discounts ?? [])],
     ...billedCustomer(customer),
-    due_date: days === null ? null : input.period.start + days * 86_400,
+    due_date: days === null ? null : sentAt + days * 86_400,
     effective_at: tx.billingNow,
     hosted_invoice_url: tx.origin === undefined ? null : `${tx.origin}/i/${id}`,
     invoice_pdf: null,
@@ -200,15 +204,15 @@ export function wholePeriod(item: LineInput['item']): LineInput {
 function buildInvoiceLine(
   tx: Transaction,
   invoice: string,
-  { item, amount, description, prorated, used }: LineInput,
+  { item, amount, description, prorated, used, credited }: LineInput,
   period: Period,
 ): Stripe.InvoiceLineItem {
-  // Only this field shows that a line of 0 returns time. Its ids are not simulated.
+  // Only this field shows that a line of 0 returns time. Its ids are simulated only in flexible mode.
   const isFreeCredit = amount === 0 && description.startsWith('Unused time')
   const details = {
     proration: prorated !== undefined,
     proration_details: {
-      credited_items: isFreeCredit ? { invoice, invoice_line_items: [] } : null,
+      credited_items: credited ?? (isFreeCredit ? { invoice, invoice_line_items: [] } : null),
     },
     subscription: item.subscription,
   }

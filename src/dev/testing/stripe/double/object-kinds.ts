@@ -73,6 +73,8 @@ export interface LineInput {
   description: string
   /** The part of a period that a proration covers, in Unix seconds. */
   prorated?: { start: number; end: number }
+  /** The invoiced debit that a credit reverses. */
+  credited?: { invoice: string; invoice_line_items: string[] }
   /** The past period of metered usage. */
   used?: { start: number; end: number }
   /** Usage in a trial. */

@@ -1,9 +1,11 @@
 /** The items of a subscription: adding, changing and removing them, and the prorations that follow. */
 import type Stripe from 'stripe'
+import { stripeId } from '../stripe-ids.ts'
 import { invalidRequest, refused } from './api-error.ts'
 import { buildSubscriptionItem, itemPrice, type ItemInput } from './billing-objects.ts'
 import { intervalOf, periodOf } from './billing-period.ts'
 import { activeDiscounts, amountOff } from './discounts.ts'
+import { buildInvoiceItem } from './invoice-objects.ts'
 import { usageLine } from './meters.ts'
 import type { LineInput } from './object-kinds.ts'
 import { amountFor, isMetered } from './price-amounts.ts'
@@ -120,8 +122,8 @@ export function unusedTime(
   return items
     .map((item) => {
       const line = prorate(tx, subscription, item, from, 'Unused time')
-      const amount = isFlexible(tx, subscription) ? billedRest(tx, item, from) : line.amount
-      return { ...line, amount: -amount }
+      const rest = isFlexible(tx, subscription) ? billedRest(tx, item, from) : line
+      return { ...line, ...rest, amount: -rest.amount }
     })
     .filter(isListed)
 }
@@ -150,7 +152,7 @@ export function prorationLines(
   ]
 }
 
-/** Keeps lines for the subscription's next invoice. */
+/** Keeps lines for the subscription's next invoice: `invoiceitem.created`. */
 export function addPending(
   tx: Transaction,
   subscription: string,
@@ -159,6 +161,12 @@ export function addPending(
   const id = `pending_${subscription}`
   const earlier = tx.find('pending_lines', id)?.data ?? []
   tx.create({ id, object: 'pending_lines', data: [...earlier, ...lines] })
+  const { customer } = tx.get('subscription', subscription)
+  for (const [at, line] of lines.entries())
+    tx.emit('invoiceitem.created', {
+      ...buildInvoiceItem(tx, customer as string, line),
+      id: stripeId('ii', line.item.id, earlier.length + at),
+    })
 }
 
 /** A proration has its discounts inside its amount. */
@@ -184,7 +192,11 @@ function prorate(
 }
 
 /** The unused part of the last line that billed this item in its period. */
-function billedRest(tx: Transaction, item: Item, from: number): number {
+function billedRest(
+  tx: Transaction,
+  item: Item,
+  from: number,
+): Pick<LineInput, 'amount' | 'credited'> {
   const end = item.current_period_end
   const invoiced = tx
     .list('invoice')
@@ -193,11 +205,16 @@ function billedRest(tx: Transaction, item: Item, from: number): number {
     .filter(({ parent }) => parent?.subscription_item_details?.subscription_item === item.id)
     .map((line) => ({
       ...line.period,
+      credited: { invoice: line.invoice!, invoice_line_items: [line.id] },
       amount: line.amount - (line.discount_amounts?.[0]?.amount ?? 0),
     }))
   const pending = (tx.find('pending_lines', `pending_${item.subscription}`)?.data ?? [])
     .filter((line) => line.item.id === item.id)
-    .flatMap(({ prorated, amount }) => (prorated ? [{ ...prorated, amount }] : []))
+    .flatMap(({ prorated, amount }) =>
+      prorated ? [{ ...prorated, amount, credited: undefined }] : [],
+    )
   const last = [...invoiced, ...pending].findLast((line) => line.end === end)
-  return last && last.amount > 0 ? Math.round((last.amount * (end - from)) / (end - last.start)) : 0
+  if (!last || last.amount < 0) return { amount: 0 }
+  const amount = last.amount && Math.round((last.amount * (end - from)) / (end - last.start))
+  return { amount, ...(last.credited && { credited: last.credited }) }
 }
