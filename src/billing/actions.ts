@@ -104,6 +104,8 @@ export interface CurrentBill {
    * still owed after a failed attempt or its due date. `waived` was voided, written off or put on hold.
    */
   readonly status: 'paid' | 'pending' | 'processing' | 'failed' | 'waived'
+  /** When it was drafted. It bills no later change. */
+  readonly createdAt?: string | undefined
   /** Before the customer's balance is applied. Negative if it added to that balance. */
   readonly total: number
   /** What went back by refunds, credit notes and lost disputes. Default: 0. */
@@ -118,6 +120,8 @@ export interface CurrentBill {
   readonly isEarlier?: boolean | undefined
   /** Null if it bills no usage, and undefined if that is unknown. */
   readonly usage?: BilledUsage | null | undefined
+  /** Of a renewal: the sum of the deferred prorations that it bills. */
+  readonly prorated?: number | undefined
   /** True if it charges for the past: usage or deferred prorations. */
   readonly hasArrears?: boolean | undefined
   /** True if it awaits its first charge, as a draft does. After the end, only if the provider will not make that itself. */
@@ -309,6 +313,16 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
    * Without it, billing estimates them from its own changes with `prorate: 'next_invoice'`.
    */
   deferred?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly number[]>
+  /** The provider's history, which lasts `keptMs`. */
+  readonly changeLog?: {
+    readonly keptMs: number
+    /** The amounts of a change's prorations by id. Empty if it had none, and undefined if that is unknown. */
+    prorationsAt(
+      api: Api,
+      subscription: string,
+      atMs: number,
+    ): Promise<ReadonlyMap<string, number> | undefined>
+  }
   /** Without `deferred`: estimates those of changes in the provider's portal. Billing asks before a cancellation now. */
   deferredInPortal?(api: Api, current: CurrentSubscription<Subscribed>): Promise<readonly number[]>
   /** The discounts that apply. The customer's are needed only `withInherited`. */

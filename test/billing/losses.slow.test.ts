@@ -259,10 +259,9 @@ describe('a cancellation', () => {
     await bob.use(11)
     await ada.days(1)
     await bob.toDraft()
-    for (const each of [ada, bob]) {
-      each.card('declines')
-      await each.cancel({ when: 'now' })
-    }
+    for (const each of [ada, bob]) each.card('declines')
+    expect(await ada.cancel({ when: 'now' })).toMatchObject(lost('proration', 'unpaid invoice'))
+    await bob.cancel({ when: 'now' })
     await store.deliver()
     await store.reconcile()
     expect(
@@ -502,5 +501,9 @@ it('reports the deferred upgrades that an end in the Dashboard discards, and no 
   expect(
     await store.column(`select concat_ws(' ', kind, evidence ->> 'subject', round(split_part(evidence ->> 'lost_proration', ' ', 2)::numeric))
       collate "C" from findings where state = 'open' order by 1`),
-  ).toEqual(['up 120', 'upAfterFree 40', 'upAndBack 40'].map((each) => `money_forfeited ${each}`))
+  ).toEqual(
+    ['downAfterFree 40', 'up 120', 'upAfterFree 120', 'upAndBack 40'].map(
+      (each) => `money_forfeited ${each}`,
+    ),
+  )
 })

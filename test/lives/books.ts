@@ -98,7 +98,8 @@ export interface Provider {
   pay(checkout: string, isTrial: boolean, choice: Choice): void
   /** A card that works again also pays what is overdue. */
   setCard(works: boolean): void
-  change(of: Subscription, to: Terms, isDeferred: boolean): void
+  /** Only Stripe follows `isFree`, which makes no proration. */
+  change(of: Subscription, to: Terms, isDeferred: boolean, isFree: boolean): void
   setCanceling(of: Subscription, isCanceling: boolean): void
   end(of: Subscription): void
   refund(bill: Bill, amount: number): void

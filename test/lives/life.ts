@@ -35,6 +35,7 @@ export class Life {
   #books: Books = { subscriptions: [], bills: [] }
   #releases = 0
   #keys = 0
+  #reconciledLosses = 0
   #reconciledAt = Date.now()
 
   constructor(world: World, provider: Provider, shop: Shop, trace: Life['trace']) {
@@ -145,8 +146,16 @@ export class Life {
       if (next === sendAt) this.hasUnsentUsage = false
       this.provider.runDue()
       await this.settle()
+      if (!this.isBehind) await this.reconcileLoss()
     }
     await goTo(until)
+  }
+
+  /** A run looks at the ends of the last 35 days, and a life can skip more than that. */
+  async reconcileLoss(): Promise<void> {
+    if (this.#reconciledLosses === this.history.prorationsToReport) return
+    this.#reconciledLosses = this.history.prorationsToReport
+    await this.reconcile()
   }
 
   /** Returns the open findings. */

@@ -32,7 +32,6 @@ export async function play(
     for (const step of script.steps) {
       await life.pass(7 * minute)
       trace(`step ${++played}`, step)
-      const { prorationsToReport } = life.history
       life.webhooks = step.webhooks
       await steps[step.do]!(life, step)
       await life.settle()
@@ -43,8 +42,7 @@ export async function play(
         await life.reconcile()
       }
       await life.checkHoldings()
-      // A run looks at the ends of the last 35 days, and the next step may skip more.
-      if (life.history.prorationsToReport > prorationsToReport) await life.reconcile()
+      await life.reconcileLoss()
     }
     await finish(life)
     return undefined

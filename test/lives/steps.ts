@@ -376,7 +376,7 @@ export const steps: Record<string, Act> = {
     if (isDeepStrictEqual(target, running.terms) || running.endsAt || running.status === 'paused')
       return
     noteChange(life, running)
-    life.provider.change(running, target, step.prorate === 'next_invoice')
+    life.provider.change(running, target, step.prorate === 'next_invoice', step.prorate === 'none')
   }),
   portalCancel: subscribed(
     (life, _, running) => running.endsAt ?? life.provider.setCanceling(running, true),

@@ -64,7 +64,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
     checkoutParams: ({ coupon }) => (coupon ? { discounts: [{ coupon }] } : {}),
     pay: bank.pay,
     setCard: bank.setCard,
-    change({ id }, { plan, interval, quantity, servers }, isDeferred) {
+    change({ id }, { plan, interval, quantity, servers }, isDeferred, isFree) {
       const { items, schedule, pending_update } = double.find('subscription', id)!
       if (schedule || pending_update) return
       const item = (
@@ -80,7 +80,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
         ]
       }
       double.changeSubscription(id, {
-        proration: isDeferred ? 'next' : 'invoice',
+        proration: isFree ? 'none' : isDeferred ? 'next' : 'invoice',
         items: [
           ...item('plan', plan, { quantity }),
           ...item('addOn', servers ? 'servers' : undefined, { quantity: servers }),
@@ -301,12 +301,35 @@ function billOf(double: StripeDouble, invoice: Stripe.Invoice): Bill {
     dueAt,
     lines: data
       .filter((line) => !isUsage(line))
-      .map(lineOf)
+      .map((line) => lineOf(asPaid(double, line)))
       .filter(({ kind }) => !waived || kind !== 'period'),
     usage: sum(data.filter(isUsage), ({ quantity, period }) =>
       period.start < invoice.created ? (quantity ?? 0) : 0,
     ),
   }
+}
+
+/** Flexible mode returns the money of an item's last debit, whatever the item has become since. */
+function asPaid(double: StripeDouble, line: Stripe.InvoiceLineItem): Stripe.InvoiceLineItem {
+  const isCredit = (each: typeof line) => each.description!.startsWith('Unused')
+  const itemOf = (each: typeof line) => each.parent?.subscription_item_details?.subscription_item
+  const mode = double.find('subscription', String(line.subscription))?.billing_mode.type
+  if (!isCredit(line) || mode !== 'flexible') return line
+  const all = double
+    .all('invoice')
+    .filter(({ id, status }) => status !== 'void' || id === line.invoice)
+    .flatMap(({ id, lines }) => (double.find('invoice_lines', `lines_${id}`) ?? lines).data)
+  const { pricing, quantity } =
+    all
+      .slice(
+        0,
+        all.findIndex(({ id }) => id === line.id),
+      )
+      .findLast(
+        (each) =>
+          !isCredit(each) && itemOf(each) === itemOf(line) && each.period.end === line.period.end,
+      ) ?? line
+  return { ...line, pricing, quantity }
 }
 
 function lineOf({ pricing, period, quantity, description }: Stripe.InvoiceLineItem): Line {

@@ -26,8 +26,12 @@ export interface Stakes {
   readonly currency: string | undefined
   /** The metered items, with their units that are on no bill yet. */
   readonly metered: readonly { readonly price: string; readonly units?: number | undefined }[]
-  /** Usage on unpaid bills that the provider is still collecting. */
-  readonly owed: readonly (BilledUsage & { readonly bill: string; readonly hasFailed: boolean })[]
+  /** Usage, or without `units` prorations, on unpaid bills that the provider is still collecting. */
+  readonly owed: readonly (Partial<BilledUsage> & {
+    readonly amount: number
+    readonly bill: string
+    readonly hasFailed: boolean
+  })[]
   readonly bills: readonly Pick<CurrentBill, 'id' | 'isStopped' | 'usage'>[] | undefined
   readonly deferred: readonly number[] | undefined
   readonly schedule: Schedule | undefined
@@ -39,7 +43,7 @@ interface Schedule {
   readonly terms: readonly string[]
 }
 
-/** A loss with its minor units, if they are known. `bill` is set for usage that was already invoiced. */
+/** A loss with its minor units, if they are known. `bill` is set for what was already invoiced. */
 export type ValuedLoss = Loss & { readonly amount?: number; readonly bill?: string }
 
 const remedies: Readonly<Record<LossKind, string>> = {
@@ -78,8 +82,13 @@ export function stakesOf(current: CurrentSubscription, facts: StakeFacts): Stake
     ...{ atMs, hasEnded, interval, periodEnd, currency, deferred, discounts },
     paidUntil: isRunning && isPaid ? end : undefined,
     metered: hasEnded || status === 'trialing' ? [] : metered,
-    owed: (bills ?? []).flatMap(({ id: bill, usage, willRetry = false, isUnattempted }) =>
-      usage?.amount && (willRetry || isUnattempted) ? { ...usage, bill, hasFailed: willRetry } : [],
+    owed: (bills ?? []).flatMap(
+      ({ id: bill, usage, prorated = 0, willRetry = false, isUnattempted }) =>
+        [usage, { amount: Math.max(0, prorated) }].flatMap((part) =>
+          part?.amount && (willRetry || isUnattempted)
+            ? { ...part, bill, hasFailed: willRetry }
+            : [],
+        ),
     ),
     bills: bills?.map(({ id, isStopped, usage }) => ({ id, isStopped, usage })),
     schedule: scheduled && { items: nextItemsOf(current), terms: current.scheduledTerms ?? [] },
@@ -238,8 +247,9 @@ function usageLoss({ price, units }: Stakes['metered'][number], isLater: boolean
 }
 
 function owedLoss(stakes: Stakes, { units, amount, bill }: Stakes['owed'][number]): ValuedLoss {
-  const detail = `${units} units (${amountText(stakes, amount)}) on the unpaid invoice ${bill}`
-  return { kind: 'usage', detail, amount, bill }
+  const what = units === undefined ? 'prorations' : `${units} units`
+  const detail = `${what} (${amountText(stakes, amount)}) on the unpaid invoice ${bill}`
+  return { kind: units === undefined ? 'proration' : 'usage', detail, amount, bill }
 }
 
 function prorationLosses(stakes: Stakes): ValuedLoss[] {

@@ -30,13 +30,19 @@ const subscription = resource(
 const paid = z.object({ status: z.string(), total: cents, refunded_amount: optional(cents) })
 const payment = resource(paid)
 const invoice = resource(
-  paid.extend({ billing_reason: z.string(), subscription_id: id, currency: optional(z.string()) }),
+  paid.extend({
+    billing_reason: z.string(),
+    subscription_id: id,
+    currency: optional(z.string()),
+    created_at: optional(time),
+  }),
 )
 const ordered = resource(z.object({ first_order_item: z.object({ quantity: optional(z.int()) }) }))
 const portal = resource(z.object({ urls: z.object({ update_payment_method: z.string() }) }))
 
 interface Invoice {
   readonly id: string
+  readonly created_at: string | undefined
   readonly subscription_id: string
   readonly billing_reason: string
   readonly status: string
@@ -108,6 +114,7 @@ function billOf(each: Invoice, { status, ends }: Current): CurrentBill {
     id: each.id,
     reason: each.billing_reason === 'updated' ? 'change' : 'period',
     status: isPaid ? 'paid' : each.status === 'void' ? 'waived' : open,
+    createdAt: each.created_at,
     total: each.total,
     returned: returnedOf(each),
     willRetry: each.status === 'pending' && status === 'past_due' && ends === 'never',

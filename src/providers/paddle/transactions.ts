@@ -211,7 +211,7 @@ export function billsOf(
 
 /** The transaction as actions need it. An unknown status counts as owed. */
 export function currentBillsOf(object: unknown): CurrentBill[] {
-  const { id, status: given, origin, collection_mode, details } = read(shape, object)
+  const { id, status: given, origin, collection_mode, details, created_at } = read(shape, object)
   const words = new Vocabulary()
   const status = words.meaning<CurrentBill['status'] | null>('status', given, {
     draft: null,
@@ -232,6 +232,7 @@ export function currentBillsOf(object: unknown): CurrentBill[] {
       id,
       reason: reason === 'start' || reason === 'period' ? 'period' : 'change',
       status: status ?? 'failed',
+      createdAt: created_at,
       total: details.totals.total ?? details.totals.grand_total,
       isSent,
       willRetry: status === 'failed' && !isSent,

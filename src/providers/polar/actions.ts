@@ -59,6 +59,7 @@ const orders = z.array(
     id,
     status: z.string(),
     billing_reason: z.string(),
+    created_at: optional(time),
     total_amount: z.int(),
     product_id: optional(id),
     items: z.array(
@@ -159,6 +160,7 @@ function billOf(order: z.infer<typeof orders>[number], isOverdue: boolean): Curr
       id: order.id,
       reason,
       status: status ?? 'failed',
+      createdAt: order.created_at,
       total: order.total_amount,
       willRetry,
       isStopped: order.status === 'void',

@@ -208,8 +208,8 @@ test('the probes of usage, currencies, Managed Payments and discounts get answer
     'pending-usage': expect.stringMatching(
       /^accepted; at first .* none; in the end .* 25 \(paid\)$/,
     ),
-    'free-change': '4 for -1000 cents, 5 for 5000 cents',
     'latest-end': expect.stringMatching(/^accepted; it ends after 36[56] days$/),
+    'free-change': '4 for -1000 cents, 5 for 5000 cents',
     'scheduled-update': 'accepted; the schedule is active, and ends with 50 units',
     'item-currency': expect.stringMatching(/^with it .*; without it /),
     'small-invoice': 'it is paid, with 0 cents due',

@@ -34,9 +34,8 @@ export function observe(before: Books, after: Books, history: History): void {
     !newBills({ before, after }).some(({ lines }) => lines.length > 0)
   ) {
     history.lost.add('proration')
-    // Reconciliation estimates from list prices, and leaves out a buyer who has not even paid the period.
-    const isPaidUp = billsOf(after, is).every(({ status }) => status === 'paid')
-    if (history.isCanceled || (isPaidUp && was.deferred > 5)) history.prorationsToReport++
+    // Reconciliation estimates from list prices, so it can miss a few cents.
+    if (history.isCanceled || was.deferred > 5) history.prorationsToReport++
   }
   if (isDeferredPastEnd(after, history)) history.endangered.add('proration')
   const hasLeftMeter =
@@ -110,13 +109,14 @@ export function checkFindings(
     event_missing: facts.has('lostWebhook'),
     refunded_but_running: isReturned,
     credit_debt: facts.has('spent'),
-    usage_mismatch: isUsageLost,
+    // Polar bills the usage of a former product if the buyer returns to it. The finding must then close.
+    usage_mismatch:
+      isUsageLost ||
+      (history.endangered.has('usage') && !open.some(({ kind }) => kind === 'usage_mismatch')),
     usage_late: isUsageLost,
     usage_withheld: isUsageLost && facts.has('moved'),
     balance_unbacked:
       hasCredit && (isReturned || facts.has('changedUnpaid') || facts.has('unprorated')),
-    // Flexible mode credits what was billed, so after a free change a line's units and its amount disagree.
-    credits_differ: history.shop.provider === 'flexible' && facts.has('unprorated'),
     quantity_differs: facts.has('changedUnpaid'),
     cancellation_failed: facts.has('portalResume'),
     access_missing: isPaidAfterEnd,

@@ -115,8 +115,11 @@ export async function settleLosses(
     bill === undefined ? !named.includes(kind) : command.kind !== 'cancel',
   )
   const losses = [...announced, ...further]
+  // Reconciliation reports the prorations on an abandoned invoice, and closes that finding if it is paid.
   const money = losses.filter(
-    (each) => ['usage', 'proration'].includes(each.kind) && !surprises.includes(each),
+    (each) =>
+      (each.kind === 'usage' || (each.kind === 'proration' && !each.bill)) &&
+      !surprises.includes(each),
   )
   const about = `operation:${operation}:losses`
   const figures = (of: readonly Loss[]): Record<string, string> => ({

@@ -15,7 +15,7 @@ import { isMetered } from './line-amounts.ts'
 import { fetchReturns, returnFacts } from './returns.ts'
 import { tiersOf } from './statements.ts'
 import type { Subscribed } from './schedules.ts'
-import { deferred, discounts, forfeits } from './stakes.ts'
+import { changeLog, deferred, discounts, forfeits } from './stakes.ts'
 import { needsAuthentication, prepare, preview, update, wasAccepted } from './updates.ts'
 
 type Payment = { readonly id: string; readonly amount: number }
@@ -83,6 +83,7 @@ export const stripeActions: BillingActions<Stripe, Subscribed, readonly Payment[
       ? 'the subscription has a schedule that a change would overwrite: edit or release it in the Dashboard'
       : undefined,
   forfeits,
+  changeLog,
   deferred,
   discounts,
   needsAuthentication,

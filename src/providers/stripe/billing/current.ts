@@ -8,6 +8,7 @@ import { termsOf } from '../subscription/period.ts'
 import { invoiceLines, lineDetails } from '../subscription/prices.ts'
 import { pausedCollection } from '../subscription/states.ts'
 import { recentInvoices } from '../subscription/unpaid.ts'
+import { intentOf } from './card-invoices.ts'
 import { creditNoteFacts, fetchCreditNotes } from './credit-notes.ts'
 import { required } from './fields.ts'
 import { fetchPayments, paymentFacts } from './invoice-payments.ts'
@@ -165,13 +166,22 @@ async function billOf(
   const isDue =
     current.ends === 'ended' ? isFinal && !advances : advances && reason === 'subscription_cycle'
   const isCharged = isUnpaid(invoice) && !isSent
+  const hasArrears = sumOf(used).amount > 0 || sumOf(arrears).amount > 0
+  // An end stops retries, but not a debit that is under way. Only its payment tells the two apart.
+  const isDebiting =
+    hasArrears &&
+    !advances &&
+    status === 'processing' &&
+    (await unlessRefused(intentOf(api, invoice)))?.status === 'processing'
   return {
     ...{ id, status, isSent },
+    createdAt: timeOf(invoice.created),
     reason:
       /^subscription(_create|_cycle)?$/.test(reason ?? '') && !isBesidePlan ? 'period' : 'change',
     total: invoice.total - (isBesidePlan ? sumOf(used).amount : 0),
     usage: used.length > 0 ? sumOf(used) : null,
-    hasArrears: sumOf(used).amount > 0 || sumOf(arrears).amount > 0,
+    hasArrears,
+    prorated: reason === 'subscription_cycle' ? sumOf(arrears).amount - sumOf(used).amount : 0,
     willRetry: status === 'failed' && isCharged && advances,
     isUnattempted:
       isCharged &&
@@ -179,7 +189,7 @@ async function billOf(
       invoice.attempt_count === 0 &&
       !invoice.attempted &&
       current.pause === undefined,
-    isStopped: isCharged && !advances,
+    isStopped: isCharged && !advances && !isDebiting,
   }
 }
 

@@ -1,9 +1,15 @@
 /** What an action could lose on Stripe: usage, pending prorations, discounts and paid time. */
 import type Stripe from 'stripe'
-import type { BilledUsage, Command, CurrentDiscount, LossKind } from '../../../billing/actions.ts'
+import type {
+  BilledUsage,
+  BillingActions,
+  Command,
+  CurrentDiscount,
+  LossKind,
+} from '../../../billing/actions.ts'
 import { isCutShort, itemsOf, targetOf } from '../../../billing/commands/items.ts'
 import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
-import { allOf, type PageParameters } from '../subscription/pages.ts'
+import { allOf, pagesOf, type PageParameters } from '../subscription/pages.ts'
 import { embeddedPrice, priceFinder } from '../subscription/prices.ts'
 import { integerIn, isMetered, lineTotal } from './line-amounts.ts'
 import { couponIdOf, unlessRefused, type Current } from './schedules.ts'
@@ -40,11 +46,46 @@ export async function deferred(api: Stripe, { id, customer = '' }: Current): Pro
     path: 'GET /v1/invoiceitems',
     ask: (page) => unlessRefused(ask(page)).then((list) => list ?? { data: [], has_more: false }),
   })
-  return pending.flatMap((item) => {
-    const details = recordIn(recordIn(item, 'parent') ?? {}, 'subscription_details') ?? item
-    const isOwn = item['proration'] === true && idIn(details, 'subscription') === id
-    return isOwn ? (integerIn(item, 'amount') ?? 0) : []
-  })
+  return pending.flatMap((item) =>
+    isProrationOf(id, item) ? (integerIn(item, 'amount') ?? 0) : [],
+  )
+}
+
+function isProrationOf(subscription: string, item: Json): boolean {
+  const details = recordIn(recordIn(item, 'parent') ?? {}, 'subscription_details') ?? item
+  return item['proration'] === true && idIn(details, 'subscription') === subscription
+}
+
+/** An end removes pending prorations, but their events stay for 30 days. */
+export const changeLog: NonNullable<BillingActions<Stripe>['changeLog']> = {
+  keptMs: 29 * 86_400_000,
+  async prorationsAt(api, id, atMs) {
+    const at = Math.round(atMs / 1000)
+    const types = ['customer.subscription.updated', 'invoiceitem.created']
+    const created = { gte: at - 120, lte: at + 120 }
+    const ask = (
+      page: PageParameters,
+    ): Promise<Pick<Stripe.ApiList<Stripe.Event>, 'data' | 'has_more'>> =>
+      unlessRefused(api.events.list({ types, created, ...page })).then(
+        (list) => list ?? { data: [], has_more: false },
+      )
+    const amounts = new Map<string, number>()
+    let [hasChanged, count] = [false, 0]
+    for await (const events of pagesOf({ path: 'GET /v1/events', ask })) {
+      for (const { data, created: time } of events) {
+        const object: Json = { ...data.object }
+        // Among the events of a renewal day, the search gives up.
+        if (++count > 1000) return undefined
+        const isNear = Math.abs(time - at) <= 30
+        if (isProrationOf(id, object)) {
+          if (!isNear) return undefined
+          amounts.set(String(object['id']), Number(object['amount']))
+        }
+        hasChanged ||= object['id'] === id && isNear && 'items' in (data.previous_attributes ?? {})
+      }
+    }
+    return hasChanged ? amounts : undefined
+  },
 }
 
 /** The customer's discount applies only while the subscription has none. */

@@ -2,30 +2,46 @@
 import type { Executor } from '../../../postgres/executor.ts'
 import { addUnits, buysTime, productOf, signOf, sum, type Units } from './lines.ts'
 import { ms, newestMemoFirst } from './read.ts'
-import { dayMs, type Item, type Line, type Subscription, type Terms } from './records.ts'
+import { dayMs, type Item, type Line, type Sale, type Subscription, type Terms } from './records.ts'
+import { intervalMs } from './stated-sale.ts'
 
 /** What one fetch showed. */
 interface Seen {
   readonly items: readonly Item[]
   readonly ms: number
-  readonly isPaused: boolean
-  /** The latest `billing.change` before it, if that was not prorated. */
+  readonly state: string
+  readonly periodEnd: string | null
+  /** The latest `billing.change` before it that was not refused, if it was not prorated. */
   readonly waiver: string | null
 }
 
+/** A fetch that showed other items than the one before. */
+interface Step extends Seen {
+  readonly units: Units
+  readonly before: Seen | undefined
+  readonly isWaived: boolean
+}
+
 /** Units by catalogue id before and after a change, and the share of the period that was left. */
-interface Change {
+export interface Change {
   readonly from: Units
   readonly to: Units
   readonly share: number
   /** True if it showed only after the period: its webhook was lost, or it was scheduled for the renewal. */
   readonly isLate: boolean
+  /** When the old items were last seen. Undefined if only invoices show them. */
+  readonly afterMs: number | undefined
+  /** When the new items were first seen. */
+  readonly atMs: number
 }
 
 /** An ended subscription whose items changed after its last invoice. */
 export interface Unbilled {
   readonly of: Subscription
+  /** What the last paid period's invoices lack. */
   readonly changes: readonly Change[]
+  /** Every change since the last payment, also in periods that were never paid. */
+  readonly sincePayment: readonly Change[]
 }
 
 /** A downgrade is priced again at each visit, so older ends are left alone. */
@@ -47,11 +63,11 @@ export async function readUnbilled(
   const rows = await tx.query<{ id: string; seen: Seen[] }>({
     text: `select k.id, (select json_agg(json_build_object('items', coalesce(d.evidence #> '{memo,items}', '[]'),
           'ms', ${ms(changedAt)},
-          'isPaused', d.to_state = 'paused',
-          'waiver', (select case when a.details ->> 'prorate' = 'none' or (select p.receipt ->> 'share' from ${s}outbox_operations p
-              where p.operation_id = (a.details ->> 'operation')::uuid) = '0' then a.act_id::text end
-            from (select * from ${s}operator_acts where target = 'order:' || k.id offset 0) a
-            where a.act = 'billing change' and a.acted_at <= d.decided_at order by a.act_id desc limit 1)) order by ${newestMemoFirst})
+          'state', d.to_state, 'periodEnd', d.evidence #>> '{memo,periodEnd}',
+          'waiver', (select case when a.details ->> 'prorate' = 'none' or p.receipt ->> 'share' = '0' then a.act_id::text end
+            from (select * from ${s}operator_acts where target = 'order:' || k.id and act || '' = 'billing change' offset 0) a
+            left join lateral (select receipt from ${s}outbox_operations where operation_id = (a.details ->> 'operation')::uuid offset 0) p on true
+            where p.receipt ->> 'status' is distinct from 'refused' and a.acted_at <= d.decided_at order by a.act_id desc limit 1)) order by ${newestMemoFirst})
         from ${s}ledger_decisions d where d.order_id = k.id collate "C" and d.evidence ? 'memo') as seen
       from unnest($1::text[]) k(id)
       where exists (select from ${s}ledger_decisions d where d.order_id = k.id collate "C" and d.decided_at > now() - ${recentMs} * interval '1 ms' offset 0)
@@ -60,12 +76,38 @@ export async function readUnbilled(
   })
   const histories = new Map(rows.map(({ id, seen }) => [id, seen.reverse()]))
   return ended.flatMap((of) => {
-    const changes = unbilledChanges(terms, of, histories.get(of.orderId) ?? [])
-    return changes.some(addsUnits) ? { of, changes } : []
+    const steps = stepsOf(histories.get(of.orderId) ?? [])
+    const [changes, sincePayment] = [unbilledChanges(terms, of, steps), laterChanges(of, steps)]
+    // After a free upgrade, even a downgrade can be a charge: Stripe's flexible mode credits only what was billed.
+    const mayCharge = (change: Change): boolean =>
+      addsUnits(change) || steps.some(({ isWaived }) => isWaived)
+    return [...changes, ...sincePayment].some(mayCharge) ? { of, changes, sincePayment } : []
   })
 }
 
-function unbilledChanges(terms: Terms, { sales }: Subscription, seen: readonly Seen[]): Change[] {
+function stepsOf(seen: readonly Seen[]): Step[] {
+  return seen
+    .map((each, at) => ({ ...each, units: heldUnits(each.items), before: seen[at - 1] }))
+    .filter(({ units, before }) => !before || describe(units) !== describe(heldUnits(before.items)))
+    .map((each, at, all) => ({
+      ...each,
+      isWaived:
+        each.state === 'paused' || (each.waiver !== null && each.waiver !== all[at - 1]?.waiver),
+    }))
+}
+
+function laterChanges({ sales }: Subscription, steps: readonly Step[]): Change[] {
+  const paidMs = Math.max(...sales.map(({ paidAt }) => Date.parse(paidAt)))
+  return steps.flatMap(({ units: to, ms: atMs, before, isWaived, state }) => {
+    if (!before || isWaived || state === 'trialing' || atMs <= paidMs + 60_000) return []
+    const { unit, count } = before.items.find(({ isUsage }) => !isUsage)?.interval ?? {}
+    const share = Math.min(1, (Date.parse(before.periodEnd ?? '') - atMs) / intervalMs(unit, count))
+    const from = heldUnits(before.items)
+    return share <= 0 ? [] : { from, to, share, isLate: false, afterMs: before.ms, atMs }
+  })
+}
+
+function unbilledChanges(terms: Terms, { sales }: Subscription, steps: readonly Step[]): Change[] {
   const billing = sales.filter(({ lines }) => lines.some(buysTime))
   const last = billing.at(-1)
   const endOf = ({ period }: Line): number => Date.parse(period?.end ?? '')
@@ -78,29 +120,39 @@ function unbilledChanges(terms: Terms, { sales }: Subscription, seen: readonly S
   const isFree = last?.total === 0 && sum(last.lines.map(({ amount = 0 }) => amount)) > 0
   if (last === undefined || lines.length === 0 || isFree) return []
   const startMs = Math.min(...lines.map(({ period }) => Date.parse(period?.start ?? '')))
-  const paidMs = Date.parse(last.paidAt)
-  const steps = seen
-    .map((each, at) => ({ ...each, units: heldUnits(each.items), before: seen[at - 1] }))
-    .filter(({ units, before }) => !before || describe(units) !== describe(heldUnits(before.items)))
-    .map((each, at, all) => ({
-      ...each,
-      isWaived: each.isPaused || (each.waiver !== null && each.waiver !== all[at - 1]?.waiver),
-    }))
+  const billedMs = billedUntil(last, steps)
   // Otherwise the lines do not add up to the items, and only the fetches since the last invoice can tell.
   const isComplete =
     !steps.some((each) => each.isWaived && each.ms >= startMs) &&
-    new Set(seen.at(-1)?.items.flatMap((o) => (o.isUsage ? [] : o.interval?.unit))).size === 1 &&
+    new Set(steps.at(-1)?.items.flatMap((o) => (o.isUsage ? [] : o.interval?.unit))).size === 1 &&
     lines.some(({ share }) => share === 1)
   let billed = isComplete ? billedUnits(terms, lines) : undefined
   return steps.flatMap(({ units: to, ms: atMs, before, isWaived }, at) => {
-    const isLater = atMs > paidMs + 60_000 || (billed !== undefined && at === steps.length - 1)
+    const isLater = atMs > billedMs + 60_000 || (billed !== undefined && at === steps.length - 1)
     const from = billed ?? steps[at - 1]?.units
     if (!isLater || isWaived || from === undefined) return []
     billed = undefined
     const isLate = atMs >= endMs
-    const sinceMs = Math.max(paidMs, isLate ? (before?.ms ?? 0) : atMs)
-    return sinceMs < endMs ? { from, to, isLate, share: (endMs - sinceMs) / (endMs - startMs) } : []
+    const sinceMs = Math.max(billedMs, isLate ? (before?.ms ?? 0) : atMs)
+    const share = (endMs - sinceMs) / (endMs - startMs)
+    const afterMs = describe(from) === describe(steps[at - 1]?.units) ? before?.ms : undefined
+    return sinceMs < endMs ? { from, to, isLate, share, afterMs, atMs } : []
   })
+}
+
+/**
+ * The time up to which a sale bills changes. A debit or a sent invoice is paid days after it was drafted, so its
+ * newest line counts instead, if a fetch confirms the items at that time and none changed with the payment.
+ */
+function billedUntil({ paidAt, lines }: Sale, steps: readonly Step[]): number {
+  const paidMs = Date.parse(paidAt)
+  const lineMs = Math.max(
+    ...lines.filter(buysTime).map(({ period }) => Date.parse(period?.start ?? '')),
+  )
+  const next = steps.find((each) => each.ms > lineMs + 60_000)
+  const isConfirmed = (next?.before?.ms ?? 0) > lineMs - 60_000
+  const isPaidChange = steps.some((each) => Math.abs(each.ms - paidMs) <= 60_000)
+  return isConfirmed && !isPaidChange ? Math.min(lineMs, paidMs) : paidMs
 }
 
 function heldUnits(items: readonly Item[]): Units {

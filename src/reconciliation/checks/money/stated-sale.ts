@@ -162,6 +162,6 @@ function lengthOf({ period }: Line): number {
   return msOf(period?.end) - msOf(period?.start)
 }
 
-function intervalMs(unit = '', count: unknown = 1): number {
+export function intervalMs(unit = '', count: unknown = 1): number {
   return Number(daysOfUnit[unit]) * Number(count) * dayMs
 }

@@ -110,6 +110,7 @@ const scenes: Record<string, (store: Store) => unknown> = {
     const [seller] = sellersOf(store.parts.config)
     const call = { key: 'lost', since: new Date() }
     await seller.call((api) => seller.adapter.actions.wasAccepted(api, undefined, call))
+    await seller.call((api) => seller.adapter.actions.changeLog.prorationsAt(api, id, Date.now()))
   },
   async "a shop's intents, and the fetch and refund of a payment"({ stripe, parts }) {
     const { calls, payments } = parts.config.sources.get('stripe').source
