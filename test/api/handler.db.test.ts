@@ -56,7 +56,7 @@ let own: Api
 const failures: { readonly route: string; readonly message: string; readonly requestId: string }[] =
   []
 beforeAll(async () => {
-  history = await createConsoleHistory()
+  history = await createConsoleHistory({ limits: { statementTimeoutMs: 2000 } })
   api = await startApi(history.hookledger)
   const parts = partsOf(history.hookledger)
   own = createApi({ parts, door, routes: [...apiRoutes, ...ownRoutes] })

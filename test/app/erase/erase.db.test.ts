@@ -2,11 +2,13 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { applyErasure, planErasure, type ErasureReport } from '../../../src/app/erase.ts'
 import { audit, defaultAuditLimits } from '../../../src/operator/audit/audit.ts'
+import { createDatabase } from '../../../src/postgres/pool.ts'
 import { diagnoseSchema } from '../../../src/postgres/schema-checks.ts'
 import type { Decision } from '../../../src/workflow/decision.ts'
 import type { DecideInput } from '../../../src/workflow/workflow.ts'
 import { fulfill } from '../../../src/workflow/decision.ts'
 import { money } from 'hookledger'
+import { rewrittenPool } from '../../support/rewritten-pool.ts'
 import { busy, scripted } from '../../support/scripted-destination.ts'
 import {
   createProbe,
@@ -58,8 +60,8 @@ afterAll(() => bench.close())
 const by = { reason: `ticket 12: ${ada} asked for it`, actor: 'dpo' }
 const pay = (order: string, subject = ada, more: Partial<ProbeBody> = {}): ProbeBody =>
   probe('pay', { order, subject, email: mail, ...more })
-const erase = (more: { readonly giveUp?: boolean } = {}): Promise<ErasureReport> =>
-  applyErasure(bench.db, { subject: ada, also: [mail], confirm: ada, ...by, ...more })
+const erase = (more: { readonly giveUp?: boolean } = {}, db = bench.db): Promise<ErasureReport> =>
+  applyErasure(db, { subject: ada, also: [mail], confirm: ada, ...by, ...more })
 
 /** `table.column` of everything in which the canary stands, in the clear or within bytes. */
 async function standsIn(text = canary): Promise<string[]> {
@@ -236,7 +238,11 @@ describe('erasing a subject', () => {
     await bench.work()
     const holder = await bench.pool.connect()
     await holder.query(`begin; select from orders where order_id = 'o1' for update`)
-    await expect(erase()).rejects.toMatchObject({ code: 'HKL_ERASE_UNFINISHED' })
+    const impatient = rewrittenPool(bench.pool, [[`lock_timeout = '5s'`, `lock_timeout = '100ms'`]])
+    await expect(erase({}, createDatabase(impatient, 'hookledger'))).rejects.toMatchObject({
+      code: 'HKL_ERASE_UNFINISHED',
+    })
+    expect(impatient.applied).toEqual([1])
     await holder.query('rollback')
     holder.release()
     expect(await bench.rows('select from erasures')).toEqual([])
