@@ -1,9 +1,8 @@
 /** Finds what a credit for unused time gives back in flexible billing mode. */
 import type Stripe from 'stripe'
 import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
-import { invoiceLines, isCreditLine, lineDetails } from '../subscription/prices.ts'
-import { unlessRefused } from './schedules.ts'
-import { priceIdOf } from './stakes.ts'
+import { unlessRefused } from '../subscription/pages.ts'
+import { invoiceLines, isCreditLine, lineDetails, priceIdOf } from '../subscription/prices.ts'
 
 /**
  * Flexible mode credits what was billed. If 1 paid seat became 4 without proration, the next change returns

@@ -4,8 +4,9 @@ import type { CurrentBill, Plan } from '../../../billing/actions.ts'
 import { isSameInterval, itemsOf } from '../../../billing/commands/items.ts'
 import { idOf } from '../../../workflow/resolution.ts'
 import { recordsIn, timeOf, type Json } from '../records/json-fields.ts'
+import { unlessRefused } from '../subscription/pages.ts'
 import { termsOf } from '../subscription/period.ts'
-import { invoiceLines, lineDetails } from '../subscription/prices.ts'
+import { invoiceLines, lineDetails, priceIdOf } from '../subscription/prices.ts'
 import { pausedCollection } from '../subscription/states.ts'
 import { recentInvoices } from '../subscription/unpaid.ts'
 import { intentOf } from './card-invoices.ts'
@@ -14,14 +15,8 @@ import { required } from './fields.ts'
 import { fetchPayments, paymentFacts } from './invoice-payments.ts'
 import { isMetered } from './line-amounts.ts'
 import { fetchReturns, returnFacts } from './returns.ts'
-import {
-  couponIdOf,
-  readSchedule,
-  scheduledTerms,
-  unlessRefused,
-  type Current,
-} from './schedules.ts'
-import { priceIdOf, sumOf, usageLines } from './stakes.ts'
+import { couponIdOf, readSchedule, scheduledTerms, type Current } from './schedules.ts'
+import { sumOf, usageLines } from './stakes.ts'
 import { statusOf } from './subscriptions.ts'
 
 /** What one unit costs. Null for tiers, packages and usage. */

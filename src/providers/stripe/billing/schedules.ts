@@ -6,6 +6,7 @@ import type { Subscription } from '../../../billing/facts.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { idOf } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
+import { unlessRefused } from '../subscription/pages.ts'
 import { termsOf } from '../subscription/period.ts'
 import { priceIds } from '../subscription/prices.ts'
 import { intervalOf } from '../subscription/period.ts'
@@ -63,14 +64,6 @@ const written = [
   'trial_end',
 ]
 const writtenOfItem = ['discounts', 'plan', 'price', 'quantity']
-
-/** Undefined if Stripe rejects the request for good, as for a permission that the key lacks. */
-export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
-  return request.catch((error: { readonly statusCode?: number }) => {
-    if ([400, 403, 404].includes(error.statusCode ?? 0)) return undefined
-    throw error
-  })
-}
 
 /** Makes no request for a subscription without a schedule. */
 export async function readSchedule(

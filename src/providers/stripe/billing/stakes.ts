@@ -9,10 +9,10 @@ import type {
 } from '../../../billing/actions.ts'
 import { isCutShort, itemsOf, targetOf } from '../../../billing/commands/items.ts'
 import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
-import { allOf, pagesOf, type PageParameters } from '../subscription/pages.ts'
-import { embeddedPrice, priceFinder } from '../subscription/prices.ts'
+import { allOf, pagesOf, type PageParameters, unlessRefused } from '../subscription/pages.ts'
+import { priceFinder, priceIdOf } from '../subscription/prices.ts'
 import { integerIn, isMetered, lineTotal } from './line-amounts.ts'
-import { couponIdOf, unlessRefused, type Current } from './schedules.ts'
+import { couponIdOf, type Current } from './schedules.ts'
 
 /** What Stripe discards when it gets a command. */
 export function forfeits(current: Current, command: Command): LossKind[] {
@@ -115,12 +115,6 @@ export async function discounts(
     }
   }
   return Promise.all((inherited === null ? own : [inherited]).map(read))
-}
-
-/** The id of a line's price. */
-export function priceIdOf(line: Json): unknown {
-  const details = recordIn(recordIn(line, 'pricing') ?? {}, 'price_details') ?? {}
-  return embeddedPrice(line)?.['id'] ?? idIn(details, 'price')
 }
 
 /** The lines that bill usage. Usage is billed in arrears, so only such a line's former price is fetched. */

@@ -12,12 +12,12 @@ import { itemsOf, targetOf } from '../../../billing/commands/items.ts'
 import { idOf } from '../../../workflow/resolution.ts'
 import { timeOf, idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
-import { pagesOf, type PageParameters } from '../subscription/pages.ts'
-import { invoiceLines, lineDetails } from '../subscription/prices.ts'
+import { pagesOf, type PageParameters, unlessRefused } from '../subscription/pages.ts'
+import { invoiceLines, lineDetails, priceIdOf } from '../subscription/prices.ts'
 import { currentBills } from './current.ts'
 import { itemParams, required } from './fields.ts'
-import { scheduleChange, unlessRefused, type Current } from './schedules.ts'
-import { deferred, isFlexible, priceIdOf, sumOf, usageLines } from './stakes.ts'
+import { scheduleChange, type Current } from './schedules.ts'
+import { deferred, isFlexible, sumOf, usageLines } from './stakes.ts'
 
 type Params = Stripe.SubscriptionUpdateParams
 

@@ -110,3 +110,11 @@ async function asked<Answer>(path: string, answer: Promise<Answer>): Promise<Ans
 function isObject(value: unknown): boolean {
   return typeof value === 'object' && value !== null
 }
+
+/** Undefined if Stripe rejects the request for good, as for a permission that the key lacks. */
+export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error: { readonly statusCode?: number }) => {
+    if ([400, 403, 404].includes(error.statusCode ?? 0)) return undefined
+    throw error
+  })
+}

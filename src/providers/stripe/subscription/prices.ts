@@ -70,3 +70,9 @@ export function isCreditLine(line: Json): boolean {
   const proration = recordIn(lineDetails(line), 'proration_details') ?? {}
   return Number(line['amount']) < 0 || recordIn(proration, 'credited_items') !== null
 }
+
+/** The id of a line's price. */
+export function priceIdOf(line: Json): unknown {
+  const details = recordIn(recordIn(line, 'pricing') ?? {}, 'price_details') ?? {}
+  return embeddedPrice(line)?.['id'] ?? idIn(details, 'price')
+}
