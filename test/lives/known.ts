@@ -229,6 +229,13 @@ export const known: Record<string, Script> = {
     'dashboardEnd',
     'reconcile',
   ),
+  'an end in a paid month, after the debit for a year has failed': life(
+    { ...stripe, meter: 'own', paysBy: 'debit' },
+    change({ interval: 'year' }),
+    { do: 'portalChange', quantity: 5, prorate: 'next_invoice' },
+    'declineCard',
+    'renewal',
+  ),
   'an end after lowering free seats in flexible mode': life(
     stripe,
     change({ quantity: 4, prorate: 'none' }),

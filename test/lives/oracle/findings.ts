@@ -28,6 +28,12 @@ export function observe(before: Books, after: Books, history: History): void {
   if (!was || was.id !== is?.id || was.status === 'ended') return
   if ((is.endsAt ?? Infinity) < paidUntil(after, is.status === 'ended' ? was : is) - minute)
     history.lost.add('paid_time')
+  // A new interval that was never paid has not returned the rest of the old one either.
+  const unreturned = billsOf(after, is)
+    .filter(({ status }) => status === 'abandoned')
+    .flatMap(({ lines }) => lines.filter(({ units }) => units < 0))
+    .map(({ end }) => paidUntil(after, { ...is, periodEnd: end }))
+  if ((is.endsAt ?? Infinity) < Math.max(...unreturned) - minute) history.lost.add('paid_time')
   if (
     is.status === 'ended' &&
     was.deferred > 0 &&
