@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => project.remove())
 
 /** Runs `hookledger start` with the project's configuration, on a new database. */
-async function start({ reconciles = false } = {}) {
+async function start({ reconciles = false, createTables = undefined } = {}) {
   const database = await createTestDatabase()
   const stripe = await startCaseStripe()
   const free = await listen(() => {})
@@ -35,6 +35,8 @@ async function start({ reconciles = false } = {}) {
     LOG_LEVEL: 'error',
   }
   await project.run([cli, 'migrate'], env).finally(free[Symbol.asyncDispose])
+  const pool = database.pool()
+  await createTables?.(pool)
   const server = spawn(process.execPath, [cli, 'start'], {
     cwd: project.dir,
     env: userEnvironment(env),
@@ -49,7 +51,6 @@ async function start({ reconciles = false } = {}) {
   await vi
     .waitFor(async () => expect((await fetch(`${free.url}/readyz`)).status).toBe(200), 60_000)
     .catch((error) => stop().then(() => Promise.reject(error)))
-  const pool = database.pool()
   return {
     webhookUrl: `${free.url}/webhooks/stripe`,
     pool,
@@ -86,8 +87,7 @@ describe('the catalogue example', () => {
 test('the demo passes the cases of its shop', async () => {
   for (const name of ['demo', 'shop', 'saas', 'tickets']) project.copy(`examples/${name}`, name)
   project.write('hookledger.config.ts', `export * from './demo/hookledger.config.ts'`)
-  await using target = await start()
-  await setup(target.pool)
+  await using target = await start({ createTables: setup })
   const cases = readCases().filter(({ on }) => on[0] === 'shop')
   // The demo reconciles by itself, so the case that counts events comes before the others' objects.
   for (const each of cases.toSorted(
