@@ -236,6 +236,12 @@ export const known: Record<string, Script> = {
     'declineCard',
     'renewal',
   ),
+  'a year that begins before a scheduled pause on Polar': life(
+    { provider: 'polar', credits: true, expires: 'period', monthlyCredits: true },
+    'pause',
+    { do: 'portalChange', interval: 'year' },
+    'renewal',
+  ),
   'an end after lowering free seats in flexible mode': life(
     stripe,
     change({ quantity: 4, prorate: 'none' }),

@@ -280,7 +280,7 @@ export class SimulatedOrganization extends SimulatedOrders {
   }
 
   protected nextWork(subscription: Row): ScheduledWork | undefined {
-    const { id, status, current_period_end: at, resumes_at } = subscription
+    const { id, status, current_period_end: at, paused_at, resumes_at } = subscription
     const [owed] = this.filter('orders', { subscription_id: id, status: 'pending' })
     if (status === 'canceled') return undefined
     if (owed) return { at: owed['next_payment_attempt_at'], run: () => this.#retry(id, owed) }
@@ -288,7 +288,9 @@ export class SimulatedOrganization extends SimulatedOrders {
       subscription['resumes_at'] = null
       this.renew(id, this.cardsWork)
     }
-    if (status === 'paused') return { at: resumes_at, run: renew }
+    // A longer interval can move the pause past its own end. Polar then resumes at once.
+    const isLate = Date.parse(String(resumes_at)) < Date.parse(String(paused_at))
+    if (status === 'paused') return { at: isLate ? paused_at : resumes_at, run: renew }
     if (subscription['cancel_at_period_end']) return { at, run: () => this.#close(subscription) }
     return { at, run: subscription['pause_at_period_end'] ? () => this.pause(id) : renew }
   }
