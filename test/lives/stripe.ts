@@ -301,7 +301,7 @@ function billOf(double: StripeDouble, invoice: Stripe.Invoice): Bill {
     dueAt,
     lines: data
       .filter((line) => !isUsage(line))
-      .map((line) => lineOf(asPaid(double, line)))
+      .map((line) => lineOf(double, asPaid(double, line)))
       .filter(({ kind }) => !waived || kind !== 'period'),
     usage: sum(data.filter(isUsage), ({ quantity, period }) =>
       period.start < invoice.created ? (quantity ?? 0) : 0,
@@ -332,13 +332,19 @@ function asPaid(double: StripeDouble, line: Stripe.InvoiceLineItem): Stripe.Invo
   return { ...line, pricing, quantity }
 }
 
-function lineOf({ pricing, period, quantity, description }: Stripe.InvoiceLineItem): Line {
+function lineOf(double: StripeDouble, given: Stripe.InvoiceLineItem): Line {
+  const { pricing, period, quantity, description, subscription } = given
   const price = listed(pricing?.price_details?.price)
   const line = { price, units: quantity ?? 1, start: period.start * 1000, end: period.end * 1000 }
   if (price.kind === 'once') return { ...line, kind: 'once', end: Infinity }
   if (description!.startsWith('Trial')) return { ...line, kind: 'trial' }
   if (!/^(Unused|Remaining) time/.test(description!)) return { ...line, kind: 'period' }
-  const from = addMonths(line.end, price.interval === 'year' ? -12 : -1)
+  const months = price.interval === 'year' ? 12 : 1
+  // A month that ends on 28 February began on the anchor's day, which can be later.
+  const anchor = double.find('subscription', String(subscription))!.billing_cycle_anchor * 1000
+  const passed = Math.round((line.end - anchor) / (30.44 * day))
+  const isAnchored = addMonths(anchor, passed) === line.end
+  const from = isAnchored ? addMonths(anchor, passed - months) : addMonths(line.end, -months)
   const share = Math.min(1, (line.end - line.start) / (line.end - from))
   return {
     ...line,

@@ -55,11 +55,12 @@ const isDeferredPastEnd = ({ subscriptions }: Books, { shop }: History): boolean
   ['paddle', 'lemon'].includes(shop.provider) &&
   subscriptions.some(({ endsAt, deferred }) => endsAt && deferred > 0)
 
-/** A buyer who has canceled is not charged for a period days later. */
+/** A buyer who has canceled is not charged for a period days later. A sent invoice is never charged. */
 export function checkRetries({ bills }: Books, history: History): void {
   const retried = bills.find(
-    ({ status, at, lines }) =>
+    ({ status, at, dueAt, lines }) =>
       status === 'failed' &&
+      dueAt === undefined &&
       at < Date.now() - 2 * day &&
       lines.some(({ kind }) => kind === 'period'),
   )
