@@ -207,6 +207,7 @@ describe('a pause', () => {
     const { double, id, now, told } = subscribed({ start })
     const end = now().items.data[0]!.current_period_end
     expect(told(() => double.pauseSubscription(id))).toEqual([
+      'invoiceitem.created',
       'customer.subscription.updated paused',
       'customer.subscription.paused paused',
     ])
