@@ -242,6 +242,13 @@ export const known: Record<string, Script> = {
     { do: 'portalChange', interval: 'year' },
     'renewal',
   ),
+  'an end after a year that was paid before the drafted month': life(
+    { ...stripe, meter: 'shared' },
+    { do: 'renewal', hours: 0.4 },
+    change({ interval: 'year' }),
+    'renewal',
+    { do: 'cancel', when: 'now' },
+  ),
   'an end after lowering free seats in flexible mode': life(
     stripe,
     change({ quantity: 4, prorate: 'none' }),

@@ -109,7 +109,8 @@ function laterChanges({ sales }: Subscription, steps: readonly Step[]): Change[]
 
 function unbilledChanges(terms: Terms, { sales }: Subscription, steps: readonly Step[]): Change[] {
   const billing = sales.filter(({ lines }) => lines.some(buysTime))
-  const last = billing.at(-1)
+  // A drafted renewal can be paid after the change that follows it.
+  const last = billing.toSorted((a, b) => newestLineMs(a) - newestLineMs(b) || 0).at(-1)
   const endOf = ({ period }: Line): number => Date.parse(period?.end ?? '')
   const sold = last?.lines.filter((line) => buysTime(line) && signOf(line) > 0) ?? []
   const endMs = Math.max(...(sold.length > 0 ? sold : (last?.lines ?? [])).map(endOf))
@@ -144,15 +145,17 @@ function unbilledChanges(terms: Terms, { sales }: Subscription, steps: readonly 
  * The time up to which a sale bills changes. A debit or a sent invoice is paid days after it was drafted, so its
  * newest line counts instead, if a fetch confirms the items at that time and none changed with the payment.
  */
-function billedUntil({ paidAt, lines }: Sale, steps: readonly Step[]): number {
-  const paidMs = Date.parse(paidAt)
-  const lineMs = Math.max(
-    ...lines.filter(buysTime).map(({ period }) => Date.parse(period?.start ?? '')),
-  )
+function billedUntil(sale: Sale, steps: readonly Step[]): number {
+  const paidMs = Date.parse(sale.paidAt)
+  const lineMs = newestLineMs(sale)
   const next = steps.find((each) => each.ms > lineMs + 60_000)
   const isConfirmed = (next?.before?.ms ?? 0) > lineMs - 60_000
   const isPaidChange = steps.some((each) => Math.abs(each.ms - paidMs) <= 60_000)
   return isConfirmed && !isPaidChange ? Math.min(lineMs, paidMs) : paidMs
+}
+
+function newestLineMs({ lines }: Sale): number {
+  return Math.max(...lines.filter(buysTime).map(({ period }) => Date.parse(period?.start ?? '')))
 }
 
 function heldUnits(items: readonly Item[]): Units {
