@@ -59,7 +59,12 @@ export async function genuine(
         const told = JSON.parse(body.toString('utf8')) as {
           readonly type?: unknown
           readonly data?: { readonly object?: StoredObject }
+          readonly command?: { readonly action: string }
+          readonly payment?: StoredObject
         }
+        // A review only decides one of the app's orders again, so it must claim no payment.
+        if (type === 'hookledger.order') return told.command?.action === 'review' && !told.payment
+        if (type === 'hookledger.payment') return objects.has(String(told.payment?.id))
         const object = told.data?.object
         const known = objects.get(String(object?.id))
         // An action has its subscription fetched with an event that holds only the id.

@@ -123,7 +123,7 @@ function amountOf(what: string, given: Money | undefined): Money {
 function oneOf<Status extends string>(
   what: string,
   status: Status,
-  known: readonly Status[],
+  known: readonly NoInfer<Status>[],
 ): Status {
   if (known.includes(status)) return status
   throw new PermanentError(

@@ -53,6 +53,22 @@ describe('the judge of the campaigns', () => {
   })
 
   it.each([
+    ['hookledger.order', { command: { action: 'review' } }, false],
+    ['hookledger.order', { command: { action: 'accept' } }, true],
+    ['hookledger.order', { command: { action: 'review' }, payment: { id: 'pi_nobody' } }, true],
+    ['hookledger.payment', { payment: { id: 'pi_nobody' } }, true],
+  ])('judges the event %s with %j', async (type, content, isForged) => {
+    const body = `'${JSON.stringify(content)}'::bytea`
+    const found = await named(`with made as (
+        insert into inbox_events (source_id, event_id, event_type, via, body_sha256, body_bytes)
+        select source_id, 'own', '${type}', 'reconciliation', sha256(${body}), length(${body})
+        from inbox_events limit 1 returning event_key),
+      body as (insert into payloads select event_key, current_date, ${body} from made)
+      insert into ledger_decisions (event_key, kind, final, reason, actor) select event_key, 'skipped', true, 'x', 'x' from made`)
+    expect(found.includes('I4_forged')).toBe(isForged)
+  })
+
+  it.each([
     [
       'bodies of finished events that are gone',
       `delete from payloads where event_key in ${finished}`,
