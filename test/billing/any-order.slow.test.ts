@@ -53,7 +53,7 @@ function* life(store: Store, sales: ModelSale[], subject: string, below: (n: num
     yield
     if (below(2))
       sales.push({ ...sale, ...store.paymentOf(stripe.renewSubscription(subscription.id)) })
-    yield stripe.changeSubscription(subscription.id, { quantity: 4 + below(3) })
+    yield stripe.changeSubscription(subscription.id, { quantity: 4 + below(3), proration: 'next' })
     if (below(2)) yield stripe.cancelSubscription(subscription.id)
   } else {
     const discount = below(2000)
