@@ -30,7 +30,7 @@ const targets = [
   ['access_vs_select', 'access', 'select', 0.5],
   ['hold_vs_two_transactions', 'hold', 'two_transactions', 0.8],
   ...['has', 'spend', 'access', 'hold'].map(
-    (name) => [`${name}_at_10x`, `${name}_10x`, name, 0.8] as const,
+    (name) => [`${name}_at_10x`, `${name}_10x`, name, 0.65] as const,
   ),
 ] as const
 

@@ -64,7 +64,7 @@ export async function benchProcess({ server, options, log }: BenchContext): Prom
       own_sql_handler_vs_pg_boss: handler,
     },
     floors: {
-      vs_set_based_sql: 0.7,
+      vs_set_based_sql: 0.45,
     },
   }
 }

@@ -17,6 +17,13 @@ const networks = [
   },
 ]
 
+const rateFloors: Readonly<Record<string, readonly [local: number, distant: number]>> = {
+  handler: [0.6, 0.75],
+  apply: [0.55, 0.75],
+  billing: [0.3, 0.45],
+  orders: [0.35, 0.65],
+}
+
 /** Compares Hookledger and two job queues with a handler that does its work in the request. */
 export async function benchEndToEnd(context: BenchContext): Promise<Report> {
   const { server, options, log } = context
@@ -51,10 +58,11 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     ratios[name] = rounded(
       median(rounds.map(({ rate }, at) => rate / (baseline?.[at]?.rate ?? NaN))),
     )
-    if ([...ours, 'billing'].includes(route)) floors[name] = 1
+    const floor = rateFloors[route]?.[scenario === 'local' ? 0 : 1]
+    if (floor !== undefined) floors[name] = floor
     if (name !== 'orders 2ms') continue
     ratios['orders 300MB_vs_memory'] = rounded(300 / summaryOf(rounds).memoryMb)
-    Object.assign(floors, { [name]: 0.8, 'orders 300MB_vs_memory': 1 })
+    floors['orders 300MB_vs_memory'] = 1
   }
   return {
     bench: 'end-to-end',

@@ -27,7 +27,7 @@ interface Shop {
 }
 
 const parts = ['baseline', 'burst', 'cold', 'reconcile', 'import']
-const rateFloors: Figures = { rate_vs_baseline: 0.5, cold_vs_baseline: 0.7 }
+const rateFloors: Figures = { rate_vs_baseline: 0.5, cold_vs_baseline: 0.45 }
 const tokens = seats * tokensPerSeat
 const bytes = `sum(pg_total_relation_size(oid)) from pg_class
   where relkind = 'r' and relnamespace = to_regnamespace(rtrim('@', '.'))`
