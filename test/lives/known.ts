@@ -249,6 +249,12 @@ export const known: Record<string, Script> = {
     'renewal',
     { do: 'cancel', when: 'now' },
   ),
+  'a partial refund of a renewal with deferred seats': life(
+    { ...stripe, credits: true, expires: 'renewal' },
+    deferred({ quantity: 3 }),
+    'renewal',
+    { do: 'dashboardRefund', nth: 0, share: 0.25 },
+  ),
   'an end after lowering free seats in flexible mode': life(
     stripe,
     change({ quantity: 4, prorate: 'none' }),

@@ -60,12 +60,14 @@ function rescued(items: readonly ItemData[], paidAt: string, rescue: Rescue): It
     const takenBack = ({ amount, perMonth = 0 }: SaleLot): number =>
       Math.min(0, amount + (hasLastMonth ? perMonth : 0))
     let gain = past.reduce((sum, lot) => sum + (isLost(lot) ? lot.amount : takenBack(lot)), 0)
+    // A refund also undoes the take-back, so it must take only its own share of a change's gain.
+    const part = past.some(({ amount }) => amount < 0) ? 'gain/' : ''
     for (const lot of past.filter(isLost).reverse()) {
       const amount = Math.min(gain, lot.amount)
       if (amount <= 0) break
       gain -= amount
       const { product, perUnit } = lot
-      const key = lot.key.replace(lastNumber, (index) => String(offset + Number(index)))
+      const key = lot.key.replace(lastNumber, (index) => `${part}${offset + Number(index)}`)
       replaced.set(lot, [
         ...(amount < lot.amount ? [{ ...lot, amount: lot.amount - amount }] : []),
         { ...redate(lot), key, product, amount, ...(perUnit !== undefined && { perUnit }) },

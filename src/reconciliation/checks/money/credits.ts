@@ -51,7 +51,7 @@ export function creditMismatches({ sales, lots }: Account): Mismatch[] {
     if (tally === undefined) continue
     const period = periodOf(tally, periodEnd ?? '')
     period.kept += kept
-    const ofLine = `${orderId} ${key.replace(/\/\d+$/, '')}`
+    const ofLine = `${orderId} ${key.replace(/(\/gain)?\/\d+$/, '')}`
     if (priced.has(ofLine)) continue
     // Without a price, a line's lots are taken as right, except that a negative amount grants none.
     const isCredit = credited.has(ofLine.slice(0, -credit.length - 1))
