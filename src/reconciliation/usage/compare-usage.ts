@@ -137,12 +137,13 @@ async function record(
       because: 'the provider has the reported usage',
     })),
   })
-  // A period that was cut short during the comparison stays due.
+  // A period that was cut short during the comparison stays due. The ends need only match to the millisecond,
+  // because a server with `extra_float_digits = 0` rounds the one that was read.
   await db.query({
     text: `update ${db.schema}usage_checks c set due_at = $2::timestamptz,
         invoiced = coalesce($3::bigint, invoiced), is_matched = coalesce($4::boolean, is_matched)
       from ${db.schema}usage_periods p
-      where c.period_id = $1::bigint and p.period_id = c.period_id and ${ms('p.ends_at')} = $5::float8`,
+      where c.period_id = $1::bigint and p.period_id = c.period_id and abs(${ms('p.ends_at')} - $5::float8) < 1`,
     values: [
       id,
       dueAt && iso(dueAt),
