@@ -26,8 +26,17 @@ const states = {
     await buyer.use(510)
     await buyer.toDraft()
   },
+  async 'a debit under way'(buyer) {
+    buyer.card('debits')
+    await buyer.toDraft()
+    await buyer.days(1)
+  },
+  async 'a cancellation during a debit'(buyer) {
+    await states['a debit under way'](buyer)
+    await buyer.cancel()
+  },
 }
-const [draft, scheduled, negotiated, unbilled, payable] = Object.keys(states)
+const [draft, scheduled, negotiated, unbilled, payable, debit, canceled] = Object.keys(states)
 const scenes = [
   [draft, 'cancel', {}, 'done', 'usage'],
   [draft, 'cancel', { when: 'now' }, 'done', 'usage'],
@@ -36,6 +45,8 @@ const scenes = [
   [unbilled, 'cancel', { when: 'now' }, 'done'],
   [payable, 'cancel', {}, 'done'],
   [payable, 'cancel', { when: 'now' }, 'done'],
+  [debit, 'cancel', {}, 'done'],
+  [canceled, 'resume', {}, 'done'],
 ]
 
 /** Makes a call, with the fault after its write `at`. Returns the number of its writes. */
@@ -77,6 +88,7 @@ it.each(sampled(1, scenes))(
       expect([result.status, lost], subject).toEqual([status, kind && [kind]])
       const outcome = {
         subscription: [buyer.current().status, buyer.current().schedule, await buyer.seats()],
+        isEnding: buyer.current().cancel_at !== null,
         invoices: buyer
           .invoices()
           .map((each) => [each.status, each.amount_due, each.attempt_count, each.auto_advance]),
