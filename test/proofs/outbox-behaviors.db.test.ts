@@ -137,14 +137,24 @@ describe('a destination that misbehaves', () => {
     expect(flooded / floods).toBeLessThan(16 * 1024 * 1024)
   })
 
-  it('does not hold up another', async () => {
-    const [row] = await bench.probe.rows<{ held_up: number; slow: number }>(
-      `select count(*) filter (where destination = 'works')::int as held_up,
-         count(*) filter (where destination = 'works-and-says-nothing')::int as slow
-       from outbox_operations where finished_at >= (
-         select min(finished_at) from outbox_operations where destination = 'works-and-says-nothing')`,
-    )
-    expect(row).toEqual({ held_up: 0, slow: orders })
+  it('does not hold up another', async ({ onTestFinished }) => {
+    const silent = await startAdversary({ script: () => 'says_nothing' })
+    const working = await startAdversary({ script: () => 'works' })
+    // No call times out during the test, so the result does not depend on the machine's speed.
+    const declared = { contract: { callMs: 120_000, leaseMs: 240_000 } }
+    const proof = await createOutboxProof({
+      silent: { adversary: silent, declared },
+      working: { adversary: working, declared },
+    })
+    onTestFinished(async () => {
+      await Promise.all([silent.close(), working.close()])
+      await proof.close()
+    })
+    await proof.pay(orders)
+    await proof.dispatch()
+    await expect.poll(() => proof.states()).toEqual({ sending: orders, sent: orders })
+    await proof.pay(orders, 'later')
+    await expect.poll(() => proof.states()).toMatchObject({ sent: 2 * orders })
   })
 
   it('has every answer kept within 4 KiB', async () => {
