@@ -190,6 +190,9 @@ describe('README.md', () => {
     const { simulated, files, hookledger } = await withStripe('README.md')
     const { generate, subscribe } = await files.load('hookledger.config.ts')
     const balance = () => hookledger.billing.balance('user:42', 'tokens')
+    const failing = () => Promise.reject(new Error('failed'))
+    await expect(generate('user:42', 'job-1', failing)).rejects.toThrow('failed')
+    expect(await balance()).toBe(100)
     await generate('user:42', 'job-1', async () => {
       expect(await balance()).toBe(50)
       return 70
