@@ -2,7 +2,10 @@
 import { createHookledger, stripe } from 'hookledger'
 import pg from 'pg'
 
-const { source, ...options } = JSON.parse(process.env['APP_OPTIONS'])
+// JSON has no functions, so the value 'hang()' stands for a hook that never returns.
+const { source, ...options } = JSON.parse(process.env['APP_OPTIONS'], (_, value) =>
+  value === 'hang()' ? () => new Promise(() => {}) : value,
+)
 
 export const pool = new pg.Pool({
   connectionString: process.env['DATABASE_URL'],

@@ -62,9 +62,11 @@ it.each([
       await buyer.spend(400)
       Object.assign(proxy, { requests: [], cardAttempts: 0, strike })
       if (strike?.kills) {
+        // Without the hook, this app would finish the notice of a stop if it got that far before its death.
+        const afterCommit = { topUpStopped: 'hang()' }
         const app = startRemoteApp(
           current,
-          remoteEnv(store.bench.database.url, { source, billing: { products } }),
+          remoteEnv(store.bench.database.url, { source, billing: { products, afterCommit } }),
         )
         strike.run = app.kill
         await expect(app.call('dispatch')).rejects.toThrow('has exited')
