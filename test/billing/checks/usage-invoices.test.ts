@@ -12,7 +12,7 @@ const line = (quantity, from = 0, to = 30, more = {}) => ({
 })
 const plan = (day, more = {}) =>
   line(1, day, day + 30, { price: 'plan', issuedAt: at(day), ...more })
-const ended = { next: null, state: 'ended', keepsPrice: false }
+const ended = { next: null, state: 'ended', price: null }
 
 /** A unit costs one cent. */
 async function compare(billsOnArrival, lines, { sent = [[700, 3]], ...period } = {}) {
@@ -21,10 +21,13 @@ async function compare(billsOnArrival, lines, { sent = [[700, 3]], ...period } =
     usage: { billsOnArrival, invoiced: async () => lines, rate },
     meter: {},
     period: {
-      ...{ order: 'shop:subscription:1', prices: ['price'], state: 'active', keepsPrice: true },
+      ...{ order: 'shop:subscription:1', prices: ['price'], state: 'active', price: 'price' },
       ...{ start: ms(0), end: ms(30), next: ms(30), now: ms(35), since: null, ...period },
     },
-    batches: sent.map(([amount, day]) => ({ amount, reportedAt: ms(day), sentAt: ms(day) })),
+    batches: sent.map(([amount, day, prices = period.prices ?? ['price']]) => ({
+      ...{ amount, reportedAt: ms(day), sentAt: ms(day), prices },
+      periodEnd: ms(30 * Math.ceil(day / 30)),
+    })),
   })
   if (figures === undefined) return dueAt === null ? 'unknown' : 'waits'
   if (figures.agree) return dueAt === null ? 'billed' : 'followed'
@@ -80,6 +83,22 @@ const late = {
   ],
 }
 
+const returned = (from) => line(40, from, 50, { price: 'left', issuedAt: at(60) })
+const carried = { sent: [[40, early(0), ['left']]], price: 'third' }
+const both = {
+  prices: ['left', 'price'],
+  sent: [
+    [40, 1],
+    [700, 3],
+  ],
+}
+const old = (prices) => ({
+  sent: [
+    [40, -40, prices],
+    [700, 3],
+  ],
+})
+
 it.each([
   ['whole periods', [before(0), line(700), line(9, 30, 60, { issuedAt: at(60) })], {}, 'billed'],
   ['whole periods without their last batches', [before(0), line(740)], late, 'billed'],
@@ -96,7 +115,23 @@ it.each([
   ['the order after a pause', [line(700, 0, 3, { issuedAt: at(45) })], { next: ms(45) }, 'billed'],
   ['a restarted period', [], {}, 'waits'],
   ['the order after a restarted period', [line(900, 0, 50, { issuedAt: at(60) })], {}, 'billed'],
-  ['a switch to another interval', [], { keepsPrice: false }, '0 of 700'],
+  ['a switch to another interval', [], { price: 'yearly' }, '0 of 700'],
+  ['a return before the next order', [], { ...carried, price: 'left' }, 'waits'],
+  ['a switch with the last batches of the product before', [], carried, '0 of 40'],
+  ['those batches after a return', [returned(early(0))], carried, 'billed'],
+  ['those batches on a line without dates', [returned(-1e-8)], carried, 'billed'],
+  ['a later line without those batches', [returned(40)], carried, '0 of 40'],
+  ['two products in one period', [line(700)], both, '700 of 740'],
+  ['a return to the first of them', [line(700), returned(0)], both, 'billed'],
+  ['the order after a return', [line(740, -40, 3)], old(['price']), 'billed'],
+  ['a loss on the order after a return', [line(710, -40, 3)], old(['price']), '710 of 740'],
+  ['units of another product in between', [line(700, -50, 3)], old(['left']), 'billed'],
+  [
+    'old units that were billed before',
+    [line(40, -60, -30, { issuedAt: at(-30) }), line(740, -60, 30)],
+    old(['price']),
+    '740 of 700',
+  ],
 ])('on arrival: %s', async (_, lines, period, expected) =>
   expect(await compare(true, lines, period)).toBe(expected),
 )

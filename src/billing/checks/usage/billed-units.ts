@@ -22,6 +22,9 @@ export interface Units {
   readonly amount: number
   readonly reportedAt: number
   readonly sentAt: number | null
+  /** The prices and the end of its own period. */
+  readonly prices: readonly string[]
+  readonly periodEnd: number
 }
 
 /** What the invoices say about a period. */
@@ -41,7 +44,7 @@ export function sum(all: readonly Units[], counts: (each: Units) => boolean): nu
   return all.reduce((total, each) => total + (counts(each) ? each.amount : 0), 0)
 }
 
-function linesOf({ prices }: Span, all: readonly InvoicedUsage[]): Line[] {
+function linesOf(prices: readonly string[], all: readonly InvoicedUsage[]): Line[] {
   return all
     .filter(({ price }) => prices.includes(price))
     .map((line) => ({
@@ -62,7 +65,7 @@ export function billedByTime(
   batches: readonly Units[],
 ): Billed {
   // A line can begin and end a few minutes before its period does.
-  const lines = linesOf(span, all).filter(({ from, to }) =>
+  const lines = linesOf(span.prices, all).filter(({ from, to }) =>
     isWithin(span, Math.min(from + hour, (from + to) / 2)),
   )
   return {
@@ -87,24 +90,40 @@ export function billedOnArrival(
     const issued = Date.parse(issuedAt)
     return Math.max(to > issued + hour ? 0 : from, issued - invoiceDelayMs)
   }
-  const priced = linesOf(span, all)
-  const lines = priced.filter((line) => isWithin(span, placeOf(line)))
-  const others = priced.filter((line) => !lines.includes(line))
-  const standing = ({ reportedAt: at, sentAt }: Units): 'due' | 'optional' | undefined => {
+  const lines = linesOf(span.prices, all).filter((line) => isWithin(span, placeOf(line)))
+  const prices = new Set([...span.prices, ...batches.flatMap((each) => each.prices)])
+  const others = linesOf([...prices], all).filter((line) => !isWithin(span, placeOf(line)))
+  const standing = (batch: Units): 'due' | 'optional' | undefined => {
+    const { reportedAt: at, sentAt, periodEnd } = batch
     const covers = ({ from, to }: Line): boolean => at >= from && at < to + 1000
-    const [own, other] = [lines.find(covers), others.find(covers)]
+    const own = lines.find(covers)
+    const possible = others.filter(({ price }) =>
+      [span, batch].some((o) => o.prices.includes(price)),
+    )
+    const earlier = possible.filter((line) => placeOf(line) < start && covers(line))
+    // A line without dates seems to begin with this period, although it can have older units.
+    const later = possible.filter(
+      (line) => placeOf(line) > start && line.from <= Math.max(at, start) && at < line.to + 1000,
+    )
     // A line that reaches the boundary does not tell whether it has the batches just before it.
     const isWhole = (line: Line, boundary: number): boolean => line.to > boundary - 1000
     const isLate = (boundary: number): boolean => (sentAt ?? 0) > boundary - carryOverMs
+    if (at < start && periodEnd > start - 1000 && isLate(start)) {
+      if (earlier[0]) return isWhole(earlier[0], start) ? 'optional' : undefined
+      return own || later.length === 0 ? 'due' : 'optional'
+    }
+    // The units of a price that was left are billed with the first order that has the price again.
     if (at < start) {
-      if (!isLate(start)) return own && 'due'
-      return !other ? 'due' : isWhole(other, start) ? 'optional' : undefined
+      if (!own || earlier.some(({ price }) => price === own.price)) return undefined
+      if (batch.prices.includes(own.price)) return earlier.length === 0 ? 'due' : 'optional'
+      return isLate(periodEnd) ? 'optional' : undefined
     }
     if (!isWithin(span, at)) return undefined
     // After a time without the meter, no next period takes over the last batches.
     const isCarried = next !== null && (next <= end || lines.length > 0)
     if (isCarried && isLate(end)) return own && (isWhole(own, end) ? 'optional' : 'due')
-    return !own && other && placeOf(other) > start ? undefined : 'due'
+    if (!own) return later.length === 0 ? 'due' : undefined
+    return later.every(({ price }) => lines.some((o) => o.price === price)) ? 'due' : 'optional'
   }
   return {
     lines,

@@ -28,6 +28,7 @@ export async function compareUsage(deps: CheckDeps, run: SourceRun): Promise<voi
   const { calls, billing: { usage } = {} } = source
   if (!billing || !calls || !usage || meterNames(billing.catalogue, name).length === 0) return
   const meterOf = meterReader(usage)
+  let hasReopened = false
   for (const [index, period] of (await duePeriods(db, name)).entries()) {
     if (index > 0 && performance.now() >= (run.options.listUntil ?? Infinity)) return
     const batches = await batchesOf(db, period)
@@ -37,7 +38,12 @@ export async function compareUsage(deps: CheckDeps, run: SourceRun): Promise<voi
       const api = calls.client(account, signal, priority.background)
       const meter = await meterOf(api, period.prices.at(-1) ?? '', period.meter)
       const compare = isOver(period) ? withInvoices : withSummary
-      result = await compare({ api, usage, meter, period, batches })
+      const comparison = { api, usage, meter, period, batches }
+      const own = await compare(comparison)
+      const mayBillEarlier = isOver(period) && usage.billsOnArrival === true && hasSurplus(own)
+      result = mayBillEarlier ? await withEarlierPeriods(db, comparison) : own
+      if (mayBillEarlier && !hasSurplus(result) && (await reopenEarlier(db, period)))
+        hasReopened = true
     } catch (error) {
       run.signal.throwIfAborted()
       const { kind, text } = calls.failureOf(error)
@@ -47,6 +53,31 @@ export async function compareUsage(deps: CheckDeps, run: SourceRun): Promise<voi
     }
     run.count(await record(deps, period, result))
   }
+  if (hasReopened) await compareUsage(deps, run)
+}
+
+const hasSurplus = ({ figures }: Result): boolean =>
+  figures !== undefined && figures.provider > figures.reported
+
+/** Polar keeps the unbilled units of a product that was left, and bills them if the subscriber ever returns to it. */
+async function withEarlierPeriods(db: Database, comparison: Comparison): Promise<Result> {
+  const { period } = comparison
+  const batches = await batchesOf(db, { ...period, start: 0 })
+  const since = batches.reduce((first, each) => Math.min(first, each.reportedAt), period.start)
+  return withInvoices({ ...comparison, batches }, since)
+}
+
+/** Makes the earlier periods due whose difference was no longer followed. Returns whether there are any. */
+async function reopenEarlier(db: Database, { id }: DuePeriod): Promise<boolean> {
+  const s = db.schema
+  const reopened = await db.query({
+    text: `update ${s}usage_checks c set due_at = ${s}billing_time()
+      from ${s}usage_periods own join ${s}usage_periods p using (order_id, meter)
+      where own.period_id = $1::bigint and p.starts_at < own.starts_at and c.period_id = p.period_id
+        and c.due_at is null and not c.is_matched returning 1`,
+    values: [id],
+  })
+  return reopened.length > 0
 }
 
 const ms = (time: string): string => `(extract(epoch from ${time}) * 1000)::float8`
@@ -61,7 +92,7 @@ function duePeriods(db: Database, source: string): Promise<DuePeriod[]> {
           where o.order_id = p.order_id and o.meter = p.meter and o.starts_at > p.starts_at),
           case when i.runs_until > p.ends_at then p.ends_at end)`)} as next,
         (select x.state from ${s}orders x where x.order_id = p.order_id) as state,
-        (i.price = any (p.prices)) is true as "keepsPrice"
+        i.price
       from ${s}usage_checks c join ${s}usage_periods p using (period_id)
       left join ${s}usage_items i on i.order_id = p.order_id and i.meter = p.meter
       where c.due_at <= ${s}billing_time() and p.source = $1 order by c.due_at limit ${periodsPerRun}`,
@@ -73,7 +104,8 @@ function duePeriods(db: Database, source: string): Promise<DuePeriod[]> {
 function batchesOf(db: Database, { order, meter, start }: DuePeriod): Promise<Units[]> {
   const s = db.schema
   return db.query<Units>({
-    text: `select b.amount::float8, ${ms('b.reported_at')} as "reportedAt", ${ms('b.sent_at')} as "sentAt"
+    text: `select b.amount::float8, ${ms('b.reported_at')} as "reportedAt", ${ms('b.sent_at')} as "sentAt",
+        p.prices, ${ms('p.ends_at')} as "periodEnd"
       from ${s}usage_periods p cross join lateral (
         select amount, reported_at, sent_at from ${s}usage_sends where period_id = p.period_id
         union all select p.billable - coalesce(max(to_total), 0), p.last_at, null from ${s}usage_batches where period_id = p.period_id) b

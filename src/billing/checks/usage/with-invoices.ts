@@ -22,8 +22,8 @@ export interface DuePeriod extends Span, Record<'id' | 'order' | 'meter' | 'cust
   readonly now: number
   /** The state of the subscription's order. */
   readonly state: string
-  /** Whether the subscription still has one of the period's prices. */
-  readonly keepsPrice: boolean
+  /** The subscription's present price for the meter. */
+  readonly price: string | null
 }
 
 export interface Comparison {
@@ -56,13 +56,17 @@ export interface Result {
 const total = (lines: readonly InvoicedUsage[], of: 'quantity' | 'credited' | 'amount'): number =>
   lines.reduce((sum, line) => sum + (line[of] ?? 0), 0)
 
-export async function withInvoices(comparison: Comparison): Promise<Result> {
+/** It reads the invoices from `since` on. */
+export async function withInvoices(
+  comparison: Comparison,
+  since: number = comparison.period.start,
+): Promise<Result> {
   const { api, usage, meter, period, batches } = comparison
-  const { order, start, end, now } = period
+  const { order, end, now } = period
   const subscription = order.replace(/^[^:]+:[^:]+:/, '')
   const all = await usage.invoiced(api, {
     subscription,
-    since: new Date(start).toISOString(),
+    since: new Date(since).toISOString(),
     meter,
   })
   const billed = (usage.billsOnArrival ? billedOnArrival : billedByTime)(period, all, batches)
@@ -121,14 +125,20 @@ function figuresOf(
  * Whether the subscription's next invoice may still bill the period. Stripe defers the usage of a price
  * that was removed. Polar keeps usage through a pause or a restarted period, but only with its price.
  */
-function awaitsInvoice({ usage, period }: Comparison, all: readonly InvoicedUsage[]): boolean {
-  const { state, end, next, now, keepsPrice } = period
+function awaitsInvoice(
+  { usage, period, batches }: Comparison,
+  all: readonly InvoicedUsage[],
+): boolean {
+  const { state, end, next, now, price } = period
   const isLater = (line: InvoicedUsage): boolean =>
     Date.parse(line.issuedAt ?? line.period.start) >= end - 60_000
   if (all.some(isLater)) return false
   if (state === 'paused') return now - end < patienceMs
   if (!['active', 'trialing', 'past_due'].includes(state)) return false
-  return usage.billsOnArrival === true ? keepsPrice : next === null
+  if (usage.billsOnArrival !== true) return next === null
+  const hasPrice = ({ prices }: Units | Span): boolean => prices.includes(price ?? '')
+  // A short time on another product may have no units but the last ones of the period before it.
+  return hasPrice(period) || batches.every((each) => each.reportedAt >= end || hasPrice(each))
 }
 
 /** What the missing units cost at the dearest of the period's list prices. */
