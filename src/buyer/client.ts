@@ -59,8 +59,11 @@ export interface BillingClient {
   checkout(choice: Choice & Seen): Promise<Link>
   confirm(checkout: { readonly id: string }): Promise<Confirmation>
   quote(request: (ChangeChoice | { readonly cancel: true }) & Seen): Promise<Sent<Quote>>
-  /** `dueNow` is that of the quote which the buyer accepted. */
-  change(request: ChangeChoice & Seen & { readonly dueNow: number | null }): Promise<Sent<Action>>
+  /** `dueNow` and `dueNext` are the `dueNow` and `next.amount` of the quote which the buyer accepted. */
+  change(
+    request: ChangeChoice &
+      Seen & { readonly dueNow: number | null; readonly dueNext?: number | null | undefined },
+  ): Promise<Sent<Action>>
   cancel(request?: Seen & { readonly feedback?: string | undefined }): Promise<Sent<Action>>
   resume(request?: Seen): Promise<Sent<Action>>
   keep(request?: Seen): Promise<Sent<Action>>

@@ -18,7 +18,7 @@ import {
   stale,
   type Visit,
 } from './consent.ts'
-import type { ChangeChoice, Choice } from './options.ts'
+import type { Choice } from './options.ts'
 import { pageStatement } from './page-statement.ts'
 
 /** By default, a route needs a manager and counts toward the rate limit. */
@@ -60,6 +60,8 @@ const choice = {
 }
 
 const changed = { ...choice, promotionCode: name.optional() }
+const quoted = z.int().min(0).nullable()
+const accepted = keyed.extend({ ...changed, dueNow: quoted, dueNext: quoted.optional() })
 
 /** By method and path. */
 export const routes: Readonly<Record<string, Route | undefined>> = {
@@ -95,7 +97,7 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
       )
     },
   ),
-  'POST /change': route(keyed.extend({ ...changed, dueNow: z.int().min(0).nullable() }), change),
+  'POST /change': route(accepted, change),
   'POST /cancel': route(keyed.extend({ feedback: z.string().max(500).optional() }), (visit, body) =>
     once(visit, body, 'cancel', (request) =>
       visit.hookledger.billing.cancel({ ...request, feedback: body.feedback?.trim() || undefined }),
@@ -183,19 +185,18 @@ async function checkout(visit: Visit, body: Agreed & Choice): Promise<unknown> {
   })
 }
 
-function change(
-  visit: Visit,
-  body: z.infer<typeof keyed> & ChangeChoice & { readonly dueNow: number | null },
-): Promise<Action> {
+function change(visit: Visit, body: z.infer<typeof accepted>): Promise<Action> {
   const { billing } = visit.hookledger
   const { product, price, quantity, addOns = {}, promotionCode } = body
   const named = [product, price, quantity, ...Object.entries(addOns).sort().flat(), promotionCode]
   const intent = `change to ${named.filter((each) => each !== undefined).join(' ')}`
   return once(visit, body, intent, async (request, account) => {
     const wanted = await changeOf(visit, account, body)
-    const { dueNow, refusal } = await billing.quote(wanted)
+    const { dueNow, next, refusal } = await billing.quote(wanted)
     const isAgreed = dueNow === null ? body.dueNow === null : dueNow <= (body.dueNow ?? 0)
-    if (!isAgreed) throw stale()
+    // In a trial or at the period's end nothing is due now, so only the renewal shows that a price has risen.
+    const hasRisen = next !== null && (next.amount ?? Infinity) > (body.dueNext ?? Infinity)
+    if (!isAgreed || hasRisen) throw stale()
     // A refused quote has no amount, so nothing may be charged if its cause has just gone.
     if (refusal !== null) return { status: 'refused', code: refusal.code } as Action
     return billing.change({ ...request, ...wanted })

@@ -270,9 +270,16 @@ it('names a retired plan, and leads from a decline to a new card', async () => {
   await see(new RegExp(`next charge is \\$199\\.00.*ending in ${card.last4}`, 's'))
   expect(charges('ada').filter(Boolean)).toHaveLength(2)
 
+  // The button leads to the invoice even if the statement, which has its link, has not arrived.
+  await enter.past_due('bob')
+  await visit('bob', /payment of \$60\.00 failed/)
+  await page.route('**/statement', () => {}, { times: 1 })
+  await Promise.all([page.waitForRequest('**/statement'), page.reload()])
+  await button('Pay now').click()
+  await page.waitForURL('**/i/in_*')
+
   // Only Stripe's invoices have a page of their own.
   await edit('statement', ({ owed }) => (owed.url = null))
-  await enter.past_due('bob')
   await visit('bob', /payment of \$60\.00 failed/)
   expect(await portalFlow(button('Pay now'))).toBe('payment_method_update')
 }, 400_000)

@@ -49,6 +49,44 @@ it("shows a subscriber's own price after its lookup key has moved, and a visitor
   expect(quote.next.amount).toBe(15_000)
 })
 
+it('schedules no downgrade whose price has risen since its quote', async () => {
+  const { subscribe, stripe, post, act, billing } = await open()
+  await subscribe(subject)
+  const agreed = async () => {
+    const { dueNow, next } = (await post(subject, 'quote', { product: 'base' })).body
+    return { product: 'base', dueNow, dueNext: next.amount }
+  }
+  const before = await agreed()
+  const moved = { lookupKey: 'base_monthly', transferLookupKey: true, interval: 'month' }
+  stripe.createPrice({ ...moved, unitAmount: 2500 })
+  expect((await post(subject, 'change', { ...before, key: 'a' })).status).toBe(409)
+  expect((await billing.account(subject)).scheduled).toBeNull()
+  const after = await agreed()
+  expect(after).toMatchObject({ dueNow: 0, dueNext: 2500 })
+  expect(await act(subject, 'change', after)).toMatchObject({ status: 'done' })
+})
+
+it.each([
+  ['JPY', 0],
+  ['ISK', 2],
+  ['KWD', 3],
+])('gives every amount in %s with its exponent', async (currency, exponent) => {
+  const { subscribe, stripe, priceOf, ask, change, charges } = await open()
+  const code = currency.toLowerCase()
+  for (const price of ['plus_monthly', 'token_pack'])
+    stripe.updatePrice(priceOf(price), { currency_options: { [code]: { unit_amount: 4500 } } })
+  const { id } = await subscribe(subject, { settings: { currency: code } })
+  const unit = { amount: 4500, currency, exponent }
+  const { body } = await ask(subject, 'statement')
+  expect(body).toMatchObject({ currency, exponent, next: { amount: 9000 }, topUps: [unit] })
+  expect(cards(body.offers, 'plus')).toMatchObject([unit])
+  expect((await ask(subject, 'invoices')).body.invoices).toMatchObject([{ ...unit, amount: 9000 }])
+  const { quote } = await change(subject, { product: 'plus', quantity: 3 })
+  expect(quote).toMatchObject({ currency, exponent, next: { amount: 13_500 } })
+  stripe.renewSubscription(id)
+  expect(charges(subject)).toEqual([9000, quote.dueNow, 13_500])
+})
+
 it('quotes no renewal beside a discount on one item', async () => {
   const { subscribe, stripe, billing } = await open()
   const { id } = await subscribe(subject)

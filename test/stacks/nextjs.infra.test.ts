@@ -309,6 +309,7 @@ async function expectUsageToWork({ url, cron, double, settle, advance }: App) {
   await click('Pay')
   await see('Thank you')
   await settle()
+  await see('Your next charge is $150.00')
   await page.getByRole('form', { name: 'Business' }).getByLabel('Archive').check()
   await click('Review change')
   await agree(/Due today\s+\$5\.00/)

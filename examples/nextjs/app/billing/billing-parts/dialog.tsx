@@ -17,6 +17,7 @@ export interface Question {
   act(agreed: {
     revision?: string | undefined
     dueNow: number | null
+    dueNext: number | null
     promotionCode?: string | undefined
     feedback: string
   }): Promise<Action | void>
@@ -49,8 +50,9 @@ function Confirmation({ title, text, quoted, act, onClose }: Question & { onClos
     // eslint-disable-next-line react-hooks/exhaustive-deps -- It runs once, when the dialog opens.
   }, [])
   const confirm = async () => {
-    const { dueNow = null, promotionCode } = quote ?? {}
-    const result = await act({ revision, dueNow, promotionCode, feedback }).catch(
+    const { dueNow = null, next, promotionCode } = quote ?? {}
+    const dueNext = next?.amount ?? null
+    const result = await act({ revision, dueNow, dueNext, promotionCode, feedback }).catch(
       async (failure: BillingClientError) => {
         if (failure.code === 'HKL_BUYER_STALE') {
           setQuote(undefined)

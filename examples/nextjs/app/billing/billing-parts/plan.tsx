@@ -45,6 +45,21 @@ export function outlook({ status, plan, accessUntil }: Account, statement?: Stat
   return sentences[status].filter(Boolean).join(' ')
 }
 
+/** It opens the unpaid invoice. The buyer can click before the statement, which has the link, has loaded. */
+function Pay({ change = false }: { change?: boolean }) {
+  const { statement } = useBilling()
+  const urlIn = (of?: Statement) => (change ? of?.changeUrl : of?.owed?.url)
+  const link = async () => {
+    const url = urlIn(statement) ?? urlIn(await client.statement())
+    return url ? { url } : client.portal({ flow: 'payment_method' })
+  }
+  return (
+    <Leave primary to={link}>
+      {texts.pay}
+    </Leave>
+  )
+}
+
 export function Plan({ account }: { account: Account }) {
   const { shelf, statement } = useBilling()
   const { describe, labelOf } = useNames()
@@ -71,11 +86,6 @@ export function Plan({ account }: { account: Account }) {
   const without = status === 'granted' ? texts.access : shelf?.free ? texts.free : texts.noPlan
   const earlier = !isOwing && amountIn(statement, owed?.amount)
 
-  const pay = (url?: string | null) => (
-    <Leave primary to={async () => (url ? { url } : client.portal({ flow: 'payment_method' }))}>
-      {texts.pay}
-    </Leave>
-  )
   const card = (label: string) => (
     <Leave to={() => client.portal({ flow: 'payment_method' })}>{label}</Leave>
   )
@@ -119,13 +129,13 @@ export function Plan({ account }: { account: Account }) {
         {status !== 'none' && <span className={`hl-badge ${tone}`}>{texts.status[status]}</span>}
       </p>
       {isOwing && (
-        <Note tone={hasFailed(account) ? 'bad' : undefined} action={can.pay && pay(owed?.url)}>
+        <Note tone={hasFailed(account) ? 'bad' : undefined} action={can.pay && <Pay />}>
           {outlook(account, statement)}
         </Note>
       )}
       {summary.length > 0 && <p>{summary.join(' ')}</p>}
       {earlier && (
-        <Note tone="bad" action={pay(owed?.url)}>
+        <Note tone="bad" action={<Pay />}>
           {texts.stillOwed(earlier)}
         </Note>
       )}
@@ -137,7 +147,7 @@ export function Plan({ account }: { account: Account }) {
           tone="bad"
           action={
             <>
-              {can.pay && pay(statement?.changeUrl)}
+              {can.pay && <Pay change />}
               {keep}
             </>
           }

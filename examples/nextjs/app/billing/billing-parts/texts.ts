@@ -127,7 +127,7 @@ export const texts = {
   debt: 'Credits that you had spent were taken back. New credits cover that first.',
   topUp: 'Automatic top-up',
   topUpTerms: (below: number, credit: string, what: string, most: number) =>
-    `Below ${number(below)} ${credit}, we charge your saved card for ${what}, at most ${most} times a month.`,
+    `Below ${number(below)} ${credit}, we charge your saved card for ${what}, at most ${most === 1 ? 'once' : `${most} times`} a month.`,
   topUpCost: (what: string, cost: string) => `${what} at its current price (now ${cost})`,
   topUpNow: 'If your balance is already lower, the first charge happens now.',
   topUpState: {
