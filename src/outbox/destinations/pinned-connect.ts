@@ -4,10 +4,11 @@
  * resolver changes nothing. Names and literal addresses take the same way; TLS still proves the name.
  */
 import { lookup } from 'node:dns/promises'
-import { isIP, type Socket } from 'node:net'
-import { rootCertificates, type TLSSocket } from 'node:tls'
-import type { buildConnector } from 'undici'
+import { connect, isIP, type Socket } from 'node:net'
+import { connect as connectTls, rootCertificates } from 'node:tls'
 import { refusedAddress } from './addresses.ts'
+import { ExchangeFailure } from './failure-text.ts'
+import { bareHost } from './url-rules.ts'
 
 /** As many of a name's addresses are tried, of those that all were judged. */
 const mostAddresses = 4
@@ -27,7 +28,7 @@ export interface PinnedOptions {
 }
 
 /** A connection that was not made since the address is a refused one. */
-export class AddressRefused extends Error {
+export class AddressRefused extends ExchangeFailure {
   readonly code = 'HKL_ADDRESS_REFUSED'
 
   constructor(hostname: string, address: string, why: string) {
@@ -64,38 +65,24 @@ export async function judgedAddresses(
   return addresses
 }
 
-/** A connector for undici over the one that undici builds. */
+/** Returns a function that opens a connection to the origin. `open` is replaced by tests. */
 export function pinnedConnector(
-  build: typeof buildConnector,
+  origin: URL,
   options: PinnedOptions,
-): buildConnector.connector {
-  const connect = build({
-    timeout: options.timeoutMs,
-    // Said here, so that no variable of the environment can switch it off.
-    rejectUnauthorized: true,
-    // Given authorities would replace the usual ones.
-    ...(options.ca !== undefined && { ca: [...rootCertificates, ...options.ca] }),
-    allowH2: false,
-  })
+  open: typeof openSocket = openSocket,
+): () => Promise<Socket> {
   const resolve = oneAtATime(options.resolve ?? resolveAll)
-  const open = async (target: buildConnector.Options): Promise<Socket | TLSSocket> => {
-    const addresses = await judgedAddresses(target.hostname, { ...options, resolve })
+  return async () => {
+    const addresses = await judgedAddresses(bareHost(origin.hostname), { ...options, resolve })
     let failure: unknown
     for (const address of addresses.slice(0, mostAddresses)) {
       try {
-        // `host` stays the name: it is what the certificate has to be for.
-        return await connectTo(connect, { ...target, hostname: address })
+        return await open(address, origin, options)
       } catch (error) {
         failure = error
       }
     }
     throw failure
-  }
-  return (target, callback) => {
-    open(target).then(
-      (socket) => callback(null, socket),
-      (error: unknown) => callback(asConnectError(error), null),
-    )
   }
 }
 
@@ -114,22 +101,37 @@ function oneAtATime(resolve: Resolve): Resolve {
   }
 }
 
-function connectTo(
-  connect: buildConnector.connector,
-  target: buildConnector.Options,
-): Promise<Socket | TLSSocket> {
+/** Connects to the address. The certificate has to be for the origin's host. */
+function openSocket(
+  address: string,
+  origin: URL,
+  { ca, timeoutMs }: PinnedOptions,
+): Promise<Socket> {
+  const isSecure = origin.protocol === 'https:'
+  const name = bareHost(origin.hostname)
+  const target = { host: address, port: Number(origin.port || (isSecure ? 443 : 80)) }
+  const socket = isSecure
+    ? connectTls({
+        ...target,
+        ...(isIP(name) === 0 && { servername: name }),
+        ALPNProtocols: ['http/1.1'],
+        // Said here, so that no variable of the environment can switch it off.
+        rejectUnauthorized: true,
+        // Given authorities would replace the usual ones.
+        ...(ca !== undefined && { ca: [...rootCertificates, ...ca] }),
+      })
+    : connect(target)
+  socket.setNoDelay(true).setKeepAlive(true, 60_000)
   return new Promise((resolve, reject) => {
-    connect(target, (...[error, socket]) => {
-      if (error !== null) reject(error)
-      else resolve(socket)
+    const fail = (error: Error): void => {
+      clearTimeout(timer)
+      socket.destroy()
+      reject(error)
+    }
+    const timer = setTimeout(() => fail(new ExchangeFailure('connecting timed out')), timeoutMs)
+    socket.on('error', fail).once(isSecure ? 'secureConnect' : 'connect', () => {
+      clearTimeout(timer)
+      resolve(socket)
     })
   })
-}
-
-/** undici takes some codes for its own and would connect again by itself, for ever. */
-function asConnectError(cause: unknown): Error {
-  const known = cause instanceof Error ? cause : new Error('the connection failed')
-  const code = 'code' in known && typeof known.code === 'string' ? known.code : undefined
-  if (code !== 'UND_ERR_SOCKET' && code !== 'UND_ERR_INFO') return known
-  return Object.assign(new Error(known.message, { cause }), { code: 'HKL_CONNECT' })
 }
