@@ -80,6 +80,7 @@ function bundle(format, dir, names) {
     plugins: [{ name: 'replacements', load: (id) => replacements[id]?.(), buildEnd: findEager }],
     treeshake: { moduleSideEffects: 'no-external' },
     checks: { pluginTimings: false },
+    experimental: { attachDebugInfo: 'none' },
     output: {
       format,
       dir,

@@ -1,15 +1,15 @@
 /**
- * The packages that the build copies into dist/. Each serves one file, and together they would add
- * 23 packages to every install. Their licenses require that their notices go with the copy.
+ * The packages that the build copies into dist/. The first two would add 23 packages to every install,
+ * and zod 6 MB, of which a twentieth is used. Their licenses require that their notices go with the copy.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const bundled = ['csv-parse', 'qs']
+const bundled = ['csv-parse', 'qs', 'zod']
 
 /** Whether an import names a bundled package, or is made by one. */
 export const isBundled = (id, importer) =>
-  bundled.includes(id) || importer?.includes('/node_modules/') === true
+  bundled.includes(id.split('/')[0]) || importer?.includes('/node_modules/') === true
 
 /** The license of every package that has a module in these chunks. Throws if one has no license file. */
 export function licenseNotices(chunks) {

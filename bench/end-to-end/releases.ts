@@ -4,7 +4,7 @@ import * as fs from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-const commits: Readonly<Record<string, string>> = { '0.4.0': 'a4dffc5', '0.5.0': '7705db48' }
+export const commits: Readonly<Record<string, string>> = { '0.4.0': 'a4dffc5', '0.5.0': '7705db48' }
 
 /** Returns the app's entry file. The build is kept between runs. */
 export function releasedApp(version: string): string {

@@ -1,4 +1,6 @@
-/** The size of a minified webhook route with Stripe and a catalogue. */
+/** The sizes of an install, and of a minified webhook route with Stripe and a catalogue. */
+import { lstatSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { build } from 'esbuild'
 
 const route = `import { createHookledger, stripe } from 'hookledger'
@@ -9,9 +11,19 @@ const hookledger = createHookledger({
 export const POST = (request, waitUntil) => hookledger.receive(request, { source: 'stripe', waitUntil })`
 
 /** The most that it may take, in MB, with `pg` and `stripe`. */
-export const bundleBudgetMb = 2.3
+export const bundleBudgetMb = 2
 
-/** Bundles it in a folder where `hookledger` is the built package. */
+/** The most that an install with `pg` may take, in MB. Stripe's SDK comes on top. */
+export const installBudgetMb = 26
+
+/** The sum of its files' lengths, which does not depend on the file system. */
+export function folderMb(folder: string): number {
+  const entries = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+  const files = entries.map((name) => lstatSync(join(folder, name))).filter((each) => each.isFile())
+  return files.reduce((sum, { size }) => sum + size, 0) / 1e6
+}
+
+/** Bundles the route in a folder where `hookledger` is the built package. */
 export async function bundleMb(resolveDir: string): Promise<number> {
   const { outputFiles } = await build({
     stdin: { contents: route, resolveDir },

@@ -1,5 +1,4 @@
 /** `quiet-day`: what single sales cost on a serverless host. */
-import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { simulateStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
 import { partsOf } from '../../src/hookledger.ts'
@@ -7,10 +6,10 @@ import { migrate } from '../../src/postgres/migrate.ts'
 import { openPooler } from '../../test/infrastructure/support/pooler.ts'
 import { startDelayProxy } from '../end-to-end/delay-proxy.ts'
 import { median, rounded } from '../figures.ts'
-import type { BenchContext, Report } from '../report.ts'
+import type { BenchContext, BenchOptions, Report } from '../report.ts'
 import { dropSchemas } from '../server.ts'
-import { bundleBudgetMb, bundleMb } from './bundle.ts'
 import { withHost, type Host, type Site } from './host.ts'
+import { measureInstalls } from './installs.ts'
 import { budgets, countScenes, play, Shop, type Scene } from './scenes.ts'
 
 /** `headroom` is the budget divided by what was measured. */
@@ -19,7 +18,7 @@ type Result = { readonly name: string; readonly headroom?: number } & Record<str
 const buyers = 30
 const invocationMs = 10_000
 
-const parts: Readonly<Record<string, (url: string, rounds: number) => Promise<Result[]>>> = {
+const parts: Readonly<Record<string, (url: string, options: BenchOptions) => Promise<Result[]>>> = {
   counts,
   async pooler(url) {
     const pooled = new URL(url)
@@ -32,16 +31,12 @@ const parts: Readonly<Record<string, (url: string, rounds: number) => Promise<Re
     pooled.host = `127.0.0.1:${pooler.port}`
     return counts(pooled.href).finally(() => pooler.kill())
   },
-  latency: async (url, rounds) => [
+  latency: async (url, { rounds }) => [
     ...(await latency(url, 2, rounds)),
     ...(await latency(url, 40, rounds)),
   ],
   burst,
-  async bundle() {
-    execFileSync(process.execPath, ['scripts/build.mjs'])
-    const mb = await bundleMb(process.cwd())
-    return [{ name: 'route', mb: rounded(mb), headroom: bundleBudgetMb / mb }]
-  },
+  bundle: (url, { releases }) => measureInstalls(url, releases),
 }
 
 /** `--only` selects parts. `pooler` needs pgbouncer and a local server. */
@@ -53,7 +48,7 @@ export async function benchQuietDay({ server, options, log }: BenchContext): Pro
     if (run === undefined)
       throw new Error(`unknown part "${part}": use ${Object.keys(parts).join(', ')}`)
     log(part)
-    const found = await run(server.url, options.rounds)
+    const found = await run(server.url, options)
     results.push(...found.map((each) => ({ part, ...each, headroom: undefined })))
     const least = Math.min(...found.flatMap(({ headroom }) => headroom ?? []))
     if (least !== Infinity) ratios[`budget_vs_${part}`] = rounded(least)

@@ -2,44 +2,14 @@
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { firstWebhookApp, loadBudget } from '../../bench/quiet-day/first-webhook.ts'
 import { createBench } from '../support/hookledger-database.ts'
 import { installPacked, pinned, type Project } from '../support/packed.ts'
-
-const app = `
-import { createHmac } from 'node:crypto'
-import { Session } from 'node:inspector'
-const session = new Session()
-const files = []
-session.connect()
-session.on('Debugger.scriptParsed', ({ params }) => params.url.includes('/node_modules/') && files.push(params))
-session.post('Debugger.enable')
-
-const { createHookledger, handle, stripe } = await import('hookledger')
-const pay = (db, id) => db.query("update public.carts set state = 'paid' where id = $1", [id])
-const hookledger = createHookledger({
-  sources: { stripe: stripe({ signingSecrets: ['whsec_a_cold_start_secret'], apiKey: 'sk_test_cold', apiBase: 'http://127.0.0.1:9' }) },
-  ...(process.argv[2] === 'orders'
-    ? { orders: { app: 'shop', rows: 'select * from public.carts', fulfill: ({ db, order }) => pay(db, order.id) } }
-    : { handlers: [handle('stripe', 'payment_intent.succeeded', ({ db }) => pay(db, 1))] }),
-})
-const created = Math.floor(Date.now() / 1000)
-const object = { id: 'pi_1', object: 'payment_intent', status: 'succeeded', created, amount: 4900, amount_received: 4900, currency: 'eur', metadata: { hookledger_order: 'shop:1' } }
-const body = JSON.stringify({ id: 'evt_1', object: 'event', type: 'payment_intent.succeeded', api_version: '2026-09-30.endive', livemode: false, created, data: { object } })
-const signature = 't=' + created + ',v1=' + createHmac('sha256', 'whsec_a_cold_start_secret').update(created + '.' + body).digest('hex')
-const work = []
-const request = new Request('http://localhost/', { method: 'POST', body, headers: { 'stripe-signature': signature } })
-const { status } = await hookledger.receive(request, { source: 'stripe', waitUntil: (each) => work.push(each) })
-await Promise.all(work)
-const loaded = { status, modules: files.length, kb: Math.round(files.reduce((sum, { length }) => sum + length, 0) / 1000) }
-if (process.argv[3]) loaded.error = await hookledger.reconcile().catch(({ code }) => code)
-await hookledger.stop()
-console.log(JSON.stringify(loaded))
-`
 
 let project: Project
 beforeAll(async () => {
   project = await installPacked([pinned('pg'), pinned('stripe')])
-  project.write('app.mjs', app)
+  project.write('app.mjs', firstWebhookApp)
 })
 afterAll(() => project.remove())
 
@@ -58,8 +28,8 @@ async function sell(...flags: string[]) {
 it.each(['handlers', 'orders'])('loads little for the first webhook of %s', async (way) => {
   const loaded = await sell(way)
   expect(loaded.status).toBe(200)
-  expect(loaded.modules).toBeLessThanOrEqual(60)
-  expect(loaded.kb).toBeLessThanOrEqual(1450)
+  expect(loaded.modules).toBeLessThanOrEqual(loadBudget.modules)
+  expect(loaded.kb).toBeLessThanOrEqual(loadBudget.kb)
 })
 
 it('still sells, and gives a coded error, if the code of reconciliation is missing', async () => {
