@@ -134,9 +134,17 @@ function signatureOf(name: string, node: Declaration): string {
   return `${name}(${parameters.join(', ')})${typeOf(callable.type)}`
 }
 
+/** The simulator inherits a method for each export of a module, which its declaration does not show. */
+function memberNames(name: string, node: Declaration): readonly string[] {
+  const own = membersOf(node).map((each) => each.name.getText())
+  if (name !== 'StripeVerbs' && name !== 'StripeDouble') return own
+  const list = parse(join(dirname(node.getSourceFile().fileName), 'verb-list.ts'))
+  return [...own, ...exportedNames(list)]
+}
+
 function row(name: string, node: Declaration): string {
   const signature = signatureOf(name, node)
-  const fields = objects.includes(name) ? [] : membersOf(node).map((each) => each.name.getText())
+  const fields = objects.includes(name) ? [] : memberNames(name, node)
   const members = fields.length === 0 ? '' : ` Members: \`${fields.join('`, `')}\`.`
   const cells = [`\`${signature.replaceAll('`', "'")}\``, describe(node) + members]
   return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`

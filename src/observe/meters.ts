@@ -11,33 +11,13 @@ export interface Family {
 }
 
 /** The name of a counter. */
-export type CounterName =
-  | 'inbox_requests_total'
-  | 'inbox_events_stored_total'
-  | 'inbox_duplicates_total'
-  | 'inbox_requests_rejected_total'
-  | 'inbox_events_total'
-  | 'inbox_retries_total'
-  | 'waits_rescued_total'
-  | 'worker_leases_expired_total'
-  | 'ledger_transitions_total'
-  | 'effects_total'
-  | 'fetch_answers_total'
-  | 'fetch_failures_total'
-  | 'fetch_pauses_total'
-  | 'outbox_deliveries_total'
-  | 'outbox_attempts_failed_total'
-  | 'outbox_destination_pauses_total'
-  | 'reconciliation_runs_total'
-  | 'reconciliation_injected_total'
-  | 'findings_escalated_total'
-  | 'loop_failures_total'
+export type CounterName = keyof typeof counterFamilies
 
 /** The name of a histogram. */
 export type HistogramName = 'process_duration_seconds' | 'event_age_seconds' | 'outbox_attempts'
 
 /** Every counter, by its name without the prefix `hookledger_`. */
-export const counterFamilies: Readonly<Record<CounterName, Family>> = {
+export const counterFamilies = {
   inbox_requests_total: {
     help: 'Requests by result: stored, duplicate (all events known) or refused.',
     labels: ['source', 'verdict'],
@@ -94,7 +74,7 @@ export const counterFamilies: Readonly<Record<CounterName, Family>> = {
   },
   findings_escalated_total: { help: 'Escalations of overdue findings.', labels: ['kind'] },
   loop_failures_total: { help: 'Failures of background loops.', labels: ['loop'] },
-}
+} as const
 
 /** Every histogram, by its name without the prefix, with the upper bounds of its buckets. */
 export const histogramFamilies: Readonly<

@@ -4,19 +4,7 @@
  */
 
 /** Attributes of the conventions. */
-export const messaging: Readonly<
-  Record<
-    | 'system'
-    | 'operationName'
-    | 'operationType'
-    | 'destination'
-    | 'messageId'
-    | 'batchCount'
-    | 'errorType'
-    | 'httpStatus',
-    string
-  >
-> = {
+export const messaging = {
   system: 'messaging.system',
   operationName: 'messaging.operation.name',
   operationType: 'messaging.operation.type',
@@ -25,7 +13,7 @@ export const messaging: Readonly<
   batchCount: 'messaging.batch.message_count',
   errorType: 'error.type',
   httpStatus: 'http.response.status_code',
-}
+} as const
 
 /** Attributes of our own. */
 export const own: Readonly<Record<'orderId' | 'outcome' | 'attempt', string>> = {

@@ -11,23 +11,12 @@ import {
   meterSignals,
   type CounterName,
   type HistogramName,
-  type LabelValues,
   type Meter,
 } from '../observe/meters.ts'
-
-/** One family of figures that are asked for: its values by labels. */
-export interface GaugeFamily {
-  /** Without the prefix. */
-  readonly name: string
-  readonly help: string
-  readonly labels: readonly string[]
-  readonly values: readonly { readonly labels: LabelValues; readonly value: number }[]
-  /** True where it only ever grows: the database counts what the processes before this one did, too. */
-  readonly isCounter?: boolean
-}
+import type { GaugeFigures } from '../operator/status/gauges.ts'
 
 /** Figures that are asked for when metrics are read. */
-export type Gauges = () => Promise<readonly GaugeFamily[]>
+export type Gauges = () => Promise<readonly GaugeFigures[]>
 
 /** Counts from now on; renders on demand. */
 export interface Metrics {
@@ -93,7 +82,7 @@ function registryMeter(registry: Registry): Meter {
   }
 }
 
-async function renderGauges(families: readonly GaugeFamily[] | null | undefined): Promise<string> {
+async function renderGauges(families: readonly GaugeFigures[] | null | undefined): Promise<string> {
   if (families === undefined) return ''
   const registry = new Registry()
   const up = {
@@ -122,9 +111,9 @@ async function renderGauges(families: readonly GaugeFamily[] | null | undefined)
 /** Null where there is no answer; undefined where there is nothing to ask. */
 function kept(
   gauges: Gauges | undefined,
-): () => Promise<readonly GaugeFamily[] | null | undefined> {
+): () => Promise<readonly GaugeFigures[] | null | undefined> {
   let last:
-    { readonly values: Promise<readonly GaugeFamily[] | null>; readonly at: number } | undefined
+    { readonly values: Promise<readonly GaugeFigures[] | null>; readonly at: number } | undefined
   return () => {
     if (gauges === undefined) return Promise.resolve(undefined)
     if (last === undefined || performance.now() - last.at >= keptMs)

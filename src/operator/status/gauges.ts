@@ -13,7 +13,7 @@ export interface GaugeFigures {
   readonly help: string
   readonly labels: readonly string[]
   readonly values: readonly { readonly labels: readonly string[]; readonly value: number }[]
-  /** True where it only ever grows. */
+  /** True where it only ever grows: the database counts what the processes before this one did, too. */
   readonly isCounter?: boolean
 }
 

@@ -41,26 +41,15 @@ export interface DatedEntitlement {
 export interface OrderFacts {
   readonly id: string
   /** The order as it is now, without what hangs on it; null where there is none. */
-  readonly now: OrderLedger | null
-  /** Its state just before the window; null: it did not exist. */
-  readonly stateBefore: string | null
-  /** What the app's opening added to the order within the window: before it was not there. */
-  readonly openedLater: { readonly subject: boolean; readonly expected: boolean }
-  readonly payments: readonly Dated<LedgerPayment>[]
-  readonly effects: readonly Dated<LedgerEffect>[]
-  readonly entitlements: readonly DatedEntitlement[]
-  readonly operations: readonly DatedOperation[]
-}
-
-interface Writable {
-  id: string
   now: OrderLedger | null
+  /** Its state just before the window; null: it did not exist. */
   stateBefore: string | null
-  openedLater: OrderFacts['openedLater']
-  payments: Dated<LedgerPayment>[]
-  effects: Dated<LedgerEffect>[]
-  entitlements: DatedEntitlement[]
-  operations: DatedOperation[]
+  /** What the app's opening added to the order within the window: before it was not there. */
+  openedLater: { readonly subject: boolean; readonly expected: boolean }
+  readonly payments: Dated<LedgerPayment>[]
+  readonly effects: Dated<LedgerEffect>[]
+  readonly entitlements: DatedEntitlement[]
+  readonly operations: DatedOperation[]
 }
 
 /** Reads the facts of orders. */
@@ -70,7 +59,7 @@ export async function readFacts(
   ids: readonly string[],
   window: HistoryWindow,
 ): Promise<ReadonlyMap<string, OrderFacts>> {
-  const facts = new Map<string, Writable>(
+  const facts = new Map<string, OrderFacts>(
     ids.map((id) => [
       id,
       {
@@ -97,7 +86,7 @@ async function readOrders(
   tx: Executor,
   ids: readonly string[],
   window: HistoryWindow,
-  facts: ReadonlyMap<string, Writable>,
+  facts: ReadonlyMap<string, OrderFacts>,
 ): Promise<void> {
   const s = db.schema
   // an opening names the state that it found, and moves nothing
@@ -163,7 +152,7 @@ async function readMoney(
   tx: Executor,
   ids: readonly string[],
   window: HistoryWindow,
-  facts: ReadonlyMap<string, Writable>,
+  facts: ReadonlyMap<string, OrderFacts>,
 ): Promise<void> {
   const s = db.schema
   const payments = await tx.query<{
@@ -234,7 +223,7 @@ async function readEntitlements(
   tx: Executor,
   ids: readonly string[],
   window: HistoryWindow,
-  facts: ReadonlyMap<string, Writable>,
+  facts: ReadonlyMap<string, OrderFacts>,
 ): Promise<void> {
   const s = db.schema
   const rows = await tx.query<{
@@ -305,7 +294,7 @@ async function readOperations(
   tx: Executor,
   ids: readonly string[],
   window: HistoryWindow,
-  facts: ReadonlyMap<string, Writable>,
+  facts: ReadonlyMap<string, OrderFacts>,
 ): Promise<void> {
   const rows = await tx.query<{
     order_id: string

@@ -23,15 +23,15 @@ import { HistoryResolver, type DryRunContext } from './dry-run-resolve.ts'
 /** What a dry run came to; the keys are what `--json` prints. */
 export interface DryRunReport {
   readonly since: string
-  readonly events: number
-  readonly orders: number
-  readonly differences: number
+  events: number
+  orders: number
+  differences: number
   /** Events of plain handlers, whose functions are not run. */
-  readonly not_run: number
+  not_run: number
   /** Events whose body is no longer kept: they count as they were decided. */
-  readonly expired: { readonly events: number; readonly examples: readonly string[] }
+  readonly expired: { events: number; readonly examples: string[] }
   /** Events that are decided from an answer of their provider which is not kept: they count as they were decided. */
-  readonly unanswered: { readonly events: number; readonly examples: readonly string[] }
+  readonly unanswered: { events: number; readonly examples: string[] }
 }
 
 /** How a dry run tells what it finds, as it finds it. */
@@ -83,15 +83,7 @@ class DryRun {
   readonly #resolver: HistoryResolver
   readonly #moved = new Map<string, MovedEvent[]>()
   readonly #waiting: string[] = []
-  readonly #report: {
-    since: string
-    events: number
-    orders: number
-    differences: number
-    not_run: number
-    expired: { events: number; examples: string[] }
-    unanswered: { events: number; examples: string[] }
-  }
+  readonly #report: DryRunReport
 
   constructor(ctx: DryRunContext, tx: Executor, since: Date, control: DryRunControl) {
     this.#ctx = ctx

@@ -5,35 +5,10 @@
 import { createHash } from 'node:crypto'
 
 /** What an id stands for. */
-export type IdKind =
-  | 'charge'
-  | 'checkout_session'
-  | 'credit_note'
-  | 'customer'
-  | 'discount'
-  | 'dispute'
-  | 'event'
-  | 'invoice'
-  | 'invoice_item'
-  | 'invoice_line'
-  | 'invoice_payment'
-  | 'meter'
-  | 'meter_event'
-  | 'payment_intent'
-  | 'payment_method'
-  | 'portal_session'
-  | 'price'
-  | 'product'
-  | 'promotion_code'
-  | 'refund'
-  | 'request'
-  | 'schedule'
-  | 'subscription'
-  | 'subscription_item'
-  | 'test_clock'
-  | 'transaction'
+export type IdKind = keyof typeof shapes
 
-const shapes: Readonly<Record<IdKind, readonly [prefix: string, length: number]>> = {
+/** The prefix of each kind, and the number of characters after it. */
+const shapes = {
   charge: ['ch_3', 23],
   checkout_session: ['cs_test_a1', 56],
   credit_note: ['cn_1', 23],
@@ -60,7 +35,7 @@ const shapes: Readonly<Record<IdKind, readonly [prefix: string, length: number]>
   subscription_item: ['si_', 14],
   test_clock: ['clock_1', 23],
   transaction: ['txn_3', 23],
-}
+} as const
 
 const alphabet = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
 
