@@ -48,11 +48,6 @@ export class WorkProcess {
     this.#options = options
   }
 
-  /** The worker's process id, while there is one. */
-  get pid(): number | undefined {
-    return this.#child?.pid
-  }
-
   /**
    * Starts the worker and resolves when it is at work.
    *

@@ -50,8 +50,8 @@ function made(type: string, fields: Partial<ProbeBody> = {}): MadeEvent {
 const received = (ago: string): Promise<unknown> =>
   probe.rows(`update inbox_events set received_at = now() - $1::interval`, [ago])
 
-const preview = (...events: MadeEvent[]): Promise<readonly PreviewOutcome[]> =>
-  wired.preview.preview(source, 'probe', events)
+const preview = async (...events: MadeEvent[]): Promise<readonly PreviewOutcome[]> =>
+  (await wired.preview.previewEach(source, 'probe', [events])).flat()
 
 const told = (outcomes: readonly PreviewOutcome[]): unknown[] =>
   outcomes.map(({ outcome, orderId, orderExists, known }) => [
@@ -226,8 +226,8 @@ describe('preview', () => {
   it('is of the account that it is asked for', async () => {
     await probe.deliver(body('note', { order: '1' }))
     await probe.work()
-    const foreign = await wired.preview.preview(source, 'acct_other', [
-      made('note', { order: '1' }),
+    const [foreign = []] = await wired.preview.previewEach(source, 'acct_other', [
+      [made('note', { order: '1' })],
     ])
     expect(foreign[0]?.outcome).toMatchObject({
       kind: 'contradicted',

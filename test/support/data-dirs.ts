@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isRunning } from '../../src/dev/postgres/process-table.ts'
-import { stopOrphanedPostgres } from '../../src/dev/postgres/start.ts'
+import { discardEmbeddedPostgres } from '../../src/dev/postgres/start.ts'
 
 const prefix = 'hookledger-test-'
 
@@ -82,8 +82,7 @@ async function sweep(directory: string): Promise<void> {
   for (const entry of readdirSync(directory)) {
     const dataDir = join(directory, entry)
     if (!existsSync(join(dataDir, 'postgres'))) continue
-    await stopOrphanedPostgres(dataDir)
-    removeDataDir(dataDir)
+    await discardEmbeddedPostgres(dataDir)
   }
   rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 })
 }

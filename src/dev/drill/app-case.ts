@@ -36,7 +36,7 @@ export async function runAppCase(
   const { detail } = drillCase
   const [method, step] = detail.split('.')
   const { purchase } = played.history
-  const result = { name: nameOf(drillCase), drillCase, end: null, recoveryMs: null, reached: [] }
+  const result = { name: nameOf(drillCase), drillCase, end: null, recoveryMs: null }
   if (!purchase?.calls.some((each) => each === method))
     return { ...result, exercised: false, violations: [], tookMs: 0 }
   const { ask } = scratch

@@ -25,7 +25,6 @@ export class CaseProcesses {
   readonly #children = new Map<DrillRole, DrillProcess>()
   /** Stopped once, and continued: no longer looked after. */
   readonly #beside: DrillProcess[] = []
-  readonly #reached = new Set<string>()
   #keeping = false
   #kept: Promise<void> = Promise.resolve()
   #port = 0
@@ -51,11 +50,6 @@ export class CaseProcesses {
 
   get port(): number {
     return this.#port
-  }
-
-  /** The steps that a process reached, where it lived to tell. */
-  get reached(): ReadonlySet<string> {
-    return this.#reached
   }
 
   /** Starts a role. @throws ChildFailure where the product refuses to start */
@@ -176,7 +170,7 @@ export class CaseProcesses {
         try {
           // connections that are no longer read stay so: of such a process nothing more can be expected
           if (child.fault === 'dbhole') await child.end()
-          if (!child.isGone) for (const step of await child.close()) this.#reached.add(step)
+          if (!child.isGone) await child.close()
         } catch {
           await child.end() // one that does not answer any more is of no use to the next case
         }

@@ -148,10 +148,9 @@ export class DrillProcess {
     return report.report
   }
 
-  /** Ends the role; the process goes on. Answers the steps that were reached. */
-  async close(): Promise<readonly string[]> {
-    const report = await this.#expect({ kind: 'close' }, 'closed', closeMs)
-    return report.kind === 'closed' ? report.reached : []
+  /** Ends the role; the process goes on. */
+  async close(): Promise<void> {
+    await this.#expect({ kind: 'close' }, 'closed', closeMs)
   }
 
   wake(): void {

@@ -4,7 +4,6 @@
  */
 import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
 import { createHookledgerServer, type HookledgerServer } from '../../server/server.ts'
-import { crashSteps } from '../testing/crash-at.ts'
 import { installFaultPlan, parseFaultPlan, type InstalledFaults } from '../testing/fault-plan.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { money } from '../../core/money.ts'
@@ -17,8 +16,6 @@ import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
 
 /** How long what is in hand may take at the end of a case, in milliseconds. */
 const stopMs = 3000
-
-const steps = Object.values(crashSteps).flat()
 
 /** How a child speaks to its drill. */
 export interface ChildLine {
@@ -95,7 +92,8 @@ class DrillChild {
         return this.#line.send({ kind: 'checked', report })
       }
       case 'close':
-        return this.#line.send({ kind: 'closed', reached: await this.#close() })
+        await this.#close()
+        return this.#line.send({ kind: 'closed' })
       case 'wake':
         return
     }
@@ -232,8 +230,7 @@ class DrillChild {
     this.#running.push({ wake: () => {}, stop: (timeoutMs) => reconciler.stop(timeoutMs) })
   }
 
-  async #close(): Promise<string[]> {
-    const reached = steps.filter((step) => (this.#faults?.reached(step) ?? 0) > 0)
+  async #close(): Promise<void> {
     await this.#server?.stop(stopMs)
     await Promise.all(this.#running.map((each) => each.stop(stopMs)))
     if (this.#product !== undefined) await partsOf(this.#product).close()
@@ -242,6 +239,5 @@ class DrillChild {
     this.#server = undefined
     this.#product = undefined
     this.#running = []
-    return reached
   }
 }

@@ -105,7 +105,7 @@ export type ChildReport =
   | { readonly kind: 'ready' }
   | { readonly kind: 'opened'; readonly port: number }
   | { readonly kind: 'done'; readonly result?: unknown }
-  | { readonly kind: 'closed'; readonly reached: readonly string[] }
+  | { readonly kind: 'closed' }
   | { readonly kind: 'failed'; readonly code: string; readonly message: string }
   | { readonly kind: 'fault'; readonly step: string; readonly action: FaultAction }
   /** Something wanted to connect to what is not the drill's. */

@@ -60,7 +60,6 @@ export interface CaseResult {
   readonly tookMs: number
   /** Whether its events caused a call to a destination. */
   readonly sends?: boolean
-  readonly reached: readonly string[]
 }
 
 /** How long a case may take until nothing is left to do, in milliseconds. */
@@ -190,7 +189,6 @@ class CaseRun {
       recoveryMs,
       sends: this.#shared.destination.calls.length > this.#earlierCalls,
       tookMs: Math.round(performance.now() - from),
-      reached: [...this.#processes.reached],
     }
   }
 

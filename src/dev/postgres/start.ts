@@ -92,22 +92,6 @@ export async function startEmbeddedPostgres(
 }
 
 /**
- * Stops a server that a killed process left running on a data directory. Does nothing when there is none.
- *
- * @throws HookledgerError HKL_EMBEDDED_IN_USE when a living process has the directory.
- */
-export async function stopOrphanedPostgres(dataDir: string): Promise<void> {
-  const base = makeBase(dataDir)
-  const silent = () => {}
-  await underLocks(base, silent, async (alsoLock, release) => {
-    const cluster = findCluster(base)
-    await alsoLock(dirname(cluster))
-    await clearOrphans(cluster, silent)
-    release()
-  })
-}
-
-/**
  * Removes the embedded PostgreSQL of a data directory, and the directory, with everything in it: for data that nobody
  * wants to keep. What a killed process left running on it is stopped first.
  *

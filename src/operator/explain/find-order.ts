@@ -3,8 +3,6 @@ import type { Database } from '../../postgres/executor.ts'
 
 /** An order that something is known of. */
 export interface FoundOrder {
-  /** False for one that was never opened: only events that were refused, or a look at the provider, name it. */
-  readonly is_open: boolean
   /** Events that named it and were refused. */
   readonly event_keys: readonly string[]
 }
@@ -17,7 +15,7 @@ export async function findOrder(db: Database, orderId: string): Promise<FoundOrd
         exists (select from ${s}looked_at where order_id = $1) as is_looked`,
     values: [orderId],
   })
-  if (row?.is_open === true) return { is_open: true, event_keys: [] }
+  if (row?.is_open === true) return { event_keys: [] }
   // findings about orders that were never opened are few
   const refused = await db.query<{ event_key: string }>({
     text: `select distinct event_key from ${s}findings
@@ -27,5 +25,5 @@ export async function findOrder(db: Database, orderId: string): Promise<FoundOrd
     values: [orderId],
   })
   if (row?.is_looked !== true && refused.length === 0) return null
-  return { is_open: false, event_keys: refused.map((each) => each.event_key) }
+  return { event_keys: refused.map((each) => each.event_key) }
 }

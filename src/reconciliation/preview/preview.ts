@@ -62,13 +62,10 @@ interface PreviewedFetch {
 }
 
 export interface Preview {
-  /** Previews the events of one record, folded together. */
-  preview(
-    source: ConfiguredSourceLike,
-    account: string,
-    events: readonly MadeEvent[],
-  ): Promise<readonly PreviewOutcome[]>
-  /** Previews many records independently, in a few queries. Mirrors use `madeOf` as their response. */
+  /**
+   * Previews many records independently, in a few queries. The events of one record are folded together.
+   * Mirrors use `madeOf` as their response.
+   */
   previewEach(
     source: ConfiguredSourceLike,
     account: string,
@@ -84,23 +81,18 @@ export interface Preview {
 }
 
 export function createPreview(parts: PreviewParts): Preview {
-  const previewEach: Preview['previewEach'] = async (source, account, records, madeOf) => {
-    if (records.every((events) => events.length === 0)) return records.map(() => [])
-    return parts.db.transaction(
-      (tx) => new PreviewRun(parts, tx, source, account).each(records, madeOf),
-      { setup: readOnlySetup },
-    )
-  }
   return {
-    previewEach,
+    async previewEach(source, account, records, madeOf) {
+      if (records.every((events) => events.length === 0)) return records.map(() => [])
+      return parts.db.transaction(
+        (tx) => new PreviewRun(parts, tx, source, account).each(records, madeOf),
+        { setup: readOnlySetup },
+      )
+    },
     paymentsNamed: (source, account, events) =>
       parts.db.transaction((tx) => new PreviewRun(parts, tx, source, account).named(events), {
         setup: readOnlySetup,
       }),
-    async preview(source, account, events) {
-      const [outcomes] = await previewEach(source, account, [events])
-      return outcomes ?? []
-    },
   }
 }
 

@@ -30,8 +30,6 @@ export interface FindingRow {
 export interface EarlierRepair {
   readonly repairId: string
   readonly choice: string
-  readonly actor: string
-  readonly appliedAt: Date
   readonly verifiedAt: Date | null
 }
 
@@ -129,19 +127,15 @@ export async function earlierRepairs(
   const rows = await tx.query<{
     repair_id: string
     choice: string | null
-    actor: string
-    applied_at: Date | string
     verified_at: Date | string | null
   }>({
-    text: `select repair_id::text as repair_id, plan ->> 'choice' as choice, actor, applied_at, verified_at
+    text: `select repair_id::text as repair_id, plan ->> 'choice' as choice, verified_at
       from ${schema}repairs where finding_id = $1::uuid order by applied_at desc, repair_id`,
     values: [findingId],
   })
   return rows.map((row) => ({
     repairId: row.repair_id,
     choice: row.choice ?? '',
-    actor: row.actor,
-    appliedAt: new Date(row.applied_at),
     verifiedAt: row.verified_at === null ? null : new Date(row.verified_at),
   }))
 }

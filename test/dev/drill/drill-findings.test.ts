@@ -58,7 +58,6 @@ function reported(
       end: null,
       recoveryMs: null,
       tookMs: 1,
-      reached: [],
     })
   }
   return findings.report(1, plan.map(planned))

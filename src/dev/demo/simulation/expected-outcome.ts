@@ -56,11 +56,6 @@ export function expectedOutcomes(double: StripeVerbs): Map<string, ExpectedOutco
   return outcomes
 }
 
-/** What the provider's objects say about one order; undefined when none of them names it. */
-export function expectedOutcome(double: StripeVerbs, orderId: string): ExpectedOutcome | undefined {
-  return expectedOutcomes(double).get(orderId)
-}
-
 /** The credits that paid invoices must have added, one entry an invoice. */
 export function expectedCredits(double: StripeVerbs): ExpectedCredit[] {
   return double.all('invoice').flatMap((invoice) => {

@@ -253,32 +253,18 @@ class Simulation {
     })
   }
 
-  #truth(): Pick<
-    SimulationResult,
-    'orders' | 'lost' | 'outcomes' | 'credits' | 'organizations' | 'expected'
-  > {
+  #truth(): Pick<SimulationResult, 'orders' | 'lost' | 'outcomes' | 'credits' | 'organizations'> {
     const { double } = this.#options
     const all = expectedOutcomes(double)
     const outcomes = this.#orders.flatMap(({ id }) => all.get(id) ?? [])
     const accounts = new Set(this.#accounts)
     const credits = expectedCredits(double).filter((credit) => accounts.has(credit.account))
-    const sum = (numbers: number[]) => numbers.reduce((total, number) => total + number, 0)
     return {
       orders: this.#orders,
       lost: this.#lost,
       outcomes: new Map(outcomes.map((outcome) => [outcome.orderId, outcome])),
       credits,
       organizations: this.#organizations,
-      expected: {
-        licenses: sum(outcomes.map((outcome) => outcome.licenses)),
-        entitlements: outcomes.filter((outcome) => outcome.entitled).length,
-        contradictions: outcomes.flatMap(({ payments }) =>
-          payments.filter(({ refusal }) => refusal),
-        ).length,
-        paidAgain: sum(outcomes.map((outcome) => outcome.paidAgain)),
-        creditedInvoices: credits.length,
-        credits: sum(credits.map((credit) => credit.credits)),
-      },
     }
   }
 

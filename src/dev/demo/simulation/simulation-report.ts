@@ -44,21 +44,6 @@ export interface SimulationCounts {
   failedOpenings: number
 }
 
-/** What the shop must have in the end, over all orders of the run. */
-export interface SimulationExpectations {
-  /** Orders that were ever paid for: one license each. */
-  licenses: number
-  /** Orders whose customer may use the license now. */
-  entitlements: number
-  /** Payments that pay for nothing: less than the list price, or another currency. */
-  contradictions: number
-  /** Payments for an order that was paid already. */
-  paidAgain: number
-  /** Paid invoices that add credits, and the credits. */
-  creditedInvoices: number
-  credits: number
-}
-
 /** An event that was lost on purpose: only the provider's own records tell of it. */
 export interface LostEvent {
   eventId: string
@@ -78,7 +63,6 @@ export interface SimulationResult {
   credits: ExpectedCredit[]
   /** Names of the organizations that subscribed in this run. */
   organizations: string[]
-  expected: SimulationExpectations
   counts: SimulationCounts
   /** Real time, in milliseconds. */
   elapsedMs: number

@@ -6,7 +6,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 interface Entry {
   atMs: number
-  sequence: number
   run: () => void | Promise<void>
 }
 
@@ -23,7 +22,6 @@ export interface TimelineOptions {
 /** A queue of moments. */
 export class Timeline {
   readonly #entries: Entry[] = []
-  #sequence = 0
   #nowMs = 0
 
   /** The moment of the entry that runs now, in milliseconds of simulated time. */
@@ -33,7 +31,7 @@ export class Timeline {
 
   /** Adds an entry; a moment that has passed means "as soon as possible". */
   add(atMs: number, run: () => void | Promise<void>): void {
-    const entry: Entry = { atMs: Math.max(atMs, this.#nowMs), sequence: this.#sequence++, run }
+    const entry: Entry = { atMs: Math.max(atMs, this.#nowMs), run }
     // A binary search keeps the queue sorted; moments that are equal keep their order.
     let low = 0
     let high = this.#entries.length

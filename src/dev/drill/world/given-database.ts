@@ -65,7 +65,6 @@ export async function openGiven(
   return {
     url,
     mark,
-    isOwn: false,
     get productTables() {
       return productTables
     },

@@ -10,8 +10,6 @@ export interface Scratch {
   readonly url: string
   /** What the database's comment says. */
   readonly mark: string
-  /** Whether the server can be killed; one that is given only has its sessions ended. */
-  readonly isOwn: boolean
   /** The tables of the product and of the drill itself, as `schema.table`: every other one is the app's, whatever schema it is in. */
   readonly productTables: readonly string[]
   /** Empties it and makes schema and the app's tables anew. Nobody may be connected. */

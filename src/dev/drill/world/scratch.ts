@@ -65,7 +65,6 @@ async function openEmbedded(options: ScratchOptions, mark: string): Promise<Scra
     return {
       url,
       mark,
-      isOwn: true,
       get productTables() {
         return productTables
       },

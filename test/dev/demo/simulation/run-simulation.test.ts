@@ -93,7 +93,7 @@ describe('a run of 300 orders', { timeout: 30_000 }, () => {
   test('plays every scenario, sends a fifth again and a tenth out of order, and tells the truth', async () => {
     await using setup = await bench()
     const opened: SimulatedOrder[] = []
-    const { orders, outcomes, counts, credits, expected, stopped } = await setup.run({
+    const { orders, outcomes, counts, credits, stopped } = await setup.run({
       openOrder: async (order) => void opened.push(order),
     })
 
@@ -148,13 +148,6 @@ describe('a run of 300 orders', { timeout: 30_000 }, () => {
     )
     expect(underpaid.map((payment) => payment.refusal)).toContain('underpaid')
     expect(underpaid.map((payment) => payment.refusal)).toContain('wrong_currency')
-    expect(expected).toMatchObject({
-      licenses: orders.filter((order) => ends[order.scenario][1] === 1).length,
-      entitlements: orders.filter((order) => ends[order.scenario][0] === 'paid').length,
-      contradictions: underpaid.length,
-      paidAgain: orders.filter((order) => order.scenario.startsWith('paid_twice')).length,
-      creditedInvoices: credits.length,
-    })
     expect(credits.length).toBeGreaterThan(20)
     expect(new Set(credits.map((credit) => credit.invoice)).size).toBe(credits.length)
   })

@@ -5,7 +5,7 @@ import {
 } from '../../../../src/dev/demo/simulation/delivery-plan.ts'
 import {
   expectedCredits,
-  expectedOutcome,
+  expectedOutcomes,
 } from '../../../../src/dev/demo/simulation/expected-outcome.ts'
 import { Timeline } from '../../../../src/dev/demo/simulation/timeline.ts'
 import { createRandom } from '../../../../src/dev/testing/stripe/double/random.ts'
@@ -107,7 +107,10 @@ describe('countReordered', () => {
   })
 })
 
-describe('expectedOutcome', () => {
+describe('expectedOutcomes', () => {
+  const expectedOutcome = (double: ReturnType<typeof newDouble>, id: string) =>
+    expectedOutcomes(double).get(id)
+
   test('an order that nobody names is unknown', () => {
     expect(expectedOutcome(newDouble(), '1')).toBeUndefined()
   })

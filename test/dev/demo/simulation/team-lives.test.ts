@@ -150,7 +150,11 @@ describe('a run with organizations', () => {
     expect(subscriptions).toHaveLength(teamScenarios.length + 2)
     expect(without.result.organizations).toEqual([])
     expect(without.result.orders).toEqual(result.orders)
-    expect(without.result.expected).toEqual(result.expected)
+    const ends = ({ outcomes, credits }: typeof result) => [
+      [...outcomes.values()].map(({ state, licenses, paidAgain }) => [state, licenses, paidAgain]),
+      credits.map((each) => each.credits),
+    ]
+    expect(ends(without.result)).toEqual(ends(result))
     const types = new Set(receiver.received.map((event) => event.type))
     for (const type of [
       'customer.subscription.paused',
