@@ -37,3 +37,15 @@ export function listenForShutdown(stopAtOnce: (signal: NodeJS.Signals) => void):
   for (const signal of endings) process.on(signal, heard)
   return { signal: controller.signal, requested, request: () => heard('SIGTERM') }
 }
+
+/** Runs a command's work with a signal that the first Ctrl-C aborts. */
+export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const interruption = new AbortController()
+  const interrupt = (): void => interruption.abort()
+  process.once('SIGINT', interrupt)
+  try {
+    return await work(interruption.signal)
+  } finally {
+    process.off('SIGINT', interrupt)
+  }
+}

@@ -11,9 +11,10 @@ import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { plural } from '../format/table.ts'
 import { formatMoney } from '../../core/money.ts'
+import { actorOf, byArgs } from '../actor.ts'
+import { interruptible } from '../shutdown.ts'
 
 /** The command. */
 export const adoptCommand: CommandDef = command(
@@ -28,8 +29,7 @@ export const adoptCommand: CommandDef = command(
       required: true,
     },
     check: { type: 'boolean', description: 'Validate the file without importing it' },
-    reason: { type: 'string', description: 'Reason for the audit log (required)' },
-    actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+    ...byArgs,
   },
   async ({ args, out, world }) => {
     const { reason, check } = args
@@ -75,20 +75,15 @@ async function adopting(
   checked: AdoptCheck,
   by: { readonly reason: string; readonly actor: string },
 ): Promise<ExitCode> {
-  const interruption = new AbortController()
-  const interrupt = (): void => interruption.abort()
-  process.once('SIGINT', interrupt)
-  try {
+  return interruptible(async (signal) => {
     const report = await adoption.write(checked, {
       ...by,
-      signal: interruption.signal,
+      signal,
       onProgress: (lines) => out.progress(`${lines} lines adopted`),
     })
     out.result(report, reportText)
     return report.complete ? 0 : 130
-  } finally {
-    process.off('SIGINT', interrupt)
-  }
+  })
 }
 
 /** They are told one by one: "recorded already" would be untrue of them. */

@@ -14,7 +14,7 @@ import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { moment } from '../format/table.ts'
 import { withDatabase, type Parts } from '../project.ts'
-import { actorOf } from './replay.ts'
+import { actorOf } from '../actor.ts'
 
 const actionArgs = {
   apply: { type: 'boolean', description: 'Send it to the provider (default: preview only)' },

@@ -14,7 +14,7 @@ import { withDatabase, type Parts } from '../project.ts'
 import { timeOption } from '../time-option.ts'
 import { cancelCommand, refundCommand } from './billing-actions.ts'
 import { moveCommand } from './corrections.ts'
-import { actorOf } from './replay.ts'
+import { actorOf } from '../actor.ts'
 
 const commonArgs = {
   apply: { type: 'boolean', description: 'Make the changes (default: preview only)' },

@@ -5,7 +5,7 @@ import type { SubjectActor } from '../../workflow/subject-acts.ts'
 import { command, usageError, type CommandWorld } from '../command.ts'
 import { withDatabase } from '../project.ts'
 import { printable } from '../../observe/printable.ts'
-import { actorOf } from './replay.ts'
+import { requireBy } from '../actor.ts'
 
 const applyArgs = {
   apply: { type: 'boolean', description: 'Make the change (default: preview only)' },
@@ -21,8 +21,7 @@ function appliedBy(
   world: CommandWorld,
 ): SubjectActor | undefined {
   if (args.apply !== true) return undefined
-  if (!args.reason?.trim()) throw usageError('--reason is missing: it is recorded with the change')
-  return { reason: args.reason, actor: args.actor ?? actorOf(world) }
+  return requireBy(world, args, 'it is recorded with the change')
 }
 
 /** The command `credits take-back`. */

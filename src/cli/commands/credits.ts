@@ -6,7 +6,7 @@ import { command, commandGroup, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'
 import { optionalTime } from '../time-option.ts'
 import { takeBackCommand } from './corrections.ts'
-import { actorOf } from './replay.ts'
+import { byArgs, requireBy } from '../actor.ts'
 
 const grantCommand: CommandDef = command(
   { name: 'grant', description: 'Give credits without a sale, once per key' },
@@ -23,18 +23,17 @@ const grantCommand: CommandDef = command(
       description: 'Let them expire at this time, such as 30d (default: never)',
       valueHint: 'TIME',
     },
-    reason: { type: 'string', description: 'Reason for the audit log (required)' },
-    actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+    ...byArgs,
   },
   async ({ args, out, world }) => {
-    const { subject, credit, key, reason } = args
+    const { subject, credit, key } = args
     if (!/^[1-9]\d{0,15}$/.test(args.amount))
       throw usageError(`AMOUNT must be a positive whole number, not "${args.amount.slice(0, 80)}"`)
     if (!key?.trim()) throw usageError('--key is missing: it makes the command safe to repeat')
-    if (!reason?.trim()) throw usageError('--reason is missing: it is recorded with the grant')
+    const by = requireBy(world, args, 'it is recorded with the grant')
     const terms = { subject, credit, amount: Number(args.amount), key }
     const expiresAt = optionalTime('expires', args.expires, 'future')
-    const grant = { ...terms, expiresAt, reason, actor: args.actor ?? actorOf(world) }
+    const grant = { ...terms, expiresAt, ...by }
     return withDatabase(world, args.config, async (db, { parts }) => {
       const { balance, replayed, warnings } = await giveCredits(db, parts.config, grant)
       for (const warning of warnings) out.warn(printable(warning))

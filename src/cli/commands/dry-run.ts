@@ -11,6 +11,7 @@ import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { plural } from '../format/table.ts'
+import { interruptible } from '../shutdown.ts'
 
 /** As many differences as a JSON object holds; all are counted. */
 const mostInJson = 1000
@@ -25,14 +26,11 @@ export async function runDryRun(request: {
   const { world, out, config, since } = request
   if (since === undefined)
     throw usageError('--dry-run needs --since: the time from which to re-evaluate events')
-  const interruption = new AbortController()
-  const interrupt = (): void => interruption.abort()
-  process.once('SIGINT', interrupt)
-  try {
-    return await withDatabase(world, config, async (db, { parts }) => {
+  return interruptible((signal) =>
+    withDatabase(world, config, async (db, { parts }) => {
       const differences: DryRunDifference[] = []
       const report = await runConfiguredDryRun(db, parts.config, since, {
-        signal: interruption.signal,
+        signal,
         onProgress: ({ events, orders }) =>
           out.progress(`${plural(events, 'event')}, ${plural(orders, 'order')}`),
         onDifference: (difference) => {
@@ -42,13 +40,11 @@ export async function runDryRun(request: {
       })
       out.result(out.json ? { ...report, found: differences } : report, (safe) => reportText(safe))
       return report.differences === 0 ? 0 : 3
-    })
-  } catch (error) {
-    if (interruption.signal.aborted) return 130
-    throw error
-  } finally {
-    process.off('SIGINT', interrupt)
-  }
+    }).catch((error: unknown): ExitCode => {
+      if (signal.aborted) return 130
+      throw error
+    }),
+  )
 }
 
 function differenceText({

@@ -8,8 +8,8 @@ import { subjectsBehind } from '../../operator/customers/find-customer.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { command, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { plural } from '../format/table.ts'
+import { requireBy } from '../actor.ts'
 
 /** The command. */
 export const eraseCommand: CommandDef = command(
@@ -39,7 +39,7 @@ export const eraseCommand: CommandDef = command(
     actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
   },
   async ({ args, list, out, world }) => {
-    const { subject, reason, confirm } = args
+    const { subject, confirm } = args
     const also = list('also')
     const warn = async (db: Database): Promise<void> => {
       if (![subject, ...also].some((name) => name.includes('@')))
@@ -57,15 +57,13 @@ export const eraseCommand: CommandDef = command(
         out.result(await planErasure(db, { subject, also }), planText)
         return 0
       })
-    if (reason === undefined || reason.trim() === '')
-      throw usageError('--reason is missing: it is recorded with the erasure')
+    const by = requireBy(world, args, 'it is recorded with the erasure')
     if (confirm !== subject)
       throw usageError('--confirm must be the subject, typed again: erasure cannot be undone')
-    const actor = args.actor ?? actorOf(world)
     const giveUp = args['give-up']
     return withDatabase(world, args.config, async (db) => {
       await warn(db)
-      const request = { subject, also, reason, actor, confirm, giveUp }
+      const request = { subject, also, ...by, confirm, giveUp }
       const done = await applyErasure(db, request)
       out.result(done, (safe) => `${doneText(safe)}\n${scanText(safe)}`)
       return done.remaining.length === 0 ? 0 : 3

@@ -3,27 +3,18 @@
  * recorded in the commit of what it changes.
  */
 import type { CommandDef } from 'citty'
-import {
-  assignFinding,
-  dismissFinding,
-  type FindingActBy,
-} from '../../reconciliation/findings/actions.ts'
-import { command, usageError, type CommandWorld } from '../command.ts'
+import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
+import { command, usageError } from '../command.ts'
 import { requireFinding } from '../named-finding.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { moment } from '../format/table.ts'
 import { timeOption } from '../time-option.ts'
+import { byArgs, requireBy } from '../actor.ts'
 
 const idArg = {
   type: 'positional',
   description: 'Its id, or the first six characters or more',
   required: true,
-} as const
-
-const byArgs = {
-  reason: { type: 'string', description: 'Reason for the audit log (required)' },
-  actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
 } as const
 
 /** The command that gives a finding to somebody. */
@@ -38,7 +29,7 @@ export const assignCommand: CommandDef = command(
     const { owner } = args
     if (owner === undefined || owner.trim() === '')
       throw usageError('--owner is missing: name the new owner')
-    const by = byOf(world, args)
+    const by = requireBy(world, args)
     return withDatabase(world, args.config, async (db) => {
       const { finding_id: id, owner: from } = await requireFinding(db, args.id)
       const done = await assignFinding(db, id, owner, by)
@@ -70,7 +61,7 @@ export const dismissCommand: CommandDef = command(
   },
   async ({ args, out, world }) => {
     const until = untilOf(args.until)
-    const by = byOf(world, args)
+    const by = requireBy(world, args)
     return withDatabase(world, args.config, async (db) => {
       const { finding_id: id } = await requireFinding(db, args.id)
       const done = await dismissFinding(db, id, until, by)
@@ -84,16 +75,6 @@ export const dismissCommand: CommandDef = command(
     })
   },
 )
-
-/** @throws HookledgerError HKL_CLI_USAGE without a reason: an act that nobody can explain later is none */
-function byOf(
-  world: CommandWorld,
-  { reason, actor }: { readonly reason?: string | undefined; readonly actor?: string | undefined },
-): FindingActBy {
-  if (reason === undefined || reason.trim() === '')
-    throw usageError('--reason is missing: the audit log requires it')
-  return { reason, actor: actor ?? actorOf(world) }
-}
 
 function untilOf(text: string | undefined): Date {
   if (text === undefined)

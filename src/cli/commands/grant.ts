@@ -9,10 +9,10 @@ import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { moment } from '../format/table.ts'
 import { optionalTime } from '../time-option.ts'
 import { grantWarnings } from '../../app/subjects/suggestions.ts'
+import { byArgs, requireBy } from '../actor.ts'
 
 type GrantedEntitlement = Parameters<typeof giveAway>[2]['entitlements'][number]
 
@@ -38,14 +38,11 @@ export const grantCommand: CommandDef = command(
       valueHint: 'ID',
     },
     end: { type: 'string', description: 'End this grant instead', valueHint: 'ID' },
-    reason: { type: 'string', description: 'Reason for the audit log (required)' },
-    actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+    ...byArgs,
   },
   async ({ args, list, out, world }) => {
-    const { subject, reason, end } = args
-    if (reason === undefined || reason.trim() === '')
-      throw usageError('--reason is missing: it is recorded with the grant')
-    const by = { reason, actor: args.actor ?? actorOf(world) }
+    const { subject, end } = args
+    const by = requireBy(world, args, 'it is recorded with the grant')
     const terms = [subject, args.entitlement, args.until, args.id]
     if (end !== undefined) {
       if (terms.some((each) => each !== undefined))

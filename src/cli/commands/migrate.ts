@@ -20,9 +20,9 @@ import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { connect, openProject, type Project } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { retireVersion } from './retire-version.ts'
 import { plural } from '../format/table.ts'
+import { actorOf } from '../actor.ts'
 
 /** The command. */
 export const migrateCommand: CommandDef = command(

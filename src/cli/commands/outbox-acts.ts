@@ -15,17 +15,12 @@ import type { ExitCode } from '../exit-codes.ts'
 import { requireOperation } from '../named-operation.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { plural } from '../format/table.ts'
+import { byArgs, requireBy } from '../actor.ts'
 
 const idArg = {
   type: 'positional',
   description: 'Its id or its first six characters, its key, or the key of outbox.add',
-} as const
-
-const byArgs = {
-  reason: { type: 'string', description: 'Reason for the audit log (required)' },
-  actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
 } as const
 
 type By = Parameters<OutboxActs['discard']>[1]
@@ -107,10 +102,7 @@ async function acting(
   },
   work: (context: Acting) => Promise<ExitCode>,
 ): Promise<ExitCode> {
-  const { reason } = args
-  if (reason === undefined || reason.trim() === '')
-    throw usageError('--reason is missing: the audit log requires it')
-  const by = { reason, actor: args.actor ?? actorOf(world) }
+  const by = requireBy(world, args)
   return withDatabase(world, args.config, async (db, { parts }) => {
     if (args.destination !== undefined)
       await requireDestination(db, parts.config.destinations, args.destination)

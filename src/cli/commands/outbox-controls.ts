@@ -4,7 +4,7 @@ import { resendOperation, setPaused } from '../../operator/outbox/controls.ts'
 import { command } from '../command.ts'
 import { requireOperation } from '../named-operation.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
+import { actorOf } from '../actor.ts'
 
 const auditArgs = {
   reason: {

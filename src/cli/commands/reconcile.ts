@@ -9,8 +9,9 @@ import { progressText, reportText, reportView } from '../format/reconcile-text.t
 import type { Output } from '../format/output.ts'
 import { openProject, type Parts } from '../project.ts'
 import { isRunning } from './replay-results.ts'
-import { actorOf } from './replay.ts'
 import { optionalTime } from '../time-option.ts'
+import { actorOf } from '../actor.ts'
+import { interruptible } from '../shutdown.ts'
 
 /** The command. */
 export const reconcileCommand: CommandDef = command(
@@ -52,10 +53,7 @@ export const reconcileCommand: CommandDef = command(
     if (from !== undefined && from >= (to ?? now))
       throw usageError(`--from must be before ${to === undefined ? 'now' : '--to'}`)
     const { parts } = await openProject(world, args.config)
-    const interruption = new AbortController()
-    const interrupt = (): void => interruption.abort()
-    process.once('SIGINT', interrupt)
-    try {
+    return interruptible(async (signal) => {
       const reconciler = await parts.reconciler({ decide: standIn(parts, out) })
       const report = await reconciler.run({
         how: from !== undefined ? 'range' : args.deep === true ? 'deep' : 'manual',
@@ -64,16 +62,13 @@ export const reconcileCommand: CommandDef = command(
         ...(list('kind').length > 0 && { kinds: list('kind') }),
         from,
         to,
-        signal: interruption.signal,
+        signal,
         onProgress: (progress) => out.progress(progressText(progress)),
       })
       out.result(reportView(report), reportText)
-      if (interruption.signal.aborted) return 130
+      if (signal.aborted) return 130
       return report.complete ? 0 : 1
-    } finally {
-      process.off('SIGINT', interrupt)
-      await parts.close()
-    }
+    }).finally(() => parts.close())
   },
 )
 

@@ -19,9 +19,9 @@ import type { ExitCode } from '../exit-codes.ts'
 import { requireFinding } from '../named-finding.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { choiceLines, planJson, planText, reportJson, reportText } from '../format/repair-text.ts'
 import { decoderFor } from '../../import/text-file.ts'
+import { byArgs, requireBy } from '../actor.ts'
 
 const findingArg = {
   type: 'positional',
@@ -69,20 +69,17 @@ const applyCommand: CommandDef = command(
         'Apply this saved "repair plan --json", unless anything changed (default: a new plan)',
       valueHint: 'FILE',
     },
-    reason: { type: 'string', description: 'Reason for the audit log (required)' },
-    actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+    ...byArgs,
   },
   async ({ args, out, world }) => {
-    const { reason, choice, to } = args
-    if (reason === undefined || reason.trim() === '')
-      throw usageError('--reason is missing: it is recorded with the repair')
+    const { choice, to } = args
+    const by = requireBy(world, args, 'it is recorded with the repair')
     if (args.plan !== undefined && (choice !== undefined || to !== undefined))
       throw usageError('--plan already specifies the repair: leave --choice and --to out')
     const given = args.plan === undefined ? undefined : readPlan(resolve(world.cwd, args.plan))
     return withRepairs(world, args, out, async (repairs, finding) => {
       if (given !== undefined && given.finding_id !== finding.finding_id)
         throw usageError(`the plan in ${args.plan} is for finding ${given.finding_id}`)
-      const by = { reason, actor: args.actor ?? actorOf(world) }
       const report = await repairs.apply(finding.finding_id, by, {
         choice,
         to,

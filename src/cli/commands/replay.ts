@@ -3,7 +3,6 @@
  * recorded; an event with a final decision answers with it.
  */
 import type { CommandDef } from 'citty'
-import { userInfo } from 'node:os'
 import type { Database } from '../../postgres/executor.ts'
 import {
   planReplay,
@@ -28,6 +27,8 @@ import { runRedecide } from './redecide.ts'
 import { plural } from '../format/table.ts'
 import { optionalTime, timeRange } from '../time-option.ts'
 import { awaitResults, resultsText } from './replay-results.ts'
+import { actorOf } from '../actor.ts'
+import { interruptible } from '../shutdown.ts'
 
 /** The options of every act of an operator, and which of several sources is meant. */
 export const reasonArgs = {
@@ -194,16 +195,6 @@ export async function runReplay(request: ReplayRequest): Promise<ExitCode> {
   })
 }
 
-/** The operating system's name of who runs this. */
-export function actorOf(world: CommandWorld): string {
-  if (world.environment.user !== undefined) return world.environment.user
-  try {
-    return userInfo().username
-  } catch {
-    return 'operator' // an id without a name, as in many containers
-  }
-}
-
 async function replayOne(
   db: Database,
   out: Output,
@@ -245,28 +236,23 @@ async function replayFiltered(
 ): Promise<ExitCode> {
   const plan = await planReplay(db, filter, states)
   out.note(planText(plan))
-  const interruption = new AbortController()
-  const interrupt = (): void => interruption.abort()
-  process.once('SIGINT', interrupt)
-  try {
+  return interruptible(async (signal) => {
     const keys: string[] = []
     const report = await replayMany(db, filter, plan, by, {
-      signal: interruption.signal,
+      signal,
       onProgress: (each, replayed) => {
         keys.push(...replayed)
         out.progress(`${each.replayed} replayed`)
       },
     })
-    const results = await awaitResults(db, keys, interruption.signal)
+    const results = await awaitResults(db, keys, signal)
     out.result(
       { matched: plan.matched, ...report, results },
       (safe) => reportText(safe) + resultsText(results),
     )
-    if (interruption.signal.aborted) return 130
+    if (signal.aborted) return 130
     return report.expired + results.failed > 0 ? 1 : 0
-  } finally {
-    process.off('SIGINT', interrupt)
-  }
+  })
 }
 
 function planText(plan: ReplayPlan): string {

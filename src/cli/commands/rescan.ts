@@ -4,7 +4,7 @@ import { rescanRows } from '../../orders/rules/rescan.ts'
 import { command, usageError } from '../command.ts'
 import { plural } from '../format/table.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
+import { requireBy } from '../actor.ts'
 
 /** The command. */
 export const rescanCommand: CommandDef = command(
@@ -19,13 +19,11 @@ export const rescanCommand: CommandDef = command(
     actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
   },
   async ({ args, out, world }) => {
-    const { reason = '', 'dry-run': isDryRun = false } = args
-    if (!isDryRun && reason.trim() === '')
-      throw usageError('--reason is missing: the audit log requires it')
+    const { 'dry-run': isDryRun = false } = args
+    const by = isDryRun ? null : requireBy(world, args)
     return withDatabase(world, args.config, async (db, { parts }) => {
       const { orders } = parts.config
       if (orders === null) throw usageError('rescan needs the orders option')
-      const by = isDryRun ? null : { reason, actor: args.actor ?? actorOf(world) }
       const report = { ...(await rescanRows(db, orders.rows, by)), dry_run: isDryRun }
       out.result(report, ({ rows, examples }) => {
         if (rows === 0)

@@ -5,11 +5,12 @@
 import type { CommandDef } from 'citty'
 import { compareShadow, endShadow } from '../../repair/shadow/shadow.ts'
 import { listShadowDifferences, type ShadowDifferenceView } from '../../operator/status/shadow.ts'
-import { command, commandGroup, usageError } from '../command.ts'
+import { command, commandGroup } from '../command.ts'
 import { rowLimit } from '../limit.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { columns, plural } from '../format/table.ts'
+import { byArgs, requireBy } from '../actor.ts'
+import { interruptible } from '../shutdown.ts'
 
 const listCommand: CommandDef = command(
   {
@@ -44,21 +45,15 @@ const endCommand: CommandDef = command(
   { name: 'end', description: "End shadow mode and activate the workflow's entitlements" },
   {
     workflow: { type: 'positional', description: "The workflow's name", required: true },
-    reason: { type: 'string', description: 'Reason for the audit log (required)' },
-    actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
+    ...byArgs,
   },
   async ({ args, out, world }) => {
-    const { reason, workflow } = args
-    if (reason === undefined || reason.trim() === '')
-      throw usageError('--reason is missing: the audit log requires it')
-    const by = { reason, actor: args.actor ?? actorOf(world) }
-    const interruption = new AbortController()
-    const interrupt = (): void => interruption.abort()
-    process.once('SIGINT', interrupt)
-    try {
-      return await withDatabase(world, args.config, async (db, { parts }) => {
+    const { workflow } = args
+    const by = requireBy(world, args)
+    return interruptible((signal) =>
+      withDatabase(world, args.config, async (db, { parts }) => {
         const report = await endShadow(db, parts.config, workflow, by, {
-          signal: interruption.signal,
+          signal,
           onProgress: (orders) => out.progress(`${orders} orders`),
         })
         out.result(
@@ -67,10 +62,8 @@ const endCommand: CommandDef = command(
             `${safe.workflow}: ${plural(safe.entitlements, 'entitlement')} of ${plural(safe.orders, 'order')} activated${safe.complete ? '' : '; interrupted: run it again to finish'}`,
         )
         return report.complete ? 0 : 130
-      })
-    } finally {
-      process.off('SIGINT', interrupt)
-    }
+      }),
+    )
   },
 )
 

@@ -4,18 +4,13 @@
  */
 import type { CommandDef } from 'citty'
 import { linkCustomer, mergeSubjects, subjectNow } from '../../app/subjects/subjects.ts'
-import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'
+import { command, commandGroup, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'
-import { actorOf } from './replay.ts'
 import { similarSubject } from '../../app/subjects/suggestions.ts'
 import { printable } from '../../observe/printable.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { Output } from '../format/output.ts'
-
-const byArgs = {
-  reason: { type: 'string', description: 'Reason for the audit log (required)' },
-  actor: { type: 'string', description: 'Actor for the audit log (default: OS user)' },
-} as const
+import { byArgs, requireBy } from '../actor.ts'
 
 const linkCommand: CommandDef = command(
   { name: 'link', description: "Link a provider's customer to a subject" },
@@ -40,7 +35,7 @@ const linkCommand: CommandDef = command(
     ...byArgs,
   },
   async ({ args, out, world }) => {
-    const by = reasonOf(args, world)
+    const by = requireBy(world, args)
     return withDatabase(world, args.config, async (db, { parts: { config } }) => {
       const { customer, subject, account, replace } = args
       const source = args.source ?? onlyOf([...config.sources.keys()])
@@ -73,7 +68,7 @@ const mergeCommand: CommandDef = command(
     ...byArgs,
   },
   async ({ args, out, world }) => {
-    const by = reasonOf(args, world)
+    const by = requireBy(world, args)
     return withDatabase(world, args.config, async (db) => {
       const { from, into } = args
       for (const subject of [from, into]) await warnOfTypo(db, out, subject)
@@ -97,15 +92,6 @@ export const subjectCommand: CommandDef = commandGroup(
   { name: 'subject', description: 'Link customers and merge subjects' },
   { link: linkCommand, merge: mergeCommand },
 )
-
-function reasonOf(
-  { reason, actor }: { readonly reason?: string | undefined; readonly actor?: string | undefined },
-  world: CommandWorld,
-): { readonly reason: string; readonly actor: string } {
-  if (reason === undefined || reason.trim() === '')
-    throw usageError('--reason is missing: the audit log requires it')
-  return { reason, actor: actor ?? actorOf(world) }
-}
 
 function onlyOf(sources: readonly string[]): string {
   const [only] = sources

@@ -5,93 +5,23 @@ import { printableData } from '../../observe/printable.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
 import { moment } from './table.ts'
+import { planAnswer, reportAnswer } from '../../operator/findings/repair-views.ts'
 
 /** A plan with the keys that `--json` prints. */
 export function planJson(plan: RepairPlan): object {
-  return {
-    plan_id: plan.id,
-    finding_id: plan.findingId,
-    kind: plan.kind,
-    choice: plan.choice,
-    order:
-      plan.order === null
-        ? null
-        : {
-            order_id: plan.order.id,
-            workflow: plan.order.workflow,
-            from: plan.order.from,
-            to: plan.order.to,
-            decided: plan.order.decided,
-            version: plan.order.version,
-            subject: plan.order.subject,
-            expected: plan.order.expected,
-          },
-    payments: plan.payments.map(({ id, amount, currency, known }) => ({
-      payment_id: id,
-      amount,
-      currency,
-      known,
-    })),
-    voided: plan.voided.map(({ id }) => id),
-    effects: plan.effects.map(({ type, reference, amount, currency, payment, data }) => ({
-      effect_type: type,
-      effect_reference: reference,
-      amount,
-      currency,
-      payment_id: payment,
-      data,
-    })),
-    entitle:
-      plan.entitle?.map(({ subject, entitlement, quantity, validUntil, active }) => ({
-        subject,
-        entitlement,
-        quantity,
-        valid_until: validUntil?.toISOString() ?? null,
-        active,
-      })) ?? null,
-    granted: plan.granted,
-    revoked: plan.revoked,
-    operations: plan.operations.map(({ operationId, destination, name, effect }) => ({
-      operation_id: operationId,
-      destination,
-      name,
-      effect_type: effect?.type ?? null,
-      effect_reference: effect?.reference ?? null,
-    })),
-    refund: plan.refund,
-    records: plan.records.map(({ reference, says }) => ({ ...reference, says })),
-    summary: plan.summary,
-    choices: plan.choices,
-  }
+  const answer = planAnswer(plan)
+  // The API sends the version as text, and the command line as a number.
+  const order = plan.order && { ...answer.order, version: plan.order.version }
+  return { ...answer, order, choices: plan.choices }
 }
 
 /** What a repair came to, with the keys that `--json` prints. */
-export function reportJson({
-  outcome,
-  findingId,
-  repair,
-  plan,
-  finding,
-  problem,
-}: RepairReport): object {
-  return {
-    outcome,
-    finding_id: findingId,
-    finding: finding === 'waiting' ? 'repairing' : finding,
-    verified: repair?.verifiedAt !== null && repair?.verifiedAt !== undefined,
-    verified_at: repair?.verifiedAt?.toISOString() ?? null,
-    repair_id: repair?.repairId ?? null,
-    choice: repair?.choice ?? null,
-    order_id: repair?.orderId ?? null,
-    from: repair?.from ?? null,
-    to: repair?.to ?? null,
-    decision_id: repair?.decisionId ?? null,
-    reason: repair?.reason ?? null,
-    actor: repair?.actor ?? null,
-    applied_at: repair?.appliedAt.toISOString() ?? null,
-    operations: plan?.operations.map(({ operationId }) => operationId) ?? [],
-    problem,
-  }
+export function reportJson(report: RepairReport): object {
+  const { outcome, finding_id, finding, ...rest } = reportAnswer(report)
+  const verified = rest.verified_at !== null
+  // The API sends the decision's id as text, and the command line as a number.
+  const decision_id = report.repair?.decisionId ?? null
+  return { outcome, finding_id, finding, verified, ...rest, decision_id }
 }
 
 /** A plan for a person. */

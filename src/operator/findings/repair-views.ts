@@ -103,11 +103,11 @@ export function planAnswer(plan: RepairPlan): View<typeof repairPlan> {
     kind: plan.kind,
     choice: plan.choice,
     order: order === null ? null : orderAnswer(order),
-    payments: plan.payments.map(({ id, known, ...of }) => ({
+    payments: plan.payments.map(({ id, amount, currency, known }) => ({
       payment_id: id,
+      amount,
+      currency,
       known,
-      amount: of.amount,
-      currency: of.currency,
     })),
     voided: plan.voided.map(({ id }) => id),
     effects: plan.effects.map(({ type, reference, amount, currency, payment, data }) => ({
@@ -119,9 +119,12 @@ export function planAnswer(plan: RepairPlan): View<typeof repairPlan> {
       data,
     })),
     entitle:
-      plan.entitle?.map(({ validUntil, ...each }) => ({
-        ...each,
+      plan.entitle?.map(({ subject, entitlement, quantity, validUntil, active }) => ({
+        subject,
+        entitlement,
+        quantity,
         valid_until: validUntil?.toISOString() ?? null,
+        active,
       })) ?? null,
     granted: plan.granted,
     revoked: plan.revoked,
@@ -132,15 +135,7 @@ export function planAnswer(plan: RepairPlan): View<typeof repairPlan> {
       effect_type: effect?.type ?? null,
       effect_reference: effect?.reference ?? null,
     })),
-    refund:
-      refund === null
-        ? null
-        : {
-            payment: refund.payment,
-            account: refund.account,
-            amount: refund.amount,
-            currency: refund.currency,
-          },
+    refund,
     records: plan.records.map(({ reference: { kind, id, account }, says }) => ({
       kind,
       id,
