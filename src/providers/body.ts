@@ -4,6 +4,7 @@
  * here is a convenience that can be absent, with a reason.
  */
 import { Buffer, isUtf8 } from 'node:buffer'
+import { isRecord } from '../core/json-values.ts'
 
 /** How large a body's structure may be. */
 export interface BodyLimits {
@@ -45,7 +46,7 @@ export function readBody(bytes: Uint8Array, limits: BodyLimits = {}): ReadBody {
   if (typeof shape === 'string') return { ok: false, reason: shape }
   const value = parse(text)
   if (value === undefined) return { ok: false, reason: 'not_json' }
-  if (!isObject(value)) return { ok: false, reason: 'not_object' }
+  if (!isRecord(value)) return { ok: false, reason: 'not_object' }
   const census = { keys: 0, protoKeys: 0 }
   countKeys(value, census)
   const warnings: BodyWarning[] = []
@@ -56,11 +57,8 @@ export function readBody(bytes: Uint8Array, limits: BodyLimits = {}): ReadBody {
   return { ok: true, value, warnings }
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function parse(text: Buffer): unknown {
+/** Undefined if the text is not JSON. */
+export function parse(text: Buffer): unknown {
   try {
     return JSON.parse(text.toString('utf8'))
   } catch {

@@ -4,7 +4,7 @@
  */
 import { Buffer, isUtf8 } from 'node:buffer'
 import { freezeJson } from '../workflow/any-event.ts'
-import { readBody, type BodyProblem } from './body.ts'
+import { parse, readBody, type BodyProblem } from './body.ts'
 
 /** How large a body's structure may be. */
 export interface StoredBodyLimits {
@@ -29,9 +29,7 @@ export function readStoredBody(bytes: Uint8Array, limits: StoredBodyLimits): Sto
     return read.ok ? { ok: true, value: freezeJson(read.value) } : read
   }
   if (!isUtf8(bytes)) return { ok: false, reason: 'not_utf8' }
-  const value = parse(
-    Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8'),
-  )
+  const value = parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))
   if (value === undefined) return { ok: false, reason: 'not_json' }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     return { ok: false, reason: 'not_object' }
@@ -40,14 +38,6 @@ export function readStoredBody(bytes: Uint8Array, limits: StoredBodyLimits): Sto
   if (census.tooDeep) return { ok: false, reason: 'too_deep' }
   if (census.keys > limits.keys) return { ok: false, reason: 'too_many_keys' }
   return { ok: true, value: value as Readonly<Record<string, unknown>> }
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 interface Census {

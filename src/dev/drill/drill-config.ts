@@ -2,11 +2,12 @@
  * What a configuration may say about drills, and what is refused: nothing that is played may be missing, and
  * nothing may be half said.
  */
-import { HookledgerError } from '../../core/errors.ts'
 import { nearest } from '../../core/nearest.ts'
 import type { Hookledger } from '../../hookledger.ts'
 import type { Destination } from '../../outbox/destination.ts'
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
+import { isRecord } from '../../core/json-values.ts'
+import { invalid } from '../../config/config-problem.ts'
 
 /** What a configuration exports as `drill`. All of it may be left out. */
 export interface DrillConfig {
@@ -47,7 +48,7 @@ export function drillConfigOf(exported: unknown): DrillConfig {
       throw invalid(`drill.${name} is unknown${near === null ? '' : `, did you mean ${near}?`}`)
     }
     if (name === 'events') {
-      if (value === undefined || (isObject(value) && Object.values(value).every(isListOfObjects)))
+      if (value === undefined || (isRecord(value) && Object.values(value).every(isListOfObjects)))
         continue
       throw invalid('drill.events must list event bodies by source, such as { stripe: [event] }')
     }
@@ -58,14 +59,6 @@ export function drillConfigOf(exported: unknown): DrillConfig {
   return exported as DrillConfig
 }
 
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
 function isListOfObjects(value: unknown): boolean {
-  return Array.isArray(value) && value.every(isObject)
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', message)
+  return Array.isArray(value) && value.every(isRecord)
 }

@@ -24,6 +24,7 @@ import { createCommitProxy } from './proxy/commit-proxy.ts'
 import { startDestinationDouble } from './world/destination-double.ts'
 import { startProviderDouble } from './world/provider-double.ts'
 import { openScratch } from './world/scratch.ts'
+import { invalid } from '../../config/config-problem.ts'
 
 /** What is drilled, and how. */
 export interface DrillOptions {
@@ -132,10 +133,6 @@ function requireHistories({ workflows }: ResolvedConfig, others: number): void {
     throw invalid(
       `workflow ${without.map(({ name }) => `"${name}"`).join(', ')} has no histories: add some that its provider can produce (histories: [{ name, events }]); a drill cannot test it otherwise`,
     )
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', message)
 }
 
 function chosen(

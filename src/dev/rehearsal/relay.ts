@@ -1,11 +1,11 @@
 /** The local server that every request of a rehearsal goes through. Only its target differs between the modes. */
 import { randomUUID } from 'node:crypto'
-import { createServer, type IncomingMessage } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Stripe from 'stripe'
 import { createStripeClient } from '../../providers/stripe/records/stripe-sdk.ts'
+import { serveLocally } from '../testing/local-server.ts'
 
 /** A request to Stripe's API. `path` includes the query. */
 export interface Call {
@@ -97,7 +97,7 @@ export async function openRelay(target: Target, signal: AbortSignal): Promise<Re
       exchanges.push({ ...call, ...reply })
     return reply
   }
-  const server = createServer((request, response) => {
+  const { url, close } = await serveLocally((request, response) => {
     pass(request).then(
       ({ status, body, requestId }) => {
         response.writeHead(status, {
@@ -109,19 +109,11 @@ export async function openRelay(target: Target, signal: AbortSignal): Promise<Re
       () => response.destroy(),
     )
   })
-  await new Promise<void>((resolve, reject) =>
-    server.once('error', reject).listen(0, '127.0.0.1', resolve),
-  )
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   return {
     url,
     api: createStripeClient({ base: url, key: relayKey, callMs: 60_000 }, signal).client as Stripe,
     exchanges,
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve())
-        server.closeAllConnections()
-      }),
+    close,
   }
 }
 

@@ -1,13 +1,12 @@
 /** Serves a billing adapter's simulator over HTTP, and signs its webhooks. */
-import { once } from 'node:events'
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import type { SellerSimulator } from '../../billing/rules/simulator.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
 import { Rejection } from '../../providers/seller/simulated-account.ts'
 import type { MockSeller } from './conformance-shop.ts'
+import { serveLocally } from './local-server.ts'
 
 /** A running simulator. Its `source` is the given one, pointed at it. */
 export interface SimulatedSeller extends MockSeller, SellerSimulator {
@@ -54,7 +53,7 @@ export async function simulateSeller({
         request.method === 'POST' || request.method === 'PATCH' ? await json(request) : undefined,
     })
   }
-  const server = createServer((request, response) => {
+  const { url: apiBase, close } = await serveLocally((request, response) => {
     seller.requests++
     response.setHeader('content-type', 'application/json')
     respond(request, response).then(
@@ -71,8 +70,6 @@ export async function simulateSeller({
       },
     )
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const apiBase = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const source = standIn({ secret: simulatedSecret, apiKey: 'simulated', apiBase })
   let count = 0
   const sign = (event: object): SignedRequest => {
@@ -91,10 +88,7 @@ export async function simulateSeller({
     apiBase,
     loseResponse: (isLost = true) => void (losesResponse = isLost),
     takeDeliveries: () => simulator.takeEvents().map(sign),
-    async close() {
-      server.closeAllConnections()
-      await once(server.close(), 'close')
-    },
+    close,
   })
   return seller
 }

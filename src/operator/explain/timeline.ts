@@ -15,6 +15,7 @@ import type { OrderRecord } from './order-record.ts'
 import { repairEntries } from './repair-story.ts'
 import type { TimelineEntry } from './timeline-entry.ts'
 import { ordersWorkflowName } from '../../orders/rules/options.ts'
+import { textsOf, isRecord } from '../../core/json-values.ts'
 
 /** Entries of the same moment stand in this order: causes first. */
 const order: readonly TimelineEntry['what'][] = [
@@ -137,10 +138,10 @@ function decisionDetails(record: OrderRecord, decision: DecisionView): string[] 
     ...ownOperation(record, decision.kind, evidence['operation']),
     ...decidedAnew(evidence['redecided']),
     ...pairs(evidence['absorbed']).map((name) => `${name} already recorded: no change`),
-    ...texts(evidence['granted']).map((name) => `granted ${name}`),
-    ...texts(evidence['revoked']).map((name) => `revoked ${name}`),
-    ...texts(evidence['would_grant']).map((name) => `in shadow: would grant ${name}`),
-    ...texts(evidence['would_send']).map((name) => `in shadow: would send ${name}`),
+    ...textsOf(evidence['granted']).map((name) => `granted ${name}`),
+    ...textsOf(evidence['revoked']).map((name) => `revoked ${name}`),
+    ...textsOf(evidence['would_grant']).map((name) => `in shadow: would grant ${name}`),
+    ...textsOf(evidence['would_send']).map((name) => `in shadow: would send ${name}`),
     `decision ${id} by ${decision.actor}${decision.workflow_version === null ? '' : `, version ${decision.workflow_version}`}${decision.attempts > 1 ? `, attempt ${decision.attempts}` : ''}`,
   ]
 }
@@ -271,14 +272,6 @@ export function effectName(type: string, reference: string): string {
 /** An amount with its currency, or nothing. */
 export function money(amount: bigint | null, currency: string | null): string {
   return amount === null || currency === null ? '' : formatMoney({ amount, currency })
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function texts(value: unknown): string[] {
-  return Array.isArray(value) ? value.filter((each) => typeof each === 'string') : []
 }
 
 /** `[[type, reference], …]` as the engine writes them. */

@@ -1,6 +1,7 @@
 /** What the decisions of orders say, read for those that are looked at closely. */
 import type { Executor } from '../../postgres/executor.ts'
 import type { DecidedMove } from './decided.ts'
+import { textsOf } from '../../core/json-values.ts'
 
 /** How much of an entitlement a decision stated, and until when. */
 export interface StatedFigures {
@@ -64,10 +65,6 @@ function decisionOf(row: DecisionRow): OrderDecision {
     opening:
       row.kind === 'opened' ? { subject: textOf(subject), expected: textOf(expected) } : null,
   }
-}
-
-function textsOf(value: unknown): readonly string[] {
-  return Array.isArray(value) ? value.filter((each) => typeof each === 'string') : []
 }
 
 function textOf(value: unknown): string | null {

@@ -8,6 +8,7 @@ import type { Claim } from '../../workflow/resolve-event.ts'
 import { endDifference, outcomeDifference, pairOf, stepText } from './dry-run-compare.ts'
 import type { DryRunDifference, RecordedStep } from './dry-run-compare.ts'
 import type { OrderFacts } from './dry-run-facts.ts'
+import { textsOf } from '../../core/json-values.ts'
 
 /** What is decided of a claim, changing `ledger`; an error that the user's code threw comes back. */
 export type Fold = (
@@ -105,8 +106,8 @@ export class OrderRun {
   #entitle({ evidence, decisionId }: RecordedStep): void {
     const ledger = this.#ledger
     const changed = new Map<string, boolean>()
-    for (const pair of texts(evidence['granted'])) changed.set(pair, true)
-    for (const pair of texts(evidence['revoked'])) changed.set(pair, false)
+    for (const pair of textsOf(evidence['granted'])) changed.set(pair, true)
+    for (const pair of textsOf(evidence['revoked'])) changed.set(pair, false)
     const figures = statedIn(evidence)
     const known = new Map(ledger.entitlements.map((row) => [pairOf(row), row]))
     const rows = this.#facts.entitlements
@@ -288,8 +289,4 @@ function statedIn({
       ],
     ),
   )
-}
-
-function texts(value: unknown): string[] {
-  return Array.isArray(value) ? value.filter((each) => typeof each === 'string') : []
 }

@@ -2,6 +2,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { RecordReference } from '../../workflow/records.ts'
+import { isRecord } from '../../core/json-values.ts'
 
 /** The provider, account and environment of a row of `sources`. */
 export interface SourceRow {
@@ -153,10 +154,6 @@ export async function endingAct(
     values: [findingId],
   })
   return row === undefined ? null : { ...row, at: new Date(row.at).toISOString() }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** The ids of payments that a finding's figures name (`payment`, `payments: 'pi_1, pi_2'`). */

@@ -11,6 +11,7 @@ import {
   type DecidedGrant,
   type DecidedMove,
 } from '../../reconciliation/checks/decided.ts'
+import { presentName } from '../../reconciliation/checks/judge-order.ts'
 
 /** Where an order stands. */
 export interface Standing {
@@ -111,13 +112,6 @@ function figuresOf(json: string | null): [string, StatedFigures][] {
       validUntil: typeof each?.valid_until === 'string' ? new Date(each.valid_until) : null,
     },
   ])
-}
-
-/** A state that was recorded under a name that the workflow has renamed since. */
-function presentName(workflow: Workflow, state: string | null): string | null {
-  if (state === null || workflow.states.has(state)) return state
-  for (const [name, { renamedFrom }] of workflow.states) if (renamedFrom === state) return name
-  return state
 }
 
 function textsOf(json: string | null): string[] {

@@ -18,6 +18,7 @@ import { isLockConflict } from '../../postgres/lock-retry.ts'
 import { retry } from '../../runtime/retry.ts'
 import { shadowDifferences, type ShadowAnswer } from '../../workflow/shadow-difference.ts'
 import type { AppEntitlement, AppEntitlements, ResolvedConfig } from '../../config/options.ts'
+import { invalid } from '../../config/config-problem.ts'
 
 /** What a comparison came to. */
 export interface ShadowComparison {
@@ -181,8 +182,4 @@ const patienceMs = 30_000
 
 function patiently<T>(work: () => Promise<T>): Promise<T> {
   return retry(work, { when: isLockConflict, forMs: patienceMs })
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', message)
 }

@@ -3,9 +3,9 @@
  * it says in its log it did, whatever the caller came to know of it.
  */
 import { createHash } from 'node:crypto'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { SeenCall } from '../oracle/verdict.ts'
+import { serveLocally } from '../../testing/local-server.ts'
 
 /**
  * `refuse`: 503, nothing done. `lose`: done, and the connection cut before the answer. `silent`: done, and never answered.
@@ -31,10 +31,11 @@ export interface DestinationDouble {
 /** Starts it on a free port. */
 export async function startDestinationDouble(): Promise<DestinationDouble> {
   const state: State = { listener: null, calls: [], faults: [], done: new Set() }
-  const server = createServer((request, response) => void answer(state, request, response))
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const { url, close } = await serveLocally(
+    (request, response) => void answer(state, request, response),
+  )
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url,
     get calls() {
       return state.calls
     },
@@ -48,15 +49,8 @@ export async function startDestinationDouble(): Promise<DestinationDouble> {
       state.listener = null
       state.done.clear()
     },
-    close: () => closeServer(server),
+    close,
   }
-}
-
-/** Ends a server with everything that is connected to it. */
-export async function closeServer(server: Server): Promise<void> {
-  const closed = new Promise<void>((resolve) => server.close(() => resolve()))
-  server.closeAllConnections()
-  await closed
 }
 
 interface State {

@@ -3,17 +3,16 @@
  * made. It answers as Stripe does, pages as Stripe does, and fails as it is told to. Other providers' simulators are served
  * under `/sellers/<source>`.
  */
-import { createServer, type RequestListener, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { RequestListener, ServerResponse } from 'node:http'
 import type { SellerSimulator } from '../../../billing/rules/simulator.ts'
 import type { ResolvedConfig } from '../../../config/options.ts'
 import type { History } from '../../../workflow/workflow.ts'
 import { paymentsAfter } from '../order-histories.ts'
 import type { SellerHistory } from '../seller-histories.ts'
-import { closeServer } from './destination-double.ts'
 import { embeddedPrices, readFixed, type Fields } from './fixed-objects.ts'
 import type { Signed } from './sender.ts'
 import type { ServedRecords } from './stand-in-records.ts'
+import { serveLocally } from '../../testing/local-server.ts'
 
 /** How the API fails: an error of its own, too many requests, or a connection that is cut. */
 export type ProviderFault = 'error' | 'limit' | 'drop'
@@ -49,14 +48,13 @@ export async function startProviderDouble(
   for (const [name, { source }] of sources)
     if (source.billing?.simulate) empty.set(name, await source.billing.simulate())
   const state: State = { objects: new Map(), sellers: empty, faults: [], requests: 0 }
-  const server = createServer((request, response) => {
+  const { url, close } = await serveLocally((request, response) => {
     if (state.live) return state.live(request, response)
     request.resume()
     answer(state, new URL(request.url ?? '/', 'http://localhost'), response)
   })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url,
     get requests() {
       return state.requests
     },
@@ -85,7 +83,7 @@ export async function startProviderDouble(
     },
     forward: (listener) => void (state.live = listener),
     fail: (faults) => void state.faults.push(...faults),
-    close: () => closeServer(server),
+    close,
   }
 }
 

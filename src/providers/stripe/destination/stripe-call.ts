@@ -6,6 +6,7 @@
 import { PermanentError } from '../../../core/errors.ts'
 import { bigintsAsText, jsonBody, requestBytes } from '../../../outbox/destinations/json-body.ts'
 import { operationMetadata, stripeFinding } from './stripe-objects.ts'
+import { isRecord } from '../../../core/json-values.ts'
 
 /** What a send to Stripe asks for. */
 export interface StripeCall {
@@ -92,10 +93,6 @@ function checkShape(body: unknown): StripeCall {
 
 function isId(value: unknown): boolean {
   return typeof value === 'string' && /^[\w-]{1,255}$/.test(value)
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /**

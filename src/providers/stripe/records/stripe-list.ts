@@ -12,6 +12,7 @@ import { keepableName } from '../../event-naming.ts'
 import { comesAgain, nextCursor, readCursor } from '../../page-cursor.ts'
 import type { StripeApi, StripeRead } from './stripe-api.ts'
 import { expansionsOf, type StripeKind } from './stripe-kinds.ts'
+import { isRecord } from '../../../core/json-values.ts'
 
 /** An object with what every record has. */
 export interface StripeObject extends Readonly<Record<string, unknown>> {
@@ -154,10 +155,6 @@ export function checkedObject(
     Number.isInteger(created)
   if (!isWhole) throw garbage(kind, 'the response is not a record of this kind')
   return object as StripeObject
-}
-
-function isRecord(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function garbage(kind: StripeKind, what: string): RecordsError {

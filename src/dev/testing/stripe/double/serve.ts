@@ -1,10 +1,9 @@
 /**
  * The simulated provider on a port of its own.
  */
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { warnUnknown } from '../../../../core/unknown-options.ts'
 import type { StripeDouble } from './stripe-double.ts'
+import { serveLocally } from '../../local-server.ts'
 
 /** A listening server. */
 export interface ServedDouble {
@@ -21,20 +20,6 @@ export async function serveStripeDouble(
   options: { host?: string; port?: number } = {},
 ): Promise<ServedDouble> {
   warnUnknown('serveStripeDouble()', options, ['host', 'port'])
-  const host = options.host ?? '127.0.0.1'
-  const server = createServer((request, response) => void double.handleRequest(request, response))
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject)
-    server.listen(options.port ?? 0, host, resolve)
-  })
-  const { port } = server.address() as AddressInfo
-  return {
-    url: `http://${host.includes(':') ? `[${host}]` : host}:${port}`,
-    port,
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve())
-        server.closeAllConnections()
-      }),
-  }
+  const address = { host: options.host ?? '127.0.0.1', port: options.port ?? 0 }
+  return serveLocally((request, response) => void double.handleRequest(request, response), address)
 }

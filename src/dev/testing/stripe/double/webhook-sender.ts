@@ -8,8 +8,8 @@ import type Stripe from 'stripe'
 import { isSuccess, type ProviderLog } from './provider-log.ts'
 import { createRandom, type Random } from './random.ts'
 import type { StripeDouble } from './stripe-double.ts'
-import { stripeSignature } from './webhook-signature.ts'
 import { warnUnknown } from '../../../../core/unknown-options.ts'
+import { signStripe } from '../../sign.ts'
 
 /** Where and how events are delivered. */
 export interface WebhookSenderOptions {
@@ -275,10 +275,9 @@ export class HttpWebhookSender implements WebhookSender {
           agent: to === undefined && this.#agent,
           signal: deadline,
           headers: {
-            'content-type': 'application/json; charset=utf-8',
+            ...signStripe(body, this.#secrets, Math.floor(nowMs / 1000)),
             'content-length': Buffer.byteLength(body),
             'user-agent': 'Stripe/1.0 (+https://stripe.com/docs/webhooks)',
-            'stripe-signature': stripeSignature(body, this.#secrets, Math.floor(nowMs / 1000)),
             ...to?.headers,
           },
         },
