@@ -6,24 +6,10 @@ import { faultActions } from '../testing/fault-plan.ts'
 import type { PromiseId } from './oracle/verdict.ts'
 
 /** Kinds of case, in the order of the documentation. */
-export type CaseKind =
-  | 'plain'
-  | 'kill'
-  | 'permutation'
-  | 'duplicate'
-  | 'simultaneous'
-  | 'twin'
-  | 'refund'
-  | 'off'
-  | 'postgres'
-  | 'commit'
-  | 'provider'
-  | 'destination'
-  | 'reconcile'
-  | 'app'
+export type CaseKind = keyof typeof caseKinds
 
 /** Every kind that is played on a database, and what it is, for people. */
-export const caseKinds: Readonly<Record<CaseKind, string>> = {
+export const caseKinds = {
   plain: 'no fault',
   kill: 'a fault is injected at a named step',
   permutation: 'events in another order',
@@ -38,7 +24,7 @@ export const caseKinds: Readonly<Record<CaseKind, string>> = {
   destination: 'the destination fails',
   reconcile: 'lost events are recovered by reconciliation',
   app: 'the app is killed around an action, a hold or a usage batch',
-}
+} as const
 
 /** The promises that a kind of case puts to the test, besides P5, P8 and P9, which every case does. */
 export const promisesOfKind: Readonly<Record<CaseKind, readonly PromiseId[]>> = {

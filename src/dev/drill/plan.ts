@@ -6,15 +6,10 @@ import { faultActions } from '../testing/fault-plan.ts'
 import { orderings, seededRandom, shuffled } from '../../workflow/orderings.ts'
 import { crashPoints, familyOf, userFamilies, type CaseKind, type DrillCase } from './drill-case.ts'
 import { historyOf, type PlayedHistory } from './played-history.ts'
+import { crashSteps } from '../testing/crash-at.ts'
 
 /** Steps by the role that reaches them. */
-const steps = {
-  receive: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10].map((at) => `R${at}`),
-  work: [0, 1, 2, 3, 4, 5, 6, 7].map((at) => `W${at}`),
-  dispatch: [0, 1, 2, 3, 4, 5, 6].map((at) => `D${at}`),
-  gather: [0, 1, 2, 3, 4, 5, 6, 7].map((at) => `G${at}`),
-  reconcile: [0, 1, 2, 3, 4, 5, 6, 7].map((at) => `C${at}`),
-} as const
+const steps: Readonly<Record<keyof typeof crashSteps, readonly string[]>> = crashSteps
 
 /** Where most is at stake: bytes, effects, operations and commits that are half done. */
 const hotSteps = ['R7', 'W3', 'W5', 'W6', 'W7', 'R5', 'R8', 'D0', 'D3', 'D5', 'D6', 'G4', 'G5']

@@ -8,7 +8,8 @@ import type Stripe from 'stripe'
 import type { StripeBehavior } from './behavior.ts'
 import { openJournal, type Journal } from './journal.ts'
 import type { ObjectKind, ObjectKinds, StoredObject } from './object-kinds.ts'
-import { deepFreeze, Transaction, type Cause, type StoredAnswer } from './transaction.ts'
+import { Transaction, type Cause, type StoredAnswer } from './transaction.ts'
+import { freezeJson } from '../../../../workflow/any-event.ts'
 
 /** An object with what lists need to know about it. Objects are frozen: a change makes a new one. */
 export interface StoredRecord<T = StoredObject> {
@@ -211,7 +212,7 @@ export class ObjectState {
   }
 
   #replay(line: JournalLine): void {
-    for (const object of line.put) deepFreeze(object)
+    for (const object of line.put) freezeJson(object)
     this.#apply(line)
   }
 

@@ -7,6 +7,7 @@ import { missing, refused } from './api-error.ts'
 import { onTestClock, type StripeBehavior } from './behavior.ts'
 import { objectId, type IdKind } from './object-ids.ts'
 import { apiVersion, type ObjectKind, type ObjectKinds, type StoredObject } from './object-kinds.ts'
+import { freezeJson } from '../../../../workflow/any-event.ts'
 
 /** The API request that causes a change; both null for what the provider does by itself. */
 export interface Cause {
@@ -125,14 +126,14 @@ export class Transaction {
 
   /** Adds an object. */
   create<T extends StoredObject>(object: T): T {
-    this.#puts.set(object.id, deepFreeze(object))
+    this.#puts.set(object.id, freezeJson(object))
     return object
   }
 
   /** Writes fields of an object; returns it as it is then. */
   change<T extends StoredObject>(object: T, fields: Partial<T>): T {
     const current = (this.#puts.get(object.id) ?? object) as T
-    const next = deepFreeze({ ...current, ...fields })
+    const next = freezeJson({ ...current, ...fields })
     this.#puts.set(object.id, next)
     return next
   }
@@ -188,14 +189,6 @@ export class Transaction {
       counter: this.#counter,
     }
   }
-}
-
-/** Freezes an object and everything in it, so that snapshots can share it. */
-export function deepFreeze<T>(value: T): T {
-  if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value
-  Object.freeze(value)
-  for (const part of Object.values(value)) deepFreeze(part)
-  return value
 }
 
 function difference(before: object, after: object): Record<string, unknown> {
