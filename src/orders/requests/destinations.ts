@@ -88,10 +88,16 @@ async function send(
   isUncertain: boolean,
 ): Promise<Receipt> {
   const request = requestOf(call)
-  const made = sender.kind === 'refund' ? await checkRefund(sender, request, isUncertain) : null
+  const { kind, provider } = sender
+  const made = kind === 'refund' ? await checkRefund(sender, request, isUncertain) : null
   if (made !== null) return made
+  // Stripe answers a repeat with the stored 500 for a day, even if that call had its effect.
+  if (isUncertain && kind !== 'refund' && provider.contract.replaysFailures === true) {
+    const found = await provider.lookup?.(request)
+    if (found?.kind === 'present') return found.receipt
+  }
   if (call.body.rowHash !== undefined && !isUncertain) await requireSameRow(sender, call.body)
-  return sender.provider.call(request)
+  return provider.call(request)
 }
 
 function requestOf({ body, key, operationId, signal }: CustomCall<RequestBody>): RefundRequest {

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { mollieAccount } from '../../providers/payments/mollie-account.ts'
 import { paypalAccount } from '../../providers/payments/paypal-account.ts'
+import { stripeAccount } from '../../providers/payments/stripe-account.ts'
 import { useOwnShop } from '../own-scene.ts'
 import { rowsQuery } from '../own-shop.ts'
 import { refundingShop } from './refunding-shop.ts'
@@ -219,6 +220,22 @@ describe.each(Object.entries(providers))('%s', (_, create) => {
     })
   })
 })
+
+it.each(['refund', 'capture', 'cancel'] as const)(
+  'ends a %s that had its effect although Stripe has stored a 500 for its key',
+  async (kind) => {
+    const { account, shop } = await open(stripeAccount)
+    account.start({ outcome: kind === 'refund' ? 'paid' : 'authorized' })
+    await shop.deliverAll()
+    const respond = { status: 500, body: { error: { type: 'api_error', message: 'failed' } } }
+    const fault = account.double.fault({ match: { method: 'POST' }, phase: 'done', respond })
+    await shop.ask(kind, {})
+    await shop.send()
+    await shop.hurry().then(shop.send)
+    expect([await shop.operations(), await shop.statuses()]).toEqual([['sent'], ['done']])
+    expect(fault.hits).toBe(1)
+  },
+)
 
 describe('a Mollie refund', () => {
   async function sold() {
