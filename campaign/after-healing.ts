@@ -23,9 +23,9 @@ export async function notDoneSince(
   { pool, world }: { readonly pool: pg.Pool; readonly world: World },
 ): Promise<readonly Violation[]> {
   const made = world.double.log.entries('event').at(-1)?.at ?? 0
-  const { rows: passes } = await pool.query(
-    `select from hookledger.reconciliation_runs
-     where state = 'complete' and how in ('scheduled', 'deep') and started_at >= to_timestamp($1::float8 / 1000) limit 1`,
+  const { rows: passes } = await pool.query<{ done: boolean }>(
+    `select bool_or(state = 'complete' and how in ('scheduled', 'deep') and started_at >= to_timestamp($1::float8 / 1000)) as done
+     from hookledger.reconciliation_runs group by source`,
     // one that began sooner did not look at what was made last
     [Math.max(at, made + passLagMs)],
   )
@@ -36,9 +36,11 @@ export async function notDoneSince(
   )
   const told = new Set(heard.map((row) => row.told))
   return [
-    ...(passes.length > 0
+    ...(passes.length > 0 && passes.every(({ done }) => done)
       ? []
-      : [{ invariant: 'L2_no_pass', key: 'no pass was complete after everything healed' }]),
+      : [
+          { invariant: 'L2_no_pass', key: 'a source had no complete pass after everything healed' },
+        ]),
     ...fleet.absent.map((key) => ({ invariant: 'L1_not_at_work', key })),
     ...fleet.members
       .filter(({ name, pid }) => !told.has(`${roleOf(name)} ${pid}`))

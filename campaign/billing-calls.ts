@@ -1,4 +1,5 @@
-/** Billing calls that a receiver makes on request, so that the faults of that process interrupt them. */
+/** Calls of billing and orders that a receiver makes on request, so that the faults of that process interrupt them. */
+import { randomUUID } from 'node:crypto'
 import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { routes } from '../examples/shop/routes.ts'
@@ -6,6 +7,7 @@ import type { Action } from '../src/billing/calls/action-operations.ts'
 import { linkCustomer } from '../src/app/subjects/subjects.ts'
 import { partsOf, type Hookledger } from '../src/hookledger.ts'
 import { syncBilling } from '../src/billing/import/sync.ts'
+import type { Mutant } from './mutants.ts'
 
 const by = { reason: 'campaign', actor: 'campaign' }
 
@@ -14,6 +16,8 @@ interface Request {
   readonly key: string
   readonly amount: number
   readonly customer: string
+  readonly id: string
+  readonly kind: 'refund' | 'capture' | 'cancel'
 }
 
 async function final(acting: Promise<Action>): Promise<Action> {
@@ -73,11 +77,42 @@ function callsOf(product: Hookledger) {
   }
 }
 
-type Calls = ReturnType<typeof callsOf>
+function orderCallsOf(product: Hookledger, mutant: Mutant | null) {
+  const parts = partsOf(product)
+  return {
+    async request({ kind, ...request }: Request) {
+      if (mutant === 'requests-anew') request.key = randomUUID()
+      const result = await parts
+        .database()
+        .transaction((tx) =>
+          product.orders[kind](
+            { query: (text, values) => tx.execute({ text, values: (values ?? []) as never }) },
+            request,
+          ),
+        )
+      return { existed: result === 'existed' }
+    },
+    /** What an operator does about a hold. A repeat finds the finding closed. */
+    async accept({ id }: Request) {
+      const findings = await parts.database().query<{ id: string }>({
+        text: `select finding_id::text as id from hookledger.findings where order_id = $1 and kind = 'payment_held' and state = 'open'`,
+        values: [id],
+      })
+      for (const finding of findings)
+        await (await parts.repairs()).apply(finding.id, by, { choice: 'accept' })
+      return findings
+    },
+  }
+}
+
+type Calls = ReturnType<typeof callsOf> & ReturnType<typeof orderCallsOf>
 
 /** Serves `POST /billing/NAME`. */
-export function billingRoutes(product: Hookledger): ReturnType<typeof routes> {
-  const calls = callsOf(product)
+export function billingRoutes(
+  product: Hookledger,
+  mutant: Mutant | null,
+): ReturnType<typeof routes> {
+  const calls = { ...callsOf(product), ...orderCallsOf(product, mutant) }
   return (request, response, path) => {
     if (!path.startsWith('/billing/')) return false
     json(request)

@@ -1,10 +1,11 @@
 /**
- * Breaks the first request of each kind that a billing action sends. The scheduled faults keep the
+ * Breaks the first request of each kind that a billing action or a merchant's order sends. The scheduled faults keep the
  * receivers down for so long that most actions begin after them, and would otherwise meet none.
  */
-import type { FaultMatch, FaultRule } from '../src/dev/testing/stripe/double/faults.ts'
+import type { Fault, FaultMatch, FaultRule } from '../src/dev/testing/stripe/double/faults.ts'
 import { createRandom } from '../src/dev/testing/stripe/double/random.ts'
 import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
+import { merchants, stripeAccountOf } from './market.ts'
 
 const writes: readonly FaultMatch[] = [
   ...[
@@ -32,10 +33,29 @@ const failures: readonly FaultRule[] = [
 ]
 
 /** The seed decides how each fails. Returns a function that counts the requests broken so far. */
-export function breakBillingWrites(double: StripeDouble, seed: string): () => number {
+export function breakBillingWrites(
+  double: StripeDouble,
+  seed: string,
+): () => Record<string, number> {
   const random = createRandom(`billing writes ${seed}`)
-  const faults = writes.map((match) =>
-    double.fault({ ...random.pick(failures), match, once: true }),
+  // Each kind fails in another way at each merchant.
+  const first = random.fork('orders').integer(0, failures.length - 1)
+  const requests = [/\/refunds$/, /\/capture$/, /\/cancel$/].flatMap((path) =>
+    merchants.map((merchant, at) =>
+      double.fault({
+        ...failures[(first + at) % failures.length],
+        match: { method: 'POST', path, account: stripeAccountOf(merchant) },
+        once: true,
+      }),
+    ),
   )
-  return () => faults.filter(({ hits }) => hits > 0).length
+  const faults = writes.map((match) =>
+    double.fault({
+      ...random.pick(failures),
+      match: { ...match, account: double.account },
+      once: true,
+    }),
+  )
+  const count = (planted: readonly Fault[]): number => planted.filter(({ hits }) => hits > 0).length
+  return () => ({ writes_broken: count(faults), requests_broken: count(requests) })
 }

@@ -19,6 +19,7 @@ import type { Mutant } from './mutants.ts'
 import { enrollPayers } from './payers.ts'
 import { startCampaignPostgres, type Template } from './postgres.ts'
 import { emptyRecord, notRun, vacuous, type CampaignRecord } from './record.ts'
+import { enrollSales } from './sales.ts'
 import { deployAtMs, scheduleOf, type Fault } from './schedule.ts'
 import { openShop, type Shop } from './shop.ts'
 import { strike, type Struck } from './strikes.ts'
@@ -71,7 +72,7 @@ async function onStage(options: CampaignOptions): Promise<CampaignRecord> {
 /** Everything that stands before the first fault. */
 interface Stage extends Struck {
   readonly shop: Shop
-  readonly brokenWrites: () => number
+  readonly brokenWrites: () => Record<string, number>
   close(): Promise<void>
 }
 
@@ -123,7 +124,10 @@ class Campaign {
     const schedule = scheduleOf(seed, faultsMs).filter((fault) => only?.has(fault.id) ?? true)
     const { world, sender, frontPort: port, judged } = this.#stage.shop
     const caller = { double: world.double, sender, port, until: performance.now() + 120_000 }
-    await enrollPayers(judged.buyers?.payers ?? [], caller)
+    await Promise.all([
+      enrollPayers(judged.buyers?.payers ?? [], caller),
+      enrollSales(judged.sales ?? [], { ...caller, pool: judged.pool }),
+    ])
     const living = this.#live()
     try {
       return await this.#judged(schedule, living)
@@ -137,10 +141,12 @@ class Campaign {
   async #live(): Promise<SimulationResult> {
     const { seed, faultsMs, restMs, orders } = this.#options
     const { shop } = this.#stage
+    const { buyers, sales = [], pool } = shop.judged
     const until = performance.now() + faultsMs + restMs
     const [result] = await Promise.all([
       shop.live(orders, faultsMs),
-      runMembers(shop.judged.buyers?.members ?? [], shop.judged.buyers?.payers ?? [], {
+      runMembers(buyers?.members ?? [], buyers?.payers ?? [], sales, {
+        pool,
         double: shop.world.double,
         sender: shop.sender,
         port: shop.frontPort,
@@ -194,7 +200,7 @@ class Campaign {
     const after = await judge({ ...shop.judged, result }, true)
     const undone = await notDoneSince(healed, shop.judged)
     await coverage.read(shop, result, {
-      writes_broken: this.#stage.brokenWrites(),
+      ...this.#stage.brokenWrites(),
       waits_skipped: await skipping,
     })
     const tooLittle = mutant === null && only === null ? coverage.vacuous(faultsMs) : []

@@ -6,6 +6,7 @@ import type { CommitFaultMode } from '../src/dev/drill/proxy/commit-proxy.ts'
 import type { SimulationResult } from '../src/dev/demo/simulation/simulation-report.ts'
 import type { Judged } from './judge.ts'
 import type { Fleet } from './fleet.ts'
+import { commitsOf } from './sales.ts'
 import type { Role } from './schedule.ts'
 
 /** What it is read from. */
@@ -50,6 +51,7 @@ export class Coverage {
     this.#counts = {
       ...rows[0],
       ...others,
+      on_commit: commitsOf(world).length,
       events: result.counts.events,
       duplicates: result.counts.duplicates,
       reordered: result.counts.reordered,
@@ -88,6 +90,15 @@ export class Coverage {
       card_purchases: 10,
       usage_batches: 2,
       writes_broken: 10,
+      orders_held: 9,
+      holds_released: 6,
+      on_commit: 5,
+      refund_requests: 21,
+      capture_requests: 3,
+      cancel_requests: 3,
+      requests_broken: 9,
+      merchants: 3,
+      foreign_payments: 6,
       emails: 10,
       duplicates: 10,
       duplicates_known: 1,
@@ -128,6 +139,13 @@ const situations = `select
   (select count(*)::int from hookledger.operator_acts where act = 'billing refund') as refund_actions,
   (select count(*)::int from hookledger.card_purchases) as card_purchases,
   (select count(*)::int from hookledger.usage_batches) as usage_batches,
+  (select count(distinct order_id)::int from hookledger.fulfillment_effects where effect_type = 'hold' and data ->> 'reason' in ('out', 'gone')) as orders_held,
+  (select count(*)::int from hookledger.orders where state = 'paid' and order_id in (select order_id from hookledger.fulfillment_effects where effect_type = 'hold')) as holds_released,
+  (select count(*)::int from hookledger.order_requests where kind = 'refund') as refund_requests,
+  (select count(*)::int from hookledger.order_requests where kind = 'capture') as capture_requests,
+  (select count(*)::int from hookledger.order_requests where kind = 'cancel') as cancel_requests,
+  (select count(distinct source_id)::int from hookledger.ledger_payments join hookledger.sources using (source_id) where provider_account <> 'stripe') as merchants,
+  (select count(*)::int from hookledger.findings where kind = 'foreign_account') as foreign_payments,
   (select count(*)::int from hookledger.inbox_events where via = 'reconciliation' and event_id not like 'object:sync:%') as by_reconciliation,
   (select count(*)::int from hookledger.deliveries) as deliveries_kept,
   (select count(*)::int from (select from hookledger.deliveries group by source_id, event_id having count(*) > 1) d) as duplicates_known,

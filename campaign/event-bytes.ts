@@ -14,8 +14,9 @@ export interface EventBytes {
 
 /** By the event's id. */
 export function eventBytes(double: StripeDouble): ReadonlyMap<string, EventBytes> {
+  const events = double.accounts().flatMap((account) => double.forAccount(account).all('event'))
   return new Map(
-    double.all('event').map((event) => [
+    events.map((event) => [
       event.id,
       {
         posted: sha256(JSON.stringify(event, null, 2)),

@@ -18,9 +18,11 @@ import { findViolations, type SentDelivery, type Violation } from '../test/suppo
 import { askedEffects, askedEntitlements, effectText, type EffectKey } from './asked-effects.ts'
 import type { Buyers } from './buyers.ts'
 import { eventBytes } from './event-bytes.ts'
-import { genuine } from './made-events.ts'
+import { genuine, type MadeRow } from './made-events.ts'
+import { merchants, stripeAccountOf } from './market.ts'
 import { memberDifferences } from './members.ts'
 import { payerDifferences } from './payers.ts'
+import { saleDifferences, unaskedRefunds, type Sale } from './sales.ts'
 import type { World } from './world.ts'
 
 /** What is judged. */
@@ -30,6 +32,7 @@ export interface Judged {
   readonly world: World
   readonly buyers?: Buyers | undefined
   readonly carts?: readonly Cart[] | undefined
+  readonly sales?: readonly Sale[] | undefined
   readonly result: SimulationResult
   /** Types of events that the shop has code for: those that a pass brings where no delivery did. */
   readonly handled: ReadonlySet<string>
@@ -59,6 +62,8 @@ export async function judge(judged: Judged, isQuiet: boolean): Promise<readonly 
     ...named('L3_members_differ', await members(judged)),
     ...named('L3_payers_differ', await payers(judged)),
     ...named('L3_tickets_differ', await tickets(judged)),
+    ...named('L3_sales_differ', await sales(judged)),
+    ...named('I3_refund_unasked', unaskedRefunds(judged.sales ?? [], world.double)),
     ...named('I3_effect_unasked', await unasked(judged)),
     ...named('I3_entitled_unasked', await unpaid(judged)),
     ...named('L1_dead', await dead(judged)),
@@ -79,8 +84,10 @@ function named(invariant: string, keys: readonly string[]): Violation[] {
   return keys.slice(0, 20).map((key) => ({ invariant, key }))
 }
 
-/** The account of the shop's only source, which names none of its own. */
-const account = 'stripe'
+/** The name under which an account's events must be stored. The shop's own has the name of its source. */
+function storedAs(account: string): string {
+  return merchants.find((each) => stripeAccountOf(each) === account) ?? 'stripe'
+}
 
 /**
  * What the sender saw: 2xx is `ok`, a refused connection and a 4xx `fail`, and everything else may be either. What a
@@ -88,10 +95,18 @@ const account = 'stripe'
  */
 async function deliveriesOf({ pool, world: { double } }: Outcome): Promise<SentDelivery[]> {
   const bytes = eventBytes(double)
+  const accounts = new Map(double.log.entries('event').map((each) => [each.eventId, each.account]))
   const sent = (eventId: string, sha256: string, outcome: SentDelivery['outcome']) =>
-    ({ account, environment: 'test', eventId, sha256, outcome }) as const
-  const { rows } = await pool.query<{ event_id: string; sha256: string }>(
-    `select event_id, encode(body_sha256, 'hex') as sha256 from hookledger.inbox_events where via in ('reconciliation', 'confirm')`,
+    ({
+      account: storedAs(accounts.get(eventId) ?? ''),
+      environment: 'test',
+      eventId,
+      sha256,
+      outcome,
+    }) as const
+  const { rows } = await pool.query<MadeRow>(
+    `select event_id, provider_account as account, encode(body_sha256, 'hex') as sha256
+     from hookledger.inbox_events join hookledger.sources using (source_id) where via in ('reconciliation', 'confirm', 'repair')`,
   )
   const made = await genuine(
     pool,
@@ -116,7 +131,7 @@ async function deliveriesOf({ pool, world: { double } }: Outcome): Promise<SentD
     ...[...bytes].flatMap(([eventId, { posted, listed }]) =>
       [posted, ...listed].map((form) => sent(eventId, form, 'info')),
     ),
-    ...made.map((row) => sent(row.event_id, row.sha256, 'info')),
+    ...made.map((row) => ({ ...sent(row.event_id, row.sha256, 'info'), account: row.account })),
   ]
 }
 
@@ -210,6 +225,11 @@ export async function tickets({ db, carts }: Outcome): Promise<readonly string[]
   return carts ? (await reportTickets(db, carts)).differences : []
 }
 
+/** Every merchant's order has the expected money at the provider, row, tickets, requests and findings. */
+export function sales({ sales = [], pool, world }: Outcome): Promise<readonly string[]> {
+  return saleDifferences(sales, pool, world)
+}
+
 function subjectsOf(buyers: Buyers | undefined): string[] {
   return buyers
     ? [...buyers.subjects, ...[...buyers.members, ...buyers.payers].map(({ subject }) => subject)]
@@ -220,14 +240,14 @@ function subjectsOf(buyers: Buyers | undefined): string[] {
 const notOfBuyers = `order_id not in (select order_id from hookledger.orders where subject = any ($1::text[]))`
 
 /** Every effect is one that the provider's objects ask for, and no order has another. */
-async function unasked({ pool, buyers, carts, world: { double } }: Judged): Promise<string[]> {
-  const asked = askedEffects(double)
+async function unasked({ pool, buyers, carts = [], sales = [], world }: Judged): Promise<string[]> {
+  const asked = askedEffects(world.double)
   const { rows } = await pool.query<EffectKey>(
     `select order_id as "order", effect_type as type, effect_reference as reference from hookledger.fulfillment_effects where ${notOfBuyers}`,
     [subjectsOf(buyers)],
   )
   return rows
-    .filter(({ order }) => !carts?.some(({ id }) => id === order))
+    .filter(({ order }) => ![...carts, ...sales].some(({ id }) => id === order))
     .map(effectText)
     .filter((effect) => !asked.has(effect))
 }

@@ -4,7 +4,8 @@
  */
 import type { Pool } from 'pg'
 import type { ObjectKind } from '../src/dev/testing/stripe/double/object-kinds.ts'
-import type { StripeVerbs } from '../src/dev/testing/stripe/double/verbs.ts'
+import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
+import { marketPrefix, merchants, stripeAccountOf } from './market.ts'
 
 const kinds: readonly ObjectKind[] = [
   'checkout.session',
@@ -20,6 +21,7 @@ const kinds: readonly ObjectKind[] = [
 /** One of them. */
 export interface MadeRow {
   readonly event_id: string
+  readonly account: string
   readonly sha256: string
 }
 
@@ -33,13 +35,17 @@ interface StoredObject {
 /** Of these rows, those that stand for an object of the provider. */
 export async function genuine(
   pool: Pool,
-  double: StripeVerbs,
+  double: StripeDouble,
   rows: readonly MadeRow[],
 ): Promise<readonly MadeRow[]> {
   if (rows.length === 0) return []
-  const objects = new Map<string, StoredObject>(
-    kinds.flatMap((kind) => double.all(kind).map((each) => [each.id, each] as const)),
-  )
+  const accounts = new Map(rows.map((row) => [row.event_id, row.account]))
+  /** The object must be in the account under which the event is stored. */
+  const find = (eventId: string, id: unknown): StoredObject | undefined => {
+    const account = accounts.get(eventId) ?? ''
+    const verbs = merchants.includes(account) ? double.forAccount(stripeAccountOf(account)) : double
+    return kinds.map((kind) => verbs.find(kind, String(id))).find(Boolean)
+  }
   const { rows: bodies } = await pool.query<{
     event_id: string
     event_type: string
@@ -61,12 +67,19 @@ export async function genuine(
           readonly data?: { readonly object?: StoredObject }
           readonly command?: { readonly action: string }
           readonly payment?: StoredObject
+          readonly choice?: string
+          readonly order?: { readonly id: string }
         }
-        // A review only decides one of the app's orders again, so it must claim no payment.
-        if (type === 'hookledger.order') return told.command?.action === 'review' && !told.payment
-        if (type === 'hookledger.payment') return objects.has(String(told.payment?.id))
+        // The only repair that the campaign applies.
+        if (type === 'repair.payment_held')
+          return told.choice === 'accept' && told.order?.id.startsWith(marketPrefix)
+        const isPayment = find(id, told.payment?.id) !== undefined
+        // A review decides one of the app's orders again. After a request, it brings the fetched payment.
+        if (type === 'hookledger.order')
+          return told.command?.action === 'review' && (!told.payment || isPayment)
+        if (type === 'hookledger.payment') return isPayment
         const object = told.data?.object
-        const known = objects.get(String(object?.id))
+        const known = find(id, object?.id)
         // An action has its subscription fetched with an event that holds only the id.
         if (changed !== null)
           return (

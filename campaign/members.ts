@@ -4,10 +4,10 @@ import type pg from 'pg'
 import { checkoutState, runAction } from '../src/dev/testing/stripe/double/checkout-actions.ts'
 import { createRandom } from '../src/dev/testing/stripe/double/random.ts'
 import type { StripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
-import type { WebhookSender } from '../src/dev/testing/stripe/double/webhook-sender.ts'
-import { callBilling, type Caller } from './billing-calls.ts'
+import { callBilling } from './billing-calls.ts'
 import { allowance } from './catalogue.ts'
 import { runPayers, type Payer } from './payers.ts'
+import { runSales, type Sale, type SaleWorld } from './sales.ts'
 
 /** A purchase and its expected result, which is stated here rather than computed. */
 interface Life {
@@ -57,30 +57,31 @@ export function createMembers(): Member[] {
 }
 
 /** Where and for how long members act. */
-export interface MemberWorld extends Caller {
-  readonly double: StripeDouble
-  readonly sender: WebhookSender
+export interface MemberWorld extends SaleWorld {
   readonly seed: string
   readonly spreadMs: number
 }
 
-/** Runs members and payers. Resolves when every call has its final result and every webhook its response. */
+/** Runs members, payers and sales. Resolves when every call has its final result and every webhook its response. */
 export async function runMembers(
   members: readonly Member[],
   payers: readonly Payer[],
+  sales: readonly Sale[],
   world: MemberWorld,
 ): Promise<void> {
   const { double, sender, spreadMs } = world
   const random = createRandom(`members ${world.seed}`)
   const chance = random.fork('deliveries')
   const sent: Promise<unknown>[] = []
-  // The other traffic holds its events, so these are those of members, payers and their actions.
+  // The other traffic holds its events, so these are those of members, payers, sales and their actions.
   const stopListening = double.onEvent((event) => {
     const drawn = chance.integer(1, 10)
     if (drawn === 1) return sender.lose(event)
     for (const copy of drawn > 8 ? [0, 1] : [0]) sent.push(sender.send(event, copy))
   })
   const paying = runPayers(payers, world)
+  const starts = random.fork('sales')
+  const selling = runSales(sales, world, () => (spreadMs * starts.integer(0, 60)) / 100)
   await Promise.all(
     members.flatMap((member, index) => {
       const paysAtMs = index < lives.length ? 0 : (spreadMs * random.integer(20, 60)) / 100
@@ -90,7 +91,7 @@ export async function runMembers(
       )
     }),
   )
-  await paying
+  await Promise.all([paying, selling])
   stopListening()
   await Promise.all(sent)
 }

@@ -13,9 +13,16 @@ export type Mutant =
   | 'sends-anew'
   /** Never looks at the provider's records, so that what no delivery brought stays lost. */
   | 'never-reconciles'
+  /** Stores every request of an order under a key of its own, so that a double click refunds twice. */
+  | 'requests-anew'
 
 /** Every one. */
-export const mutants: readonly Mutant[] = ['acknowledges-first', 'sends-anew', 'never-reconciles']
+export const mutants: readonly Mutant[] = [
+  'acknowledges-first',
+  'sends-anew',
+  'never-reconciles',
+  'requests-anew',
+]
 
 type Ingest = Hookledger['ingest']
 

@@ -29,9 +29,10 @@ export async function startRole(
             }),
           ),
       })
-      const billing = parts.options.billing && billingRoutes(product)
+      const billing = parts.options.billing && billingRoutes(product, settings.mutant)
       const server = createHookledgerServer({
         ingest: ingestOf(product, settings.mutant),
+        hasAccounts: (source) => source === 'shops',
         limits: product.limits,
         ready: () => Promise.resolve(true),
         routes: (...request) => billing?.(...request) || app(...request),

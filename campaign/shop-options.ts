@@ -2,6 +2,7 @@
 import type { HookledgerOptions } from '../src/config/options.ts'
 import type { Destination } from '../src/outbox/destination.ts'
 import { campaignBilling } from './catalogue.ts'
+import { withMarket } from './market.ts'
 import { sendsAnew, type Mutant } from './mutants.ts'
 
 /** How late the simulated provider's lists may be. */
@@ -13,7 +14,7 @@ export const passLagMs = 1500
 /** What a pass compares: everything older than the lag, with an overlap that is longer than any campaign. */
 const reconcile = { everyMs: 2000, lagMs: passLagMs, overlapMs: 300_000, callsPerSecond: 300 }
 
-/** The options of one process; sources and destinations are those of the shop's own configuration. */
+/** The options of one process: the shop's own configuration, with merchants if it has `orders`. */
 export function campaignOptions(
   options: HookledgerOptions,
   {
@@ -29,6 +30,7 @@ export function campaignOptions(
   const email = options.destinations?.['email'] as Destination
   return {
     ...options,
+    ...withMarket(options),
     database: databaseUrl,
     ...(options.billing && { billing: campaignBilling(options.billing, isUpgraded) }),
     // played in memory elsewhere: a process that starts need not do it again

@@ -27,11 +27,13 @@ import {
   members,
   missing,
   payers,
+  sales,
   teams,
   tickets,
   type Judged,
 } from './judge.ts'
 import type { Mutant } from './mutants.ts'
+import { openSales } from './sales.ts'
 import type { ProcessName } from './schedule.ts'
 import { openWorld, signingSecret, type World } from './world.ts'
 
@@ -44,7 +46,7 @@ export interface ShopOptions {
   readonly databaseUrl: string
   /** The database as whoever judges reaches it. */
   readonly judgeUrl: string
-  /** Adds the demo's catalogue and ticket shop, with so many buyers each. Default: neither. */
+  /** Adds the demo's catalogue and ticket shop, with so many buyers each, and the market. Default: none of them. */
   readonly buyers?: number
   readonly mutant?: Mutant | null
   /** Variables of the processes besides their own. */
@@ -92,7 +94,7 @@ export async function openShop(options: ShopOptions): Promise<Shop> {
       STRIPE_API_BASE: world.providerUrl,
       STRIPE_WEBHOOK_SECRET: signingSecret,
       SHOP_EMAIL_URL: world.mailUrl,
-      ...(buyers && { CAMPAIGN_CATALOGUE: '1' }),
+      ...(buyers && { CAMPAIGN_CATALOGUE: '1', CAMPAIGN_COMMITS: world.commitsFile }),
       ...options.env,
     },
     ...(options.version && { version: options.version }),
@@ -112,13 +114,14 @@ export async function openShop(options: ShopOptions): Promise<Shop> {
   }
   const db = createDatabase(pool, 'hookledger')
   const carts = buyers && (await openCarts(db, buyers.subjects.length))
+  const sold = buyers && (await openSales(pool))
   if (buyers) await grantOpeningBalances(pool, buyers)
   await fleet.start().catch(async (error: unknown) => {
     await close()
     throw error
   })
   const sender = world.deliverTo(front.port)
-  const judged = { pool, db, world, buyers, carts, handled: handledTypes() }
+  const judged = { pool, db, world, buyers, carts, sales: sold, handled: handledTypes() }
   return {
     world,
     fleet,
@@ -217,7 +220,7 @@ async function isAtRest(judged: Resting, healed: Healed | undefined): Promise<bo
     if ((await missing(judged)).length > 0 || (await ledger(judged)).length > 0) return false
     if ((await teams(judged)).length > 0 || (await catalogue(judged)).length > 0) return false
     if ((await members(judged)).length > 0 || (await payers(judged)).length > 0) return false
-    if ((await tickets(judged)).length > 0) return false
+    if ((await tickets(judged)).length > 0 || (await sales(judged)).length > 0) return false
     // what a pass repairs may still be on its way to the mail service
     await sleep(300)
     return (await isWorkedOff(judged.db)) && (await isMailSettled(judged.db))

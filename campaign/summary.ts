@@ -147,6 +147,14 @@ export function documentRows(
           ],
         ] as const)
       : []),
+    ...('orders_held' in counts
+      ? ([
+          [
+            'merchants',
+            `${of('orders_held')} orders held by a hook, ${of('holds_released')} of them released; ${of('refund_requests')} refund, ${of('capture_requests')} capture and ${of('cancel_requests')} cancel requests, ${of('requests_broken')} of their calls broken; ${of('foreign_payments')} payments to an account that the row did not name`,
+          ],
+        ] as const)
+      : []),
     [
       'processes',
       `${of('restarts')} restarts; ${number(atSteps)} faults at ${reached.length} of ${allSteps.length} failpoints; ${number(struck['kill'] ?? 0)} killed and ${number(struck['stop'] ?? 0)} paused at random points`,

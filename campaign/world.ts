@@ -2,6 +2,9 @@
  * Everything outside the product: the simulated provider with its records and its API, the sender of its webhooks, and
  * the mail service. Each keeps its own log as a file of lines, which no fault and no process of the product touches.
  */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { signStripe } from '../src/dev/testing/sign.ts'
 import { createRandom } from '../src/dev/testing/stripe/double/random.ts'
 import { MailDouble } from '../src/dev/demo/mail-double/mail-double.ts'
 import { seededMailFaults } from '../src/dev/demo/mail-double/mail-faults.ts'
@@ -13,9 +16,11 @@ import {
 } from '../src/dev/testing/stripe/double/stripe-double.ts'
 import type { FaultRule } from '../src/dev/testing/stripe/double/faults.ts'
 import {
-  createWebhookSender,
+  HttpWebhookSender,
+  type Redirect,
   type WebhookSender,
 } from '../src/dev/testing/stripe/double/webhook-sender.ts'
+import { keysOf, merchants, stripeAccountOf } from './market.ts'
 import { listLagMs } from './shop-options.ts'
 import type { ProviderTrouble } from './schedule.ts'
 
@@ -31,6 +36,8 @@ export interface World {
   readonly mail: MailDouble
   readonly providerUrl: string
   readonly mailUrl: string
+  /** Where the market's `onCommit` functions write. */
+  readonly commitsFile: string
   /** Delivers to a port of this machine from now on. */
   deliverTo(port: number): WebhookSender
   /** The provider's API fails in this way for so long. */
@@ -45,6 +52,13 @@ export interface World {
 /** Opens a world; its logs go into the directory. */
 export async function openWorld(seed: string, directory: string): Promise<World> {
   const double = createStripeDouble({ signingSecret, seed, dataDir: directory, listLagMs })
+  for (const merchant of merchants) {
+    const { account } = double.forAccount(stripeAccountOf(merchant))
+    const keys = keysOf(merchant)
+    if (keys) double.setKey(keys.apiKey, { account })
+  }
+  const commitsFile = join(directory, 'commits.log')
+  writeFileSync(commitsFile, '')
   const mail = new MailDouble({ dataDir: directory })
   const provider = await serveStripeDouble(double)
   const service = await serveMailDouble(mail)
@@ -57,8 +71,9 @@ export async function openWorld(seed: string, directory: string): Promise<World>
     mail,
     providerUrl: provider.url,
     mailUrl: service.url,
+    commitsFile,
     deliverTo(port) {
-      sender = createWebhookSender({
+      const options = {
         url: `http://127.0.0.1:${port}/webhooks/stripe`,
         signingSecret,
         log: double.log,
@@ -69,8 +84,8 @@ export async function openWorld(seed: string, directory: string): Promise<World>
         maximumRetryMs: 1500,
         keepAlive: false,
         random: createRandom(`sender ${seed}`),
-      })
-      return sender
+      }
+      return (sender = new HttpWebhookSender(options, toMerchants(port)))
     },
     trouble(how, forMs) {
       const fault = double.fault(troubles[how])
@@ -103,6 +118,17 @@ export async function openWorld(seed: string, directory: string): Promise<World>
       mail.close()
       double.close()
     },
+  }
+}
+
+/** A merchant with its own keys has its own address and secret. */
+function toMerchants(port: number): Redirect {
+  return async ({ account }, body) => {
+    const merchant = merchants.find((each) => stripeAccountOf(each) === account) ?? ''
+    const keys = keysOf(merchant)
+    if (keys === null) return undefined
+    const url = `http://127.0.0.1:${port}/webhooks/shops/${merchant}`
+    return { url, headers: { ...signStripe(body, keys.signingSecrets) } }
   }
 }
 

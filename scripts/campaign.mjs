@@ -7,7 +7,12 @@ import { fileURLToPath } from 'node:url'
 const root = fileURLToPath(new URL('..', import.meta.url))
 const run = (args) => spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' }).status ?? 1
 
-const compiled = run(['node_modules/typescript-7/bin/tsc', '-p', 'tsconfig.campaign.json'])
+const compiled = run([
+  'node_modules/typescript-7/bin/tsc',
+  '-p',
+  'tsconfig.campaign.json',
+  '--noCheck',
+])
 if (compiled !== 0) process.exit(compiled)
 mkdirSync(`${root}/.campaign`, { recursive: true })
 const { name, version, type } = JSON.parse(readFileSync(`${root}/package.json`, 'utf8'))

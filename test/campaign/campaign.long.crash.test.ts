@@ -10,7 +10,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { mutants } from '../../campaign/mutants.ts'
 import type { CampaignRecord } from '../../campaign/record.ts'
 import { compiled } from '../support/compiled.ts'
-import { sampled, sized } from '../support/size.ts'
+import { isFull, sampled, sized } from '../support/size.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'hookledger-campaign-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -73,5 +73,11 @@ describe('a campaign', () => {
     )
     expect(code).toBe(3)
     expect(broken(record).some((each) => invariant.test(each))).toBe(true)
+  })
+
+  // The second refund can come late, so this one needs the whole time to settle.
+  it.runIf(isFull)('of a product that requests anew finds the second refund', async () => {
+    const { record } = await run('--seed', 'long', '--mutant', 'requests-anew')
+    expect(broken(record)).toContain('I3_refund_unasked')
   })
 })

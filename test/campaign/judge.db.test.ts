@@ -5,7 +5,7 @@ import { liveToRest, type ShopAtRest } from './shop-at-rest.ts'
 let shop: ShopAtRest
 beforeAll(async () => {
   shop = await liveToRest()
-}, 120_000)
+})
 afterAll(() => shop.close())
 
 /** What is named once this statement has run. */
@@ -97,8 +97,28 @@ describe('the judge of the campaigns', () => {
     ],
     [
       'a ticket that was issued twice',
-      `insert into tickets.issued (order_id) select order_id from tickets.issued limit 1`,
+      `insert into tickets.issued (order_id) select order_id from tickets.issued join tickets.orders on id = order_id where account is null limit 1`,
       'L3_tickets_differ',
+    ],
+    [
+      'tickets that a hold did not undo',
+      `insert into tickets.issued (order_id) select id from tickets.orders where stock = 'gone'`,
+      'L3_sales_differ',
+    ],
+    [
+      'an onCommit function whose tickets were rolled back',
+      `update tickets.issued set code = gen_random_uuid()`,
+      'L3_sales_differ',
+    ],
+    [
+      'a payment to another merchant that nobody reported',
+      `delete from findings where kind = 'foreign_account'`,
+      'L3_sales_differ',
+    ],
+    [
+      "a merchant's events that are stored under another account",
+      `update sources set provider_account = 'west' where provider_account = 'east'`,
+      'I1_acked_lost',
     ],
     [
       'a job that cost no tokens',

@@ -31,10 +31,12 @@ export async function liveToRest(): Promise<ShopAtRest> {
   process.env['STRIPE_API_BASE'] = world.providerUrl
   process.env['STRIPE_WEBHOOK_SECRET'] = signingSecret
   process.env['SHOP_EMAIL_URL'] = world.mailUrl
+  process.env['CAMPAIGN_COMMITS'] = world.commitsFile
   const { hookledger: configured, setup } = await import('../../examples/demo/hookledger.config.ts')
   const { prepareBuyers, spendDuring } = await import('../../campaign/buyers.ts')
   const { runMembers } = await import('../../campaign/members.ts')
   const { enrollPayers } = await import('../../campaign/payers.ts')
+  const { enrollSales, openSales } = await import('../../campaign/sales.ts')
   const { campaignOptions } = await import('../../campaign/shop-options.ts')
   const { startRole } = await import('../../campaign/role.ts')
   const { roleOf } = await import('../../campaign/schedule.ts')
@@ -45,6 +47,7 @@ export async function liveToRest(): Promise<ShopAtRest> {
   await prepare(database.url)
   const pool = database.pool()
   await setup(pool)
+  const sales = await openSales(pool)
   const buyers = prepareBuyers(world.double, 10)
   const options = campaignOptions(partsOf(configured).options, {
     databaseUrl: database.url,
@@ -58,12 +61,14 @@ export async function liveToRest(): Promise<ShopAtRest> {
   for (const { name } of members)
     ends.push(await startRole(product, { role: roleOf(name), port, mutant: null }))
   const traffic = {
+    pool,
     double: world.double,
     sender: world.deliverTo(port),
     seed: 'judge',
     spreadMs: 3000,
   }
-  await enrollPayers(buyers.payers, { ...traffic, port, until: performance.now() + 60_000 })
+  const caller = { ...traffic, port, until: performance.now() + 180_000 }
+  await Promise.all([enrollPayers(buyers.payers, caller), enrollSales(sales, caller)])
   const carts = await openCarts(createDatabase(pool, 'hookledger'), 10)
   const living = runSimulation({
     ...traffic,
@@ -74,18 +79,18 @@ export async function liveToRest(): Promise<ShopAtRest> {
   })
   const [result] = await Promise.all([
     spendDuring(living, port, buyers, traffic.spreadMs),
-    runMembers(buyers.members, buyers.payers, {
+    runMembers(buyers.members, buyers.payers, sales, {
       ...traffic,
       port,
-      until: performance.now() + 60_000,
+      until: performance.now() + 180_000,
     }),
   ])
   const healed: Healed = { at: Date.now(), fleet: { members, absent: [] } }
   for (const heart of hearts) heart.start()
-  const judged = { world, result, buyers, carts, handled: handledTypes() }
+  const judged = { world, result, buyers, carts, sales, handled: handledTypes() }
   const rested = await restOf(
     { ...judged, pool, db: createDatabase(pool, 'hookledger') },
-    60_000,
+    180_000,
     healed,
   )
   if (rested === null) {
