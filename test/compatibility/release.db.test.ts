@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { checkoutSessionCompleted, createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { createApp, secret } from './app.ts'
 import { checkOutRelease, releases, rowReader, runCliIn, runIn } from './released.ts'
@@ -180,7 +181,6 @@ describe.each(Object.keys(releases))('release %s', (version) => {
     for (const [name, content] of Object.entries(contents))
       writeFileSync(join(files, name), content)
     const adopt = async (directory, database) => {
-      await cli(directory, database.url, 'migrate')
       for (const name of Object.keys(contents))
         await cli(directory, database.url, 'adopt', join(files, name), '--reason', 'import')
       const { rows } = await database.pool().query(`
@@ -191,11 +191,13 @@ describe.each(Object.keys(releases))('release %s', (version) => {
         join hookledger.ledger_payments p using (order_id) order by 1`)
       return rows
     }
-    const [old, fresh] = [await createTestDatabase(), await createTestDatabase()]
+    const [old, fresh] = [await createTestDatabase(), await createHookledgerDatabase()]
     onTestFinished(async () => void (await Promise.all([old.drop(), fresh.drop()])))
+    await cli(released, old.url, 'migrate')
     const imported = await adopt(released, old)
     expect(imported).toHaveLength(Object.keys(contents).length)
     expect(await adopt(upgraded, fresh)).toEqual(imported)
+    await cli(upgraded, old.url, 'migrate')
     expect(await adopt(upgraded, old)).toEqual(imported)
   })
 })
