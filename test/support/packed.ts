@@ -20,6 +20,7 @@ export function userEnvironment(extra: NodeJS.ProcessEnv = {}): NodeJS.ProcessEn
     /^(?:VITEST|NODE_ENV$|NODE_PATH$|TEST$|DATABASE_URL$|STRIPE_|npm_(?:package|lifecycle|config_local))/
   return {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !dropped.test(name))),
+    NODE_EXTRA_CA_CERTS: process.env['INSTALL_CA_CERTS'],
     NO_COLOR: '1',
     NEXT_TELEMETRY_DISABLED: '1',
     CHECKPOINT_DISABLE: '1',
