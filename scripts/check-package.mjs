@@ -1,5 +1,6 @@
 /**
  * Packs the tarball, installs it into an empty project and runs a ten-line app from it, as a user would.
+ * A tarball given as the argument is used instead of packing again.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -32,7 +33,9 @@ function brokenLinks(folder) {
 }
 
 try {
-  run('npm', ['pack', '--silent', '--pack-destination', dir], { cwd: root })
+  const [packed] = process.argv.slice(2)
+  if (packed) run('cp', [packed, dir], { cwd: process.cwd() })
+  else run('npm', ['pack', '--silent', '--pack-destination', dir], { cwd: root })
   const [tarball] = readdirSync(dir)
   writeFileSync(
     join(dir, 'package.json'),
