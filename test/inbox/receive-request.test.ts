@@ -72,7 +72,7 @@ describe('receive', () => {
     })
     expect([answer.status, await answer.json()]).toEqual([200, { received: true }])
     expect(Buffer.from(received[0]?.rawBody ?? []).equals(hostileBytes)).toBe(true)
-    expect((received[0]?.headers as Headers).get('stripe-signature')).toBe('t=1')
+    expect((received[0]!.headers as Headers).get('stripe-signature')).toBe('t=1')
   })
 
   it('takes an empty body', async () => {

@@ -240,7 +240,7 @@ describe('the past', () => {
       double.cancelAtPeriodEnd(id)
       double.cancelSubscription(id)
     })
-    expect((events[0]?.data.object as Stripe.Subscription).status).toBe('active')
+    expect((events[0]!.data.object as Stripe.Subscription).status).toBe('active')
     expect(now().status).toBe('canceled')
   })
 })
