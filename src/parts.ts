@@ -36,6 +36,7 @@ import { backgroundJobs } from './app/background-jobs.ts'
 import { inboxSources } from './config/sources.ts'
 import { runUpkeep, upkeepOnArrival } from './maintenance/upkeep.ts'
 import { createWorker, type Worker, type WorkerOptions } from './engine/worker.ts'
+import { HandOver } from './postgres/hand-over.ts'
 import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
 import { Invocations } from './app/invocations.ts'
@@ -59,6 +60,7 @@ export class HookledgerParts {
   #databaseUrl: string | undefined
   #sharedPoller: Poller | undefined
   #receiver: Receiver | undefined
+  readonly #handOver = new HandOver()
   #stopRegistering: (() => void) | undefined
   #stopUpkeep: (() => Promise<void>) | undefined
   #upkeep: Promise<unknown> | undefined
@@ -113,6 +115,7 @@ export class HookledgerParts {
       limits: this.config.limits,
       signals: this.signals,
       tracing: this.tracing,
+      intake: { handOver: this.#handOver },
     })
     return this.#receiver
   }
@@ -223,11 +226,14 @@ export class HookledgerParts {
   async worker(options: WorkerOptions = {}): Promise<Worker> {
     const contexts = await this.contexts()
     const jobs = await this.#jobs(contexts)
-    const worker = createWorker({ ...contexts, jobs, poller: this.#poller() }, options)
+    const worker = createWorker(
+      { ...contexts, jobs, poller: this.#poller(), handOver: this.#handOver },
+      options,
+    )
     const wake = (): void => worker.wake()
     return hearingUntilStopped(
       worker,
-      this.signals.on('inbox.events.stored', wake),
+      this.signals.on('inbox.events.stored', ({ isClaimed }) => isClaimed ?? wake()),
       this.signals.on('outbox.events.woken', wake),
       this.signals.on('gather.answers.stored', wake),
       this.signals.on('reconcile.events.injected', wake),

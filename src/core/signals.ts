@@ -6,7 +6,8 @@
 /** Every signal, and what it carries. Never a body, a header or a secret. */
 export interface SignalMap {
   /** Deliveries were stored; `events` are new ones. A worker in the same process wakes on it. */
-  'inbox.events.stored': { readonly events: number; readonly duplicates: number }
+  /** With `isClaimed`, this process's worker stored the event as part of a claim. */
+  'inbox.events.stored': { readonly events: number; readonly duplicates: number; readonly isClaimed?: true }
   /** A request was answered without being stored. */
   'inbox.request.rejected': {
     readonly source: string

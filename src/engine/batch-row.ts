@@ -57,11 +57,7 @@ export class BatchRow {
       opening: [
         {
           // No flush is needed: a server that loses this row has also ended the batch.
-          settings: {
-            ...settings,
-            synchronous_commit: 'off',
-            ...genericPlans,
-          },
+          settings: { ...settings, ...genericPlans },
           statement: { ...marking, repeated, isPublic: true },
         },
         {

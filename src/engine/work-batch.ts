@@ -59,6 +59,7 @@ export interface WorkContext extends LoadContext, StepContext {
   readonly onClaimed?: (keys: readonly bigint[]) => void
   readonly onLookupFailed?: (message: string) => void
   readonly thenRead?: TransactionOptions['thenRead']
+  readonly handOver?: TransactionOptions['handOver']
   /** Absent or null: traces are off. */
   readonly tracing?: Tracing | null
 }
@@ -111,6 +112,7 @@ export async function workBatch(
     const report = await ctx.db.transaction((tx) => batch.run(tx), {
       ...batch.row.claiming(selection, ctx.worker, ctx.limits),
       thenRead: ctx.thenRead,
+      handOver: ctx.handOver,
       beforeCommit: async () => reach('W6'),
       afterCommit: async () => reach('W7'),
     })

@@ -12,6 +12,7 @@ import { adoptDeadBatches, type SweepContext } from './sweep.ts'
 import { createGate, type Gate } from '../runtime/gate.ts'
 import { createLoop, type Loop } from '../runtime/loop.ts'
 import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './outcome-signals.ts'
+import type { HandOver } from '../postgres/hand-over.ts'
 import type { Poller } from '../postgres/poller.ts'
 import { dueConditions } from '../postgres/conditions.ts'
 import type { Job } from '../runtime/jobs.ts'
@@ -42,6 +43,7 @@ export interface WorkerParts {
   readonly work: WorkContext
   readonly sweep: SweepContext
   readonly poller: Poller
+  readonly handOver: HandOver
   readonly jobs: readonly Job[]
 }
 
@@ -74,15 +76,21 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
     ...claims,
     ...urgent,
   ]
+  const wake = (): void => {
+    shared.isAnnounced = true
+    wakeClaims()
+  }
+  parts.handOver.claimIfIdle = () => {
+    const isIdle = claims.length > 0 && claims.every((loop) => loop.isIdle())
+    if (isIdle) wake()
+    return isIdle
+  }
   return {
     async start() {
       await adoptDeadBatches(parts.sweep) // before the first claim: what killed the last worker runs alone
       for (const loop of loops) loop.start()
     },
-    wake() {
-      shared.isAnnounced = true
-      wakeClaims()
-    },
+    wake,
     stop: (timeoutMs) => within(timeoutMs, Promise.all(loops.map((loop) => loop.stop()))),
   }
 }
@@ -118,7 +126,7 @@ class SharedWork {
     onFull: () => void,
   ) {
     this.parts = parts
-    const { work } = parts
+    const work = { ...parts.work, handOver: parts.handOver }
     this.scan = createScan(work, onFull, hasUserSql(work.registry), options.hasUrgentLoop)
     this.#watch = options.watch
     const mayLimit = (): boolean => options.loops === undefined && this.scan.pacing.isNear

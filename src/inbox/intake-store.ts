@@ -5,6 +5,7 @@
  */
 import { reach } from '../core/failpoints.ts'
 import type { Database } from '../postgres/executor.ts'
+import type { HandOver } from '../postgres/hand-over.ts'
 import type { BodyBuffers } from './intake-buffer.ts'
 import { isPreparedElsewhere } from '../postgres/prepared.ts'
 import { classify, sqlstateOf } from '../postgres/sqlstate.ts'
@@ -31,6 +32,8 @@ export interface StoredBatch {
   known(): Promise<readonly (readonly StoredEvent[])[]>
   readonly newEvents: number
   readonly duplicates: number
+  /** A worker's claim has stored it, so that worker needs no wake-up. */
+  readonly isClaimed: boolean
 }
 
 /** Where and how a batch is stored. */
@@ -40,6 +43,7 @@ export interface StoreContext {
   readonly buffers: BodyBuffers
   /** Becomes false for good when the connections turn out not to keep prepared statements. */
   prepared: boolean
+  readonly handOver?: HandOver | undefined
 }
 
 interface Slot {
@@ -70,7 +74,7 @@ export async function storeBatch(
   // A lone event is tried first, which saves a new instance a round trip. Without its source, nothing is written.
   const isLone = slots.length === 1
   if (!isLone) await register()
-  const entries = await runIntake(context, batch, lockTimeoutMs, isLone ? register : undefined)
+  const { entries, isClaimed } = await runIntake(context, batch, lockTimeoutMs, isLone ? register : undefined)
   fill(context.namespaces, slots, entries)
   const duplicates = slots.filter(({ duplicate }) => duplicate)
   const repeated = new Set(duplicates.map(({ delivery }) => delivery))
@@ -80,6 +84,7 @@ export async function storeBatch(
     ),
     newEvents: slots.length - duplicates.length,
     duplicates: duplicates.length,
+    isClaimed,
     known: async () => {
       await readKnown(
         context.database,
@@ -91,17 +96,21 @@ export async function storeBatch(
 }
 
 async function runIntake(
-  { database, buffers, prepared }: StoreContext,
+  { database, buffers, prepared, handOver }: StoreContext,
   batch: readonly IncomingDelivery[],
   lockTimeoutMs: number,
   register: (() => Promise<void>) | undefined,
-): Promise<IntakeEntry[]> {
+): Promise<{ entries: IntakeEntry[]; isClaimed: boolean }> {
   const { schema } = database
   await reach('R4')
   const bodies = buffers.join(batch.map(({ rawBody }) => rawBody))
   const statement = intakeStatement(batch, { schema, lockTimeoutMs, bodies, prepared })
-  const send = async (): Promise<IntakeEntry[]> =>
-    readIntakeRow((await database.query<IntakeRow>(statement))[0])
+  let isClaimed = false
+  const send = async (): Promise<IntakeEntry[]> => {
+    const handed = register && (await handOver?.offer<IntakeRow>(statement))
+    isClaimed = handed !== undefined
+    return readIntakeRow((handed ?? (await database.query<IntakeRow>(statement)))[0])
+  }
   const answer = send().then((entries) =>
     register && entries[0]?.sourceId == null ? register().then(send) : entries,
   )
@@ -113,7 +122,7 @@ async function runIntake(
   const entries = await answer
   buffers.giveBack(bodies)
   await reach('R8')
-  return entries
+  return { entries, isClaimed }
 }
 
 function slotsOf(batch: readonly IncomingDelivery[]): Slot[] {

@@ -7,6 +7,7 @@
 import type { Limits } from '../core/limits.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Database } from '../postgres/executor.ts'
+import type { HandOver } from '../postgres/hand-over.ts'
 import { withTimeout } from '../runtime/timeout.ts'
 import { BodyBuffers } from './intake-buffer.ts'
 import type { Awaited } from './intake-deadlines.ts'
@@ -37,6 +38,7 @@ export interface IntakeOptions {
   readonly queueBytes?: number
   /** Bytes of bodies in one statement, unless a single delivery has more. Default 8 MiB. */
   readonly batchBytes?: number
+  readonly handOver?: HandOver
 }
 
 interface Pending extends Awaited {
@@ -82,6 +84,7 @@ export class Intake {
       namespaces: new NamespaceRegistry(options.database),
       buffers: new BodyBuffers(),
       prepared: true,
+      handOver: options.handOver,
     }
     this.#limits = options.limits
     this.#signals = options.signals
@@ -189,8 +192,9 @@ export class Intake {
         const storing = storeBatch(this.#context, deliveriesOf(batch), lockTimeoutMs)
         const stored = await this.#orLastDeadline(batch, storing)
         if (stored === undefined) return
-        const { newEvents: events, duplicates } = stored
-        this.#signals.emit('inbox.events.stored', { events, duplicates })
+        const { newEvents: events, duplicates, isClaimed } = stored
+        this.#signals.emit('inbox.events.stored', { events, duplicates, ...(isClaimed && { isClaimed }) })
+        if (isClaimed) return this.#answer(batch, stored)
         // the database is given its next work first, here and by a worker that the signal woke: it works
         // while these are answered
         setImmediate(() => {

@@ -58,7 +58,7 @@ export interface ReceiverOptions {
   /** Milliseconds since 1970, to judge a delivery's age by. Default Date.now. */
   readonly now?: () => number
   /** See {@link IntakeOptions}. */
-  readonly intake?: Pick<IntakeOptions, 'lanes' | 'queueBytes' | 'batchBytes'>
+  readonly intake?: Pick<IntakeOptions, 'lanes' | 'queueBytes' | 'batchBytes' | 'handOver'>
   /** Absent or null: traces are off. */
   readonly tracing?: Tracing | null
 }

@@ -11,6 +11,8 @@ export interface ConnectionGuard {
   readonly settled: boolean
   /** Whether BEGIN found a transaction open: one that was under way when the connection was given back. */
   wasInside(): boolean
+  /** False once the server has warned that a commit was not made safe. */
+  isDurable(): boolean
   /** @throws HookledgerError when the server warned that the commit was not made safe. */
   assertDurable(): void
   settle(): void
@@ -40,6 +42,7 @@ export function guardConnection(client: pg.PoolClient): ConnectionGuard {
       return settled
     },
     wasInside: () => inside,
+    isDurable: () => !unsafe,
     assertDurable() {
       if (!unsafe) return
       throw new HookledgerError(

@@ -4,6 +4,7 @@
  * null, Buffers or arrays of them; JSON is bound as `$n::text::jsonb`, times as ISO text; bigint
  * comes back as text.
  */
+import type { HandOver } from './hand-over.ts'
 import type { TransactionOutcome } from '../workflow/transaction-client.ts'
 
 /** A bound value. */
@@ -44,6 +45,8 @@ export interface Statement {
   readonly isOutboxOnly?: boolean
   /** Called once a connection is free, just before the statement is sent. */
   readonly onSend?: () => void
+  /** Receives its rows before the later statements of its round trip have run. Needs a client that can pipeline. */
+  readonly onResult?: (rows: Row[]) => void
 }
 
 /** Server settings by name. Null stands for the session's own value. */
@@ -97,8 +100,10 @@ export interface TransactionOptions {
   readonly setup?: string
   /** Receives the rows of the last statement of `setup` or `opening`. Its columns must be text. */
   readonly onSetup?: (rows: Row[]) => void
-  /** In place of `setup`. All run in one round trip, and each but the last commits on its own. */
+  /** In place of `setup`. All run in one round trip, and each but the last commits on its own, without a flush. */
   readonly opening?: readonly { readonly settings: Settings; readonly statement: Statement }[]
+  /** A statement that is on offer here joins the first transaction of `opening`, which is then flushed. */
+  readonly handOver?: HandOver | undefined
   /** A simple statement that follows a ROLLBACK in the same message. */
   readonly afterRollback?: string
   /** A read that follows COMMIT in the same round trip. If it fails, `onRows` is not called, and the commit stands. */

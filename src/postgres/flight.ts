@@ -20,6 +20,7 @@ type Connection = EventEmitter &
   Record<'parse' | 'bind' | 'describe' | 'execute' | 'close', (message: Message) => void> & {
     readonly stream: { cork?(): void; uncork?(): void }
     readonly parsedStatements: Record<string, string | undefined>
+    flush(): void
     sync(): void
   }
 
@@ -51,6 +52,16 @@ export function fly(client: pg.PoolClient, configs: readonly QueryConfig[]): Pro
   return new Promise((resolve) => void client.query(new Flight(Query, configs, resolve) as never))
 }
 
+const requiresPreparation = (): boolean => true
+const readings = new WeakMap<object, object>()
+
+/** The options that only `Query`'s constructor takes. It copies own properties slowly, and inherited ones not at all. */
+function readingOf({ types, rowMode }: QueryConfig): object {
+  if (types === undefined || rowMode !== undefined) return { types, rowMode }
+  if (!readings.has(types)) readings.set(types, Object.create({ types }) as object)
+  return readings.get(types) as object
+}
+
 /** A Submittable of pg. */
 class Flight {
   /** Instrumentation of pg shows this. The app's statement is always the last. */
@@ -59,6 +70,8 @@ class Flight {
   /** pg and its instrumentation wrap this, to learn of the end. */
   callback: (error?: unknown) => void
   readonly #queries: Query[]
+  /** The server sends what it has after this query, instead of at the end. */
+  readonly #flushed: Query | undefined
   readonly #results: pg.QueryResult[] = []
   /** The names of the Parse messages that the server has not confirmed. */
   readonly #parsing: (string | undefined)[] = []
@@ -80,11 +93,15 @@ class Flight {
     }
     const callback = (error: unknown, result: pg.QueryResult): void => {
       if (error) this.#failure ??= { error }
-      else if (this.#failure === undefined) this.#results.push(result)
+      else if (this.#failure === undefined)
+        configs[this.#results.push(result) - 1]?.onResult?.(result.rows as never[])
     }
-    this.#queries = configs.map((config) =>
-      Object.assign(new Query(config), { callback, requiresPreparation: () => true }),
-    )
+    this.#queries = configs.map((config) => {
+      const { text, values, name, binary } = config
+      const own = { text, values, name, binary, callback, requiresPreparation }
+      return Object.assign(new Query(readingOf(config)), own)
+    })
+    this.#flushed = this.#queries[configs.findLastIndex(({ onResult }) => onResult)]
   }
 
   submit(connection: Connection): void {
@@ -98,6 +115,7 @@ class Flight {
         this.#unsent = refusal ? { error: refusal } : this.#failure
         this.#failure = undefined
         if (this.#unsent !== undefined) break
+        if (query === this.#flushed) connection.flush()
       }
       connection.sync()
     } finally {

@@ -14,6 +14,8 @@ export interface QueryConfig extends pg.QueryConfig<unknown[]> {
   query_timeout?: number | undefined
   rowMode?: 'array'
   binary?: boolean
+  /** Only a flight reads this. */
+  onResult?: (rows: never[]) => void
 }
 
 /** @throws HookledgerError HKL_CONFIG_INVALID if pg is older than 8.11 */

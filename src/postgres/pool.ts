@@ -6,9 +6,11 @@
 import pg from 'pg'
 import { HookledgerError } from '../core/errors.ts'
 import { giveBack, guardConnection, isOutside, statusOf } from './connection-guard.ts'
+import { open, beginStatement } from './opening.ts'
+import type { ConnectionGuard } from './connection-guard.ts'
 import type { Database, Executor, Row, Statement, TransactionOptions } from './executor.ts'
 import { canFly } from './flight.ts'
-import { setConfig, setLocal } from './keyed-plans.ts'
+import { setLocal } from './keyed-plans.ts'
 import { Pipeline } from './pipeline.ts'
 import { resultOf, run, send } from './run-statement.ts'
 import { schemaPrefix } from './schema-name.ts'
@@ -181,7 +183,7 @@ class PooledDatabase implements Database {
       for (const listener of listeners.splice(0)) listener(outcome)
     }
     try {
-      const rows = await this.#begin(client, pipeline, options)
+      const rows = await this.#begin(client, pipeline, guard, options)
       if (guard.wasInside()) throw notCommitted()
       options.onSetup?.(rows)
       const { query, execute } = pipeline
@@ -230,26 +232,15 @@ class PooledDatabase implements Database {
   async #begin(
     client: pg.PoolClient,
     pipeline: Pipeline,
-    options: TransactionOptions,
+    guard: ConnectionGuard,
+    { opening, setup, handOver }: TransactionOptions,
   ): Promise<Row[]> {
-    // Said outright: a role or a pool may have another default. A process that is stopped in here keeps
-    // its locks for so long, and no longer.
-    const begin = 'begin isolation level read committed'
+    // A process that is stopped in here keeps its locks for so long, and no longer.
     const own = { idle_in_transaction_session_timeout: idleMs, ...localSettings(this.#pool) }
-    const { opening = [], setup } = options
-    const last = opening.at(-1)
-    if (last === undefined) {
-      const text = [begin, setLocal(own), setup].filter(Boolean).join('; ')
-      return resultOf<Row>({}, await send(client, text, this.#answerWithinMs)).rows
-    }
-    // The rollback keeps the first commit from including a transaction that another user left open.
-    const before = opening.flatMap(({ settings, statement }, index) => [
-      ...(index === 0 ? ['begin', 'rollback'] : [{ text: 'commit', isPublic: true }]),
-      begin,
-      setConfig({ ...own, ...settings }),
-      statement,
-    ])
-    return pipeline.query({ ...last.statement, before: before.slice(0, -1) })
+    if (opening !== undefined)
+      return open(pipeline, guard, opening, own, canFly(client) ? handOver?.take() : undefined)
+    const text = [beginStatement, setLocal(own), setup].filter(Boolean).join('; ')
+    return resultOf<Row>({}, await send(client, text, this.#answerWithinMs)).rows
   }
 }
 

@@ -101,6 +101,7 @@ export function configOf(
   const withinMs = statement.withinMs ?? answerWithinMs
   if (withinMs !== undefined) query.query_timeout = withinMs
   if (name !== undefined) query.name = name
+  if (statement.onResult !== undefined) query.onResult = statement.onResult
   if (values.length === 0 && extended) query.queryMode = 'extended'
   if (extended) {
     if (types !== undefined) query.types = types as pg.CustomTypesConfig

@@ -48,7 +48,7 @@ async function ship(db, id) {
   await db.query('insert into shipments values ($1)', [id])
 }
 
-it('runs a handler of three statements in six round trips', async () => {
+it('runs a handler of three statements in five round trips', async () => {
   const handler = handle('probe', 'sold', async ({ db, event }) => {
     await db.query('select from sales where id = $1 for update', [event.sale])
     await ship(db, event.sale)
@@ -57,11 +57,11 @@ it('runs a handler of three statements in six round trips', async () => {
     type: 'sold',
     sale,
   }))
-  expect(roundTrips).toBeLessThanOrEqual(6)
+  expect(roundTrips).toBeLessThanOrEqual(5)
   expect(statements).toBeLessThanOrEqual(25)
 })
 
-it('fulfills an order with two statements in six round trips', async () => {
+it('fulfills an order with two statements in five round trips', async () => {
   const orders = {
     app: 'shop',
     rows: `select id, 4900 as total, 'usd' as currency, state from sales`,
@@ -77,6 +77,6 @@ it('fulfills an order with two statements in six round trips', async () => {
       },
     },
   }))
-  expect(roundTrips).toBeLessThanOrEqual(6)
+  expect(roundTrips).toBeLessThanOrEqual(5)
   expect(statements).toBeLessThanOrEqual(30)
 })

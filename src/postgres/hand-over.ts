@@ -1,0 +1,38 @@
+/**
+ * Lets an idle worker store a lone delivery in the round trip that claims it. A worker that does not take
+ * the statement in the same turn of the event loop loses it, so it cannot delay a response.
+ */
+import type { Row, Statement } from './executor.ts'
+
+/** A statement that commits in the opening of another transaction. */
+export interface Offer {
+  readonly statement: Statement
+  /** Takes its rows once the commit is flushed, or undefined after any failure. */
+  readonly settle: (rows: Row[] | undefined) => void
+}
+
+/** Connects the receiver of a process with its worker. */
+export class HandOver {
+  /** Set by the worker. If it is idle, this starts a claim and returns true. */
+  claimIfIdle: (() => boolean) | undefined
+  #offer: Offer | undefined
+
+  /** Resolves with the statement's rows, or with undefined if the caller must send it, perhaps for a second time. */
+  offer<R extends object>(statement: Statement): Promise<R[] | undefined> {
+    return new Promise((resolve) => {
+      if (this.#offer !== undefined || this.claimIfIdle?.() !== true) return resolve(undefined)
+      const offer: Offer = { statement, settle: (rows) => resolve(rows as R[] | undefined) }
+      this.#offer = offer
+      setImmediate(() => {
+        if (this.#offer === offer) this.take()?.settle(undefined)
+      })
+    })
+  }
+
+  /** The caller must settle what it takes. */
+  take(): Offer | undefined {
+    const offer = this.#offer
+    this.#offer = undefined
+    return offer
+  }
+}
