@@ -24,5 +24,5 @@ function element(value: string | number | boolean | null): string {
 
 function quoted(text: string): string {
   if (!text.includes('"') && !text.includes('\\')) return `"${text}"`
-  return `"${text.replace(/["\\]/g, '\\$&')}"`
+  return `"${text.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`
 }

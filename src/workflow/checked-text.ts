@@ -56,5 +56,6 @@ export function declared(
 
 /** A text that any database can keep, whatever it was: NUL and broken Unicode become U+FFFD. */
 export function printable(value: string): string {
-  return String(value).toWellFormed().replaceAll('\u0000', '\ufffd')
+  const text = String(value).toWellFormed()
+  return text.includes('\u0000') ? text.replaceAll('\u0000', '\ufffd') : text
 }

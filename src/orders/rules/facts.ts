@@ -223,9 +223,11 @@ export class OrderFacts {
   }
 
   sightings(key: PaymentKey): Sighting[] {
-    return this.lineage(key)
-      .flatMap((each) => [...this.all('captured', each), ...this.all('attempt', each)])
-      .map(({ data }) => data)
+    const found: Sighting[] = []
+    for (const each of this.lineage(key))
+      for (const type of ['captured', 'attempt'] as const)
+        for (const { data } of this.all(type, each)) found.push(data)
+    return found
   }
 
   /** Undefined for the source's own account. */
@@ -291,7 +293,8 @@ export class OrderFacts {
       const leaving = hasUnplannedReturn(asked) ? kept : unrecorded === null ? repaired : promised
       const isDisputed = disputes.some(({ status }) => status === 'open')
       return {
-        ...key,
+        source,
+        payment,
         amount,
         currency,
         refunded,
