@@ -54,6 +54,8 @@ interface AppState {
 /** Running app processes. */
 export interface Deployed {
   measure(load: Load): Promise<Measured>
+  /** Sends this many events without the delay, and then a few with it. */
+  warmUp(events: number): Promise<void>
   storedBytes(): Promise<number>
   close(): Promise<void>
 }
@@ -102,6 +104,12 @@ export async function deploy(
   }
   let used = 0
   return {
+    async warmUp(events) {
+      proxy.delayMs = 0
+      await this.measure({ events })
+      proxy.delayMs = delayMs
+      if (delayMs > 0) await this.measure({ events: Math.ceil(events / 15) })
+    },
     measure(load) {
       // An order is fulfilled only once, so each load needs new accounts.
       const site = { pool, schema, route, apps, first: used }

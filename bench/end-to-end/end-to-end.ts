@@ -26,6 +26,9 @@ const rateFloors: Readonly<Record<string, readonly [local: number, distant: numb
   orders: [0.35, 0.65],
 }
 
+/** Code that runs once per batch is called rarely, so V8 still compiles it after 5,000 events. */
+const warmUpTurns = 6
+
 type Side = Omit<Deployment, 'delayMs'> & { readonly name: string }
 
 /** Compares Hookledger, its releases and two job queues with a handler that does its work in the request. */
@@ -98,7 +101,7 @@ async function takeTurns(
     let app = warm.get(side)
     if (app === undefined) {
       warm.set(side, (app = await deploy(server.url, { ...side, delayMs })))
-      await app.measure({ events: Math.ceil(options.events * (delayMs === 0 ? 2 : 0.6)) })
+      await app.warmUp(options.events * warmUpTurns)
     }
     return app.measure({ ...load, events })
   }
