@@ -103,12 +103,12 @@ export async function deploy(
     throw error
   }
   let used = 0
-  return {
+  const deployed: Deployed = {
     async warmUp(events) {
       proxy.delayMs = 0
-      await this.measure({ events })
+      await deployed.measure({ events })
       proxy.delayMs = delayMs
-      if (delayMs > 0) await this.measure({ events: Math.ceil(events / 15) })
+      if (delayMs > 0) await deployed.measure({ events: Math.ceil(events / 15) })
     },
     measure(load) {
       // An order is fulfilled only once, so each load needs new accounts.
@@ -119,6 +119,7 @@ export async function deploy(
     storedBytes: () => storedBytes(pool, schema),
     close,
   }
+  return deployed
 }
 
 interface Site {
