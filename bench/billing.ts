@@ -1,13 +1,15 @@
 /** `billing`: the app's calls beside hand-written SQL and schema 28 on the same pool, and again with ten times the rows. */
 import { randomInt, randomUUID } from 'node:crypto'
+import { pathToFileURL } from 'node:url'
 import type pg from 'pg'
 import type { Billing } from '../src/billing/calls/billing-api.ts'
 import { spend } from '../src/billing/rules/credits/spending.ts'
-import { createHookledger, stripe } from '../src/index.ts'
+import * as current from '../src/index.ts'
 import type { Database } from '../src/postgres/executor.ts'
 import { migrate, migrationSql } from '../src/postgres/migrate.ts'
 import { migrations } from '../src/postgres/migrations.generated.ts'
 import { createDatabase } from '../src/postgres/pool.ts'
+import { releasedApp } from './end-to-end/releases.ts'
 import { median, rounded } from './figures.ts'
 import { addMeters } from './hot-subject/data.ts'
 import type { BenchContext, Report } from './report.ts'
@@ -19,6 +21,8 @@ const callers = 8
 const turnMs = 100
 const schemas = ['bench_billing', 'bench_billing_10x', 'bench_billing_28'] as const
 
+const grownCalls = ['has', 'spend', 'access', 'hold']
+
 /** Each ratio's name, its two rates and its floor. */
 const targets = [
   ['has_vs_select', 'has', 'select', 0.7],
@@ -29,9 +33,7 @@ const targets = [
   ['report_vs_insert', 'report', 'keyed_insert', 1],
   ['access_vs_select', 'access', 'select', 0.5],
   ['hold_vs_two_transactions', 'hold', 'two_transactions', 0.8],
-  ...['has', 'spend', 'access', 'hold'].map(
-    (name) => [`${name}_at_10x`, `${name}_10x`, name, 0.65] as const,
-  ),
+  ...grownCalls.map((name) => [`${name}_at_10x`, `${name}_10x`, name, 0.8] as const),
 ] as const
 
 /** One call for the subject with this number; returns whether the result was right. */
@@ -40,12 +42,16 @@ type Call = (n: number) => Promise<boolean>
 /** Runs the comparison. `--events` is the number of entries, `--seconds` the length of a round. */
 export async function benchBilling({ server, options, log }: BenchContext): Promise<Report> {
   const pool = createBenchPool(server.url, callers)
+  const allSchemas = [...schemas, ...options.releases.flatMap(schemasOf)]
   try {
-    await dropSchemas(server.url, schemas)
+    await dropSchemas(server.url, allSchemas)
     const [small, large] = schemas.map((schema) => billingOn(pool, schema)) as [Billing, Billing]
     const db = await seed(pool, schemas[0], options.events)
     await seed(pool, schemas[1], options.events * 10)
-    const released = await seed(pool, schemas[2], options.events, 28)
+    const released = await seed(pool, schemas[2], options.events, migrateTo28(pool))
+    const releases: Record<string, Call> = {}
+    for (const version of options.releases)
+      Object.assign(releases, await releasedCalls(pool, version, options.events))
     await seedByHand(pool, db.schema)
     await addMeters(pool, schemas[0])
     await settle(server.url)
@@ -69,6 +75,7 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       spend_28: async (n) => (await spend(released.schema, released, charge(`user:${n}`))).ok,
       ...callsOn(small, ''),
       ...callsOn(large, '_10x'),
+      ...releases,
     })
     await warmUp(pool, calls)
     const rates: Record<string, number[]> = {}
@@ -78,15 +85,26 @@ export async function benchBilling({ server, options, log }: BenchContext): Prom
       while (performance.now() < until)
         for (const [name, call] of calls.reverse()) (rates[name] ??= []).push(await rateOf(call))
     }
-    return report(rates, options.events)
+    return report(rates, options)
   } finally {
     await pool.end()
-    await dropSchemas(server.url, schemas)
+    await dropSchemas(server.url, allSchemas)
   }
 }
 
-function report(rates: Record<string, number[]>, entries: number): Report {
+function report(
+  rates: Record<string, number[]>,
+  { events: entries, releases }: BenchContext['options'],
+): Report {
   const rate = (name: string): number => median(rates[name] ?? [])
+  // Each ratio is taken within a pass, because the machine's speed drifts between passes.
+  const ratio = (of: string, to: string): number =>
+    rounded(median((rates[of] ?? []).map((each, at) => each / (rates[to]?.[at] ?? NaN))))
+  const earlier = releases.flatMap((version) =>
+    grownCalls.map(
+      (name) => [`${name}_at_10x@${version}`, `${name}_10x@${version}`, `${name}@${version}`] as const,
+    ),
+  )
   return {
     bench: 'billing',
     unit: 'calls/s',
@@ -98,7 +116,7 @@ function report(rates: Record<string, number[]>, entries: number): Report {
       .sort()
       .map((name) => ({ name, median: Math.round(rate(name)) })),
     ratios: Object.fromEntries(
-      targets.map(([name, of, to]) => [name, rounded(rate(of) / rate(to))]),
+      [...targets, ...earlier].map(([name, of, to]) => [name, ratio(of, to)]),
     ),
     floors: Object.fromEntries(targets.map(([name, , , floor]) => [name, floor])),
   }
@@ -127,7 +145,31 @@ async function rateOf(call: Call): Promise<number> {
   return (done * 1000) / (performance.now() - started)
 }
 
-function billingOn(pool: pg.Pool, schema: string): Billing {
+function schemasOf(version: string): string[] {
+  return ['', '_10x'].map((size) => `bench_billing_${version.replaceAll('.', '_')}${size}`)
+}
+
+/** The calls of a released version on its own schema, at both sizes. */
+async function releasedCalls(
+  pool: pg.Pool,
+  version: string,
+  entries: number,
+): Promise<Record<string, Call>> {
+  const source = new URL('../../src/', pathToFileURL(releasedApp(version))).href
+  const library = (await import(`${source}index.js`)) as Library
+  const released = (await import(`${source}postgres/migrate.js`)) as { migrate: typeof migrate }
+  const calls: Record<string, Call> = {}
+  for (const [index, schema] of schemasOf(version).entries()) {
+    await seed(pool, schema, entries * 10 ** index, released.migrate)
+    const suffix = `${index === 0 ? '' : '_10x'}@${version}`
+    Object.assign(calls, callsOn(billingOn(pool, schema, library), suffix))
+  }
+  return calls
+}
+
+type Library = typeof current
+
+function billingOn(pool: pg.Pool, schema: string, { createHookledger, stripe }: Library = current): Billing {
   const products = {
     pro: { ids: { stripe: 'pro' }, entitlements: ['pro'], credits: { tokens: 1 } },
     events: { ids: { stripe: 'events' }, meter: 'events' },
@@ -208,23 +250,27 @@ async function transact(
   }
 }
 
-/** With `version`, the schema is that of an earlier release. */
+function migrateTo28(pool: pg.Pool): Migrate {
+  return async ({ schemaName: schema }) => {
+    await pool.query(
+      `create schema ${schema}; create table ${schema}.migrations (like ${schemas[0]}.migrations)`,
+    )
+    for (const { sql } of migrations.filter(({ id }) => id <= 28))
+      await pool.query(migrationSql(sql, schema))
+  }
+}
+
+type Migrate = (...input: Parameters<typeof migrate>) => Promise<unknown>
+
 async function seed(
   pool: pg.Pool,
   schema: string,
   entries: number,
-  version?: number,
+  create: Migrate = migrate,
 ): Promise<Database> {
   const db = createDatabase(pool, schema)
   const s = db.schema
-  if (version === undefined) await migrate(db, { environment: 'test' })
-  else {
-    await pool.query(
-      `create schema ${schema}; create table ${s}migrations (like ${schemas[0]}.migrations)`,
-    )
-    for (const { sql } of migrations.filter(({ id }) => id <= version))
-      await pool.query(migrationSql(sql, schema))
-  }
+  await create(db, { environment: 'test' })
   const each = Math.ceil(entries / subjects / 2)
   await pool.query(`
     select ${s}grant_credits('user:' || n, 'tokens', 1000000000, 'opening', 'benchmark', 'bench', null)
