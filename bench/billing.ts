@@ -102,7 +102,8 @@ function report(
     rounded(median((rates[of] ?? []).map((each, at) => each / (rates[to]?.[at] ?? NaN))))
   const earlier = releases.flatMap((version) =>
     grownCalls.map(
-      (name) => [`${name}_at_10x@${version}`, `${name}_10x@${version}`, `${name}@${version}`] as const,
+      (name) =>
+        [`${name}_at_10x@${version}`, `${name}_10x@${version}`, `${name}@${version}`] as const,
     ),
   )
   return {
@@ -169,7 +170,11 @@ async function releasedCalls(
 
 type Library = typeof current
 
-function billingOn(pool: pg.Pool, schema: string, { createHookledger, stripe }: Library = current): Billing {
+function billingOn(
+  pool: pg.Pool,
+  schema: string,
+  { createHookledger, stripe }: Library = current,
+): Billing {
   const products = {
     pro: { ids: { stripe: 'pro' }, entitlements: ['pro'], credits: { tokens: 1 } },
     events: { ids: { stripe: 'events' }, meter: 'events' },

@@ -7,7 +7,11 @@
 export interface SignalMap {
   /** Deliveries were stored; `events` are new ones. A worker in the same process wakes on it. */
   /** With `isClaimed`, this process's worker stored the event as part of a claim. */
-  'inbox.events.stored': { readonly events: number; readonly duplicates: number; readonly isClaimed?: true }
+  'inbox.events.stored': {
+    readonly events: number
+    readonly duplicates: number
+    readonly isClaimed?: true
+  }
   /** A request was answered without being stored. */
   'inbox.request.rejected': {
     readonly source: string

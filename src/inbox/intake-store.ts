@@ -74,7 +74,12 @@ export async function storeBatch(
   // A lone event is tried first, which saves a new instance a round trip. Without its source, nothing is written.
   const isLone = slots.length === 1
   if (!isLone) await register()
-  const { entries, isClaimed } = await runIntake(context, batch, lockTimeoutMs, isLone ? register : undefined)
+  const { entries, isClaimed } = await runIntake(
+    context,
+    batch,
+    lockTimeoutMs,
+    isLone ? register : undefined,
+  )
   fill(context.namespaces, slots, entries)
   const duplicates = slots.filter(({ duplicate }) => duplicate)
   const repeated = new Set(duplicates.map(({ delivery }) => delivery))

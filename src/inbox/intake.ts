@@ -193,7 +193,11 @@ export class Intake {
         const stored = await this.#orLastDeadline(batch, storing)
         if (stored === undefined) return
         const { newEvents: events, duplicates, isClaimed } = stored
-        this.#signals.emit('inbox.events.stored', { events, duplicates, ...(isClaimed && { isClaimed }) })
+        this.#signals.emit('inbox.events.stored', {
+          events,
+          duplicates,
+          ...(isClaimed && { isClaimed }),
+        })
         if (isClaimed) return this.#answer(batch, stored)
         // the database is given its next work first, here and by a worker that the signal woke: it works
         // while these are answered

@@ -30,7 +30,9 @@ export function logSignals(
 ): () => void {
   const stops = [
     signals.on('inbox.event.decided', (outcome) => tellOutcome(log, withoutAddresses(outcome))),
-    signals.on('inbox.events.stored', ({ events, duplicates }) => log.debug({ events, duplicates }, 'stored')),
+    signals.on('inbox.events.stored', ({ events, duplicates }) =>
+      log.debug({ events, duplicates }, 'stored'),
+    ),
     signals.on('inbox.events.retried', ({ events, error }) =>
       log.warn(
         { events },

@@ -38,6 +38,9 @@ function carry(offer: Offer, guard: ConnectionGuard): Record<'statement' | 'comm
   let written: Row[] = []
   return {
     statement: { ...offer.statement, onResult: (rows) => void (written = rows) },
-    commit: { text: 'commit', onResult: () => offer.settle(guard.isDurable() ? written : undefined) },
+    commit: {
+      text: 'commit',
+      onResult: () => offer.settle(guard.isDurable() ? written : undefined),
+    },
   }
 }

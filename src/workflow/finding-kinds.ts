@@ -5,7 +5,7 @@
 import type { Figures } from './decision.ts'
 import type { FindingDraft } from './outcome.ts'
 
-const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity'>>> = {
+const kinds = {
   paid_twice: { class: 'contradiction', severity: 'high' },
   underpaid: { class: 'contradiction', severity: 'high' },
   overpaid: { class: 'contradiction', severity: 'low' },
@@ -77,81 +77,10 @@ const kinds: Readonly<Record<FindingKind, Pick<FindingDraft, 'class' | 'severity
   order_unreadable: { class: 'contradiction', severity: 'high' },
   deleted_there: { class: 'contradiction', severity: 'high' },
   database_went_back: { class: 'lag', severity: 'high' },
-}
+} as const
 
 /** A kind of finding that the engine makes by itself. */
-export type FindingKind =
-  | 'paid_twice'
-  | 'underpaid'
-  | 'overpaid'
-  | 'currency_differs'
-  | 'not_accepted'
-  | 'foreign_account'
-  | 'transition_refused'
-  | 'over_refunded'
-  | 'credit_debt'
-  | 'fulfilled_twice'
-  | 'amount_differs'
-  | 'name_of_other_order'
-  | 'workflow_differs'
-  | 'two_claims'
-  | 'order_differs'
-  | 'contradicted'
-  | 'wait_overdue'
-  | 'dead_event'
-  | 'operation_dead'
-  | 'operation_uncertain'
-  | 'event_missing'
-  | 'paid_there'
-  | 'paid_here'
-  | 'refunded_there'
-  | 'payment_without_order'
-  | 'payment_held'
-  | 'request_failed'
-  | 'request_overdue'
-  | 'refund_excess'
-  | 'row_differs'
-  | 'approval_uncaptured'
-  | 'reversal_unreturned'
-  | 'order_stuck'
-  | 'entitlement_without_state'
-  | 'dispute_unseen'
-  | 'tampered'
-  | 'beyond_reach'
-  | 'effect_without_event'
-  | 'source_silent'
-  | 'endpoint_unfit'
-  | 'catalogues_compete'
-  | 'environment_differs'
-  | 'key_refused'
-  | 'account_unreadable'
-  | 'thin_events'
-  | 'malformed_record'
-  | 'fetch_overdue'
-  | 'mirror_differs'
-  | 'api_version_differs'
-  | 'unknown_status'
-  | 'unknown_price'
-  | 'unknown_proration'
-  | 'refunded_but_running'
-  | 'late_cancellation'
-  | 'action_differs'
-  | 'money_forfeited'
-  | 'paid_time_cut'
-  | 'top_up_failed'
-  | 'usage_mismatch'
-  | 'usage_late'
-  | 'usage_withheld'
-  | 'access_unpaid'
-  | 'access_missing'
-  | 'quantity_differs'
-  | 'credits_differ'
-  | 'record_differs'
-  | 'balance_unbacked'
-  | 'cancellation_failed'
-  | 'order_unreadable'
-  | 'deleted_there'
-  | 'database_went_back'
+export type FindingKind = keyof typeof kinds
 
 /** The kinds that the engine makes by itself, for documentation. */
 export const findingKinds: readonly FindingKind[] = Object.keys(kinds) as FindingKind[]

@@ -28,7 +28,9 @@ async function handOverTo(first, second, on = pool) {
   const text = `insert into kept values (1) returning current_setting('synchronous_commit') as level`
   const offered = handOver.offer({ text })
   const opening = [first, second].map((text) => ({ settings: {}, statement: { text } }))
-  const ended = db.transaction(async () => 'committed', { opening, handOver }).catch(({ code }) => code)
+  const ended = db
+    .transaction(async () => 'committed', { opening, handOver })
+    .catch(({ code }) => code)
   return { offered, ended }
 }
 
@@ -72,12 +74,20 @@ it('responds to an event that was handed over before its handler starts', async 
     wasAnswered.set(event.id, answered.has(event.id))
   })
   const sources = { probe: stripe({ environment: 'test', signingSecrets: [probeSecret] }) }
-  const hookledger = createHookledger({ database: pool, sources, reconcile: false, handlers: [handler] })
+  const hookledger = createHookledger({
+    database: pool,
+    sources,
+    reconcile: false,
+    handlers: [handler],
+  })
   onTestFinished(() => hookledger.stop())
   await hookledger.start()
   const handed = []
   let id
-  partsOf(hookledger).signals.on('inbox.events.stored', ({ isClaimed }) => isClaimed && handed.push(id))
+  partsOf(hookledger).signals.on(
+    'inbox.events.stored',
+    ({ isClaimed }) => isClaimed && handed.push(id),
+  )
   // A new worker looks for work a few times before it is idle.
   for (let count = 0; handed.length < 5 && count < 200; count++) {
     id = `evt_${count}`
