@@ -1,11 +1,5 @@
 /** What both transports implement. */
-import type { PinnedOptions } from './pinned-connect.ts'
-
-/** How to connect, and how many connections to keep. */
-export interface TransportOptions extends PinnedOptions {
-  readonly origin: string
-  readonly connections: number
-}
+import type { ExchangeResult } from './pending-exchange.ts'
 
 /** What is sent. */
 export interface ExchangeRequest {
@@ -21,27 +15,6 @@ export interface ExchangeRequest {
   /** A connection of its own, closed afterward: a kept one can be closed by the other side at the moment of writing. */
   readonly isAlone: boolean
 }
-
-/** An answer, or its beginning. */
-export interface Answered {
-  readonly kind: 'answered'
-  readonly status: number
-  /** By name in lower case; the first where it came several times. */
-  readonly headers: Readonly<Record<string, string>>
-  readonly body: Uint8Array
-  /** `cut`: it was longer than asked for. `broken`: the rest did not come. */
-  readonly end: 'complete' | 'cut' | 'broken'
-}
-
-/** No answer. `isWritten` false proves that the other side saw nothing of the request. */
-export interface Unanswered {
-  readonly kind: 'unanswered'
-  readonly isWritten: boolean
-  readonly error: string
-}
-
-/** What an exchange came to. */
-export type ExchangeResult = Answered | Unanswered
 
 /** Sends requests to one origin. */
 export interface Transport {

@@ -2,9 +2,7 @@
  * What a failed connection says of itself: codes and host names, never what an error quotes of a
  * request.
  */
-
-/** A failure whose message is safe to store. */
-export class ExchangeFailure extends Error {}
+import { AddressRefused } from './pinned-connect.ts'
 
 const said: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
@@ -15,15 +13,21 @@ const said: Readonly<Record<string, string>> = {
   ETIMEDOUT: 'connecting timed out',
   EHOSTUNREACH: 'the host is unreachable',
   ENETUNREACH: 'the network is unreachable',
+  UND_ERR_CONNECT_TIMEOUT: 'connecting timed out',
+  UND_ERR_SOCKET: 'the connection broke',
+  UND_ERR_HEADERS_OVERFLOW: 'the response headers are too large',
+  UND_ERR_DESTROYED: 'the destination was closed',
+  UND_ERR_CLOSED: 'the destination was closed',
 }
 
 /** One line for an error of a connection. */
 export function failureText(error: unknown): string {
-  if (error instanceof ExchangeFailure) return error.message
+  if (error instanceof AddressRefused) return error.message
   const code = errorCode(error)
   if (code === undefined) return 'the connection failed'
   const words = Object.hasOwn(said, code) ? said[code] : undefined
   if (words !== undefined) return words
+  if (code.startsWith('HPE_')) return `the response is not valid HTTP (${code})`
   return `the connection failed (${code})`
 }
 

@@ -1,22 +1,18 @@
 /**
- * The transport on Cloudflare Workers, where HTTP requests have to use `fetch`. It reveals neither
+ * The transport on Cloudflare Workers, where undici cannot compile its parser. `fetch` reveals neither
  * the address that it connects to nor whether a failed request was written. So only a host that the
  * configuration fixes is called, and every failure after the call has begun counts as uncertain.
  */
 import { isIP } from 'node:net'
 import { HookledgerError } from '../../core/errors.ts'
 import { withDeadline } from './ended.ts'
-import type {
-  Answered,
-  ExchangeRequest,
-  ExchangeResult,
-  Transport,
-  TransportOptions,
-} from './exchange.ts'
+import type { ExchangeRequest, Transport } from './exchange.ts'
+import type { ClientsOptions } from './kept-clients.ts'
+import type { Answered, ExchangeResult } from './pending-exchange.ts'
 import { bareHost } from './url-rules.ts'
 
 /** @throws HookledgerError HKL_CONFIG_INVALID for options that `fetch` cannot enforce */
-export function createFetchTransport({ origin, isListed, ca }: TransportOptions): Transport {
+export function createFetchTransport({ origin, isListed, ca }: ClientsOptions): Transport {
   const { host, hostname } = new URL(origin)
   // A literal address was checked with the URL.
   if (!isListed && isIP(bareHost(hostname)) === 0) {

@@ -4,11 +4,10 @@
  * resolver changes nothing. Names and literal addresses take the same way; TLS still proves the name.
  */
 import { lookup } from 'node:dns/promises'
-import { connect, isIP, type Socket } from 'node:net'
-import { connect as connectTls, rootCertificates } from 'node:tls'
+import { isIP, type Socket } from 'node:net'
+import { rootCertificates, type TLSSocket } from 'node:tls'
+import type { buildConnector } from 'undici'
 import { refusedAddress } from './addresses.ts'
-import { ExchangeFailure } from './failure-text.ts'
-import { bareHost } from './url-rules.ts'
 
 /** As many of a name's addresses are tried, of those that all were judged. */
 const mostAddresses = 4
@@ -28,7 +27,7 @@ export interface PinnedOptions {
 }
 
 /** A connection that was not made since the address is a refused one. */
-export class AddressRefused extends ExchangeFailure {
+export class AddressRefused extends Error {
   readonly code = 'HKL_ADDRESS_REFUSED'
 
   constructor(hostname: string, address: string, why: string) {
@@ -65,24 +64,38 @@ export async function judgedAddresses(
   return addresses
 }
 
-/** Returns a function that opens a connection to the origin. `open` is replaced by tests. */
+/** A connector for undici over the one that undici builds. */
 export function pinnedConnector(
-  origin: URL,
+  build: typeof buildConnector,
   options: PinnedOptions,
-  open: typeof openSocket = openSocket,
-): () => Promise<Socket> {
+): buildConnector.connector {
+  const connect = build({
+    timeout: options.timeoutMs,
+    // Said here, so that no variable of the environment can switch it off.
+    rejectUnauthorized: true,
+    // Given authorities would replace the usual ones.
+    ...(options.ca !== undefined && { ca: [...rootCertificates, ...options.ca] }),
+    allowH2: false,
+  })
   const resolve = oneAtATime(options.resolve ?? resolveAll)
-  return async () => {
-    const addresses = await judgedAddresses(bareHost(origin.hostname), { ...options, resolve })
+  const open = async (target: buildConnector.Options): Promise<Socket | TLSSocket> => {
+    const addresses = await judgedAddresses(target.hostname, { ...options, resolve })
     let failure: unknown
     for (const address of addresses.slice(0, mostAddresses)) {
       try {
-        return await open(address, origin, options)
+        // `host` stays the name: it is what the certificate has to be for.
+        return await connectTo(connect, { ...target, hostname: address })
       } catch (error) {
         failure = error
       }
     }
     throw failure
+  }
+  return (target, callback) => {
+    open(target).then(
+      (socket) => callback(null, socket),
+      (error: unknown) => callback(asConnectError(error), null),
+    )
   }
 }
 
@@ -101,37 +114,22 @@ function oneAtATime(resolve: Resolve): Resolve {
   }
 }
 
-/** Connects to the address. The certificate has to be for the origin's host. */
-function openSocket(
-  address: string,
-  origin: URL,
-  { ca, timeoutMs }: PinnedOptions,
-): Promise<Socket> {
-  const isSecure = origin.protocol === 'https:'
-  const name = bareHost(origin.hostname)
-  const target = { host: address, port: Number(origin.port || (isSecure ? 443 : 80)) }
-  const socket = isSecure
-    ? connectTls({
-        ...target,
-        ...(isIP(name) === 0 && { servername: name }),
-        ALPNProtocols: ['http/1.1'],
-        // Said here, so that no variable of the environment can switch it off.
-        rejectUnauthorized: true,
-        // Given authorities would replace the usual ones.
-        ...(ca !== undefined && { ca: [...rootCertificates, ...ca] }),
-      })
-    : connect(target)
-  socket.setNoDelay(true).setKeepAlive(true, 60_000)
+function connectTo(
+  connect: buildConnector.connector,
+  target: buildConnector.Options,
+): Promise<Socket | TLSSocket> {
   return new Promise((resolve, reject) => {
-    const fail = (error: Error): void => {
-      clearTimeout(timer)
-      socket.destroy()
-      reject(error)
-    }
-    const timer = setTimeout(() => fail(new ExchangeFailure('connecting timed out')), timeoutMs)
-    socket.on('error', fail).once(isSecure ? 'secureConnect' : 'connect', () => {
-      clearTimeout(timer)
-      resolve(socket)
+    connect(target, (...[error, socket]) => {
+      if (error !== null) reject(error)
+      else resolve(socket)
     })
   })
+}
+
+/** undici takes some codes for its own and would connect again by itself, for ever. */
+function asConnectError(cause: unknown): Error {
+  const known = cause instanceof Error ? cause : new Error('the connection failed')
+  const code = 'code' in known && typeof known.code === 'string' ? known.code : undefined
+  if (code !== 'UND_ERR_SOCKET' && code !== 'UND_ERR_INFO') return known
+  return Object.assign(new Error(known.message, { cause }), { code: 'HKL_CONNECT' })
 }

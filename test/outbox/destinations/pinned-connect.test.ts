@@ -1,5 +1,6 @@
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import type { AddressInfo, Socket } from 'node:net'
+import type { buildConnector } from 'undici'
 import { describe, expect, it } from 'vitest'
 import {
   AddressRefused,
@@ -13,15 +14,17 @@ import { answers, startServer } from './scripted-server.ts'
 import { testCertificate } from './test-certificate.ts'
 
 /** A connector that opens nothing and notes where it was sent; the addresses of `dead` fail. */
-function noting(dead: readonly string[] = []) {
-  const targets: { hostname: string; host: string }[] = []
-  const build = (hostname: string, { host }: URL) => {
-    targets.push({ hostname, host })
-    return dead.includes(hostname)
-      ? Promise.reject(new Error('dead'))
-      : Promise.resolve({} as Socket)
+function noting(dead: readonly string[] = []): {
+  readonly build: typeof buildConnector
+  readonly targets: buildConnector.Options[]
+} {
+  const targets: buildConnector.Options[] = []
+  const connect: buildConnector.connector = (target, callback) => {
+    targets.push(target)
+    if (dead.includes(target.hostname)) callback(new Error('dead'), null)
+    else callback(null, {} as Socket)
   }
-  return { build, targets }
+  return { build: (() => connect) as unknown as typeof buildConnector, targets }
 }
 
 /** A resolver that gives its answers one after the other, then the last one again. */
@@ -37,14 +40,13 @@ function changing(...rounds: readonly (readonly string[])[]): {
   return { resolve, asked }
 }
 
-/** One connector for each host, as each destination has its own. */
-function connectorsOf(build, options) {
-  const made = new Map<string, () => Promise<unknown>>()
-  return (host: string) => {
-    const origin = new URL(`https://${host.includes(':') ? `[${host}]` : host}`)
-    if (!made.has(host)) made.set(host, pinnedConnector(origin, options, build))
-    return made.get(host)!()
-  }
+function open(connector: buildConnector.connector, hostname: string): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    connector(
+      { hostname, host: hostname, protocol: 'https:', port: '443' },
+      (...[error, socket]) => (error === null ? resolve(socket) : reject(error)),
+    )
+  })
 }
 
 const options = { isListed: false, timeoutMs: 1000, ca: undefined }
@@ -53,7 +55,7 @@ describe('pinnedConnector', () => {
   it('connects to the address that was judged and keeps the name for the certificate', async () => {
     const { build, targets } = noting()
     const { resolve, asked } = changing(['93.184.216.34'], ['127.0.0.1'])
-    await connectorsOf(build, { ...options, resolve })('rebind.example')
+    await open(pinnedConnector(build, { ...options, resolve }), 'rebind.example')
     expect(asked).toEqual(['rebind.example'])
     expect(targets.map((target) => [target.hostname, target.host])).toEqual([
       ['93.184.216.34', 'rebind.example'],
@@ -63,9 +65,9 @@ describe('pinnedConnector', () => {
   it('judges anew at every connection, so that a name that moved to this machine is refused', async () => {
     const { build, targets } = noting()
     const { resolve } = changing(['93.184.216.34'], ['127.0.0.1'])
-    const connector = connectorsOf(build, { ...options, resolve })
-    await connector('rebind.example')
-    await expect(connector('rebind.example')).rejects.toBeInstanceOf(AddressRefused)
+    const connector = pinnedConnector(build, { ...options, resolve })
+    await open(connector, 'rebind.example')
+    await expect(open(connector, 'rebind.example')).rejects.toBeInstanceOf(AddressRefused)
     expect(targets).toHaveLength(1)
   })
 
@@ -77,8 +79,8 @@ describe('pinnedConnector', () => {
       ['2606:4700::1', '::ffff:127.0.0.1'],
     ]) {
       const { resolve } = changing(mixed)
-      const connector = connectorsOf(build, { ...options, resolve })
-      await expect(connector('mixed.example')).rejects.toThrow(/list the host in allow/)
+      const connector = pinnedConnector(build, { ...options, resolve })
+      await expect(open(connector, 'mixed.example')).rejects.toThrow(/list the host in allow/)
     }
     expect(targets).toEqual([])
   })
@@ -86,9 +88,9 @@ describe('pinnedConnector', () => {
   it('judges literal addresses too, which no resolver ever sees', async () => {
     const { build } = noting()
     const { resolve, asked } = changing(['93.184.216.34'])
-    const connector = connectorsOf(build, { ...options, resolve })
+    const connector = pinnedConnector(build, { ...options, resolve })
     for (const literal of ['127.0.0.1', '::1', '64:ff9b::7f00:1', '169.254.169.254']) {
-      await expect(connector(literal)).rejects.toBeInstanceOf(AddressRefused)
+      await expect(open(connector, literal)).rejects.toBeInstanceOf(AddressRefused)
     }
     expect(asked).toEqual([])
   })
@@ -96,7 +98,7 @@ describe('pinnedConnector', () => {
   it('goes on to the next address when one does not answer', async () => {
     const { build, targets } = noting(['93.184.216.34'])
     const { resolve } = changing(['93.184.216.34', '93.184.216.35'])
-    await connectorsOf(build, { ...options, resolve })('two.example')
+    await open(pinnedConnector(build, { ...options, resolve }), 'two.example')
     expect(targets.map((target) => target.hostname)).toEqual(['93.184.216.34', '93.184.216.35'])
   })
 
@@ -108,12 +110,12 @@ describe('pinnedConnector', () => {
       asked++
       return new Promise((settle) => (answer = settle))
     }
-    const connector = connectorsOf(build, { ...options, resolve })
-    const opening = [1, 2, 3].map(() => connector('slow.example'))
+    const connector = pinnedConnector(build, { ...options, resolve })
+    const opening = [1, 2, 3].map(() => open(connector, 'slow.example'))
     answer(['93.184.216.34'])
     await Promise.all(opening)
     expect([asked, targets.length]).toEqual([1, 3])
-    const later = connector('slow.example')
+    const later = open(connector, 'slow.example')
     answer(['127.0.0.1'])
     await expect(later).rejects.toBeInstanceOf(AddressRefused)
     expect(asked).toBe(2)
@@ -122,12 +124,12 @@ describe('pinnedConnector', () => {
   it('tries a few addresses of a name that has many, and judges all of them', async () => {
     const many = Array.from({ length: 60 }, (_, at) => `93.184.216.${at + 1}`)
     const { build, targets } = noting(many)
-    const dead = connectorsOf(build, { ...options, resolve: () => Promise.resolve(many) })
-    await expect(dead('many.example')).rejects.toThrow('dead')
+    const dead = pinnedConnector(build, { ...options, resolve: () => Promise.resolve(many) })
+    await expect(open(dead, 'many.example')).rejects.toThrow('dead')
     expect(targets).toHaveLength(4)
     const { resolve } = changing([...many, '10.0.0.1'])
-    const mixed = connectorsOf(build, { ...options, resolve })
-    await expect(mixed('many.example')).rejects.toBeInstanceOf(AddressRefused)
+    const mixed = pinnedConnector(build, { ...options, resolve })
+    await expect(open(mixed, 'many.example')).rejects.toBeInstanceOf(AddressRefused)
   })
 
   it('judges nothing where a person listed the host', async () => {
