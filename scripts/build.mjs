@@ -9,6 +9,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { build } from 'rolldown'
 import { isolatedDeclarationSync } from 'rolldown/experimental'
 import { buildConsoleIfOlder } from './build-console.mjs'
+import { bundleHttpClient } from './bundle-http-client.mjs'
 import { isBundled, licenseNotices } from './bundled-packages.mjs'
 
 const root = join(import.meta.dirname, '..')
@@ -84,7 +85,10 @@ function bundle(format, dir, names) {
     output: {
       format,
       dir,
-      paths: { '#optional': '../optional-packages.cjs' },
+      paths: {
+        '#optional': '../optional-packages.cjs',
+        'undici/index.js': `${format === 'cjs' ? '../' : ''}../http-client.cjs`,
+      },
       codeSplitting: { groups: [{ name: 'core', test: (id) => eager.has(id) }] },
       chunkFileNames: 'chunks/[name]-[hash].js',
       comments: { jsdoc: false },
@@ -115,7 +119,8 @@ const { output } = await bundle('esm', dist, [...entries, 'cli/main'])
 await bundle('cjs', join(dist, 'cjs'), entries)
 write('cjs/package.json', '{ "type": "commonjs" }\n')
 for (const folder of ['.', 'cjs']) write(`${folder}/optional-packages.cjs`, optionalPackages)
+const httpClient = await bundleHttpClient(join(dist, 'http-client.cjs'))
 const consoleNotices = fs.readFileSync(join(await buildConsoleIfOlder(), 'licenses.md'), 'utf8')
-write('THIRD-PARTY-LICENSES.md', `${consoleNotices}\n${licenseNotices(output)}`)
+write('THIRD-PARTY-LICENSES.md', `${consoleNotices}\n${licenseNotices([...output, ...httpClient])}`)
 declare()
 fs.chmodSync(join(dist, 'cli/main.js'), 0o755)

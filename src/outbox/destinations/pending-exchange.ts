@@ -30,7 +30,11 @@ export type ExchangeResult = Answered | Unanswered
 
 type Controller = Dispatcher.DispatchController
 
-/** One request under way; undici calls it, its maker awaits `result`. */
+/**
+ * One request under way; undici calls it, its maker awaits `result`.
+ *
+ * @internal Users do not have undici's types.
+ */
 export class PendingExchange implements Dispatcher.DispatchHandler {
   readonly result: Promise<ExchangeResult>
   readonly #resolve: (result: ExchangeResult) => void

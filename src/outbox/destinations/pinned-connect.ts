@@ -64,7 +64,11 @@ export async function judgedAddresses(
   return addresses
 }
 
-/** A connector for undici over the one that undici builds. */
+/**
+ * A connector for undici over the one that undici builds.
+ *
+ * @internal Users do not have undici's types.
+ */
 export function pinnedConnector(
   build: typeof buildConnector,
   options: PinnedOptions,

@@ -1,0 +1,29 @@
+/**
+ * Bundles the two parts of undici that the outbox uses. Its entry point would add another 330 KB to every
+ * bundled route. These paths are private, so package.json pins undici's version.
+ */
+import { build } from 'rolldown'
+
+const entry = `export { default as Client } from 'undici/lib/dispatcher/client.js'
+export { default as buildConnector } from 'undici/lib/core/connect.js'`
+
+/** Writes one file and returns its chunks. It is CommonJS, because undici requires Node's modules lazily. */
+export async function bundleHttpClient(file) {
+  const replacements = {
+    name: 'http-client',
+    resolveId: (id) => (id === 'http-client' ? id : null),
+    load(id) {
+      if (id === 'http-client') return entry
+      // The parser has two builds of 70 KB, and this one needs no SIMD instructions.
+      if (id.endsWith('llhttp_simd-wasm.js')) return `module.exports = require('./llhttp-wasm.js')`
+    },
+  }
+  const { output } = await build({
+    input: 'http-client',
+    platform: 'node',
+    plugins: [replacements],
+    experimental: { attachDebugInfo: 'none' },
+    output: { format: 'cjs', file, strict: true, comments: { jsdoc: false } },
+  })
+  return output
+}
