@@ -7,7 +7,7 @@ const count = 50
 const paths = (store) => store.stripe.log.entries('api_call').map(({ path }) => path)
 const singles = (all) => all.filter((path) => path.startsWith('/v1/subscriptions/')).length
 
-it('imports and checks many subscribers from lists', { timeout: 120_000 }, async () => {
+it('imports and checks many subscribers from lists', async () => {
   const store = await open({ billing: { subject: ({ reference }) => reference } })
   const now = store.clockMs
   store.clockMs -= 45 * 86_400_000

@@ -74,7 +74,7 @@ describe('the catalogue example', () => {
     project.copy('examples/catalogue')
     target = await start()
     return target[Symbol.asyncDispose]
-  }, 120_000)
+  })
 
   test('has at most 20 lines', () =>
     expect(project.read('hookledger.config.ts').trim().split('\n').length).toBeLessThanOrEqual(20))

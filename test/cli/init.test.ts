@@ -136,7 +136,7 @@ describe('hookledger init', () => {
     expect(
       problems.map((problem) => ts.flattenDiagnosticMessageText(problem.messageText, '\n')),
     ).toEqual([])
-  }, 60_000)
+  })
 
   it('writes a valid configuration with the catalogue of the tested example', async () => {
     await run(['init'], { cwd: directory })

@@ -25,4 +25,4 @@ it('exits without registering when its parent is gone before it has loaded', asy
   worker.disconnect()
   expect(await once(worker, 'exit')).toEqual([0, null])
   expect((await database.pool().query('select from hookledger.workflow_versions')).rows).toEqual([])
-}, 60_000)
+})

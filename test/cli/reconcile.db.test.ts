@@ -90,7 +90,7 @@ describe('hookledger reconcile', () => {
     const { pass } = await json('--from', '2026-01-01T00:00:00Z', '--kind', 'refund,dispute')
     expect(pass.runs[0]?.['how']).toBe('range')
     expect(Object.keys(pass.runs[0]?.['coverage'] as object).sort()).toEqual(['dispute', 'refund'])
-  }, 60_000)
+  })
 
   it.each([
     [['--to', '2026-01-01'], '--to requires --from'],

@@ -73,5 +73,5 @@ describe('hookledger start --roles', () => {
       process.child.kill('SIGTERM')
       expect(await process.ended).toMatchObject({ code: 0, signal: null })
     }
-  }, 120_000)
+  })
 })

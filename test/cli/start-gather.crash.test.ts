@@ -74,7 +74,7 @@ describe('hookledger start --roles gather', () => {
       expect(stderr).toContain('HKL_GATHER_NO_API')
       expect(stderr).not.toContain('    at ')
     }
-  }, 120_000)
+  })
 
   it('asks what a worker elsewhere waits for, and knows an object that is deleted meanwhile', async () => {
     const worker = await start('receive,work')
@@ -104,5 +104,5 @@ describe('hookledger start --roles gather', () => {
       pool.query('select 1 from hookledger.fetches'),
     )
     expect(left.rows).toEqual([])
-  }, 120_000)
+  })
 })

@@ -87,7 +87,7 @@ describe('hookledger start --roles receive', () => {
     expect(await versions()).toBe(0)
     await start('receive,work')
     expect(await versions()).toBeGreaterThan(0)
-  }, 120_000)
+  })
   it('has stored what it answered 200 when it is told to stop under load', async () => {
     const { started, url } = await startProcess('receive')
     const { accepted, gone } = sendUntilGone(url, 'told')

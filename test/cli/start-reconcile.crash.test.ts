@@ -75,7 +75,7 @@ describe('hookledger start --roles reconcile', () => {
       process.child.kill('SIGTERM')
       expect(await process.ended).toMatchObject({ code: 0, signal: null })
     }
-  }, 120_000)
+  })
 
   it('refuses a role that there is not, and names those that there are', async () => {
     const { code, stderr } = await hookledger('start', '--roles', 'reconcil')

@@ -53,4 +53,4 @@ it('sync and import grant a new price beside a released worker that lacks it', a
       `select event_key from inbox_dead union all select event_key from inbox_delayed`,
     ),
   ).toEqual([])
-}, 180_000)
+})

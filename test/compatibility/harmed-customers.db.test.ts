@@ -16,7 +16,7 @@ const products = {
 }
 const guide = readFileSync('docs/operations/upgrades/0.5.0.md', 'utf8')
 
-it('finds each of them', { timeout: 180_000 }, async () => {
+it('finds each of them', async () => {
   const { released } = await checkOutRelease('0.4.0')
   const database = await createTestDatabase()
   onTestFinished(database.drop)

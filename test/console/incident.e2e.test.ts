@@ -52,7 +52,7 @@ beforeAll(async () => {
   browser = await launchBrowser()
   page = await browser.newPage()
   page.on('pageerror', (error) => thrown.push(error))
-}, 120_000)
+})
 afterAll(async () => {
   for (const each of running) each.child.kill('SIGKILL')
   await browser.close()

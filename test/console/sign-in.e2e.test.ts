@@ -32,7 +32,7 @@ beforeAll(async () => {
     })
     return hookledger
   })
-}, 120_000)
+})
 afterAll(async () => {
   await served.close()
   await provider.stop()

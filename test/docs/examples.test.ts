@@ -65,7 +65,7 @@ describe('the code that documents show', () => {
   let problems: Map<string, string[]>
   beforeAll(() => {
     problems = compile()
-  }, 120_000)
+  })
 
   it.each(examples)('compiles: $page $file', ({ page, file }) => {
     expect(problems.get(`${page} ${file}`)).toEqual([])

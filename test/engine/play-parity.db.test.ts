@@ -193,5 +193,5 @@ describe('play and PostgreSQL', () => {
       }),
       { seed: 1, numRuns: 40 },
     )
-  }, 120_000)
+  })
 })

@@ -85,7 +85,7 @@ beforeAll(async () => {
   })
   await setup(bench.pool)
   await live()
-}, 60_000)
+})
 
 afterAll(async () => {
   await bench.close()

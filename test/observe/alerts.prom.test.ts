@@ -34,7 +34,7 @@ beforeAll(async () => {
   metrics = createMetrics(partsOf(bench.hookledger).signals, () => gauges(bench.db))
   well = await whileAllIsWell()
   wrong = await whenNothingIs()
-}, 120_000)
+})
 afterAll(async () => {
   metrics.stop()
   await bench.close()

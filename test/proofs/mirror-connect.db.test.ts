@@ -123,7 +123,7 @@ describe('a platform with 200 accounts, whose subscriptions bear the same ids in
     const { wrong, calls } = await playPlatform({ accounts: 200, lives: 400 })
     expect(wrong).toEqual([])
     expect(calls).toBeGreaterThan(400)
-  }, 60_000)
+  })
 
   it('is seen to go wrong where every account is asked for the objects of the first', async () => {
     const { wrong } = await playPlatform({
@@ -140,7 +140,7 @@ describe('a platform with 200 accounts, whose subscriptions bear the same ids in
       },
     })
     expect(wrong.join('\n')).toMatch(/acct_\d\/sub_\d+ is \w+, must be \w+/)
-  }, 60_000)
+  })
 
   it('is seen to overspend where a budget is always full', async () => {
     const { wrong } = await playPlatform({
@@ -149,5 +149,5 @@ describe('a platform with 200 accounts, whose subscriptions bear the same ids in
       mistake: spendthrift('account'),
     })
     expect(wrong.join('\n')).toMatch(/\d+ calls of one account within a second/)
-  }, 60_000)
+  })
 })

@@ -94,7 +94,7 @@ beforeAll(async () => {
   await bench.pay(orders)
   await bench.dispatch(2)
   await bench.expectQuiet(40_000)
-}, 90_000)
+})
 afterAll(async () => {
   await bench.close()
   await Promise.all([...adversaries.values()].map((each) => each.close()))

@@ -83,7 +83,7 @@ beforeAll(async () => {
     () => bench.probe.rows(`select 1 from inbox_ready`),
     (rows) => rows.length === 0,
   )
-}, 90_000)
+})
 afterAll(async () => {
   await bench.close()
   await Promise.all([letter.close(), parcel.close()])

@@ -20,5 +20,5 @@ describe('operations against destinations that behave at random', () => {
       expect([outcome, totals.outcomes.get(outcome) ?? 0]).not.toEqual([outcome, 0])
     expect(totals.states.get('sent')).toBeGreaterThan(totals.states.get('dead') ?? 0)
     // new keys are rare in so few campaigns: outbox-forgetting and the long run see to them
-  }, 120_000)
+  })
 })

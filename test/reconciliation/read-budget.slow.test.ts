@@ -51,7 +51,7 @@ it('reads an empty account under 8,000 times a month, and a subscription or find
   expect(byId.sort()).toEqual(['pi', 'sub'])
   expect(reads).toContain('/v1/disputes')
   expect((reads.length - byId.length) * 31).toBeLessThanOrEqual(8000)
-}, 180_000)
+})
 
 it('recovers a lost webhook within 20 minutes', async () => {
   const { app, readsIn, buy, clock } = await start()

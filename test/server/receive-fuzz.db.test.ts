@@ -147,5 +147,5 @@ describe('whatever is sent', () => {
     expect(left).toEqual([])
     expect(({} as { polluted?: unknown }).polluted).toBeUndefined()
     expect(faults).toEqual([])
-  }, 120_000)
+  })
 })

@@ -41,7 +41,7 @@ beforeAll(async () => {
   )
   await admin.query('vacuum analyze')
   api = await startApi(hookledger)
-}, 180_000)
+})
 afterAll(async () => {
   await hookledger.stop()
   await database.drop()

@@ -53,7 +53,7 @@ describe('createProviderClient', () => {
     const asker = ask(records)
     await expect(asker.list(query)).rejects.toThrow('the provider answered 503')
     expect(asker.calls).toBe(5)
-  }, 20_000)
+  })
 
   it('does not wait for a provider that asks to be left alone for an hour', async () => {
     const records = scriptedRecords()

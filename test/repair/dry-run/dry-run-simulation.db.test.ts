@@ -60,4 +60,4 @@ it('finds nothing in the demo shop’s simulation under the shop’s own code', 
     double.close()
     await shop.close()
   }
-}, 60_000)
+})

@@ -20,7 +20,7 @@ let shop: Shop
 beforeAll(async () => {
   await builtConsole()
   shop = await createShop()
-}, 120_000)
+})
 afterAll(() => shop.close())
 
 const servers: Server[] = []

@@ -89,7 +89,7 @@ async function bench(
   }
 }
 
-describe('a run of 300 orders', { timeout: 30_000 }, () => {
+describe('a run of 300 orders', () => {
   test('plays every scenario, sends a fifth again and a tenth out of order, and tells the truth', async () => {
     await using setup = await bench()
     const opened: SimulatedOrder[] = []
@@ -179,7 +179,7 @@ describe('a run of 300 orders', { timeout: 30_000 }, () => {
   })
 })
 
-describe('the seed', { timeout: 30_000 }, () => {
+describe('the seed', () => {
   test('makes the same orders, events and deliveries again', async () => {
     const play = async (seed: string) => {
       await using setup = await bench(undefined, seed)

@@ -163,5 +163,5 @@ describe('a run with organizations', () => {
       'invoice.voided',
     ])
       expect(types).toContain(type)
-  }, 30_000)
+  })
 })

@@ -132,7 +132,7 @@ test('a year with a trial, plan changes and a failed renewal', async () => {
     '06-15 change',
     '06-15 ended',
   ])
-}, 120_000)
+})
 
 test('a yearly plan that becomes monthly starts a month, paid from the unused time', async () => {
   const { simulated, to, checkout, portal, holdings } = await open()
@@ -143,7 +143,7 @@ test('a yearly plan that becomes monthly starts a month, paid from the unused ti
   await to('05-20')
   expect(await holdings()).toEqual([1, 1000])
   expect(simulated.double.all('charge').map(({ amount }) => amount)).toEqual([20_000])
-}, 60_000)
+})
 
 test('more seats in mid-year raise every later month of a yearly plan alike', async () => {
   const { simulated, to, checkout, portal, holdings } = await open()
@@ -179,7 +179,7 @@ test('holds and open checkouts expire, and an unpaid subscription ends after two
   expect(await portal('change', 'pro_monthly', '0')).toContain('a whole quantity')
   await simulated.advance({ days: 90 })
   expect(hooks).toEqual(['01-12 period', '02-12 pastDue', '02-26 ended'])
-}, 60_000)
+})
 
 test('bad input and a live schema move nothing', async () => {
   const { simulated, bench } = await open()

@@ -254,7 +254,7 @@ test('requests, responses and events match the SDK', async () => {
   ])
   const routes = new Set(traffic.map(({ method, path }) => routeOf(method, path)!.name))
   expect(routes.size).toBeGreaterThanOrEqual(20)
-}, 120_000)
+})
 
 test('the requests of usage match the SDK', async () => {
   const shop = new UsageShop(await open({ billing: { products } }))
@@ -295,7 +295,7 @@ test('the requests of usage match the SDK', async () => {
   expect(mismatches(traffic)).toEqual([])
   expect(unlisted(shop.store, traffic)).toEqual([])
   expect(traffic.filter(({ path }) => /meter_events$|event_summaries$/.test(path))).toHaveLength(2)
-}, 120_000)
+})
 
 test('the simulator accepts only parameters that the SDK has', () => {
   const unknown = writeEndpoints.flatMap(({ method, path, parameters }) => {
