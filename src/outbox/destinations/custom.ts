@@ -127,8 +127,9 @@ function thrown(error: unknown): CallOutcome {
   if (isPermanent(error)) return { kind: 'refused', error: messageOf(error), settlesEarlier: false }
   // Any other message is not ours, and may quote what must not be stored.
   const name = error instanceof Error && /^\w{1,60}$/.test(error.name) ? error.name : 'something'
-  const asked = delayOf((error as { delayMs?: unknown } | null | undefined)?.delayMs)
-  return { kind: 'uncertain', error: `the function threw ${name}`, ...asked }
+  const { delayMs, statusCode, status = statusCode } = Object(error) as Record<string, unknown>
+  const http = Number.isInteger(status) ? ` with status ${status as number}` : ''
+  return { kind: 'uncertain', error: `the function threw ${name}${http}`, ...delayOf(delayMs) }
 }
 
 function delayOf(value: unknown): { retryAfterMs?: number } {
