@@ -23,8 +23,16 @@ describe('what a function throws', () => {
   it.each([
     ['an error', new Error('sk_live_leaked'), 'the function threw Error'],
     ['a type error', new TypeError('x'), 'the function threw TypeError'],
-    ['an SDK error', Object.assign(new Error('x'), { statusCode: 500 }), 'the function threw Error with status 500'],
-    ['a status that is text', Object.assign(new Error('x'), { status: 'sk_live_leaked' }), 'the function threw Error'],
+    [
+      'an SDK error',
+      Object.assign(new Error('x'), { statusCode: 500 }),
+      'the function threw Error with status 500',
+    ],
+    [
+      'a status that is text',
+      Object.assign(new Error('x'), { status: 'sk_live_leaked' }),
+      'the function threw Error',
+    ],
     ['a text', 'sk_live_leaked', 'the function threw something'],
     ['nothing', undefined, 'the function threw something'],
   ])('is uncertain, and its words are not kept: %s', async (_, error, expected) => {
