@@ -4,7 +4,6 @@
  * null, Buffers or arrays of them; JSON is bound as `$n::text::jsonb`, times as ISO text; bigint
  * comes back as text.
  */
-import type { HandOver } from './hand-over.ts'
 import type { TransactionOutcome } from '../workflow/transaction-client.ts'
 
 /** A bound value. */
@@ -94,6 +93,13 @@ export interface Database {
   transaction<T>(work: (tx: Executor) => Promise<T>, options?: TransactionOptions): Promise<T>
 }
 
+/** A statement that commits in the opening of another transaction. */
+export interface Offer {
+  readonly statement: Statement
+  /** Takes its rows once the commit is flushed, or undefined after any failure. */
+  readonly settle: (rows: Row[] | undefined) => void
+}
+
 /** How a transaction begins and what it does just before it commits. */
 export interface TransactionOptions {
   /** Extra simple statements sent together with BEGIN (only literals, no values). */
@@ -103,7 +109,7 @@ export interface TransactionOptions {
   /** In place of `setup`. All run in one round trip, and each but the last commits on its own, without a flush. */
   readonly opening?: readonly { readonly settings: Settings; readonly statement: Statement }[]
   /** A statement that is on offer here joins the first transaction of `opening`, which is then flushed. */
-  readonly handOver?: HandOver | undefined
+  readonly handOver?: { take(): Offer | undefined } | undefined
   /** A simple statement that follows a ROLLBACK in the same message. */
   readonly afterRollback?: string
   /** A read that follows COMMIT in the same round trip. If it fails, `onRows` is not called, and the commit stands. */

@@ -2,14 +2,7 @@
  * Lets an idle worker store a lone delivery in the round trip that claims it. A worker that does not take
  * the statement in the same turn of the event loop loses it, so it cannot delay a response.
  */
-import type { Row, Statement } from './executor.ts'
-
-/** A statement that commits in the opening of another transaction. */
-export interface Offer {
-  readonly statement: Statement
-  /** Takes its rows once the commit is flushed, or undefined after any failure. */
-  readonly settle: (rows: Row[] | undefined) => void
-}
+import type { Offer, Statement } from './executor.ts'
 
 /** Connects the receiver of a process with its worker. */
 export class HandOver {

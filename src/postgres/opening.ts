@@ -1,7 +1,6 @@
 /** Begins a transaction in one round trip, after short ones that must commit first. */
 import type { ConnectionGuard } from './connection-guard.ts'
-import type { Executor, Row, Settings, Statement, TransactionOptions } from './executor.ts'
-import type { Offer } from './hand-over.ts'
+import type { Executor, Offer, Row, Settings, Statement, TransactionOptions } from './executor.ts'
 import { setConfig } from './keyed-plans.ts'
 
 /** The level is stated, because a role or a pool may have another default. */
