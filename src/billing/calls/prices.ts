@@ -126,8 +126,10 @@ async function fetchPrices({ config }: BillingParts, currency?: string): Promise
         10_000,
       )
       if (found === null) return []
-      const terms = priceTermsOf(found, currency)
-      return { product, source: seller.name, price, ...terms, name: found.name ?? null, trialDays }
+      const { tiers, tiersMode, ...terms } = priceTermsOf(found, currency)
+      const name = found.name ?? null
+      const listed = { product, source: seller.name, price, ...terms, name, trialDays }
+      return { ...listed, ...(tiers && { tiers, tiersMode }) }
     }),
   )
   return (await Promise.all(fetched)).flat()
