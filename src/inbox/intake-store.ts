@@ -112,7 +112,8 @@ async function runIntake(
   const statement = intakeStatement(batch, { schema, lockTimeoutMs, bodies, prepared })
   let isClaimed = false
   const send = async (): Promise<IntakeEntry[]> => {
-    const handed = register && (await handOver?.offer<IntakeRow>(statement))
+    const offered = register && handOver?.offer<IntakeRow>(statement)
+    const handed = offered && (await offered)
     isClaimed = handed !== undefined
     return readIntakeRow((handed ?? (await database.query<IntakeRow>(statement)))[0])
   }

@@ -10,10 +10,13 @@ export class HandOver {
   claimIfIdle: (() => boolean) | undefined
   #offer: Offer | undefined
 
-  /** Resolves with the statement's rows, or with undefined if the caller must send it, perhaps for a second time. */
-  offer<R extends object>(statement: Statement): Promise<R[] | undefined> {
+  /**
+   * Returns undefined if no worker is idle. Otherwise it resolves with the statement's rows, or with
+   * undefined if the caller must send it after all, perhaps for a second time.
+   */
+  offer<R extends object>(statement: Statement): Promise<R[] | undefined> | undefined {
+    if (this.#offer !== undefined || this.claimIfIdle?.() !== true) return undefined
     return new Promise((resolve) => {
-      if (this.#offer !== undefined || this.claimIfIdle?.() !== true) return resolve(undefined)
       const offer: Offer = { statement, settle: (rows) => resolve(rows as R[] | undefined) }
       this.#offer = offer
       setImmediate(() => {
