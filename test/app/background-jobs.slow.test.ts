@@ -2,6 +2,7 @@ import { expect, it, vi } from 'vitest'
 import { drain } from '../../src/engine/run-once.ts'
 import { createWorker } from '../../src/engine/worker.ts'
 import { dueConditions } from '../../src/postgres/conditions.ts'
+import { HandOver } from '../../src/postgres/hand-over.ts'
 import { Poller } from '../../src/postgres/poller.ts'
 import { startupWait } from '../../src/reconciliation/schedule/startup-wait.ts'
 import { useStore } from '../billing/store.ts'
@@ -45,7 +46,12 @@ it('runs each job under a worker and under runOnce', async () => {
   expect(ran).toEqual(all)
   ran.clear()
   const worker = createWorker(
-    { ...(await parts.contexts()), jobs, poller: new Poller(db, signals, 100) },
+    {
+      ...(await parts.contexts()),
+      jobs,
+      poller: new Poller(db, signals, 100),
+      handOver: new HandOver(),
+    },
     {},
   )
   await worker.start()
