@@ -36,7 +36,8 @@ export async function lateProofs(
 
 /**
  * A result whose lease is lost: where it says `sent`, and the operation waits under the same key, it ends it.
- * Answers whether it did.
+ * Answers whether it did. If a failover has lost the attempt, it is recorded now, because the audit requires
+ * a response for every sent operation.
  */
 export async function settleLate(
   ctx: DispatchContext,
@@ -47,16 +48,33 @@ export async function settleLate(
   if (outcome.kind !== 'sent') return false
   const [row] = await tx.query<{ flagged: boolean }>({
     text: `with waiting as materialized (
-        select operation_id, order_id, flagged from ${s}outbox_operations
+        select operation_id, order_id, flagged, not exists (select from ${s}outbox_attempts a
+          where a.attempt_id = $4::bigint and a.operation_id = $1::uuid) as is_lost
+        from ${s}outbox_operations
         where operation_id = $1::uuid and key_generation = $2 and state in ('uncertain', 'pending') for no key update),
       ended as (
         update ${s}outbox_operations o set state = 'sent', next_attempt_at = null, uncertain_since = null,
-          receipt = $3::text::jsonb, last_error = null, flagged = false, finished_at = now()
-        where o.operation_id = any (array(select operation_id from waiting)) returning 1),
+          receipt = $3::text::jsonb, last_error = null, flagged = false, finished_at = now(),
+          attempts = o.attempts + (select is_lost::integer from waiting)
+        where o.operation_id = any (array(select operation_id from waiting)) returning o.attempts),
+      made as (
+        insert into ${s}outbox_attempts (operation_id, number, kind, key_generation, lease, dispatcher)
+        select operation_id, attempts, 'call', $2, $5::bigint, $6::text from waiting, ended where is_lost
+        returning attempt_id),
+      answered as (
+        insert into ${s}outbox_answers (attempt_id, outcome, late, receipt)
+        select attempt_id, 'sent', true, $3::text::jsonb from made),
       woken as (
         insert into ${s}outbox_wakes (order_id) select order_id from waiting where order_id is not null)
       select flagged from waiting`,
-    values: [operation.operationId, operation.standing.generation, receiptJson(outcome.receipt)],
+    values: [
+      operation.operationId,
+      operation.standing.generation,
+      receiptJson(outcome.receipt),
+      operation.attemptId,
+      operation.lease,
+      ctx.dispatcher,
+    ],
   })
   if (row === undefined) return false
   if (row.flagged) await runParts(tx, findingParts(ctx, [], [operation.operationId]))

@@ -109,6 +109,20 @@ describe('a round', () => {
     }
   })
 
+  it('records the call that ended an operation, if the database has lost that attempt', async () => {
+    const id = await bench.add('email', 'sent during a failover')
+    const [operation] = (await round()).leased
+    await bench.rows(`set local session_replication_role = replica;
+      delete from outbox_attempts where operation_id = '${id}';
+      update outbox_operations set state = 'pending', attempts = 0, calls = 0, next_attempt_at = now(),
+        first_attempt_at = null, lease = null, leased_until = null, leased_by = null where operation_id = '${id}'`)
+    const result = [{ operation, outcome: done, finishedAt: performance.now() }]
+    await round(result, 0)
+    await round(result, 0)
+    expect(await bench.operation(id)).toMatchObject({ state: 'sent', attempts: 1 })
+    expect(await bench.attempts(id)).toMatchObject([{ outcome: 'sent', late: true }])
+  })
+
   it('writes a result once, however often it is brought', async () => {
     const id = await bench.add('email', 'unknown commit')
     const [operation] = (await round()).leased
