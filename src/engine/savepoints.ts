@@ -27,7 +27,7 @@ export class Savepoints {
   quickestMs: number = Infinity
   readonly #tx: Executor
   readonly #lockTimeoutMs: number
-  readonly #ahead: string[] = []
+  readonly #ahead: Statement[] = []
   #count = 0
   #holdsLocks = false
   #settings: string | undefined
@@ -39,7 +39,7 @@ export class Savepoints {
 
   /** Sends a statement without rows ahead of the next one. Between steps, no rollback undoes it. */
   ahead(text: string): void {
-    this.#ahead.push(text)
+    this.#ahead.push({ text, repeated: true })
   }
 
   /** Runs a step and returns null if it succeeds. Throws if the transaction cannot continue. */

@@ -1,6 +1,6 @@
 /** Evaluates the conditions of many background jobs in one round trip. */
 import type { Database, Row, Statement } from './executor.ts'
-import { keyedPlans, keyedSettings, setConfig } from './keyed-plans.ts'
+import { keyedSettings, setConfig } from './keyed-plans.ts'
 
 /** The query for some boolean SQL expressions. `read` returns those that are not false. */
 export function conditionsQuery(conditions: readonly string[]): {
@@ -21,5 +21,5 @@ export async function dueConditions(
   conditions: readonly string[],
 ): Promise<Set<string>> {
   const { statement, read } = conditionsQuery(conditions)
-  return read(await db.query({ text: `${keyedPlans}; ${statement.text}` }))
+  return read(await db.query({ repeated: true, ...statement }))
 }

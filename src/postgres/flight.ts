@@ -13,7 +13,7 @@ export interface Landing {
   readonly failure?: { readonly error: unknown }
 }
 
-type Message = { readonly name?: string | undefined; readonly text?: string }
+type Message = { readonly name?: string | undefined; readonly text?: string; readonly type?: 'S' }
 
 /** The parts of pg's connection that cursors use too. */
 type Connection = EventEmitter &
@@ -25,10 +25,13 @@ type Connection = EventEmitter &
   }
 
 type Handler = (message?: unknown, connection?: unknown) => void
-type Query = { submit(connection: object): Error | null } & Record<
-  `handle${'RowDescription' | 'DataRow' | 'CommandComplete' | 'ReadyForQuery' | 'CopyInResponse'}`,
-  Handler
->
+type Query = Record<
+  'text' | 'values' | 'name' | 'binary' | 'callback' | 'requiresPreparation',
+  unknown
+> & { submit(connection: object): Error | null } & Record<
+    `handle${'RowDescription' | 'DataRow' | 'CommandComplete' | 'ReadyForQuery' | 'CopyInResponse'}`,
+    Handler
+  >
 type QueryClass = new (config: object) => Query
 
 /** False for a client that hides its connection, pipelines by itself, or whose `query` was replaced. */
@@ -62,6 +65,48 @@ function readingOf({ types, rowMode }: QueryConfig): object {
   return readings.get(types) as object
 }
 
+/** What a `Query` takes for its connection. It leaves the Sync message to the flight. */
+class Wire {
+  readonly stream = noStream
+  readonly submittedNamedStatements = {}
+  readonly parsedStatements: Connection['parsedStatements']
+  readonly parsing: (string | undefined)[] = []
+  readonly #connection: Connection
+
+  constructor(connection: Connection) {
+    this.#connection = connection
+    this.parsedStatements = connection.parsedStatements
+  }
+
+  /** It is no error if the server has no such statement. */
+  drop(name: string): void {
+    this.parsedStatements[name] = undefined
+    this.#connection.close({ type: 'S', name })
+  }
+
+  parse(message: Message): void {
+    this.parsing.push(message.name)
+    if (message.name) this.parsedStatements[message.name] = message.text
+    this.#connection.parse(message)
+  }
+
+  bind(message: Message): void {
+    this.#connection.bind(message)
+  }
+
+  describe(message: Message): void {
+    this.#connection.describe(message)
+  }
+
+  execute(message: Message): void {
+    this.#connection.execute(message)
+  }
+
+  close(): void {}
+  sync(): void {}
+}
+const noStream = {}
+
 /** A Submittable of pg. */
 class Flight {
   /** Instrumentation of pg shows this. The app's statement is always the last. */
@@ -69,12 +114,11 @@ class Flight {
   readonly query_timeout: number | undefined
   /** pg and its instrumentation wrap this, to learn of the end. */
   callback: (error?: unknown) => void
+  readonly #configs: readonly QueryConfig[]
   readonly #queries: Query[]
-  /** The server sends what it has after this query, instead of at the end. */
-  readonly #flushed: Query | undefined
   readonly #results: pg.QueryResult[] = []
   /** The names of the Parse messages that the server has not confirmed. */
-  readonly #parsing: (string | undefined)[] = []
+  #parsing: (string | undefined)[] = []
   #connection: Connection | undefined
   #at = 0
   #failure: Landing['failure']
@@ -97,48 +141,40 @@ class Flight {
         configs[this.#results.push(result) - 1]?.onResult?.(result.rows as never[])
     }
     this.#queries = configs.map((config) => {
-      const { text, values, name, binary } = config
-      const own = { text, values, name, binary, callback, requiresPreparation }
-      return Object.assign(new Query(readingOf(config)), own)
+      const query = new Query(readingOf(config))
+      query.text = config.text
+      query.values = config.values
+      query.name = config.name
+      query.binary = config.binary
+      query.callback = callback
+      query.requiresPreparation = requiresPreparation
+      return query
     })
-    this.#flushed = this.#queries[configs.findLastIndex(({ onResult }) => onResult)]
+    this.#configs = configs
   }
 
   submit(connection: Connection): void {
-    this.#connection = connection.on('parseComplete', this.#onParsed)
-    const wire = this.#withoutSync(connection)
+    const wire = new Wire(connection)
+    const flushed = this.#configs.findLastIndex(({ onResult }) => onResult)
     connection.stream.cork?.()
     try {
-      for (const query of this.#queries) {
+      for (const [index, query] of this.#queries.entries()) {
+        const { name = '', replaces } = this.#configs[index] as QueryConfig
+        if (replaces === true) wire.drop(name)
         // A value that cannot be serialized is reported through the callback.
         const refusal = query.submit(wire)
         this.#unsent = refusal ? { error: refusal } : this.#failure
         this.#failure = undefined
         if (this.#unsent !== undefined) break
-        if (query === this.#flushed) connection.flush()
+        // The server sends what it has after this query, instead of at the end.
+        if (index === flushed) connection.flush()
       }
+      this.#parsing = wire.parsing
+      if (wire.parsing.some(Boolean))
+        this.#connection = connection.on('parseComplete', this.#onParsed)
       connection.sync()
     } finally {
       connection.stream.uncork?.()
-    }
-  }
-
-  #withoutSync(connection: Connection): object {
-    const { parsedStatements } = connection
-    return {
-      stream: {},
-      parsedStatements,
-      submittedNamedStatements: {},
-      parse: (message: Message) => {
-        this.#parsing.push(message.name)
-        if (message.name) parsedStatements[message.name] = message.text
-        connection.parse(message)
-      },
-      bind: (message: Message) => connection.bind(message),
-      describe: (message: Message) => connection.describe(message),
-      execute: (message: Message) => connection.execute(message),
-      close: () => {},
-      sync: () => {},
     }
   }
 

@@ -7,6 +7,7 @@ import type { Executor, Result, Statement } from './executor.ts'
 import { canFly, fly, type Landing } from './flight.ts'
 import { withLiterals } from './literal.ts'
 import { submit } from './older-pg.ts'
+import { RepeatedSql } from './repeated-sql.ts'
 import { configOf, failureOf, resultOf } from './run-statement.ts'
 import { uncached } from './uncached.ts'
 
@@ -25,6 +26,7 @@ export class Pipeline implements Executor {
   readonly #answerWithinMs: number | undefined
   readonly #pool: object
   readonly #canFly: boolean
+  readonly #repeated: RepeatedSql
   #queue: Entry[] = []
   #isAwaited = false
   #isSending = false
@@ -35,6 +37,7 @@ export class Pipeline implements Executor {
     this.#answerWithinMs = answerWithinMs
     this.#pool = pool
     this.#canFly = canFly(client)
+    this.#repeated = new RepeatedSql(pool)
   }
 
   readonly query = async <R extends object>(statement: Statement): Promise<R[]> =>
@@ -78,6 +81,7 @@ export class Pipeline implements Executor {
         group[index]?.resolve?.(resultOf(group[index].statement, result))
       if (failure === undefined || results.length === group.length) continue
       const failed = group.slice(results.length)
+      this.#repeated.failed(failed[0]?.statement, failure.error)
       const error = failureOf(failed[0]?.statement, failure.error, this.#pool)
       // What only precedes a statement fails that statement, also if the two were not sent together.
       while (failed.at(-1)?.reject === undefined && this.#queue.length > 0)
@@ -102,10 +106,15 @@ export class Pipeline implements Executor {
   async #run(statements: readonly Statement[]): Promise<Landing> {
     const client = this.#client
     try {
-      const configs = statements.map((each) => configOf(each, this.#answerWithinMs, this.#pool))
+      const configs = statements.map((each) => {
+        const config = configOf(each, this.#answerWithinMs, this.#pool)
+        if (this.#canFly) this.#repeated.name(each, config)
+        return config
+      })
       for (const each of statements) each.onSend?.()
       const [first = { text: '' }] = configs
-      if (configs.length === 1) return { results: [await submit(client, first)] }
+      if (configs.length === 1 && !(this.#canFly && first.name !== undefined))
+        return { results: [await submit(client, first)] }
       if (this.#canFly) {
         // The app's statement is read with the parsers of the app's client.
         for (const config of configs) config.types ??= client
