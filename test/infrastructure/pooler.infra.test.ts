@@ -2,14 +2,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
-import { createHookledger } from 'hookledger'
+import { createHookledger, handle } from 'hookledger'
 import { createCommitProxy } from '../../src/dev/drill/proxy/commit-proxy.ts'
+import { partsOf } from '../../src/hookledger.ts'
 import type { Receiver } from '../../src/inbox/receiver.ts'
 import { createPool } from '../../src/postgres/pool.ts'
 import { eventBody, receiverOver, signed, storedEvents } from '../inbox/receiver-bench.ts'
 import { paid } from '../orders/own-scene.ts'
 import { deliver, Provider, shopConfig, shopTables } from '../orders/own-shop.ts'
 import { runUnderUnusualSettings, unusualSql } from '../postgres/unusual-settings.ts'
+import { deliverTo, probe, probeOptions } from '../support/probe.ts'
 import { createCluster } from './support/cluster.ts'
 import { behind, openPooler, type Pooler } from './support/pooler.ts'
 import { openings } from './support/scene.ts'
@@ -83,6 +85,31 @@ describe('pgbouncer in transaction mode', () => {
     )
     await expect.poll(() => parcels.length, { timeout: 30_000 }).toBe(20)
     expect(await shop.reconcile()).toMatchObject({ complete: true, runs: [{ opened: 0 }] })
+  })
+
+  it("hands lone events over, and prepares none of a handler's statements", async () => {
+    const cluster = keep(await createCluster())
+    await prepare(cluster.url)
+    const pooler = await openPooler(cluster.port, 2)
+    add(() => pooler.kill())
+    const prepared: unknown[] = []
+    const handler = handle('probe', 'sold', async ({ db }) => {
+      const list = () => db.query('select name from pg_prepared_statements where name <> $1', [''])
+      await list()
+      prepared.push((await list()).rows)
+    })
+    const app = createHookledger(
+      probeOptions([], { database: behind(pooler), handlers: [handler], reconcile: false }),
+    )
+    add(() => app.stop())
+    await app.start()
+    let handed = 0
+    partsOf(app).signals.on('inbox.events.stored', ({ isClaimed }) => isClaimed && handed++)
+    for (let sent = 1; handed < 5 && sent < 200; sent++) {
+      await deliverTo(app, [probe('sold')])
+      await expect.poll(() => prepared.length).toBe(sent)
+    }
+    expect([handed, prepared.flat()]).toEqual([5, []])
   })
 
   it('that is killed at a COMMIT leaves one event of the delivery and of its repetition', async () => {

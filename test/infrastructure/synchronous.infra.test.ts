@@ -4,6 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
+import { createDatabase, createPool } from '../../src/postgres/pool.ts'
+import { HandOver } from '../../src/postgres/hand-over.ts'
 import { openAddress } from './support/address.ts'
 import { createCluster, createStandby } from './support/cluster.ts'
 import { answersBetween, lostOn, together } from './support/histories.ts'
@@ -13,6 +15,27 @@ import { openShopOn, prepare } from './support/shop-on.ts'
 const { add, keep } = openings()
 
 describe('a synchronous standby', () => {
+  it('that has not confirmed a handed-over statement leaves it unacknowledged', async () => {
+    const primary = keep(await createCluster())
+    await primary.ask('create table kept (id integer)')
+    await primary.ask(`alter system set synchronous_standby_names = 'absent'`)
+    // Only a restart makes the setting hold for the very next commit.
+    await primary.kill()
+    await primary.start()
+    const pool = createPool({ connectionString: primary.url, statementTimeoutMs: 200_000 })
+    add(() => pool.end())
+    const db = createDatabase(pool, 'hookledger')
+    await db.query({ text: 'select' })
+    const handOver = Object.assign(new HandOver(), { claimIfIdle: () => true })
+    const offered = handOver.offer({ text: 'insert into kept values (1) returning id' })
+    const opening = ['select', 'select'].map((text) => ({ settings: {}, statement: { text } }))
+    const ended = db.transaction(async () => {}, { opening, handOver }).catch(({ code }) => code)
+    const cancel = `select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'`
+    await expect.poll(() => primary.ask(cancel)).toHaveLength(1)
+    expect([await offered, await ended]).toEqual([undefined, 'HKL_TRANSACTION_UNKNOWN'])
+    expect(await primary.ask('select id from kept')).toEqual([{ id: 1 }])
+  })
+
   it('that stands still lets nothing be acknowledged, and one that takes over has all that was', async () => {
     const primary = keep(await createCluster())
     await prepare(primary.url)

@@ -69,6 +69,9 @@ async function main(): Promise<void> {
   const hookledger = build(pool)
   const parts = partsOf(hookledger)
   parts.signals.on('worker.loop.failed', ({ loop, message }) => say(`failed ${loop}: ${message}`))
+  parts.signals.on('inbox.events.stored', ({ isClaimed }) => {
+    if (isClaimed && settings.diesAfterHandOver) process.kill(process.pid, 'SIGKILL')
+  })
   let port = 0
   if (settings.receives) {
     const server = createHookledgerServer({

@@ -12,6 +12,8 @@ export interface DriverSettings {
   readonly receives?: boolean
   readonly works?: boolean
   readonly loops?: number
+  /** It is killed once a worker's claim has committed a delivery, before the response. */
+  readonly diesAfterHandOver?: boolean
   readonly limits?: Partial<Limits>
   readonly watchdogMs?: number
   readonly queryTimeoutMs?: number
