@@ -13,7 +13,7 @@ const cases: Readonly<Record<string, Case>> = {
   local: { delayMs: 0, share: 1 },
   local_lone: { delayMs: 0, share: 0.05, isLone: true },
   cold: { delayMs: 0, share: 3 },
-  '2ms': { delayMs: 2, share: 0.4 },
+  '2ms': { delayMs: 2, share: 1 },
   '2ms_lone': { delayMs: 2, share: 0.012, isLone: true },
   '2ms_shared': { delayMs: 2, share: 1, sharedRows: 1000 },
   '2ms_throwing': { delayMs: 2, share: 1, throwsEvery: 50 },
@@ -46,7 +46,7 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     const isQueue = queues.includes(name.split(':')[0] ?? '')
     const route = queues.includes(name) ? await bestSetting(context, name) : name
     sides.push({ name: route, route })
-    if (!isQueue)
+    if (!isQueue && name !== 'bare')
       sides.push(...apps.map(({ version, app }) => ({ name: `${name}@${version}`, route, app })))
   }
   const runs = new Map<string, Measured[]>()
@@ -107,9 +107,11 @@ async function takeTurns(
   }
   try {
     for (const name of caseNames) {
-      // An order is paid once, and its hook does not throw.
-      const able = sides.filter(
-        ({ route }) => !(route.startsWith('orders') && /shared|throwing/.test(name)),
+      // An order is paid once, and its hook does not throw. The bare route is built for a local database.
+      const able = sides.filter(({ route }) =>
+        route === 'bare'
+          ? name === 'local' || name === 'cold'
+          : !(route.startsWith('orders') && /shared|throwing/.test(name)),
       )
       for (let round = 0; round < options.rounds; round++) {
         for (const side of round % 2 === 0 ? able : able.toReversed()) {

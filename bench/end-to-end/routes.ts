@@ -106,6 +106,12 @@ export const routes: Readonly<Record<string, Route>> = {
       ),
     ),
 
+  async bare(pool, schema) {
+    // It imports internals that earlier releases lack.
+    const { bareRoute } = await import('./bare-route.ts')
+    return bareRoute(pool, schema, (db, invoice) => credit(db, schema, invoice))
+  },
+
   // The source has no API key, so a sale cannot make a request.
   orders: (pool, schema) =>
     mounted(
