@@ -6,22 +6,32 @@ import { join } from 'node:path'
 export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
   default: [
     // These guard money and access.
-    /^test\/(billing|providers)\//,
+    /^test\/(billing|providers)\/(?!seller\/conformance)/,
     /^test\/console\/(cross-site|who)\.e2e/,
     // One sample of each other group.
     /^test\/cli\/first-sale\.e2e/,
     /^test\/stacks\/serverless\.slow/,
     /^test\/infrastructure\/pooler\.infra/,
+    /^test\/proofs\/(failpoints|commits)\.crash/,
   ],
   patroni: [/\.patroni\./],
   tools: [
     /^test\/(dev|examples)\/.*\.(crash|slow)\./,
     /^test\/cli\/dev\.crash/,
     /\/testing-projects\./,
+    /^test\/dev\/(demo\/simulation\/run-simulation|testing\/(crash-at|stripe\/(advance|sdk-types))\.db)/,
+    /\/seller\/conformance\.slow/,
+    /^test\/(docs\/moving-in|cli\/start-\w+)\.crash/,
   ],
   console: [/\.(e2e|prom)\./],
   stacks: [/^test\/stacks\/.*\.(infra|slow)\./, /^test\/cases\/packed\./, /\/nats\.slow/],
-  faults: [/\.(infra|long)\./, /^test\/campaign\/judge\.db/],
+  faults: [
+    /\.(infra|long)\./,
+    /^test\/campaign\/judge\.db/,
+    /^test\/(proofs|outbox|postgres)\/.*\.crash/,
+    /^test\/proofs\/(mirror|reconcile|dry-run)-.*\.db/,
+    /^test\/(operator\/lists\/|reconciliation\/compare\/compare-)plans\.db/,
+  ],
 }
 
 /** Every test file, relative to the checkout. */
