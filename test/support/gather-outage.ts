@@ -32,7 +32,11 @@ const hourMs = 3_600_000
 /** Plays it. */
 export async function playOutage(outage: Outage): Promise<OutageReport> {
   const bench = await createGatherBench(
-    { gather: { callsPerSecond: 100_000, callsPerSecondPerAccount: 100_000 } },
+    {
+      gather: { callsPerSecond: 100_000, callsPerSecondPerAccount: 100_000 },
+      // No worker runs until all is fetched. On a slow machine, the first answers would be too old by then.
+      limits: { evidenceMs: 24 * hourMs },
+    },
     true,
   )
   try {
