@@ -289,7 +289,8 @@ export async function workOff(hookledger: Hookledger): Promise<number> {
   }
 }
 
-let made = 0
+/** Events that arrive together are stored in the order of their ids, so all ids have the same length. */
+let made = 1_000_000
 
 /** A body of this type, with an id of its own unless one is given. */
 export function probe(type: string, fields: Partial<ProbeBody> = {}): ProbeBody {
