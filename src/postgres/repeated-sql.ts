@@ -13,7 +13,19 @@ import { sqlstateOf } from './sqlstate.ts'
 const names = Array.from({ length: 32 }, (_, index) => `hookledger_app_${index}`)
 
 /** Any other statement may release locks, change a table or change what a name means. */
-const keepsTables = /^\s*(?:select|insert|update|delete|with)\b(?![^]*set_config)/i
+const queryOrWrite = /^\s*(?:select|insert|update|delete|with)\b/i
+
+/** Keywords and built-in functions that can stand before a parenthesis and change no setting. */
+const harmless =
+  'select|from|join|where|and|or|not|in|any|exists|on|as|set|values|conflict|coalesce|now|count|sum'
+
+/** A parenthesis after any other name, except an insert's table. Such a function may switch the search path. */
+const functionCall = new RegExp(
+  String.raw`\((?<=[\p{L}\d_$"/]\s*\()(?<!(?:[\s(,=](?:${harmless})|\sinto\s+[\w."]+)\s*\()`,
+  'iu',
+)
+
+const keepsTables = (text: string): boolean => queryOrWrite.test(text) && !functionCall.test(text)
 
 /** The pools in which a prepared statement has not fitted its tables. */
 const mismatched = new WeakSet<object>()
@@ -34,7 +46,7 @@ export class RepeatedSql {
     if (extended !== true) return void (text.startsWith('rollback') && this.#forget())
     const name = this.#seen.get(text)
     if (typeof name === 'string') query.name = name
-    else if (name === undefined && !keepsTables.test(text)) this.#forget()
+    else if (name === undefined && !keepsTables(text)) this.#forget()
     else if (name === undefined) this.#seen.set(text, null)
     else if (this.#mayPrepare()) {
       this.#seen.set(text, (query.name = names[this.#named++] as string))
@@ -42,7 +54,7 @@ export class RepeatedSql {
     }
   }
 
-  /** A function can switch to tables of another shape by setting the search path. The event's retry is not prepared. */
+  /** A trigger can switch to tables of another shape by setting the search path. The event's retry is not prepared. */
   failed(statement: Statement | undefined, error: unknown): void {
     if (this.#seen.get(statement?.text ?? '') && /^(?:0A|42)/.test(sqlstateOf(error) ?? ''))
       mismatched.add(this.#pool)

@@ -10,11 +10,15 @@ let other
 beforeAll(async () => {
   database = await createHookledgerDatabase()
   other = database.pool({ max: 1 })
+  await other.query(`create schema tenant; create table tenant.kept (value float8); create table visits (name text);
+    create function enter(name text) returns text language sql return set_config('search_path', name, true)`)
 })
 afterAll(() => database.drop())
 beforeEach(async () => {
   pool = database.pool({ max: 1 })
-  await other.query('drop table if exists kept; create table kept (value real)')
+  await other.query(
+    'drop table if exists kept; create table kept (value real); truncate tenant.kept',
+  )
 })
 
 /** Runs `work` with a function that sends SQL as a handler's `db` does. */
@@ -90,18 +94,41 @@ it('follows a column that has changed between two transactions', async () => {
   expect(await asApp((send) => thrice(send))).toEqual([{ value: precise, extra: 7 }])
 })
 
-it('follows the search path, and stops preparing if a function has changed it', async () => {
-  await other.query(`create schema tenant; create table tenant.kept (value float8);
-    create function enter(name text) returns text language sql return set_config('search_path', name, true)`)
-  const across = (switching) =>
-    asApp(async (send) => {
-      await thrice(send)
-      await send(switching, 'tenant')
-      return thrice(send)
-    })
-  expect(await across(`select set_config('search_path', $1, true)`)).toEqual([{ value: precise }])
-  await expect(across('select enter($1)')).rejects.toMatchObject({ code: '0A000' })
-  expect(await across('select enter($1)')).toEqual([{ value: precise }])
+const across = (switching, text = insert) =>
+  asApp(async (send) => {
+    await thrice(send, text)
+    await send(switching, 'tenant')
+    await thrice(send, text)
+    return send('select distinct value from tenant.kept')
+  })
+
+it.each([
+  `select set_config('search_path', $1, true)`,
+  'select enter($1)',
+  'select * from hookledger."enter" ($1)',
+  'select 1 where not (enter/* tenant */($1) is null)',
+  'insert into visits(name)values(enter($1))',
+])('rounds no value after %s has switched the search path', async (switching) => {
+  const rows = await across(switching, 'insert into kept values ($1)')
+  expect(rows).toEqual([{ value: precise }])
+})
+
+it('stops preparing if a trigger has switched to a table of another shape', async () => {
+  await other.query(`create table switches (name text);
+    create function switch() returns trigger language plpgsql as 'begin perform enter(new.name); return new; end';
+    create trigger switch after insert on switches for each row execute function switch()`)
+  const switching = 'insert into switches values ($1)'
+  await expect(across(switching)).rejects.toMatchObject({ code: '0A000' })
+  expect(await across(switching)).toEqual([{ value: precise }])
+})
+
+it.each([
+  'insert into "hookledger"."kept" ("value") values ($1) on conflict do nothing',
+  'update kept set value = coalesce(value, 0) + $1 where (value in (1, 2) or not (value > 0))',
+  'select count(*) from kept where value = any(array[$1::real])',
+])('prepares %s', async (text) => {
+  await asApp((send) => thrice(send, text))
+  expect(await preparedRuns()).toBe(2)
 })
 
 it('keeps working after a value that cannot be sent or stored', async () => {
