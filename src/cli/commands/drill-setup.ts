@@ -1,6 +1,7 @@
 /** The file of `drill --setup`, which is often the output of `pg_dump`. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { decoderFor } from '../../import/text-file.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { usageError } from '../command.ts'
@@ -10,7 +11,7 @@ const dumpCommand = 'pg_dump --schema-only --no-owner --no-privileges --exclude-
 /** Reads the file now, and returns the function that runs it. Both throw HKL_CLI_USAGE. */
 export function readSetup(cwd: string, file: string): (db: Database) => Promise<void> {
   // pg_dump wraps its output in these two commands of psql. Their lines stay, so that line numbers hold.
-  const text = readText(cwd, file).replace(/^\uFEFF|^\\(?:un)?restrict \w+/gm, '')
+  const text = readText(cwd, file).replace(/^\\(?:un)?restrict \w+/gm, '')
   return async (db) => {
     try {
       await db.query({ text })
@@ -30,7 +31,9 @@ export function readSetup(cwd: string, file: string): (db: Database) => Promise<
 
 function readText(cwd: string, file: string): string {
   try {
-    return readFileSync(resolve(cwd, file), 'utf8')
+    const bytes = readFileSync(resolve(cwd, file))
+    // Invalid bytes are tolerated, because a dump of a Latin-1 database can have them in its comments.
+    return new TextDecoder(decoderFor(bytes).encoding).decode(bytes)
   } catch (error) {
     throw usageError(`--setup: ${file} cannot be read (${(error as NodeJS.ErrnoException).code})`)
   }
