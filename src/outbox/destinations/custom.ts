@@ -104,7 +104,9 @@ async function callOnce<Body>(
     await reach('D1')
     if (until.aborted) return { kind: 'retry', error: 'not called in time' }
     const result = await ended(until, async () => {
-      const working = options.call(call)
+      const working = Promise.resolve(options.call(call))
+      // It can fail while a drill pauses at the step, which would end the process as an unhandled rejection.
+      working.catch(() => undefined)
       await reach('D2')
       return working
     })

@@ -1,4 +1,5 @@
-import { afterEach, describe, expect, it } from 'vitest'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { installFailpoints, type Step } from '../../../src/core/failpoints.ts'
 import type { Destination } from '../../../src/outbox/destination.ts'
 import { custom } from '../../../src/outbox/destinations/custom.ts'
@@ -28,6 +29,17 @@ const kinds: readonly (readonly [string, (server: ScriptedServer) => Destination
     { a: 1 },
   ],
 ]
+
+it('leaves no rejection unhandled when a function fails during a pause at D2', async () => {
+  const unhandled = []
+  const note = (error) => void unhandled.push(error)
+  process.on('unhandledRejection', note)
+  onTestFinished(() => void process.off('unhandledRejection', note))
+  installFailpoints((step) => (step === 'D2' ? sleep(1) : undefined))
+  const call = () => Promise.reject(new Error('down'))
+  const { kind } = await callWith(custom({ contract: { idempotency: 'key' }, call }), {})
+  expect({ kind, unhandled }).toEqual({ kind: 'uncertain', unhandled: [] })
+})
 
 describe.each(kinds)('the steps of a call of kind %s', (_, make, body) => {
   it('are passed in their order', async () => {
