@@ -131,6 +131,9 @@ export interface Caller {
   readonly until: number
 }
 
+/** An abandoned `setTopUp` could pass its check, stall, and then restart a rule that its repeat has set and a decline has stopped. */
+const timeoutsMs: Partial<Record<keyof Calls, number>> = { sync: 40_000, setTopUp: 180_000 }
+
 /** Repeats a call until its result is final. @throws Error with the last failure, when the time is up */
 export async function callBilling<Name extends keyof Calls>(
   { port, until }: Caller,
@@ -142,7 +145,7 @@ export async function callBilling<Name extends keyof Calls>(
       const response = await fetch(`http://127.0.0.1:${port}/billing/${name}`, {
         method: 'POST',
         body: JSON.stringify(request ?? {}),
-        signal: AbortSignal.timeout(name === 'sync' ? 40_000 : 15_000),
+        signal: AbortSignal.timeout(timeoutsMs[name] ?? 15_000),
       })
       if (!response.ok) throw new Error(await response.text())
       return (await response.json()) as Awaited<ReturnType<Calls[Name]>>
