@@ -2,35 +2,34 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** The first matching pattern decides. A file that matches none is in `default`, so it always runs. */
+/**
+ * The first matching pattern decides. A file that matches none is in `default`, so it always runs.
+ * So do the files of `npm test`, whatever they match.
+ */
 export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
   default: [
     // These guard money and access.
     /^test\/(billing|providers)\/(?!seller\/conformance)/,
-    /^test\/console\/(cross-site|who)\.e2e/,
-    // One sample of each other group.
-    /^test\/cli\/first-sale\.e2e/,
+    /^test\/(api\/handler\.db|console\/cross-site\.e2e)/,
+    // Samples of the other groups.
+    /^test\/cli\/first-(hour|order|sale)\./,
     /^test\/stacks\/serverless\.slow/,
-    /^test\/infrastructure\/pooler\.infra/,
-    /^test\/proofs\/(failpoints|commits)\.crash/,
+    /^test\/proofs\/(failpoints\.crash|commits\.crash|histories\.db)/,
   ],
   patroni: [/\.patroni\./],
   tools: [
-    /^test\/(dev|examples)\/.*\.(crash|slow)\./,
-    /^test\/cli\/dev\.crash/,
-    /\/testing-projects\./,
-    /^test\/dev\/(demo\/simulation\/run-simulation|testing\/(crash-at|stripe\/(advance|sdk-types))\.db)/,
+    /^test\/(cli|dev|examples)\/(?!.*\.(e2e|infra|long)\.)/,
     /\/seller\/conformance\.slow/,
-    /^test\/(docs\/moving-in|cli\/start-\w+)\.crash/,
+    /^test\/docs\/moving-in\.crash/,
   ],
-  console: [/\.(e2e|prom)\./],
+  console: [/\.(e2e|prom)\./, /^test\/(api|operator)\/(?!.*(\.(crash|infra)|plans\.db)\.)/],
   stacks: [/^test\/stacks\/.*\.(infra|slow)\./, /^test\/cases\/packed\./, /\/nats\.slow/],
   faults: [
     /\.(infra|long)\./,
     /^test\/campaign\/judge\.db/,
-    /^test\/(proofs|outbox|postgres)\/.*\.crash/,
-    /^test\/proofs\/(mirror|reconcile|dry-run)-.*\.db/,
-    /^test\/(operator\/lists\/|reconciliation\/compare\/compare-)plans\.db/,
+    /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
+    /^test\/app\//,
+    /^test\/operator\/lists\/plans\.db/,
   ],
 }
 

@@ -15,9 +15,7 @@ it('runs every test file in exactly one project that its group starts', () => {
   const started = (group) =>
     group === 'patroni'
       ? scripts['test:patroni']
-      : [scripts['test:full'], scripts['test:shared'], group === 'default' && scripts.test].join(
-          ' ',
-        )
+      : [scripts['test:full'], scripts['test:shared'], scripts.test].join(' ')
   const run = found
     .map(({ file, projectName }) => [relative('.', file), projectName])
     .filter(([file, project]) => started(groupOf(file)).split(' ').includes(project))
