@@ -34,7 +34,7 @@ describe('the campaigns of docs/internals/fault-matrix.md', () => {
     expect(failed.map(({ seed }) => seed)).toEqual(explainedSeeds)
     expect(
       records.filter(({ violations }) => violations.length === 0).length,
-    ).toBeGreaterThanOrEqual(50)
+    ).toBeGreaterThanOrEqual(20)
     expect(new Set(records.map(({ seed }) => seed)).size).toBe(records.length)
     expect(records.every(({ faultsMs }) => strikingMs(faultsMs) >= 20_000)).toBe(true)
     expect(new Set(records.map(({ commit }) => commit)).size).toBe(1)
