@@ -5,6 +5,7 @@ import { createConsole } from 'hookledger/console'
 import { stripeDelivery } from 'hookledger/testing'
 import { secret } from './app.ts'
 import { faults, hookledger, pool } from './billing.config.ts'
+import { holdRetries } from './hold-retries.ts'
 
 const events = JSON.parse(readFileSync(0, 'utf8'))
 const { billing } = hookledger
@@ -87,6 +88,7 @@ async function interrupt() {
   }
   await deliver(events.failing)
   await work()
+  await holdRetries(pool)
   await planBulkReplay()
   await deliver(events.sending)
   await hookledger.start({ loops: 1 })

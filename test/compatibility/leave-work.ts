@@ -3,6 +3,7 @@ import { NotDone, PermanentError } from 'hookledger'
 import { checkoutSessionCompleted, refundCreated } from 'hookledger/testing'
 import pg from 'pg'
 import { createApp } from './app.ts'
+import { holdRetries } from './hold-retries.ts'
 
 const [url, apiBase, subscriptionEvent] = process.argv.slice(2)
 const pool = new pg.Pool({ connectionString: url })
@@ -40,11 +41,6 @@ await deliver(customerEvent('cus_ignored', 'customer.created'))
 for (const state of ['done', 'dead', 'delayed']) await deliver(customerEvent(`cus_${state}`))
 for (const state of ['done', 'dead', 'delayed', 'uncertain']) await send(`mail_${state}`)
 await hookledger.runOnce({ budgetMs: 20_000 })
-// A retry that starts just before the kill would take its row out of the state that it stands for.
-// Workers skip locked rows, and these locks end with the process.
-const holder = await pool.connect()
-await holder.query(`begin;
-  select from hookledger.outbox_operations where state in ('pending', 'uncertain') for no key update;
-  select from hookledger.inbox_delayed for update`)
+await holdRetries(pool)
 await send('mail_in_flight')
 await hookledger.start({ loops: 1 })
