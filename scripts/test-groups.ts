@@ -7,6 +7,12 @@ import { join } from 'node:path'
  * So do the files of `npm test`, whatever they match.
  */
 export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
+  billing: [
+    /^test\/(billing|providers)\/.*(\.long\.|\/lives\.)/,
+    /^test\/billing\/(losses|checks\/planted-faults|top-up\/(interrupted|rules)|usage\/kills)\./,
+    /^test\/cases\/polar-lives\./,
+  ],
+  releases: [/^test\/compatibility\/(reads|harmed-customers|(actions|billing|usage)-upgrade)\./],
   default: [
     // These guard money and access.
     /^test\/(billing|providers)\/(?!seller\/conformance)/,
