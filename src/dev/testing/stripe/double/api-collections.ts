@@ -15,6 +15,7 @@ import {
 import type { ObjectKind, ObjectKinds, StoredObject } from './object-kinds.ts'
 import { eventRetentionMs, type ObjectState, type StoredRecord } from './object-state.ts'
 import { allowOnly, flag, nested, text, textList } from './parameter-readers.ts'
+import type { ProviderLog } from './provider-log.ts'
 
 /** A kind of object that the API serves. */
 interface Collection<K extends ObjectKind> {
@@ -29,11 +30,10 @@ interface Collection<K extends ObjectKind> {
 export interface ReadView {
   state: ObjectState
   account: string
-  lag: ListLag
+  log: ProviderLog
+  lag: () => ListLag
   /** The API version that fetched events report, if it differs from that of deliveries. */
   eventVersion: string | undefined
-  /** Whether an event was delivered. */
-  isAcknowledged(eventId: string): boolean
 }
 
 const collections = new Map<string, Collection<ObjectKind>>()
@@ -171,7 +171,7 @@ serve('/v1/events', {
     return (event) =>
       (types === undefined || types.includes(event.type)) &&
       (pattern === undefined || matchesType(event.type, pattern)) &&
-      (delivered === undefined || view.isAcknowledged(event.id) === delivered)
+      (delivered === undefined || view.log.isAcknowledged(event.id) === delivered)
   },
 })
 
@@ -208,7 +208,7 @@ export function listPage(
     kind,
     records: view.state.records(view.account, kind),
     positionOf: (id) => view.state.position(view.account, kind, id),
-    shows: (record) => isListed(record, view.lag, nowMs) && !isForgotten(view, record),
+    shows: (record) => isListed(record, view.lag(), nowMs) && !isForgotten(view, record),
     matches: (object) =>
       (isNarrow || !('test_clock' in object && object.test_clock)) && matches(object),
   }
@@ -235,7 +235,7 @@ function present(view: ReadView, object: object): object {
   return {
     ...event,
     api_version: view.eventVersion ?? event.api_version,
-    pending_webhooks: view.isAcknowledged(event.id) ? 0 : 1,
+    pending_webhooks: view.log.isAcknowledged(event.id) ? 0 : 1,
   }
 }
 

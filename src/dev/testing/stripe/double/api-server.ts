@@ -11,42 +11,29 @@ import { StripeApiError } from './api-error.ts'
 import { checkPermission, selectedAccount, type KeyAccess } from './api-keys.ts'
 import { readLines } from './api-lines.ts'
 import { headerText, presentedKey, readBody } from './api-request.ts'
-import { readSetup, type DoubleEndpoint } from './api-setup.ts'
+import { readSetup, type SetupView } from './api-setup.ts'
 import { prepareWrite } from './api-writes.ts'
 import { expandPaths, type ExpandContext } from './expand.ts'
 import type { FaultRule, Faults } from './faults.ts'
 import { parseParameters, type Parameters } from './form-parameters.ts'
 import { IdempotencyKeys, storedAnswer, type KeyedCall } from './idempotency.ts'
 import { ListFaults } from './list-faults.ts'
-import type { ListLag } from './list-pages.ts'
 import { objectId } from './object-ids.ts'
 import { apiVersion } from './object-kinds.ts'
-import type { ObjectState } from './object-state.ts'
 import { text, textList } from './parameter-readers.ts'
 import { noPortalSettings } from './portal-sessions.ts'
-import type { ProviderLog } from './provider-log.ts'
 import { finishAdvance } from './timeline.ts'
 import { bindVerbs } from './verbs.ts'
 import type { Work } from './write-parameters.ts'
 
 /** What the API serves. */
-export interface ApiOptions {
-  state: ObjectState
-  log: ProviderLog
+export interface ApiOptions extends Omit<ReadView & SetupView, 'account'> {
   faults: Faults
-  account: string
   /** The key that callers must present; any test key when absent. */
   apiKey?: string
   /** Further accepted keys. */
   keys: ReadonlyMap<string, KeyAccess>
-  /** Accounts that the platform's key can no longer access. */
-  disconnected: ReadonlySet<string>
   seed: string
-  lag: () => ListLag
-  livemode: boolean
-  hasPortal: boolean
-  eventVersion: string | undefined
-  endpoints: () => readonly DoubleEndpoint[]
 }
 
 interface Call {
@@ -109,13 +96,7 @@ export class ApiServer {
 
   async #answer(
     request: IncomingMessage,
-    head: {
-      requestId: string
-      method: string
-      path: string
-      key: string | null
-      account: string | null
-    },
+    head: Pick<Call, 'requestId' | 'method' | 'path' | 'key'>,
     query: string,
   ): Promise<Answer> {
     const body = await readBody(request)
@@ -149,12 +130,7 @@ export class ApiServer {
     if (call.key === null) {
       return this.#execute(call, this.#prepare(call), undefined)
     }
-    const keyed: KeyedCall = {
-      account: call.account,
-      key: call.key,
-      path: call.path,
-      parameters: call.parameters,
-    }
+    const keyed: KeyedCall = { ...call, key: call.key }
     const stored = this.#keys.stored(keyed)
     if (stored) {
       const headers = { 'idempotent-replayed': 'true', 'original-request': stored.requestId }
@@ -178,7 +154,7 @@ export class ApiServer {
   }
 
   #read(call: Call): Answer {
-    const view = this.#view(call)
+    const view = { ...this.#options, account: call.account }
     if (call.path.startsWith('/v1/invoice_payments') && call.version < '2025-03-31')
       throw unknownUrl(call)
     const { expand: _, ...parameters } = call.parameters
@@ -193,7 +169,7 @@ export class ApiServer {
       this.#list(call, view, parameters) ??
       retrieve(view, call.path, parameters) ??
       readLines(context, call.path, parameters) ??
-      this.#setup(call, parameters)
+      readSetup(view, call.path, parameters)
     if (!found) throw unknownUrl(call)
     const body = render(call, withInvoicePages(found, call.origin), context)
     // A test clock reports `advancing` once, so that a caller has to wait for it.
@@ -210,20 +186,6 @@ export class ApiServer {
       after: text(parameters, 'starting_after'),
       oldest: () => oldestOf(view, call.path),
     })
-  }
-
-  #setup(call: Call, parameters: Parameters): object | undefined {
-    const { state, account, endpoints, livemode, hasPortal, disconnected } = this.#options
-    const view = {
-      state,
-      account: call.account,
-      owner: account,
-      disconnected,
-      livemode,
-      hasPortal,
-      endpoints: endpoints(),
-    }
-    return readSetup(view, call.path, parameters)
   }
 
   /** The work and its stored answer are one transaction: a kill leaves both or none. */
@@ -256,17 +218,6 @@ export class ApiServer {
     }
   }
 
-  #view(call: Call): ReadView {
-    const { state, log, lag } = this.#options
-    return {
-      state,
-      account: call.account,
-      lag: lag(),
-      eventVersion: this.#options.eventVersion,
-      isAcknowledged: (id) => log.isAcknowledged(id),
-    }
-  }
-
   #authenticate(request: IncomingMessage): KeyAccess {
     const given = presentedKey(request)
     if (given === '')
@@ -281,7 +232,7 @@ export class ApiServer {
   }
 
   #account(header: string | null, access: KeyAccess): string {
-    const account = header ?? access.account ?? this.#options.account
+    const account = header ?? access.account ?? this.#options.owner
     const isConnected = this.#options.state.has(account) && !this.#options.disconnected.has(account)
     if (access.account === undefined ? isConnected : account === access.account) return account
     const message = `The provided key does not have access to account '${account}' (or that account does not exist).`

@@ -33,7 +33,8 @@ export interface SetupView {
   readonly owner: string
   readonly livemode: boolean
   readonly hasPortal: boolean
-  readonly endpoints: readonly DoubleEndpoint[]
+  readonly endpoints: () => readonly DoubleEndpoint[]
+  /** Accounts that the platform's key can no longer access. */
   readonly disconnected: ReadonlySet<string>
 }
 
@@ -68,7 +69,7 @@ interface SetupObject {
 
 function endpoints({ account, owner, livemode, endpoints: given }: SetupView): SetupObject[] {
   if (account !== owner) return []
-  return given.map((endpoint, at) => ({
+  return given().map((endpoint, at) => ({
     id: endpoint.id ?? `we_1Simulated${String(at).padStart(4, '0')}`,
     object: 'webhook_endpoint',
     api_version: endpoint.apiVersion === undefined ? apiVersion : endpoint.apiVersion,

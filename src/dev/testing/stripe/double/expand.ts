@@ -4,17 +4,14 @@
  */
 import { invalidRequest } from './api-error.ts'
 import { firstPage, list } from './billing-objects.ts'
-import type { ObjectKind, ObjectKinds, StoredObject } from './object-kinds.ts'
+import type { ObjectKinds } from './object-kinds.ts'
 import { sessionLines } from './session-lines.ts'
+import type { Transaction } from './transaction.ts'
 
 type Fields = Record<string, unknown>
 
 /** What an expansion reads: the state of one account, or a transaction that has not ended yet. */
-export interface ExpandContext {
-  find<K extends ObjectKind>(kind: K, id: string): ObjectKinds[K] | undefined
-  findAny(id: string): StoredObject | undefined
-  list<K extends ObjectKind>(kind: K): readonly ObjectKinds[K][]
-}
+export type ExpandContext = Pick<Transaction, 'find' | 'findAny' | 'list'>
 
 /**
  * The answer with every path expanded; paths of a list begin with `data.`.

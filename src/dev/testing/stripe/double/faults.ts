@@ -63,32 +63,27 @@ export interface FaultTarget {
 
 /** The faults planted now; the oldest that matches wins. */
 export class Faults {
-  readonly #planted: { rule: FaultRule; hits: number }[] = []
+  readonly #planted = new Set<{ rule: FaultRule; hits: number }>()
 
   plant(rule: FaultRule): Fault {
     checked('fault.match', checked('fault', rule).match)
     const planted = { rule, hits: 0 }
-    this.#planted.push(planted)
+    this.#planted.add(planted)
     return {
       get hits() {
         return planted.hits
       },
-      remove: () => this.#remove(planted),
+      remove: () => void this.#planted.delete(planted),
     }
   }
 
   /** The fault that meets the call, counted as a hit. */
   meet(target: FaultTarget): FaultRule | undefined {
-    const planted = this.#planted.find(({ rule }) => matches(rule.match ?? {}, target))
+    const planted = [...this.#planted].find(({ rule }) => matches(rule.match ?? {}, target))
     if (!planted) return undefined
     planted.hits++
-    if (planted.rule.once) this.#remove(planted)
+    if (planted.rule.once) this.#planted.delete(planted)
     return planted.rule
-  }
-
-  #remove(planted: { rule: FaultRule; hits: number }): void {
-    const at = this.#planted.indexOf(planted)
-    if (at !== -1) this.#planted.splice(at, 1)
   }
 }
 

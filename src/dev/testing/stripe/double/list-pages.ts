@@ -2,6 +2,7 @@
  * Lists as Stripe serves them: newest first, pages by the id of a neighbor, and late: a record shows
  * only after the lag, while retrieving it by its id answers at once.
  */
+import type Stripe from 'stripe'
 import { invalidRequest, missing } from './api-error.ts'
 import type { Parameters } from './form-parameters.ts'
 import type { StoredObject } from './object-kinds.ts'
@@ -9,12 +10,7 @@ import { integer, nested, text } from './parameter-readers.ts'
 import type { StoredRecord } from './object-state.ts'
 
 /** A page of a list. */
-export interface Page<T> {
-  object: 'list'
-  data: T[]
-  has_more: boolean
-  url: string
-}
+export type Page<T> = Stripe.ApiList<T>
 
 /** The parameters that every list knows. */
 export const pageParameters = ['limit', 'starting_after', 'ending_before', 'created'] as const

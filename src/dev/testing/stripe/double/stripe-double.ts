@@ -132,7 +132,7 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
     faults,
     keys,
     eventVersion: options.accountApiVersion,
-    account,
+    owner: account,
     seed,
     lag: () => lag,
     livemode: options.livemode ?? false,
