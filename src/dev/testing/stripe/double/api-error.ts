@@ -58,3 +58,8 @@ export function missing(kind: string, id: string, param: string): StripeApiError
   }
   return new StripeApiError(param === 'id' ? 404 : 400, body, false)
 }
+
+/** A parameter that must be there is absent or empty. */
+export function missingParameter(param: string): StripeApiError {
+  return invalidRequest(`Missing required param: ${param}.`, { code: 'parameter_missing', param })
+}

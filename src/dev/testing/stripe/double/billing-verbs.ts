@@ -141,8 +141,7 @@ export function renewSubscription(
     if (behavior === 'pause') {
       const paused = tx.change(subscription, { status: 'paused' })
       tx.emit('customer.subscription.updated', paused)
-      tx.emit('customer.subscription.paused', paused)
-      return paused
+      return tx.emit('customer.subscription.paused', paused)
     }
   }
   const phased = enterPhase(tx, subscription, end)
@@ -229,9 +228,7 @@ export function giveUpPayment(
   if (subscription.status !== 'past_due')
     throw refused(`A subscription that is ${subscription.status} is not past due.`)
   if (becomes === 'canceled') return end(tx, subscription, 'payment_failed')
-  const unpaid = tx.change(subscription, { status: 'unpaid' })
-  tx.emit('customer.subscription.updated', unpaid)
-  return unpaid
+  return tx.emit('customer.subscription.updated', tx.change(subscription, { status: 'unpaid' }))
 }
 
 /** A day has passed without its first payment: `invoice.voided`, `customer.subscription.updated` (incomplete_expired). */
@@ -241,16 +238,14 @@ export function expireSubscription(tx: Transaction, id: string): Stripe.Subscrip
     throw refused(`A subscription that is ${subscription.status} does not expire.`)
   voidInvoice(tx, subscription.latest_invoice as string)
   const expired = tx.change(subscription, { status: 'incomplete_expired', ended_at: tx.billingNow })
-  tx.emit('customer.subscription.updated', expired)
-  return expired
+  return tx.emit('customer.subscription.updated', expired)
 }
 
 /** Says that a trial ends soon: `customer.subscription.trial_will_end`, three days before. */
 export function announceTrialEnd(tx: Transaction, id: string): Stripe.Subscription {
   const subscription = tx.get('subscription', id)
   if (subscription.status !== 'trialing') throw refused('The subscription is not in a trial.')
-  tx.emit('customer.subscription.trial_will_end', subscription)
-  return subscription
+  return tx.emit('customer.subscription.trial_will_end', subscription)
 }
 
 /** Whether nothing can happen to a subscription any more. */
@@ -272,8 +267,7 @@ function end(
     ended_at: tx.billingNow,
     cancellation_details: { ...noComment, ...subscription.cancellation_details, reason },
   })
-  tx.emit('customer.subscription.deleted', canceled)
-  return canceled
+  return tx.emit('customer.subscription.deleted', canceled)
 }
 
 /** Stripe stops collecting the invoices, and leaves them open. */
@@ -291,7 +285,8 @@ function stopCollecting(tx: Transaction, subscription: Stripe.Subscription): voi
   }
 }
 
-const noComment = { comment: null, feedback: null, feedback_option: null }
+/** The details of a cancellation that the customer said nothing about. */
+export const noComment = { comment: null, feedback: null, feedback_option: null } as const
 
 /** The free lines that start a trial. */
 export function trialLines(subscription: Stripe.Subscription): LineInput[] {

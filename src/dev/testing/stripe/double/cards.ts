@@ -149,8 +149,7 @@ export function attachMethod(
   }
   const method = saveMethod(tx, customer, tx.id('payment_method'), state === 'debits')
   if (state !== 'works') remember(tx, method.id, state)
-  tx.emit('payment_method.attached', method)
-  return method
+  return tx.emit('payment_method.attached', method)
 }
 
 /** Removes a payment method from its customer, and wherever it is the default: `payment_method.detached`. */
@@ -165,9 +164,7 @@ export function detachMethod(tx: Transaction, id: string): Stripe.PaymentMethod 
   for (const subscription of tx.list('subscription'))
     if (subscription.default_payment_method === id)
       tx.change(subscription, { default_payment_method: null })
-  const detached = tx.change(method, { customer: null })
-  tx.emit('payment_method.detached', detached)
-  return detached
+  return tx.emit('payment_method.detached', tx.change(method, { customer: null }))
 }
 
 function remember(tx: Transaction, owner: string, state: CardState): void {

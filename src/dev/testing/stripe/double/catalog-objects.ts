@@ -1,41 +1,15 @@
 /**
- * Customers, products and prices as Stripe's API writes them.
+ * Products and prices as Stripe's API writes them.
  */
 import type Stripe from 'stripe'
 import { defaults } from './object-defaults.ts'
 import type { Metadata } from './object-kinds.ts'
 import type { Transaction } from './transaction.ts'
 
-/** A new customer. */
-export function buildCustomer(
-  tx: Transaction,
-  input: {
-    email: string | null
-    name: string | null
-    description: string | null
-    metadata: Metadata
-  },
-): Stripe.Customer {
-  return {
-    ...defaults.customer,
-    id: tx.id('customer'),
-    created: tx.now,
-    currency: null,
-    customer_account: null,
-    description: input.description,
-    email: input.email,
-    invoice_prefix: null,
-    livemode: tx.livemode,
-    metadata: input.metadata,
-    name: input.name,
-    next_invoice_sequence: 1,
-  }
-}
-
 /** A new product. */
 export function buildProduct(
   tx: Transaction,
-  input: { name: string; metadata: Metadata },
+  input: { name: string; metadata?: Metadata },
 ): Stripe.Product {
   return {
     id: tx.id('product'),
@@ -47,7 +21,7 @@ export function buildProduct(
     images: [],
     livemode: tx.livemode,
     marketing_features: [],
-    metadata: input.metadata,
+    metadata: input.metadata ?? {},
     name: input.name,
     package_dimensions: null,
     shippable: null,
@@ -62,42 +36,59 @@ export function buildProduct(
 }
 
 /** One tier of a price, in minor units. */
-export interface TierInput {
+interface TierInput {
   upTo?: number
   unitAmount: number
   flatAmount?: number
 }
 
 /** What a price asks for. */
-export interface PriceInput {
-  product: string
-  currency: string
-  /** Minor units. */
-  unitAmount: number
+export interface CreatePriceInput {
+  /** Default: a generated id. */
+  id?: string
+  /** Default: a new product. */
+  product?: string
+  /** Lower case; `usd` when absent. */
+  currency?: string
+  /** Minor units. A metered price can have a fraction. Unused with `tiers`. */
+  unitAmount?: number
+  /** In rising order. The last has no `upTo`. */
+  tiers?: readonly TierInput[]
+  /** Default: `graduated`. */
+  tiersMode?: 'graduated' | 'volume'
+  /** Default: `unspecified`. The simulation adds no tax. */
+  taxBehavior?: 'inclusive' | 'exclusive'
   /** Absent: paid once. */
   interval?: 'day' | 'week' | 'month' | 'year'
+  /** So many intervals make a period. Default: 1. */
   intervalCount?: number
-  isMetered?: boolean
+  /** Bills usage after the period, which is none without a `meter`. Its item has no quantity. */
+  metered?: boolean
+  /** The id of the meter whose usage it bills. */
   meter?: string
-  tiers?: readonly TierInput[]
-  tiersMode?: 'graduated' | 'volume'
-  lookupKey: string | null
-  nickname: string | null
-  metadata: Metadata
+  lookupKey?: string
+  /** Takes the lookup key away from the price that has it. */
+  transferLookupKey?: boolean
+  nickname?: string
+  metadata?: Metadata
 }
 
 /** A new price. */
-export function buildPrice(tx: Transaction, input: PriceInput): Stripe.Price {
+export function buildPrice(
+  tx: Transaction,
+  product: string,
+  input: CreatePriceInput,
+): Stripe.Price {
   return {
     ...defaults.item.price,
     id: tx.id('price'),
     created: tx.now,
-    currency: input.currency,
+    currency: input.currency ?? 'usd',
     livemode: tx.livemode,
-    lookup_key: input.lookupKey,
-    metadata: input.metadata,
-    nickname: input.nickname,
-    product: input.product,
+    lookup_key: input.lookupKey ?? null,
+    metadata: input.metadata ?? {},
+    nickname: input.nickname ?? null,
+    product,
     recurring:
       input.interval === undefined
         ? null
@@ -106,10 +97,11 @@ export function buildPrice(tx: Transaction, input: PriceInput): Stripe.Price {
             interval_count: input.intervalCount ?? 1,
             meter: input.meter ?? null,
             trial_period_days: null,
-            usage_type: input.isMetered ? 'metered' : 'licensed',
+            usage_type:
+              input.metered === true || input.meter !== undefined ? 'metered' : 'licensed',
           },
     type: input.interval === undefined ? 'one_time' : 'recurring',
-    ...unitAmount(input.unitAmount),
+    ...unitAmount(input.unitAmount ?? 0),
     ...(input.tiers && {
       billing_scheme: 'tiered',
       tiers: input.tiers.map((tier) => ({

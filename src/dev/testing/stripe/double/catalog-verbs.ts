@@ -4,8 +4,9 @@
 import type Stripe from 'stripe'
 import { invalidRequest } from './api-error.ts'
 import { requireOwnMethod } from './cards.ts'
-import { buildCustomer, buildPrice, buildProduct, type TierInput } from './catalog-objects.ts'
+import { buildPrice, buildProduct, type CreatePriceInput } from './catalog-objects.ts'
 import { mergeMetadata } from './metadata.ts'
+import { defaults } from './object-defaults.ts'
 import type { Metadata } from './object-kinds.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -19,53 +20,27 @@ export interface CustomerInput {
   defaultMethod?: string
 }
 
-/** What a price asks for. */
-export interface CreatePriceInput {
-  /** Default: a generated id. */
-  id?: string
-  /** Default: a new product. */
-  product?: string
-  /** Lower case; `usd` when absent. */
-  currency?: string
-  /** Minor units. A metered price can have a fraction. Unused with `tiers`. */
-  unitAmount?: number
-  /** In rising order. The last has no `upTo`. */
-  tiers?: readonly TierInput[]
-  /** Default: `graduated`. */
-  tiersMode?: 'graduated' | 'volume'
-  /** Default: `unspecified`. The simulation adds no tax. */
-  taxBehavior?: 'inclusive' | 'exclusive'
-  /** Absent: paid once. */
-  interval?: 'day' | 'week' | 'month' | 'year'
-  /** So many intervals make a period. Default: 1. */
-  intervalCount?: number
-  /** Bills usage after the period, which is none without a `meter`. Its item has no quantity. */
-  metered?: boolean
-  /** The id of the meter whose usage it bills. */
-  meter?: string
-  lookupKey?: string
-  /** Takes the lookup key away from the price that has it. */
-  transferLookupKey?: boolean
-  nickname?: string
-  metadata?: Metadata
-}
-
 /** Writes a customer down: `customer.created`. */
 export function createCustomer(
   tx: Transaction,
   input: CustomerInput & { testClock?: string } = {},
 ): Stripe.Customer {
-  const customer = tx.create({
-    ...buildCustomer(tx, {
-      email: input.email ?? null,
-      name: input.name ?? null,
-      description: input.description ?? null,
-      metadata: input.metadata ?? {},
-    }),
+  const customer = tx.create<Stripe.Customer>({
+    ...defaults.customer,
+    id: tx.id('customer'),
+    created: tx.now,
+    currency: null,
+    customer_account: null,
+    description: input.description ?? null,
+    email: input.email ?? null,
+    invoice_prefix: null,
+    livemode: tx.livemode,
+    metadata: input.metadata ?? {},
+    name: input.name ?? null,
+    next_invoice_sequence: 1,
     test_clock: input.testClock ?? null,
   })
-  tx.emit('customer.created', customer)
-  return customer
+  return tx.emit('customer.created', customer)
 }
 
 /** Changes what is known of a customer: `customer.updated`. */
@@ -87,8 +62,7 @@ export function updateCustomer(
     }),
     ...(metadata !== undefined && { metadata: mergeMetadata(before.metadata, metadata) }),
   })
-  tx.emit('customer.updated', customer)
-  return customer
+  return tx.emit('customer.updated', customer)
 }
 
 /** Adds a product: `product.created`. */
@@ -97,12 +71,11 @@ export function createProduct(
   input: { id?: string; name: string; defaultPrice?: string; metadata?: Metadata },
 ): Stripe.Product {
   const product = tx.create({
-    ...buildProduct(tx, { name: input.name, metadata: input.metadata ?? {} }),
+    ...buildProduct(tx, input),
     ...givenId(tx, input.id),
     default_price: input.defaultPrice ?? null,
   })
-  tx.emit('product.created', product)
-  return product
+  return tx.emit('product.created', product)
 }
 
 /** Adds a price: `price.created`. */
@@ -125,21 +98,11 @@ export function createPrice(tx: Transaction, input: CreatePriceInput): Stripe.Pr
   if (input.tiers?.at(-1)?.upTo !== undefined)
     throw invalidRequest('The last tier must have no upper bound.', { param: 'tiers' })
   const price = tx.create({
-    ...buildPrice(tx, {
-      ...input,
-      product: product.id,
-      currency: input.currency ?? 'usd',
-      unitAmount: input.unitAmount ?? 0,
-      lookupKey: input.lookupKey ?? null,
-      nickname: input.nickname ?? null,
-      metadata: input.metadata ?? {},
-      isMetered: input.metered === true || input.meter !== undefined,
-    }),
+    ...buildPrice(tx, product.id, input),
     ...(input.taxBehavior && { tax_behavior: input.taxBehavior }),
     ...givenId(tx, input.id),
   })
-  tx.emit('price.created', price)
-  return price
+  return tx.emit('price.created', price)
 }
 
 /** Archives a price or changes its lookup key, also in the subscriptions that embed it: `price.updated`. */
@@ -155,8 +118,7 @@ export function updatePrice(
     const data = items.data.map((item) => (item.price.id === id ? { ...item, price } : item))
     tx.change(subscription, { items: { ...items, data } })
   }
-  tx.emit('price.updated', price)
-  return price
+  return tx.emit('price.updated', price)
 }
 
 /** @throws StripeApiError 400 if the id is in use. */

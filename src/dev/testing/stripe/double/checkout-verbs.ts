@@ -7,8 +7,8 @@ import { invalidRequest, refused } from './api-error.ts'
 import { createSubscription } from './billing-verbs.ts'
 import { saveMethod, savePaymentMethod } from './cards.ts'
 import { createCustomer, updateCustomer } from './catalog-verbs.ts'
-import { buildSession, customerDetails } from './checkout-objects.ts'
 import { createPaidInvoice } from './invoice-verbs.ts'
+import { defaults } from './object-defaults.ts'
 import type { Metadata, SessionPlan } from './object-kinds.ts'
 import { defined } from './parameter-readers.ts'
 import {
@@ -88,17 +88,7 @@ export function createSession(
   if (input.customer !== undefined) tx.get('customer', input.customer, 'customer')
   if (input.price !== undefined) tx.get('price', input.price, 'line_items[0][price]')
   const session = tx.create({
-    ...buildSession(tx, {
-      amount,
-      discount,
-      currency,
-      clientReferenceId: input.clientReferenceId ?? null,
-      customerEmail: input.customerEmail ?? null,
-      customer: input.customer ?? null,
-      metadata: input.metadata ?? {},
-      expiresInSeconds: input.expiresInSeconds ?? 86_400,
-      successUrl: input.successUrl ?? null,
-    }),
+    ...buildSession(tx, input, { amount, discount, currency }),
     mode,
     ...(input.automaticTax && {
       automatic_tax: { enabled: true, liability: null, provider: null, status: null },
@@ -134,6 +124,54 @@ export function createSession(
   }
   tx.create(plan)
   return session
+}
+
+/**
+ * A new, open session. The session's metadata is its own: the payment intent gets
+ * `payment_intent_data.metadata` only, which is why so many intents name no order.
+ */
+function buildSession(
+  tx: Transaction,
+  input: CreateSessionInput,
+  { amount, discount, currency }: { amount: number; discount: number; currency: string },
+): Stripe.Checkout.Session {
+  const id = tx.id('checkout_session')
+  const { customer = null, customerEmail: email = null } = input
+  return {
+    ...defaults.session,
+    id,
+    adaptive_pricing: { enabled: false },
+    amount_subtotal: amount,
+    amount_total: amount - discount,
+    cancel_url: null,
+    client_reference_id: input.clientReferenceId ?? null,
+    created: tx.now,
+    currency,
+    customer,
+    customer_creation: customer === null ? 'if_required' : null,
+    customer_details: email === null ? null : customerDetails(email, null),
+    customer_email: customer === null ? email : null,
+    expires_at: tx.now + (input.expiresInSeconds ?? 86_400),
+    livemode: tx.livemode,
+    managed_payments: null,
+    metadata: input.metadata ?? {},
+    payment_intent: null,
+    payment_method_options: {},
+    payment_method_types: ['card', 'us_bank_account'],
+    payment_status: 'unpaid',
+    status: 'open',
+    success_url: input.successUrl ?? null,
+    total_details: { amount_discount: discount, amount_shipping: 0, amount_tax: 0 },
+    url: `${tx.origin ?? 'https://checkout.stripe.com'}/c/pay/${id}`,
+  }
+}
+
+/** What the customer typed into the payment page. */
+function customerDetails(
+  email: string,
+  name: string | null,
+): Stripe.Checkout.Session.CustomerDetails {
+  return { ...defaults.session.customer_details!, email, name }
 }
 
 function priceSession(tx: Transaction, input: CreateSessionInput) {
@@ -206,7 +244,8 @@ export function completeSession(
   const isAuthorized = !free && tx.get('session_plan', planId(id)).manualCapture === true
   const attempt = isAuthorized ? 'authorized' : outcome === 'unpaid' ? 'processing' : 'succeeded'
   const buying = withCustomer(tx, session, email)
-  const intent = free || subscribes ? null : paySession(tx, buying, attempt, email, input.name)
+  const payer = defined({ email, name: input.name })
+  const intent = free || subscribes ? null : paySession(tx, buying, { outcome: attempt, ...payer })
   if (intent && buying.customer && tx.get('session_plan', planId(id)).savesCard)
     savePaymentMethod(tx, intent, input.method === 'ideal')
   const done = tx.change(session, {
@@ -227,13 +266,8 @@ export function completeSession(
 export function declineSession(tx: Transaction, id: string): Stripe.Checkout.Session {
   const session = openSession(tx, id)
   if (session.amount_total === 0) return session
-  const intent = paySession(
-    tx,
-    session,
-    'failed',
-    session.customer_email ?? 'buyer@example.com',
-    undefined,
-  )
+  const email = session.customer_email ?? 'buyer@example.com'
+  const intent = paySession(tx, session, { outcome: 'failed', email })
   return session.mode === 'payment' ? tx.change(session, { payment_intent: intent.id }) : session
 }
 
@@ -308,17 +342,13 @@ function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed:
 /** An open session ends without a purchase: `checkout.session.expired`. */
 export function expireSession(tx: Transaction, id: string): Stripe.Checkout.Session {
   const session = openSession(tx, id)
-  const expired = tx.change(session, { status: 'expired', url: null })
-  tx.emit('checkout.session.expired', expired)
-  return expired
+  return tx.emit('checkout.session.expired', tx.change(session, { status: 'expired', url: null }))
 }
 
 function paySession(
   tx: Transaction,
   session: Stripe.Checkout.Session,
-  outcome: NonNullable<PayInput['outcome']>,
-  email: string,
-  name: string | undefined,
+  input: PayInput,
 ): Stripe.PaymentIntent {
   const plan = tx.get('session_plan', planId(session.id))
   const intent =
@@ -327,15 +357,11 @@ function paySession(
       amount: session.amount_total ?? 0,
       currency: session.currency ?? 'usd',
       metadata: plan.paymentIntentMetadata,
-      paymentMethodType: outcome === 'processing' ? 'us_bank_account' : 'card',
+      paymentMethodType: input.outcome === 'processing' ? 'us_bank_account' : 'card',
       ...(plan.description !== null && { description: plan.description }),
       ...(typeof session.customer === 'string' && { customer: session.customer }),
     }).id
-  return payPaymentIntent(tx, intent, {
-    outcome,
-    email,
-    ...(name !== undefined && { name }),
-  })
+  return payPaymentIntent(tx, intent, input)
 }
 
 function openSession(tx: Transaction, id: string): Stripe.Checkout.Session {

@@ -68,9 +68,7 @@ export function voidCreditNote(tx: Transaction, id: string): Stripe.CreditNote {
     amount_due: invoice.amount_due + note.total,
     amount_remaining: invoice.amount_remaining + note.total,
   })
-  const voided = tx.change(note, { status: 'void', voided_at: tx.now })
-  tx.emit('credit_note.voided', voided)
-  return voided
+  return tx.emit('credit_note.voided', tx.change(note, { status: 'void', voided_at: tx.now }))
 }
 
 function netOf({ amount, discount_amounts: discounts }: Stripe.InvoiceLineItem): number {

@@ -9,15 +9,13 @@ import type { Transaction } from './transaction.ts'
 /** The bank debit of an unpaid session ends well: its events and `checkout.session.async_payment_succeeded`. */
 export function asyncPaymentSucceeded(tx: Transaction, id: string): Stripe.Checkout.Session {
   const paid = markPaid(tx, settle(tx, id, 'succeeded'))
-  tx.emit('checkout.session.async_payment_succeeded', paid)
-  return paid
+  return tx.emit('checkout.session.async_payment_succeeded', paid)
 }
 
 /** The bank debit of an unpaid session fails: its events and `checkout.session.async_payment_failed`. */
 export function asyncPaymentFailed(tx: Transaction, id: string): Stripe.Checkout.Session {
   const session = settle(tx, id, 'failed')
-  tx.emit('checkout.session.async_payment_failed', session)
-  return session
+  return tx.emit('checkout.session.async_payment_failed', session)
 }
 
 /** Captures an authorized session: `charge.captured`, `payment_intent.succeeded`, and no event about the session. */

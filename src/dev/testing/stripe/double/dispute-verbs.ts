@@ -4,8 +4,8 @@
  */
 import type Stripe from 'stripe'
 import { refused } from './api-error.ts'
-import { latestCharge } from './payment-verbs.ts'
-import { buildDispute } from './refund-objects.ts'
+import { defaults } from './object-defaults.ts'
+import { chargeOf } from './refund-verbs.ts'
 import type { Transaction } from './transaction.ts'
 
 /** What the customer's bank claims. */
@@ -25,25 +25,12 @@ export type DisputeOutcome = 'won' | 'lost' | 'warning_closed' | 'prevented'
 
 /** A bank disputes a charge: `charge.dispute.created`, and `charge.dispute.funds_withdrawn` for a chargeback. */
 export function openDispute(tx: Transaction, input: OpenDisputeInput): Stripe.Dispute {
-  const charge =
-    input.charge === undefined
-      ? tx.get(
-          'charge',
-          latestCharge(tx.get('payment_intent', input.paymentIntent ?? '', 'payment_intent')),
-        )
-      : tx.get('charge', input.charge, 'charge')
+  const charge = chargeOf(tx, { ...input, paymentIntent: input.paymentIntent ?? '' })
   if (!charge.paid) throw refused(`Charge ${charge.id} is not paid: nobody can dispute it.`)
-  const inquiry = input.inquiry ?? false
-  const dispute = tx.create(
-    buildDispute(tx, charge, {
-      amount: input.amount ?? charge.amount_captured,
-      reason: input.reason ?? 'fraudulent',
-      inquiry,
-    }),
-  )
+  const dispute = tx.create(buildDispute(tx, charge, input))
   tx.change(charge, { disputed: true })
   tx.emit('charge.dispute.created', dispute)
-  if (!inquiry) tx.emit('charge.dispute.funds_withdrawn', dispute)
+  if (!input.inquiry) tx.emit('charge.dispute.funds_withdrawn', dispute)
   return dispute
 }
 
@@ -68,8 +55,7 @@ export function escalateDispute(tx: Transaction, id: string): Stripe.Dispute {
     throw refused(`This dispute is not an inquiry: ${inquiry.status}.`)
   const dispute = tx.change(inquiry, { status: 'needs_response', is_charge_refundable: false })
   tx.emit('charge.dispute.updated', dispute)
-  tx.emit('charge.dispute.funds_withdrawn', dispute)
-  return dispute
+  return tx.emit('charge.dispute.funds_withdrawn', dispute)
 }
 
 /** A lost dispute is won after all, or a won one is lost: a second `charge.dispute.closed`, and the funds move. */
@@ -80,11 +66,54 @@ export function reverseDispute(tx: Transaction, id: string): Stripe.Dispute {
     throw refused(`This dispute is neither won nor lost: ${closed.status}.`)
   const dispute = tx.change(closed, { status: wins ? 'won' : 'lost', is_charge_refundable: wins })
   tx.emit('charge.dispute.closed', dispute)
-  tx.emit(`charge.dispute.funds_${wins ? 'reinstated' : 'withdrawn'}`, dispute)
-  return dispute
+  return tx.emit(`charge.dispute.funds_${wins ? 'reinstated' : 'withdrawn'}`, dispute)
 }
 
 /** Whether a dispute waits for its end. */
 function isOpenDispute(dispute: Stripe.Dispute): boolean {
   return /^(warning_)?(needs_response|under_review)$/.test(dispute.status)
+}
+
+/** A new dispute of a charge; an inquiry is a question of the bank that has taken no money yet. */
+function buildDispute(
+  tx: Transaction,
+  charge: Stripe.Charge,
+  input: OpenDisputeInput,
+): Stripe.Dispute {
+  return {
+    ...defaults.dispute,
+    id: tx.id('dispute'),
+    amount: input.amount ?? charge.amount_captured,
+    charge: charge.id,
+    created: tx.now,
+    currency: charge.currency,
+    evidence: {
+      ...defaults.dispute.evidence,
+      billing_address: null,
+      customer_email_address: null,
+      customer_name: null,
+    },
+    evidence_details: {
+      due_by: tx.now + 9 * 86_400,
+      enhanced_eligibility: {},
+      has_evidence: false,
+      past_due: false,
+      submission_count: 0,
+      submission_method: 'not_submitted',
+    },
+    is_charge_refundable: input.inquiry ?? false,
+    livemode: tx.livemode,
+    payment_intent: charge.payment_intent,
+    payment_method_details: {
+      type: 'card',
+      card: {
+        brand: 'visa',
+        case_type: input.inquiry ? 'inquiry' : 'chargeback',
+        network: 'visa',
+        network_reason_code: '10.4',
+      },
+    },
+    reason: input.reason ?? 'fraudulent',
+    status: input.inquiry ? 'warning_needs_response' : 'needs_response',
+  }
 }

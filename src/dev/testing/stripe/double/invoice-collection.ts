@@ -94,8 +94,7 @@ export function markFailed(tx: Transaction, invoice: Stripe.Invoice): Stripe.Inv
     invoice.auto_advance &&
     invoice.collection_method === 'charge_automatically'
   const failed = tx.change(invoice, { next_payment_attempt: (isRetried && next) || null })
-  tx.emit('invoice.payment_failed', failed)
-  return failed
+  return tx.emit('invoice.payment_failed', failed)
 }
 
 /** An invoice over nothing is paid without any payment. */
@@ -108,8 +107,7 @@ export function markPaid(tx: Transaction, invoice: Stripe.Invoice): Stripe.Invoi
     status_transitions: { ...invoice.status_transitions, paid_at: tx.billingNow },
   })
   tx.emit('invoice.paid', paid)
-  tx.emit('invoice.payment_succeeded', paid)
-  return paid
+  return tx.emit('invoice.payment_succeeded', paid)
 }
 
 /** `invoice_payment.paid`, `invoice.paid`, `invoice.payment_succeeded`. */

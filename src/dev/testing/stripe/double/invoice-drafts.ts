@@ -14,7 +14,7 @@ import { buildInvoiceItem, wholePeriod } from './invoice-objects.ts'
 import { collect, openInvoice, storeInvoice } from './invoice-verbs.ts'
 import { mergeMetadata } from './metadata.ts'
 import type { Metadata } from './object-kinds.ts'
-import { inCurrency } from './price-amounts.ts'
+import { inCurrency, requireActive } from './price-amounts.ts'
 import type { Transaction } from './transaction.ts'
 
 /** What a request can set on an invoice. */
@@ -55,8 +55,7 @@ export function createDraft(
     },
     true,
   )
-  tx.emit('invoice.created', draft)
-  return draft
+  return tx.emit('invoice.created', draft)
 }
 
 /** Adds a one-time price to a draft: `invoiceitem.created`. */
@@ -78,11 +77,7 @@ export function addInvoiceItem(
   const price = listed.currency_options?.[currency] ? inCurrency(listed, currency) : listed
   if (draft.customer !== input.customer)
     throw invalidRequest('The invoice belongs to another customer.')
-  if (!price.active)
-    throw invalidRequest(
-      'The price specified is inactive. This field only accepts active prices.',
-      { param },
-    )
+  requireActive(price, param)
   if (price.recurring)
     throw invalidRequest('This field only accepts prices with `type=one_time`.', { param })
   if (price.currency !== draft.currency)
@@ -103,8 +98,7 @@ export function addInvoiceItem(
     invoice: draft.id,
     metadata: input.metadata,
   })
-  tx.emit('invoiceitem.created', item)
-  return item
+  return tx.emit('invoiceitem.created', item)
 }
 
 /** Takes an item off its draft: `invoiceitem.deleted`. */
@@ -143,8 +137,7 @@ export function updateInvoice(
         next_payment_attempt: invoice.collection_method === 'send_invoice' ? null : next,
       }),
   })
-  tx.emit('invoice.updated', updated)
-  return updated
+  return tx.emit('invoice.updated', updated)
 }
 
 /** Makes a draft an open invoice, with the usage that has arrived until now: `invoice.finalized`. */
@@ -229,8 +222,7 @@ function finalize(tx: Transaction, id: string): Stripe.Invoice {
     tx.change(tx.get('customer', invoice.customer as string), { balance: due })
     invoice = tx.change(invoice, { amount_due: 0, amount_remaining: 0, ending_balance: due })
   }
-  tx.emit('invoice.finalized', invoice)
-  return invoice
+  return tx.emit('invoice.finalized', invoice)
 }
 
 function rebuild(tx: Transaction, draft: Stripe.Invoice, isDraft: boolean): Stripe.Invoice {

@@ -126,8 +126,7 @@ export function missDueDate(tx: Transaction, id: string): Stripe.Subscription {
     invoice.parent?.subscription_details?.subscription as string,
   )
   const late = tx.change(subscription, { status: statusAfter(subscription, invoice) })
-  tx.emit('customer.subscription.updated', late)
-  return late
+  return tx.emit('customer.subscription.updated', late)
 }
 
 /** Bills a subscription: the invoice's and the payment's events, then `customer.subscription.updated`. */
@@ -238,8 +237,7 @@ function createManualInvoice(
     lines,
   })
   tx.emit('invoice.created', invoice)
-  tx.emit('invoice.finalized', invoice)
-  return invoice
+  return tx.emit('invoice.finalized', invoice)
 }
 
 /** The invoice that Checkout creates after a purchase. It is paid with the session's own intent. */

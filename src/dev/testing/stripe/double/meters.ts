@@ -22,10 +22,6 @@ export interface MeterInput {
   valueKey?: string
 }
 
-type Store = {
-  list: <K extends 'billing.meter_event'>(kind: K) => readonly Stripe.Billing.MeterEvent[]
-}
-
 const day = 86_400
 
 /** The lengths of Stripe's aggregation windows, in seconds. */
@@ -53,8 +49,7 @@ export function createMeter(tx: Transaction, input: MeterInput): Stripe.Billing.
     updated: tx.now,
     value_settings: { event_payload_key: input.valueKey ?? 'value' },
   })
-  tx.emit('billing.meter.created', meter)
-  return meter
+  return tx.emit('billing.meter.created', meter)
 }
 
 /** The meter accepts no more events: `billing.meter.deactivated`. */
@@ -63,8 +58,7 @@ export function deactivateMeter(tx: Transaction, id: string): Stripe.Billing.Met
     status: 'inactive',
     status_transitions: { deactivated_at: tx.now },
   })
-  tx.emit('billing.meter.deactivated', meter)
-  return meter
+  return tx.emit('billing.meter.deactivated', meter)
 }
 
 /** Records usage. An event with a wrong payload, or whose period is already invoiced, is accepted and never billed. */
@@ -108,7 +102,7 @@ export function createMeterEvent(
 
 /** A customer's usage from the period's start up to, but not including, its end. */
 export function aggregate(
-  store: Store,
+  store: Pick<Transaction, 'list'>,
   meter: Stripe.Billing.Meter,
   customer: string,
   period: Period,

@@ -2,7 +2,7 @@
  * Reads one parameter each as what the endpoint takes it for, and refuses what it does not understand
  * in Stripe's words: a test must not pass because a typo was ignored.
  */
-import { invalidRequest } from './api-error.ts'
+import { invalidRequest, missingParameter } from './api-error.ts'
 import type { Parameter, Parameters } from './form-parameters.ts'
 import type { Metadata } from './object-kinds.ts'
 
@@ -27,12 +27,7 @@ export function text(parameters: Parameters, name: string): string | undefined {
 /** A text that must be there and not be empty. */
 export function requiredText(parameters: Parameters, name: string): string {
   const value = text(parameters, name)
-  if (value === undefined || value === '') {
-    throw invalidRequest(`Missing required param: ${name}.`, {
-      code: 'parameter_missing',
-      param: name,
-    })
-  }
+  if (value === undefined || value === '') throw missingParameter(name)
   return value
 }
 

@@ -5,14 +5,13 @@
 import type Stripe from 'stripe'
 import { refused } from './api-error.ts'
 import { mergeMetadata } from './metadata.ts'
+import { defaults } from './object-defaults.ts'
 import type { Metadata } from './object-kinds.ts'
-import {
-  buildCharge,
-  buildPaymentIntent,
-  type Payer,
-  type PaymentMethodType,
-} from './payment-objects.ts'
+import { buildCharge, type Payer } from './payment-objects.ts'
 import type { Transaction } from './transaction.ts'
+
+/** How the customer pays: at once, or by a bank debit that succeeds or fails days later. */
+type PaymentMethodType = 'card' | 'us_bank_account'
 
 /** What a new payment intent asks for. */
 export interface CreatePaymentIntentInput {
@@ -41,23 +40,34 @@ export function createPaymentIntent(
   input: CreatePaymentIntentInput,
 ): Stripe.PaymentIntent {
   if (input.customer !== undefined) tx.get('customer', input.customer, 'customer')
-  const intent = tx.create({
-    ...buildPaymentIntent(tx, {
-      amount: input.amount,
-      currency: input.currency ?? 'usd',
-      metadata: input.metadata ?? {},
-      customer: input.customer ?? null,
-      description: input.description ?? null,
-      receiptEmail: input.receiptEmail ?? null,
-      paymentMethodType: input.paymentMethodType ?? 'card',
-      ...(input.orderReference !== undefined && { orderReference: input.orderReference }),
+  const id = tx.id('payment_intent')
+  const intent = tx.create<Stripe.PaymentIntent>({
+    ...defaults.intent,
+    id,
+    amount: input.amount,
+    amount_received: 0,
+    client_secret: `${id}_secret_simulated`,
+    created: tx.now,
+    currency: input.currency ?? 'usd',
+    customer: input.customer ?? null,
+    description: input.description ?? null,
+    latest_charge: null,
+    livemode: tx.livemode,
+    metadata: input.metadata ?? {},
+    // Newer API versions name the invoice here and nowhere else on the intent.
+    ...(input.orderReference !== undefined && {
+      payment_details: { customer_reference: null, order_reference: input.orderReference },
     }),
+    payment_method: null,
+    payment_method_options: {},
+    payment_method_types: [input.paymentMethodType ?? 'card'],
+    receipt_email: input.receiptEmail ?? null,
+    status: 'requires_payment_method',
     ...(input.captureMethod && { capture_method: input.captureMethod }),
     ...(input.destination && { transfer_data: { destination: input.destination } }),
     ...(input.applicationFee && { application_fee_amount: input.applicationFee }),
   })
-  tx.emit('payment_intent.created', intent)
-  return intent
+  return tx.emit('payment_intent.created', intent)
 }
 
 /** How a customer's attempt to pay an intent goes. */
@@ -101,8 +111,7 @@ export function payPaymentIntent(
       amount_capturable: intent.amount,
     })
     tx.emit('charge.succeeded', charge)
-    tx.emit('payment_intent.amount_capturable_updated', held)
-    return held
+    return tx.emit('payment_intent.amount_capturable_updated', held)
   }
   const processing = tx.change(linked, { status: 'processing' })
   tx.emit('payment_intent.processing', processing)
@@ -115,8 +124,7 @@ export function requireAction(tx: Transaction, id: string, type: string): Stripe
   const intent = tx.get('payment_intent', id)
   if (intent.status !== 'requires_payment_method') throw unexpectedState(intent)
   const waiting = tx.change(intent, { status: 'requires_action', next_action: { type } })
-  tx.emit('payment_intent.requires_action', waiting)
-  return waiting
+  return tx.emit('payment_intent.requires_action', waiting)
 }
 
 /** A bank debit under way comes to its end. */
@@ -162,15 +170,13 @@ export function capturePaymentIntent(
     amount_capturable: 0,
     amount_received: captured,
   })
-  tx.emit('payment_intent.succeeded', paid)
-  return paid
+  return tx.emit('payment_intent.succeeded', paid)
 }
 
 /** Books the charge on the merchant's balance, some time after it succeeded: `charge.updated`. */
 export function bookCharge(tx: Transaction, id: string): Stripe.Charge {
   const charge = tx.change(tx.get('charge', id), { balance_transaction: tx.id('transaction') })
-  tx.emit('charge.updated', charge)
-  return charge
+  return tx.emit('charge.updated', charge)
 }
 
 /** Gives up an intent that was not paid, or releases its authorization: `payment_intent.canceled`. */
@@ -182,8 +188,7 @@ export function cancelPaymentIntent(tx: Transaction, id: string): Stripe.Payment
     canceled_at: tx.now,
     amount_capturable: 0,
   })
-  tx.emit('payment_intent.canceled', canceled)
-  return canceled
+  return tx.emit('payment_intent.canceled', canceled)
 }
 
 /** Changes an intent's metadata, description or unpaid amount; Stripe makes no event of that. */
@@ -220,8 +225,7 @@ function succeed(
 ): Stripe.PaymentIntent {
   const paid = tx.change(intent, { status: 'succeeded', amount_received: intent.amount })
   tx.emit('charge.succeeded', charge)
-  tx.emit('payment_intent.succeeded', paid)
-  return paid
+  return tx.emit('payment_intent.succeeded', paid)
 }
 
 function fail(
@@ -240,8 +244,7 @@ function fail(
     },
   })
   tx.emit('charge.failed', charge)
-  tx.emit('payment_intent.payment_failed', failed)
-  return failed
+  return tx.emit('payment_intent.payment_failed', failed)
 }
 
 function unexpectedState(intent: Stripe.PaymentIntent): Error {

@@ -16,6 +16,12 @@ export function inCurrency(price: Stripe.Price, currency: string): Stripe.Price 
   )
 }
 
+/** @throws StripeApiError 400 if the price is archived */
+export function requireActive(price: Stripe.Price, param: string): void {
+  const message = 'The price specified is inactive. This field only accepts active prices.'
+  if (!price.active) throw invalidRequest(message, { param })
+}
+
 /** A subscription's items as they are billed. The stored ones show each price's default currency, as on Stripe. */
 export function billedItems({ items, currency }: Stripe.Subscription): Stripe.SubscriptionItem[] {
   return items.data.map((item) => ({ ...item, price: inCurrency(item.price, currency) }))

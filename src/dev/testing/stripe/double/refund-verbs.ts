@@ -5,9 +5,9 @@
 import type Stripe from 'stripe'
 import { invalidRequest, refused } from './api-error.ts'
 import { mergeMetadata } from './metadata.ts'
+import { defaults } from './object-defaults.ts'
 import type { Metadata } from './object-kinds.ts'
 import { latestCharge } from './payment-verbs.ts'
-import { buildRefund } from './refund-objects.ts'
 import type { Transaction } from './transaction.ts'
 
 /** What is given back. */
@@ -41,12 +41,7 @@ export function refund(tx: Transaction, input: RefundInput): Stripe.Refund {
   if (input.refundApplicationFee && !charge.application_fee_amount)
     throw refused(`Charge ${charge.id} does not have an application fee.`)
   const made = tx.create({
-    ...buildRefund(tx, charge, {
-      amount,
-      metadata: input.metadata ?? {},
-      reason: input.reason ?? null,
-      status: input.status ?? 'succeeded',
-    }),
+    ...buildRefund(tx, charge, amount, input),
     ...(input.reverseTransfer && { transfer_reversal: `trr_${charge.id}_${left}` }),
   })
   const charged = countRefund(tx, charge, amount)
@@ -57,45 +52,27 @@ export function refund(tx: Transaction, input: RefundInput): Stripe.Refund {
 
 /** A pending refund arrives: `refund.updated`, `charge.refund.updated`. */
 export function succeedRefund(tx: Transaction, id: string): Stripe.Refund {
-  const pending = pendingRefund(tx, id)
-  const { pending_reason: _, ...settled } = pending
-  const done = replace(tx, pending, {
-    ...settled,
+  return endRefund(tx, pendingRefund(tx, id), {
     status: 'succeeded',
     balance_transaction: tx.id('transaction'),
   })
-  tx.emit('refund.updated', done)
-  tx.emit('charge.refund.updated', done)
-  return done
 }
 
 /** The bank sends the money back: `refund.updated`, `charge.refund.updated`, `refund.failed`. */
 export function failRefund(tx: Transaction, id: string): Stripe.Refund {
   const before = tx.get('refund', id)
   if (before.status !== 'pending' && before.status !== 'succeeded') throw wrongState(before)
-  const { pending_reason: _, ...settled } = before
-  const failed = replace(tx, before, {
-    ...settled,
+  const failed = endRefund(tx, before, {
     status: 'failed',
     failure_reason: 'lost_or_stolen_card',
     failure_balance_transaction: tx.id('transaction'),
   })
-  countRefund(tx, tx.get('charge', failed.charge as string), -failed.amount)
-  tx.emit('refund.updated', failed)
-  tx.emit('charge.refund.updated', failed)
-  tx.emit('refund.failed', failed)
-  return failed
+  return tx.emit('refund.failed', failed)
 }
 
 /** The merchant takes a pending refund back: `refund.updated`, `charge.refund.updated`. */
 export function cancelRefund(tx: Transaction, id: string): Stripe.Refund {
-  const pending = pendingRefund(tx, id)
-  const { pending_reason: _, ...settled } = pending
-  const canceled = replace(tx, pending, { ...settled, status: 'canceled' })
-  countRefund(tx, tx.get('charge', canceled.charge as string), -canceled.amount)
-  tx.emit('refund.updated', canceled)
-  tx.emit('charge.refund.updated', canceled)
-  return canceled
+  return endRefund(tx, pendingRefund(tx, id), { status: 'canceled' })
 }
 
 /**
@@ -112,21 +89,21 @@ export function referenceRefund(tx: Transaction, id: string): Stripe.Refund {
       card: { ...card, reference: tx.id('transaction'), reference_status: 'available' },
     },
   })
-  tx.emit('refund.updated', known)
-  tx.emit('charge.refund.updated', known)
-  return known
+  return emitUpdate(tx, known)
 }
 
 /** Writes metadata onto a refund: `refund.updated`, `charge.refund.updated`. */
 export function updateRefund(tx: Transaction, id: string, metadata: Metadata | ''): Stripe.Refund {
   const before = tx.get('refund', id)
   const changed = tx.change(before, { metadata: mergeMetadata(before.metadata, metadata) })
-  tx.emit('refund.updated', changed)
-  tx.emit('charge.refund.updated', changed)
-  return changed
+  return emitUpdate(tx, changed)
 }
 
-function chargeOf(tx: Transaction, input: RefundInput): Stripe.Charge {
+/** The charge that a request names, directly or by its intent. */
+export function chargeOf(
+  tx: Transaction,
+  input: Pick<RefundInput, 'charge' | 'paymentIntent'>,
+): Stripe.Charge {
   if (input.charge !== undefined) return tx.get('charge', input.charge, 'charge')
   if (input.paymentIntent === undefined) {
     throw invalidRequest(
@@ -137,6 +114,45 @@ function chargeOf(tx: Transaction, input: RefundInput): Stripe.Charge {
     'charge',
     latestCharge(tx.get('payment_intent', input.paymentIntent, 'payment_intent')),
   )
+}
+
+/** A new refund of a charge. */
+function buildRefund(
+  tx: Transaction,
+  charge: Stripe.Charge,
+  amount: number,
+  input: RefundInput,
+): Stripe.Refund {
+  const type = charge.payment_method_details?.type ?? 'card'
+  const status = input.status ?? 'succeeded'
+  const settled = status === 'succeeded'
+  return {
+    ...defaults.refund,
+    id: tx.id('refund'),
+    amount,
+    balance_transaction: settled ? tx.id('transaction') : null,
+    charge: charge.id,
+    created: tx.now,
+    currency: charge.currency,
+    customer: charge.customer,
+    destination_details:
+      type === 'card'
+        ? {
+            type: 'card',
+            card: {
+              reference_status: 'pending',
+              reference_type: 'acquirer_reference_number',
+              type: 'refund',
+            },
+          }
+        : { type },
+    metadata: input.metadata ?? {},
+    payment_intent: charge.payment_intent,
+    payment_method: charge.payment_method,
+    ...(!settled && { pending_reason: 'processing' }),
+    reason: input.reason ?? null,
+    status,
+  }
 }
 
 function refuseImpossible(
@@ -185,9 +201,22 @@ function pendingRefund(tx: Transaction, id: string): Stripe.Refund {
   return found
 }
 
-/** Unlike a change of fields, this can also take fields away. */
-function replace(tx: Transaction, before: Stripe.Refund, next: Stripe.Refund): Stripe.Refund {
-  return tx.create({ ...next, id: before.id })
+/** It stores the refund anew, because a change of fields could not take `pending_reason` away. */
+function endRefund(
+  tx: Transaction,
+  before: Stripe.Refund,
+  fields: Partial<Stripe.Refund>,
+): Stripe.Refund {
+  const { pending_reason: _, ...settled } = before
+  const ended = tx.create({ ...settled, ...fields })
+  if (ended.status !== 'succeeded')
+    countRefund(tx, tx.get('charge', ended.charge as string), -ended.amount)
+  return emitUpdate(tx, ended)
+}
+
+function emitUpdate(tx: Transaction, updated: Stripe.Refund): Stripe.Refund {
+  tx.emit('refund.updated', updated)
+  return tx.emit('charge.refund.updated', updated)
 }
 
 function wrongState(found: Stripe.Refund): Error {

@@ -1,6 +1,5 @@
 /** The line items of a Checkout Session. Stripe returns them on request only, never in an event. */
 import type Stripe from 'stripe'
-import type { SessionPlan } from './object-kinds.ts'
 import type { Transaction } from './transaction.ts'
 
 /** The id under which a session's hidden settings are stored. */
@@ -16,7 +15,9 @@ export function sessionLines(
   const session = store.find('checkout.session', id)
   const plan = store.find('session_plan', planId(id))
   if (!session || !plan) return undefined
-  const lines = plannedLines(session, plan)
+  const lines = plan.lines ?? [
+    { price: plan.price, quantity: plan.quantity, amount: session.amount_subtotal ?? 0 },
+  ]
   const discounts = spread(session.total_details?.amount_discount ?? 0, lines)
   return lines.map((line, index) => {
     const price = store.find('price', line.price ?? '') ?? null
@@ -49,8 +50,4 @@ export function spread(discount: number, lines: readonly { amount: number }[]): 
     total -= amount
     return part
   })
-}
-
-function plannedLines(session: Stripe.Checkout.Session, { lines, price, quantity }: SessionPlan) {
-  return lines ?? [{ price, quantity, amount: session.amount_subtotal ?? 0 }]
 }

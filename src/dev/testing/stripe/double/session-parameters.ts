@@ -1,7 +1,7 @@
 /**
  * The parameters of `POST /v1/checkout/sessions`.
  */
-import { invalidRequest } from './api-error.ts'
+import { invalidRequest, missingParameter } from './api-error.ts'
 import { buildPrice, buildProduct } from './catalog-objects.ts'
 import type { CreateSessionInput } from './checkout-verbs.ts'
 import { promotedCoupon } from './promotion-codes.ts'
@@ -17,6 +17,7 @@ import {
   requiredText,
   text,
 } from './parameter-readers.ts'
+import { requireActive } from './price-amounts.ts'
 import type { Transaction } from './transaction.ts'
 
 /** Parameters that Stripe accepts. Those that only affect its page or taxes have no effect here. */
@@ -43,11 +44,7 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
   const mode = oneOf(parameters, 'mode', ['payment', 'subscription'])!
   refuseCombinations(tx, parameters, mode)
   const lines = nestedList(parameters, 'line_items').map((line) => readLine(tx, line))
-  if (lines.length === 0)
-    throw invalidRequest('Missing required param: line_items.', {
-      code: 'parameter_missing',
-      param: 'line_items',
-    })
+  if (lines.length === 0) throw missingParameter('line_items')
   const intent = nested(parameters, 'payment_intent_data')
   const subscription = nested(parameters, 'subscription_data')
   const trialEnd = integer(subscription, 'trial_end')
@@ -166,11 +163,7 @@ function readLine(
       throw invalidRequest('Quantity should not be specified where usage_type is `metered`.', {
         param,
       })
-    if (!price.active)
-      throw invalidRequest(
-        'The price specified is inactive. This field only accepts active prices.',
-        { param },
-      )
+    requireActive(price, param)
     return { price: id, quantity }
   }
   const data = nested(line, 'price_data')
@@ -179,20 +172,13 @@ function readLine(
   const product =
     known === undefined
       ? tx.create({
-          ...buildProduct(tx, {
-            name: requiredText(nested(data, 'product_data'), 'name'),
-            metadata: {},
-          }),
+          ...buildProduct(tx, { name: requiredText(nested(data, 'product_data'), 'name') }),
           active: false,
         })
       : tx.get('product', known, 'product')
-  const price = buildPrice(tx, {
-    product: product.id,
+  const price = buildPrice(tx, product.id, {
     unitAmount: integer(data, 'unit_amount')!,
     currency: requiredText(data, 'currency').toLowerCase(),
-    lookupKey: null,
-    nickname: null,
-    metadata: {},
     ...defined({
       interval: oneOf(nested(data, 'recurring'), 'interval', ['day', 'week', 'month', 'year']),
     }),

@@ -12,7 +12,7 @@ import {
   periodAround,
   periodOf,
 } from './billing-period.ts'
-import { hasEnded, trialLines, usageLines } from './billing-verbs.ts'
+import { hasEnded, noComment, trialLines, usageLines } from './billing-verbs.ts'
 import { redeem, type DiscountInput } from './discounts.ts'
 import { wholePeriod } from './invoice-objects.ts'
 import { bill } from './invoice-verbs.ts'
@@ -177,15 +177,9 @@ export function cancelAtPeriodEnd(tx: Transaction, id: string, wanted = true): S
     cancel_at_period_end: wanted,
     cancel_at: wanted ? periodOf(subscription).end : null,
     canceled_at: wanted ? tx.billingNow : null,
-    cancellation_details: {
-      comment: null,
-      feedback: null,
-      feedback_option: null,
-      reason: wanted ? 'cancellation_requested' : null,
-    },
+    cancellation_details: { ...noComment, reason: wanted ? 'cancellation_requested' : null },
   })
-  tx.emit('customer.subscription.updated', changed)
-  return changed
+  return tx.emit('customer.subscription.updated', changed)
 }
 
 /** Pauses payment collection, or resumes it with `null`. The status stays: `customer.subscription.updated`. */
@@ -197,8 +191,7 @@ export function pauseCollection(
   const changed = tx.change(running(tx, id), {
     pause_collection: behavior && { behavior, resumes_at: null },
   })
-  tx.emit('customer.subscription.updated', changed)
-  return changed
+  return tx.emit('customer.subscription.updated', changed)
 }
 
 /** Stops service and billing, and credits the unused time on the next invoice: `customer.subscription.updated`, `…paused`. */
@@ -210,8 +203,7 @@ export function pauseSubscription(tx: Transaction, id: string): Stripe.Subscript
   if (subscription.status === 'active')
     addPending(tx, id, unusedTime(tx, subscription, momentOf(tx, subscription)))
   tx.emit('customer.subscription.updated', paused)
-  tx.emit('customer.subscription.paused', paused)
-  return paused
+  return tx.emit('customer.subscription.paused', paused)
 }
 
 /**
@@ -235,8 +227,7 @@ export function resumeSubscription(
   if (tx.get('invoice', billed.latest_invoice as string).status !== 'paid') return billed
   const active = tx.change(billed, { status: 'active' })
   tx.emit('customer.subscription.updated', active)
-  tx.emit('customer.subscription.resumed', active)
-  return active
+  return tx.emit('customer.subscription.resumed', active)
 }
 
 /** @throws StripeApiError 400 if the subscription has ended. */

@@ -1,6 +1,6 @@
 /** The writing endpoints of subscriptions and their schedules. */
 import type Stripe from 'stripe'
-import { invalidRequest, refused } from './api-error.ts'
+import { invalidRequest, missingParameter, refused } from './api-error.ts'
 import { periodOf } from './billing-period.ts'
 import { cancelSubscription, createSubscription } from './billing-verbs.ts'
 import { cardState, defaultMethod, lacksMethod, requireOwnMethod } from './cards.ts'
@@ -23,6 +23,7 @@ import {
   text,
 } from './parameter-readers.ts'
 import { holdUpdate } from './pending-updates.ts'
+import { requireActive } from './price-amounts.ts'
 import {
   createSchedule,
   prorations,
@@ -94,11 +95,7 @@ export const subscriptionEndpoints: readonly WriteEndpoint[] = [
 
 function prepareSubscription(given: Parameters): Work {
   const [first, ...more] = readItems(given)
-  if (!first)
-    throw invalidRequest('Missing required param: items.', {
-      code: 'parameter_missing',
-      param: 'items',
-    })
+  if (!first) throw missingParameter('items')
   const settings = readSettings(given)
   const type = oneOf(nested(given, 'billing_mode'), 'type', ['classic', 'flexible'])
   const input = {
@@ -287,11 +284,7 @@ function checkItems(
     if (price.recurring?.meter && quantity !== undefined)
       throw invalidRequest('You cannot set the quantity for metered plans.', { param })
     if (price.id === old) return change
-    if (!price.active && !allowsArchived)
-      throw invalidRequest(
-        'The price specified is inactive. This field only accepts active prices.',
-        { param },
-      )
+    if (!allowsArchived) requireActive(price, param)
     return { quantity: 1, ...change }
   })
   if (changes.length > 0 && new Set(prices.values()).size < prices.size)

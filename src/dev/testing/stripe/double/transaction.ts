@@ -45,10 +45,7 @@ export interface TransactionBase {
 
 /** One unit of work on the state of one account. */
 export class Transaction {
-  readonly account: string
-  /** Now, in milliseconds; the same throughout the transaction. */
-  readonly nowMs: number
-  /** Now, in whole seconds, as Stripe stamps objects. */
+  /** Now, in whole seconds, as Stripe stamps objects; the same throughout the transaction. */
   readonly now: number
   readonly livemode: boolean
   readonly origin: string | undefined
@@ -63,8 +60,6 @@ export class Transaction {
 
   constructor(base: TransactionBase) {
     this.#base = base
-    this.account = base.account
-    this.nowMs = base.nowMs
     this.now = Math.floor(base.nowMs / 1000)
     this.livemode = base.livemode
     this.origin = base.cause.origin
@@ -142,13 +137,13 @@ export class Transaction {
    * Makes the event of a change. Types that end in `updated` carry what the fields were before this
    * transaction, as Stripe's do.
    */
-  emit(type: string, object: { id?: string; object: string }): Stripe.Event {
+  createEvent(type: string, object: { id?: string; object: string }): Stripe.Event {
     const before = object.id === undefined ? undefined : this.#base.findAny(object.id)
     const previous = type.endsWith('updated') && before ? difference(before, object) : undefined
     const event = {
       id: this.id('event'),
       object: 'event',
-      ...(this.#base.isConnected && { account: this.account }),
+      ...(this.#base.isConnected && { account: this.#base.account }),
       api_version: apiVersion,
       created: this.now,
       data: { object, ...(previous && { previous_attributes: previous }) },
@@ -158,6 +153,12 @@ export class Transaction {
       type,
     } as unknown as Stripe.Event
     return this.create(event)
+  }
+
+  /** Makes the event of a change, and returns the object that it is about. */
+  emit<T extends StoredObject>(type: string, object: T): T {
+    this.createEvent(type, object)
+    return object
   }
 
   /** Deletes an object when the transaction ends. */

@@ -71,5 +71,5 @@ export function emit(
   type: string,
   object: { id?: string; object: string },
 ): Stripe.Event {
-  return tx.emit(type, object)
+  return tx.createEvent(type, object)
 }
