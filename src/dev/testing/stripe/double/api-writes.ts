@@ -25,6 +25,7 @@ import { readSession, sessionParameters } from './session-parameters.ts'
 import { subscriptionEndpoints } from './subscription-parameters.ts'
 import { requireRoom } from './test-clocks.ts'
 import {
+  endpoint,
   preparePaymentIntent,
   preparePrice,
   prepareRefund,
@@ -38,160 +39,80 @@ export const removedIn: Readonly<Record<string, string>> = { payment_method_type
 
 /** Every request that changes something. */
 export const writeEndpoints: readonly WriteEndpoint[] = [
-  {
-    method: 'POST',
-    path: '/v1/refunds',
-    parameters: [
-      'amount',
-      'charge',
-      'metadata',
-      'payment_intent',
-      'reason',
-      'refund_application_fee',
-      'reverse_transfer',
-    ],
-    prepare: prepareRefund,
-  },
-  {
-    method: 'POST',
-    path: '/v1/refunds/:id',
-    parameters: ['metadata'],
-    prepare: (parameters, id) => {
-      const update = metadata(parameters) ?? {}
-      return (tx) => updateRefund(tx, id, update)
-    },
-  },
-  {
-    method: 'POST',
-    path: '/v1/refunds/:id/cancel',
-    parameters: [],
-    prepare: (_, id) => (tx) => cancelRefund(tx, id),
-  },
-  {
-    method: 'POST',
-    path: '/v1/disputes/:id/close',
-    parameters: [],
-    prepare: (_, id) => (tx) => closeDispute(tx, id, 'lost'),
-  },
-  {
-    method: 'POST',
-    path: '/v1/checkout/sessions',
-    parameters: sessionParameters,
-    prepare: (parameters) => (tx) => createSession(tx, readSession(tx, parameters)),
-  },
-  {
-    method: 'POST',
-    path: '/v1/checkout/sessions/:id/expire',
-    parameters: [],
-    prepare: (_, id) => (tx) => expireSession(tx, id),
-  },
-  {
-    method: 'POST',
-    path: '/v1/billing_portal/sessions',
-    parameters: ['configuration', 'customer', 'flow_data', 'locale', 'return_url'],
-    prepare: preparePortalSession,
-  },
-  {
-    method: 'POST',
-    path: '/v1/payment_intents',
-    parameters: [
-      'allowed_payment_method_types',
-      'amount',
-      'application_fee_amount',
-      'automatic_payment_methods',
-      'capture_method',
-      'currency',
-      'customer',
-      'description',
-      'metadata',
-      'payment_method_types',
-      'receipt_email',
-      'transfer_data',
-    ],
-    prepare: preparePaymentIntent,
-  },
-  {
-    method: 'POST',
-    path: '/v1/payment_intents/:id',
-    parameters: ['amount', 'description', 'metadata'],
-    prepare: (parameters, id) => {
-      const update = metadata(parameters)
-      const amount = optionalAmount(parameters, 'amount')
-      const fields = defined({
-        amount,
-        metadata: update,
-        description: text(parameters, 'description'),
-      })
-      return (tx) => updatePaymentIntent(tx, id, fields)
-    },
-  },
-  {
-    method: 'POST',
-    path: '/v1/payment_intents/:id/capture',
-    parameters: ['amount_to_capture'],
-    prepare: (parameters, id) => {
-      const amount = optionalAmount(parameters, 'amount_to_capture')
-      return (tx) => capturePayment(tx, id, amount)
-    },
-  },
-  {
-    method: 'POST',
-    path: '/v1/payment_intents/:id/cancel',
-    parameters: ['cancellation_reason'],
-    prepare: (_, id) => (tx) => cancelPaymentIntent(tx, id),
-  },
-  {
-    method: 'POST',
-    path: '/v1/customers',
-    parameters: ['description', 'email', 'metadata', 'name', 'test_clock'],
-    prepare: (parameters) => {
-      const input = { ...readCustomer(parameters), metadata: newMetadata(parameters) }
-      const testClock = text(parameters, 'test_clock')
-      return (tx) => {
-        if (testClock !== undefined) requireRoom(tx, testClock)
-        return createCustomer(tx, { ...input, ...defined({ testClock }) })
-      }
-    },
-  },
-  {
-    method: 'POST',
-    path: '/v1/customers/:id',
-    parameters: ['description', 'email', 'invoice_settings', 'metadata', 'name'],
-    prepare: (parameters, id) => {
+  endpoint(
+    'POST /v1/refunds',
+    'amount charge metadata payment_intent reason refund_application_fee reverse_transfer',
+    prepareRefund,
+  ),
+  endpoint('POST /v1/refunds/:id', 'metadata', (parameters, id) => {
+    const update = metadata(parameters) ?? {}
+    return (tx) => updateRefund(tx, id, update)
+  }),
+  endpoint('POST /v1/refunds/:id/cancel', '', (_, id) => (tx) => cancelRefund(tx, id)),
+  endpoint('POST /v1/disputes/:id/close', '', (_, id) => (tx) => closeDispute(tx, id, 'lost')),
+  endpoint(
+    'POST /v1/checkout/sessions',
+    sessionParameters,
+    (parameters) => (tx) => createSession(tx, readSession(tx, parameters)),
+  ),
+  endpoint('POST /v1/checkout/sessions/:id/expire', '', (_, id) => (tx) => expireSession(tx, id)),
+  endpoint(
+    'POST /v1/billing_portal/sessions',
+    'configuration customer flow_data locale return_url',
+    preparePortalSession,
+  ),
+  endpoint(
+    'POST /v1/payment_intents',
+    `allowed_payment_method_types amount application_fee_amount automatic_payment_methods capture_method
+    currency customer description metadata payment_method_types receipt_email transfer_data`,
+    preparePaymentIntent,
+  ),
+  endpoint('POST /v1/payment_intents/:id', 'amount description metadata', (parameters, id) => {
+    const update = metadata(parameters)
+    const amount = optionalAmount(parameters, 'amount')
+    const fields = defined({
+      amount,
+      metadata: update,
+      description: text(parameters, 'description'),
+    })
+    return (tx) => updatePaymentIntent(tx, id, fields)
+  }),
+  endpoint('POST /v1/payment_intents/:id/capture', 'amount_to_capture', (parameters, id) => {
+    const amount = optionalAmount(parameters, 'amount_to_capture')
+    return (tx) => capturePayment(tx, id, amount)
+  }),
+  endpoint(
+    'POST /v1/payment_intents/:id/cancel',
+    'cancellation_reason',
+    (_, id) => (tx) => cancelPaymentIntent(tx, id),
+  ),
+  endpoint('POST /v1/customers', 'description email metadata name test_clock', (parameters) => {
+    const input = { ...readCustomer(parameters), metadata: newMetadata(parameters) }
+    const testClock = text(parameters, 'test_clock')
+    return (tx) => {
+      if (testClock !== undefined) requireRoom(tx, testClock)
+      return createCustomer(tx, { ...input, ...defined({ testClock }) })
+    }
+  }),
+  endpoint(
+    'POST /v1/customers/:id',
+    'description email invoice_settings metadata name',
+    (parameters, id) => {
       const update = metadata(parameters)
       const input = { ...readCustomer(parameters), ...defined({ metadata: update }) }
       return (tx) => updateCustomer(tx, id, input)
     },
-  },
-  {
-    method: 'POST',
-    path: '/v1/products',
-    parameters: ['metadata', 'name'],
-    prepare: (parameters) => {
-      const input = { name: requiredText(parameters, 'name'), metadata: newMetadata(parameters) }
-      return (tx) => createProduct(tx, input)
-    },
-  },
-  {
-    method: 'POST',
-    path: '/v1/prices',
-    parameters: [
-      'billing_scheme',
-      'currency',
-      'currency_options',
-      'lookup_key',
-      'metadata',
-      'nickname',
-      'product',
-      'recurring',
-      'tiers',
-      'tiers_mode',
-      'transfer_lookup_key',
-      'unit_amount',
-      'unit_amount_decimal',
-    ],
-    prepare: preparePrice,
-  },
+  ),
+  endpoint('POST /v1/products', 'metadata name', (parameters) => {
+    const input = { name: requiredText(parameters, 'name'), metadata: newMetadata(parameters) }
+    return (tx) => createProduct(tx, input)
+  }),
+  endpoint(
+    'POST /v1/prices',
+    `billing_scheme currency currency_options lookup_key metadata nickname
+    product recurring tiers tiers_mode transfer_lookup_key unit_amount unit_amount_decimal`,
+    preparePrice,
+  ),
   ...subscriptionEndpoints,
   ...invoiceEndpoints,
   ...billingEndpoints,
@@ -208,15 +129,15 @@ export function prepareWrite(
   parameters: Parameters,
   version: string,
 ): Work | undefined {
-  for (const endpoint of writeEndpoints) {
-    if (endpoint.method !== method) continue
-    const id = matchPath(endpoint.path, path)
+  for (const each of writeEndpoints) {
+    if (each.method !== method) continue
+    const id = matchPath(each.path, path)
     if (id === undefined) continue
     allowOnly(
       parameters,
-      endpoint.parameters.filter((name) => version < (removedIn[name] ?? '9')),
+      each.parameters.filter((name) => version < (removedIn[name] ?? '9')),
     )
-    return endpoint.prepare(parameters, id)
+    return each.prepare(parameters, id)
   }
   return undefined
 }

@@ -21,7 +21,7 @@ import { requireActive } from './price-amounts.ts'
 import type { Transaction } from './transaction.ts'
 
 /** Parameters that Stripe accepts. Those that only affect its page or taxes have no effect here. */
-export const sessionParameters: readonly string[] = `
+export const sessionParameters: string = `
   adaptive_pricing after_expiration allow_promotion_codes allowed_payment_method_types automatic_tax
   billing_address_collection branding_settings cancel_url client_reference_id consent_collection
   currency custom_fields custom_text customer customer_creation customer_email customer_update
@@ -31,8 +31,6 @@ export const sessionParameters: readonly string[] = `
   payment_method_options payment_method_types permissions phone_number_collection
   redirect_on_completion return_url saved_payment_method_options shipping_address_collection
   shipping_options submit_type subscription_data success_url tax_id_collection ui_mode wallet_options`
-  .trim()
-  .split(/\s+/)
 
 /**
  * What the session sells. Amounts come from the prices, which is why this reads the state.
