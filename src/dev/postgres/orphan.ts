@@ -34,7 +34,6 @@ export async function clearOrphans(cluster: string, log: (message: string) => vo
   // start beside them.
   const backends = processesOf(cluster)
   const ended =
-    backends.length === 0 ||
     (await endProcesses(backends, 'SIGQUIT', 1_000)) ||
     (await endProcesses(backends, 'SIGKILL', killedMs))
   if (!ended) throw stuck(cluster, backends)

@@ -1,5 +1,6 @@
 /** Ports: a free one is chosen and remembered, so that URLs keep working. */
 import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
@@ -38,10 +39,7 @@ function readPort(base: string): number | null {
 async function isFree(port: number): Promise<boolean> {
   const server = createServer()
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen({ port, host: '127.0.0.1', exclusive: true }, resolve)
-    })
+    await once(server.listen({ port, host: '127.0.0.1', exclusive: true }), 'listening')
     return true
   } catch {
     return false

@@ -31,8 +31,8 @@ export function currentScope(): ProcessScope {
   if (!hasProcFs) return { host: hostname(), boot: '', namespace: '' }
   return {
     host: hostname(),
-    boot: readTrimmed('/proc/sys/kernel/random/boot_id'),
-    namespace: linkTarget('/proc/self/ns/pid'),
+    boot: orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()),
+    namespace: orEmpty(() => readlinkSync('/proc/self/ns/pid')),
   }
 }
 
@@ -118,17 +118,9 @@ function runPs(selection: string[]): ProcessEntry[] {
   })
 }
 
-function readTrimmed(file: string): string {
+function orEmpty(read: () => string): string {
   try {
-    return readFileSync(file, 'utf8').trim()
-  } catch {
-    return ''
-  }
-}
-
-function linkTarget(file: string): string {
-  try {
-    return readlinkSync(file)
+    return read()
   } catch {
     return ''
   }

@@ -2,7 +2,7 @@
  * Waits until the server that was spawned, and no other program on that port, answers as the owner; and
  * makes sure that the database is there. Crash recovery is waited for, within a bound.
  */
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { readFileSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
@@ -104,10 +104,8 @@ export async function ensureDatabase(
 
 /** The postmaster writes its status into its lock file; line 8 is padded to a fixed width. */
 function saysReady(cluster: string, pid: number): boolean {
-  const file = join(cluster, 'postmaster.pid')
-  if (!existsSync(file)) return false
   try {
-    const lines = readFileSync(file, 'utf8').split('\n')
+    const lines = readFileSync(join(cluster, 'postmaster.pid'), 'utf8').split('\n')
     return Number(lines[0]) === pid && lines[7]?.trim() === 'ready'
   } catch {
     return false

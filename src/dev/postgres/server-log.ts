@@ -2,15 +2,7 @@
  * The server's log file, bounded. The server writes to the file itself and not to a pipe, so that a
  * stopped or busy parent never blocks a backend; the parent only cuts the file when it has grown.
  */
-import {
-  closeSync,
-  copyFileSync,
-  existsSync,
-  openSync,
-  readSync,
-  statSync,
-  truncateSync,
-} from 'node:fs'
+import { closeSync, copyFileSync, openSync, readSync, statSync, truncateSync } from 'node:fs'
 
 const largestBytes = 4 * 1024 * 1024
 const checkMs = 10_000
@@ -27,7 +19,7 @@ export interface ServerLog {
 
 /** Opens the log for a run; what an earlier run wrote stays, within the bound, in `<file>.1` at most. */
 export function openServerLog(file: string): ServerLog {
-  if (existsSync(file)) cutIfLarge(file)
+  cutIfLarge(file)
   const fd = openSync(file, 'a', 0o600)
   const start = statSync(file).size
   const watch = setInterval(() => cutIfLarge(file), checkMs)
