@@ -44,15 +44,12 @@ export interface CommitProxy {
 }
 
 /** Starts a proxy in front of the server of `target`, a connection URL. */
-export async function createCommitProxy(options: {
-  target: string
-  latencyMs?: number
-}): Promise<CommitProxy> {
+export async function createCommitProxy(options: { target: string }): Promise<CommitProxy> {
   const target = new URL(options.target)
   const strikers = new Set<Striker>()
   const connections = new Set<ProxiedConnection>()
   const commits: CommitRecord[] = []
-  let latencyMs = options.latencyMs ?? 0
+  let latencyMs = 0
   let opened = 0
   const server = createServer((client) => {
     opened += 1

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { buffer } from 'node:stream/consumers'
 import type { SeenCall } from '../oracle/verdict.ts'
 import { serveLocally } from '../../testing/local-server.ts'
 
@@ -65,9 +66,9 @@ async function answer(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const body = await bodyOf(request)
+  const body = await buffer(request).catch(() => null)
   // one that was cut off asked for nothing
-  if (body === null) return
+  if (body === null || !request.complete) return
   const destination = decodeURIComponent((request.url ?? '/').split('?')[0]?.slice(1) ?? '')
   const key = String(request.headers['idempotency-key'] ?? '')
   state.listener?.()
@@ -87,15 +88,4 @@ async function answer(
   if (fault === 'silent') return
   response.writeHead(status ?? 200, { 'content-type': 'application/json' })
   response.end(status === 200 ? JSON.stringify({ id: `done_${key}` }) : '{"error":"busy"}')
-}
-
-/** The bytes of a request; null where it did not come whole. */
-export async function bodyOf(request: IncomingMessage): Promise<Buffer | null> {
-  const chunks: Buffer[] = []
-  try {
-    for await (const chunk of request) chunks.push(chunk as Buffer)
-  } catch {
-    return null
-  }
-  return request.complete ? Buffer.concat(chunks) : null
 }

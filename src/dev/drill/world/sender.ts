@@ -18,8 +18,8 @@ export interface Signed {
 /** What delivers, to wherever the receiver is at the moment. */
 export interface Sender {
   readonly log: readonly SentDelivery[]
-  /** Delivers until it is answered 2xx; false where it was not within the time. */
-  deliver(event: Signed, withinMs?: number): Promise<boolean>
+  /** Delivers until it is answered 2xx, for 20 s at most. */
+  deliver(event: Signed): Promise<void>
 }
 
 /** How long one request waits for its answer, and how long passes before it is made again, in milliseconds. */
@@ -37,13 +37,9 @@ export function createSender(port: () => number): Sender {
   }
   return {
     log,
-    async deliver(event, withinMs = 20_000) {
-      const until = performance.now() + withinMs
-      while (!(await attempt(event))) {
-        if (performance.now() > until) return false
-        await sleep(againMs)
-      }
-      return true
+    async deliver(event) {
+      const until = performance.now() + 20_000
+      while (!(await attempt(event)) && performance.now() <= until) await sleep(againMs)
     },
   }
 }
