@@ -11,7 +11,13 @@ import type { History, Workflow } from '../../../workflow/workflow.ts'
 import type { Outlook, PureFault, PureReport } from '../messages.ts'
 import { atOtherTimes, toldTwice } from './derived-histories.ts'
 import { watchIo } from './io-watch.ts'
-import { checkPayments, checkRefund, standingOf, type Tell } from './money-checks.ts'
+import {
+  checkPayments,
+  checkRefund,
+  standingOf,
+  type PlayedMoney,
+  type Tell,
+} from './money-checks.ts'
 import { atTime, otherTimes } from './other-clock.ts'
 
 /** How many of each check were played. */
@@ -20,6 +26,12 @@ interface Found {
   readonly cases: Record<string, number>
   readonly ends: Record<string, string>
   readonly outlooks: Record<string, Outlook>
+}
+
+/** A history with its first run, and where its checks report. */
+interface Checked extends PlayedMoney {
+  readonly found: Found
+  readonly tell: Tell
 }
 
 /** How it is played. */
@@ -40,19 +52,17 @@ export async function checkInMemory(
   for (const workflow of workflows) {
     const idle: string[] = []
     for (const history of workflow.histories ?? []) {
+      const tell = teller(found, workflow.name, history.name)
       const io = await watchIo(() => {
-        const why = checkOne(workflow, history, options, found)
+        const why = checkOne(workflow, history, options, found, tell)
         if (why !== null) idle.push(why)
       })
       count(found, 'io')
       if (io.size > 0)
-        found.faults.push({
-          fault: 'sends_outside_outbox',
-          workflow: workflow.name,
-          history: history.name,
-          detail: `${[...io].join(', ')} was started during a decision: use the outbox for external calls`,
-          schedule: [],
-        })
+        tell(
+          'sends_outside_outbox',
+          `${[...io].join(', ')} was started during a decision: use the outbox for external calls`,
+        )
     }
     // one in which nothing happens may be right: a session that is never paid
     const [why] = idle
@@ -68,6 +78,11 @@ export async function checkInMemory(
   return found
 }
 
+function teller(found: Found, workflow: string, history: string): Tell {
+  return (fault, detail, schedule = []) =>
+    void found.faults.push({ fault, workflow, history, detail, schedule })
+}
+
 function count(found: Found, name: string, times = 1): void {
   found.cases[name] = (found.cases[name] ?? 0) + times
 }
@@ -78,15 +93,8 @@ function checkOne(
   history: History,
   { seed, samples, stripeSources }: PureOptions,
   found: Found,
+  tell: Tell,
 ): string | null {
-  const tell = (fault: string, detail: string, schedule: readonly string[] = []): void =>
-    void found.faults.push({
-      fault,
-      workflow: workflow.name,
-      history: history.name,
-      detail,
-      schedule,
-    })
   try {
     const first = played(workflow, history)
     const name = `${workflow.name}/${history.name}`
@@ -109,18 +117,14 @@ function checkOne(
       // what follows compares ends, and would only say the same in other words
       return null
     }
-    if (!checkClock(workflow, history, first, found, tell)) return null
-    checkTimes(workflow, history, seed, found, tell)
-    checkTwice(workflow, history, first, found, tell)
+    const play = (other: History, order: readonly number[]) => played(workflow, other, order)
+    const checked = { workflow, history, run: first, play, found, tell }
+    if (!checkClock(checked)) return null
+    checkTimes(checked, seed)
+    checkTwice(checked)
     if (isStripe) {
-      const money = {
-        workflow,
-        history,
-        run: first,
-        play: (other: History, order: readonly number[]) => played(workflow, other, order),
-      }
-      checkPayments(money, tell)
-      count(found, 'refund', checkRefund(money, tell))
+      checkPayments(checked, tell)
+      count(found, 'refund', checkRefund(checked, tell))
     }
     // Five and six events have 120 and 720 orders, which a small budget samples too.
     const order = checkConfluence(workflow, [history], {
@@ -178,13 +182,7 @@ function outcomeOf(end: RunEnd): unknown {
 }
 
 /** Whether it ends the same whatever the clock of the machine says. */
-function checkClock(
-  workflow: Workflow,
-  history: History,
-  first: PlayRun,
-  found: Found,
-  tell: Tell,
-): boolean {
+function checkClock({ workflow, history, run: first, found, tell }: Checked): boolean {
   const expected = outcomeOf(endOf(first))
   for (const time of otherTimes(history)) {
     count(found, 'clock')
@@ -197,13 +195,7 @@ function checkClock(
   return true
 }
 
-function checkTimes(
-  workflow: Workflow,
-  history: History,
-  seed: number,
-  found: Found,
-  tell: Tell,
-): void {
+function checkTimes({ workflow, history, found, tell }: Checked, seed: number): void {
   const random = seededRandom(seed)
   const inOrder = atOtherTimes(history, () => 0.999_999)
   if (inOrder === null) return
@@ -221,13 +213,7 @@ function checkTimes(
   }
 }
 
-function checkTwice(
-  workflow: Workflow,
-  history: History,
-  first: PlayRun,
-  found: Found,
-  tell: Tell,
-): void {
+function checkTwice({ workflow, history, run: first, found, tell }: Checked): void {
   const twice = toldTwice(history)
   if (twice === null) return
   count(found, 'twice')

@@ -11,30 +11,21 @@ import type { Standing } from '../messages.ts'
 type Body = Readonly<Record<string, unknown>>
 
 /** What `gather` finds out, for events under other ids too. */
-function gatheredToo(
-  history: History,
-  ids: ReadonlyMap<string, string>,
-): Pick<History, 'gathered'> {
-  const { gathered } = history
+function gatheredToo({ gathered }: History, ids: readonly string[]): Pick<History, 'gathered'> {
   if (gathered === undefined) return {}
-  const more = [...ids].flatMap(([id, twin]) => (id in gathered ? [[twin, gathered[id]]] : []))
+  const more = ids.flatMap((id) => (id in gathered ? [[`${id}_again`, gathered[id]]] : []))
   return { gathered: { ...gathered, ...(Object.fromEntries(more) as object) } }
 }
 
 /** Every event again under another id, as Stripe says that it may happen; null where an event has no id. */
 export function toldTwice(history: History): History | null {
-  const ids = new Map<string, string>()
-  const twins = history.events.map((event) => {
-    const { id } = event as Body
-    if (typeof id !== 'string') return null
-    ids.set(id, `${id}_again`)
-    return { ...event, id: `${id}_again` }
-  })
-  if (twins.some((each) => each === null)) return null
+  const ids = history.events.map((event) => (event as Body)['id'])
+  if (!ids.every((id) => typeof id === 'string')) return null
+  const twins = history.events.map((event, at) => ({ ...event, id: `${ids[at]}_again` }))
   return {
     ...history,
     name: `${history.name}, told twice`,
-    events: [...history.events, ...twins.filter((each) => each !== null)],
+    events: [...history.events, ...twins],
     ...gatheredToo(history, ids),
   }
 }
