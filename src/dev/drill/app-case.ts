@@ -49,11 +49,10 @@ export async function runAppCase(
     purchase,
   )
   provider.forward(account.serve)
-  const processes = new CaseProcesses({ pool, ask })
+  const processes = new CaseProcesses(pool, ask)
   const sender = createSender(() => processes.port)
   const deliver = async (): Promise<void> => {
-    const history = { ...played.history, events: await account.takeEvents() }
-    for (const event of signedEvents({ ...played, history }, config, world))
+    for (const event of signedEvents(played, await account.takeEvents(), config, world))
       await sender.deliver(event)
   }
   const it = { detail, purchase, account, processes, schema, ask }

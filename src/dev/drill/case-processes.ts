@@ -5,23 +5,18 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChildPool, DrillProcess } from './child-process.ts'
 import type { DrillRole } from './messages.ts'
-import type { Asked, Violation } from './oracle/verdict.ts'
+import type { Violation } from './oracle/verdict.ts'
+import type { Scratch } from './world/scratch-database.ts'
 
 /** How long a stopped process is stopped, in milliseconds. */
 const stoppedMs = 600
 /** How long a process may fail to start while the database is away, in milliseconds. */
 const startMs = 15_000
 
-/** What the processes of a case need. */
-export interface ProcessesOptions {
-  readonly pool: ChildPool
-  readonly ask: <T>(work: (db: Asked) => Promise<T>) => Promise<T>
-}
-
 /** The processes of one case. */
 export class CaseProcesses {
   readonly #pool: ChildPool
-  readonly #ask: ProcessesOptions['ask']
+  readonly #ask: Scratch['ask']
   readonly #children = new Map<DrillRole, DrillProcess>()
   /** Stopped once, and continued: no longer looked after. */
   readonly #beside: DrillProcess[] = []
@@ -43,7 +38,7 @@ export class CaseProcesses {
   restarts = 0
   #plannedKills = new Set<DrillProcess>()
 
-  constructor({ pool, ask }: ProcessesOptions) {
+  constructor(pool: ChildPool, ask: Scratch['ask']) {
     this.#pool = pool
     this.#ask = ask
   }

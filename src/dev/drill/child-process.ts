@@ -28,6 +28,8 @@ const readyMs = 90_000
 const orderMs = 30_000
 /** How long it may take to end a role: one that hangs is killed and replaced. */
 const closeMs = 8000
+/** How many processes are kept between cases: one for each role, and a spare. */
+const mostIdle = 5
 
 /** A child that refused or could not do what it was asked; its own words. */
 export class ChildFailure extends Error {
@@ -57,7 +59,8 @@ export class DrillProcess {
   readonly exited: Promise<string>
   #isGone = false
   #waiting:
-    { take(report: ChildReport): void; gone(how: string): void; stopped(): void } | undefined
+    | { take(report: ChildReport): void; gone(how: string): void; stopped(): void }
+    | undefined
   #fault: FaultAction | null = null
   #refused: string[] = []
   /** The role that it has, or had last. */
@@ -107,9 +110,7 @@ export class DrillProcess {
 
   /** Where it wanted to connect to that is not the drill's, since this was last asked. */
   takeRefused(): readonly string[] {
-    const refused = this.#refused
-    this.#refused = []
-    return refused
+    return this.#refused.splice(0)
   }
 
   /** Becomes one role of the product, with faults planned; answers the port where it receives. */
@@ -226,16 +227,13 @@ export class DrillProcess {
  */
 export class ChildPool {
   readonly #program: ChildProgram
-  readonly #spares: number
   #idle: DrillProcess[] = []
   readonly #all = new Set<DrillProcess>()
   readonly #open = new Map<DrillRole, DrillProcess>()
   #forgets = false
 
-  /** @param spares how many are kept ready */
-  constructor(program: ChildProgram, spares: number) {
+  constructor(program: ChildProgram) {
     this.#program = program
-    this.#spares = spares
   }
 
   /** Whether each worker, in which the app's `decide` and `apply` run, is a new process that remembers nothing. That takes longer. */
@@ -251,10 +249,9 @@ export class ChildPool {
     this.#idle = this.#idle.filter(({ lastRole }) => lastRole !== 'work')
   }
 
-  /** Starts what is missing, without waiting for it. */
+  /** Starts a spare if there is none, without waiting for it. */
   warm(): void {
-    const unused = this.#idle.filter(({ lastRole }) => lastRole === null).length
-    for (let left = this.#spares - unused; left > 0; left--) this.#idle.push(this.#start())
+    if (!this.#idle.some(({ lastRole }) => lastRole === null)) this.#idle.push(this.#start())
   }
 
   /** A child that is ready, for a role. */
@@ -275,7 +272,7 @@ export class ChildPool {
     for (const [role, each] of this.#open) if (each === child) this.#open.delete(role)
     if (child.isGone || (this.#forgets && child.lastRole === 'work')) return void this.#end(child)
     this.#idle.unshift(child)
-    while (this.#idle.length > this.#spares + 4) void this.#end(this.#idle.pop())
+    while (this.#idle.length > mostIdle) void this.#end(this.#idle.pop())
   }
 
   async end(): Promise<void> {

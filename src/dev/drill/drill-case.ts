@@ -8,61 +8,54 @@ import type { PromiseId } from './oracle/verdict.ts'
 /** Kinds of case, in the order of the documentation. */
 export type CaseKind = keyof typeof caseKinds
 
-/** Every kind that is played on a database, and what it is, for people. */
-export const caseKinds = {
-  plain: 'no fault',
-  kill: 'a fault is injected at a named step',
-  permutation: 'events in another order',
-  duplicate: 'every event twice',
-  simultaneous: 'every event four times at once',
-  twin: 'every fact under a second event id',
-  refund: 'a full refund arrives before its payment',
-  off: 'no worker for a while, the endpoint stays healthy',
-  postgres: 'PostgreSQL killed',
-  commit: 'a COMMIT whose response is lost',
-  provider: "the provider's API fails",
-  destination: 'the destination fails',
-  reconcile: 'lost events are recovered by reconciliation',
-  app: 'the app is killed around an action, a hold or a usage batch',
-} as const
-
-/** The promises that a kind of case puts to the test, besides P5, P8 and P9, which every case does. */
-export const promisesOfKind: Readonly<Record<CaseKind, readonly PromiseId[]>> = {
-  plain: [],
-  kill: [],
-  permutation: ['P10'],
-  duplicate: ['P2'],
-  simultaneous: ['P2'],
-  twin: ['P2'],
-  refund: ['P4', 'P10'],
-  off: ['P1'],
-  postgres: ['P1', 'P3'],
-  commit: ['P3'],
-  provider: [],
-  destination: ['P6'],
-  reconcile: ['P7'],
-  app: ['P2'],
+interface KindOfCase {
+  /** What it is, for people. */
+  readonly title: string
+  /** The promises that it puts to the test, besides P5, P8 and P9, which every case does. */
+  readonly promises: readonly PromiseId[]
+  /** What it can be in detail. Default: `-`. */
+  readonly details?: RegExp
 }
 
 const actions = `\\.(${faultActions.join('|')})`
 
-/** What each kind can be in detail. */
-const detailsOfKind: Readonly<Record<CaseKind, RegExp>> = {
-  plain: /^-$/,
-  kill: new RegExp(`^(R(\\d|10)|W[0-7]|D[0-6]|G[0-7])${actions}$`),
-  permutation: /^-$/,
-  duplicate: /^-$/,
-  simultaneous: /^-$/,
-  twin: /^-$/,
-  refund: /^-$/,
-  off: /^-$/,
-  postgres: /^kill$/,
-  commit: /^(receive|work|dispatch)\.(drop-before|drop-after|black-hole)$/,
-  provider: /^(error|limit|drop)$/,
-  destination: /^(refuse|lose|silent|drop)$/,
-  reconcile: new RegExp(`^(lost|C[0-7]${actions})$`),
-  app: /^(hold|(refund|cancel|change|report)\.D[056])$/,
-}
+/** Every kind that is played on a database. */
+export const caseKinds = {
+  plain: { title: 'no fault', promises: [] },
+  kill: {
+    title: 'a fault is injected at a named step',
+    promises: [],
+    details: new RegExp(`^(R(\\d|10)|W[0-7]|D[0-6]|G[0-7])${actions}$`),
+  },
+  permutation: { title: 'events in another order', promises: ['P10'] },
+  duplicate: { title: 'every event twice', promises: ['P2'] },
+  simultaneous: { title: 'every event four times at once', promises: ['P2'] },
+  twin: { title: 'every fact under a second event id', promises: ['P2'] },
+  refund: { title: 'a full refund arrives before its payment', promises: ['P4', 'P10'] },
+  off: { title: 'no worker for a while, the endpoint stays healthy', promises: ['P1'] },
+  postgres: { title: 'PostgreSQL killed', promises: ['P1', 'P3'], details: /^kill$/ },
+  commit: {
+    title: 'a COMMIT whose response is lost',
+    promises: ['P3'],
+    details: /^(receive|work|dispatch)\.(drop-before|drop-after|black-hole)$/,
+  },
+  provider: { title: "the provider's API fails", promises: [], details: /^(error|limit|drop)$/ },
+  destination: {
+    title: 'the destination fails',
+    promises: ['P6'],
+    details: /^(refuse|lose|silent|drop)$/,
+  },
+  reconcile: {
+    title: 'lost events are recovered by reconciliation',
+    promises: ['P7'],
+    details: new RegExp(`^(lost|C[0-7]${actions})$`),
+  },
+  app: {
+    title: 'the app is killed around an action, a hold or a usage batch',
+    promises: ['P2'],
+    details: /^(hold|(refund|cancel|change|report)\.D[056])$/,
+  },
+} as const satisfies Record<string, KindOfCase>
 
 /** One case. */
 export interface DrillCase {
@@ -116,7 +109,9 @@ export function nameOf({ kind, detail, workflow, history, steps }: DrillCase): s
 export function caseOf(name: string): DrillCase | null {
   const [kind = '', detail = '', workflow = '', history = '', steps = '', ...rest] = name.split('/')
   const isSteps = /^\d+(\.\d+)*$/.test(steps)
-  if (!isKind(kind) || !detailsOfKind[kind].test(detail) || !isSteps || rest.length > 0) return null
+  if (!isKind(kind) || !isSteps || rest.length > 0) return null
+  const { details = /^-$/ }: KindOfCase = caseKinds[kind]
+  if (!details.test(detail)) return null
   return {
     kind,
     detail,
@@ -162,13 +157,12 @@ export function promisesOf(drillCase: DrillCase): readonly PromiseId[] {
     : drillCase.detail.startsWith('dispatch.')
       ? (['P6'] as const)
       : []
-  return [...new Set([...promisesOfKind[drillCase.kind], ...byStep, ...byCommit, ...always])]
+  return [...new Set([...caseKinds[drillCase.kind].promises, ...byStep, ...byCommit, ...always])]
 }
 
 function promisesOfStep(detail: string): readonly PromiseId[] {
   const letter = detail[0]
   if (letter === 'R') return ['P1']
   if (letter === 'D') return ['P6']
-  if (letter === 'C') return ['P7']
   return ['P2', 'P3']
 }

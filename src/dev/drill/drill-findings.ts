@@ -28,10 +28,14 @@ export interface FindingsOptions {
   readonly config: ResolvedConfig
   readonly histories: readonly PlayedHistory[]
   readonly notCovered?: readonly string[]
+  /** Milliseconds after which no new case begins; null: every case. */
   readonly budgetMs: number | null
   readonly seed: number
-  readonly only: readonly string[] | null
+  /** Only these kinds of case; `pure` is what is played in memory. Null: all. */
+  readonly only: readonly (CaseKind | 'pure')[] | null
+  /** Only these cases, by their names. Null: all. */
   readonly named: readonly string[] | null
+  /** The command that plays a case again; null: what is played in memory. */
   readonly replay: (name: string | null) => string
   readonly signal: AbortSignal
 }
@@ -57,15 +61,8 @@ const promisesOfChecks: Readonly<Record<string, PromiseId>> = {
   io: 'P6',
 }
 
-interface OpenFault {
-  readonly fault: string
-  readonly promise: PromiseId
-  readonly case: string
-  readonly detail: string
-  cases: number
-  schedule: readonly string[]
-  planned: PlannedCase | null
-  replay: string | null
+interface OpenFault extends FaultReport {
+  readonly planned: PlannedCase | null
 }
 
 /** Gathers what a drill finds. */
@@ -76,17 +73,12 @@ export class DrillFindings {
   readonly #tested = new Map<PromiseId, number>()
   /** Promises that a case with processes and a database put to the test. */
   readonly #testedForReal = new Set<PromiseId>()
-  readonly #exercised = new Set<string>()
   readonly #families = new Set<string>()
   readonly #recovery = new Map<CaseKind, number[]>()
   #inMemory: Readonly<Record<string, number>> = {}
 
   constructor(options: FindingsOptions) {
     this.#options = options
-  }
-
-  get isGo(): boolean {
-    return this.#faults.size === 0
   }
 
   get faults(): number {
@@ -128,7 +120,6 @@ export class DrillFindings {
         this.#test(promise, 1)
         this.#testedForReal.add(promise)
       }
-      if (drillCase.kind === 'kill') this.#exercised.add(drillCase.detail)
       if (result.recoveryMs !== null)
         this.#recovery.set(drillCase.kind, [
           ...(this.#recovery.get(drillCase.kind) ?? []),
@@ -146,7 +137,7 @@ export class DrillFindings {
   #fault(found: Omit<OpenFault, 'cases' | 'replay'>): void {
     const known = this.#faults.get(found.fault)
     if (known !== undefined) {
-      known.cases += 1
+      this.#faults.set(found.fault, { ...known, cases: known.cases + 1 })
       return
     }
     const { replay: again } = this.#options
@@ -172,9 +163,8 @@ export class DrillFindings {
   shrunk(fault: string, planned: PlannedCase): void {
     const known = this.#faults.get(fault)
     if (known === undefined) return
-    known.planned = planned
-    known.schedule = scheduleOf(planned)
-    known.replay = this.#options.replay(nameOf(planned.drillCase))
+    const replay = this.#options.replay(nameOf(planned.drillCase))
+    this.#faults.set(fault, { ...known, planned, schedule: scheduleOf(planned), replay })
   }
 
   /** The whole. `planned` are the cases that there were. */
@@ -243,7 +233,7 @@ export class DrillFindings {
     const left = new Set<string>()
     for (const { drillCase } of planned) {
       if (drillCase.kind === 'kill') {
-        if (!this.#exercised.has(drillCase.detail)) left.add(drillCase.detail)
+        if (!this.#families.has(familyOf(drillCase))) left.add(drillCase.detail)
       } else if (!done.has(nameOf(drillCase))) left.add(nameOf(drillCase))
     }
     return [...left]
@@ -278,11 +268,7 @@ export class DrillFindings {
     const { config, histories } = this.#options
     if (id === 'P6' && !histories.some(({ sends, history }) => sends || history.needsProbe))
       return 'no operation is sent'
-    if (
-      id === 'P7' &&
-      ![...config.sources.values()].some(({ source }) => source.records ?? source.billing?.simulate)
-    )
-      return 'no source has records that could be compared'
+    if (id === 'P7' && !hasRecords(config)) return 'no source has records that could be compared'
     if (id === 'P7' && !histories.some(({ recorded }) => recorded))
       return 'no history belongs to a source with records'
     if (id === 'P10' && histories.every(({ history }) => history.sample))
@@ -296,13 +282,18 @@ export class DrillFindings {
     return [...this.#recovery].map(([kind, times]) => {
       const sorted = [...times].sort((a, b) => a - b)
       return {
-        kind: caseKinds[kind],
+        kind: caseKinds[kind].title,
         cases: sorted.length,
         median_ms: sorted[Math.floor(sorted.length / 2)] ?? 0,
         longest_ms: sorted.at(-1) ?? 0,
       }
     })
   }
+}
+
+/** Whether there is a provider's API to reconcile with. */
+export function hasRecords({ sources }: ResolvedConfig): boolean {
+  return [...sources.values()].some(({ source }) => source.records ?? source.billing?.simulate)
 }
 
 function whyPartial({ budgetMs, only, named }: FindingsOptions, left: number): string {

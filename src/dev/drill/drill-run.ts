@@ -11,10 +11,10 @@ import type { PlayedHistory } from './played-history.ts'
 import { References } from './references.ts'
 import { runCase, type CaseResult, type CaseWorld } from './run-case.ts'
 
-/** Who is told what is under way. */
+/** Who is told what is under way, and asked whether there is time for more. */
 export interface RunTold {
   readonly progress: (text: string) => void
-  readonly signal: AbortSignal
+  readonly isTimeLeft: (neededMs: number) => boolean
 }
 
 /** What a case is thought to take before any has been played, in milliseconds. */
@@ -100,16 +100,12 @@ export class DrillRun {
   }
 
   /** Plays cases while there is time. */
-  async cases(
-    cases: readonly PlannedCase[],
-    findings: DrillFindings,
-    isTimeLeft: (neededMs: number) => boolean,
-  ): Promise<void> {
+  async cases(cases: readonly PlannedCase[], findings: DrillFindings): Promise<void> {
     for (const [at, planned] of cases.entries()) {
       // The verdict needs these cases, so they may use the last of the budget.
-      if (!isTimeLeft(at < userFamilies.size ? 0 : this.#longestMs)) return
+      if (!this.#told.isTimeLeft(at < userFamilies.size ? 0 : this.#longestMs)) return
       this.#told.progress(
-        `drill: ${at + 1} of ${cases.length}, ${nameOf(planned.drillCase)}${findings.isGo ? '' : ` (${findings.faults} faults so far)`}`,
+        `drill: ${at + 1} of ${cases.length}, ${nameOf(planned.drillCase)}${findings.faults === 0 ? '' : ` (${findings.faults} faults so far)`}`,
       )
       findings.add(planned, await this.#play(planned))
     }
@@ -138,11 +134,11 @@ export class DrillRun {
   }
 
   /** For each fault the smallest schedule that still shows it. */
-  async shrink(findings: DrillFindings, isTimeLeft: (neededMs: number) => boolean): Promise<void> {
+  async shrink(findings: DrillFindings): Promise<void> {
     for (const { fault, planned } of findings.shrinkable()) {
       let best = planned
       for (let tries = 0; tries < shrinkTries; tries++) {
-        const smaller = await this.#smaller(best, fault, isTimeLeft)
+        const smaller = await this.#smaller(best, fault)
         if (smaller === null) break
         best = smaller
       }
@@ -150,14 +146,10 @@ export class DrillRun {
     }
   }
 
-  async #smaller(
-    { played, drillCase }: PlannedCase,
-    fault: string,
-    isTimeLeft: (neededMs: number) => boolean,
-  ): Promise<PlannedCase | null> {
+  async #smaller({ played, drillCase }: PlannedCase, fault: string): Promise<PlannedCase | null> {
     if (drillCase.steps.length < 2 || played.history.ownOrder) return null
     for (const step of drillCase.steps) {
-      if (!isTimeLeft(this.#longestMs * 3)) return null
+      if (!this.#told.isTimeLeft(this.#longestMs * 3)) return null
       const candidate = {
         played,
         drillCase: { ...drillCase, steps: drillCase.steps.filter((each) => each !== step) },

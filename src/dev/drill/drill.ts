@@ -8,11 +8,11 @@ import { HookledgerError } from '../../core/errors.ts'
 import { catalogueHistories, type DrilledCatalogue } from './catalogue-histories.ts'
 import type { ChildProgram } from './child-process.ts'
 import { ChildPool } from './child-process.ts'
-import { caseOf, type CaseKind } from './drill-case.ts'
+import { caseOf } from './drill-case.ts'
 import type { DrillConfig } from './drill-config.ts'
-import { DrillFindings } from './drill-findings.ts'
+import { DrillFindings, hasRecords, type FindingsOptions } from './drill-findings.ts'
 import type { DrillReport } from './drill-report.ts'
-import { DrillRun } from './drill-run.ts'
+import { DrillRun, type RunTold } from './drill-run.ts'
 import { handlerHistories } from './handler-histories.ts'
 import type { DrillWorld, RecordedHistories } from './messages.ts'
 import { notCovered } from './not-covered.ts'
@@ -23,33 +23,18 @@ import { sellerHistories } from './seller-histories.ts'
 import { createCommitProxy } from './proxy/commit-proxy.ts'
 import { startDestinationDouble } from './world/destination-double.ts'
 import { startProviderDouble } from './world/provider-double.ts'
+import type { ScratchOptions } from './world/scratch-database.ts'
 import { openScratch } from './world/scratch.ts'
 import { invalid } from '../../config/config-problem.ts'
 
 /** What is drilled, and how. */
-export interface DrillOptions {
-  readonly config: ResolvedConfig
+export interface DrillOptions
+  extends Omit<FindingsOptions, 'histories' | 'notCovered'>, ScratchOptions {
   readonly catalogue: DrilledCatalogue
   readonly drill: DrillConfig
-  /** Milliseconds after which no new case begins; null: every case. */
-  readonly budgetMs: number | null
-  readonly seed: number
-  /** Only these kinds of case; `pure` is what is played in memory. Null: all. */
-  readonly only: readonly (CaseKind | 'pure')[] | null
-  /** Only these cases, by their names. Null: all. */
-  readonly named: readonly string[] | null
-  readonly databaseUrl: string | undefined
-  /** Makes the product's schema in the database of this url. */
-  readonly migrate: (url: string) => Promise<void>
-  /** Makes the app's tables there. */
-  readonly setup: (url: string) => Promise<void>
   /** The program that children run, in the world that is given. */
   readonly program: (world: DrillWorld) => ChildProgram
-  /** The command that plays a case again; null: what is played in memory. */
-  readonly replay: (name: string | null) => string
   readonly progress: (text: string) => void
-  readonly note: (text: string) => void
-  readonly signal: AbortSignal
 }
 
 /** How many orders of a longer history are played in memory. */
@@ -75,7 +60,7 @@ export async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const isTimeLeft = (neededMs: number): boolean =>
     !signal.aborted &&
     (options.budgetMs === null || performance.now() - from + neededMs < options.budgetMs)
-  return withWorld(options, isPureOnly, async (run) => {
+  return withWorld({ ...options, isTimeLeft }, isPureOnly, async (run) => {
     const most = options.budgetMs === null ? samples.whole : samples.budgeted
     const recorded = await recording
     const workflows = withHistories(config.workflows, recorded)
@@ -100,8 +85,8 @@ export async function runDrill(options: DrillOptions): Promise<DrillReport> {
     // What fails without any fault would fail every case in the same way.
     const isOver = isPureOnly || findings.faults > faults
     const cases = isOver ? [] : chosen(options, planDrill(histories, seed), histories)
-    await run.cases(cases, findings, isTimeLeft)
-    await run.shrink(findings, isTimeLeft)
+    await run.cases(cases, findings)
+    await run.shrink(findings)
     return findings.report(Math.round(performance.now() - from), cases)
   })
 }
@@ -167,14 +152,9 @@ function chosen(
   })
 }
 
-/** Whether there is a provider's API to reconcile with. */
-function hasRecords({ sources }: ResolvedConfig): boolean {
-  return [...sources.values()].some(({ source }) => source.records ?? source.billing?.simulate)
-}
-
 /** Opens everything that cases need, and closes it whatever happens. */
 async function withWorld(
-  options: DrillOptions,
+  options: DrillOptions & RunTold,
   isPureOnly: boolean,
   work: (run: DrillRun) => Promise<DrillReport>,
 ): Promise<DrillReport> {
@@ -195,7 +175,7 @@ async function withWorld(
       destinationUrl: destination.url,
       stripeSecret: 'whsec_drill_only_0123456789abcdef',
     }
-    const pool = new ChildPool(options.program(world), 1)
+    const pool = new ChildPool(options.program(world))
     closing.push(() => pool.end())
     pool.warm()
     const shared =

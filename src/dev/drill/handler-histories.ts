@@ -1,6 +1,6 @@
 /** Histories for plain handlers. Each has one event, because a handler has no guarantee about the order of events. */
+import { invalid } from '../../config/config-problem.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { HookledgerError } from '../../core/errors.ts'
 import type { Source } from '../../providers/provider.ts'
 import { factsOfBody } from '../../workflow/body-event.ts'
 import { simulatedSecret } from '../testing/simulate-seller.ts'
@@ -27,14 +27,14 @@ export function handlerHistories(
     : Object.entries(samples ?? {})
   return bySource.flatMap(([name, bodies]) => {
     const source = sources.get(name)?.source
-    if (source === undefined) throw invalid(`${name}: there is no such source`)
+    if (source === undefined) throw invalid(`drill.events.${name}: there is no such source`)
     const types = bodies.map((body) => typeOf(source, body))
     const slugs = slugsOf(types)
     const workflow = { name: `handlers-${name}`, sources: [name], handlers: new Map() }
     return types.map((type, at) => {
       if (!typesOf(name).includes(type))
         throw invalid(
-          `${name}[${at}] has the type "${type}", which no handler of that source receives: set its "type"`,
+          `drill.events.${name}[${at}] has the type "${type}", which no handler of that source receives: set its "type"`,
         )
       const isStripe = source.provider === 'stripe'
       const event = { ...(isStripe && stripeEvent(type, {})), ...bodies[at], type }
@@ -84,8 +84,4 @@ function typeOf(source: Source, body: object): string {
     rawBody: Buffer.from(JSON.stringify(body)),
   })
   return named && named.eventType !== 'unknown' ? named.eventType : factsOfBody(body).eventType
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', `drill.events.${message}`)
 }

@@ -2,8 +2,8 @@
  * Built-in histories for the `orders` option, in the provider-neutral form. Hooks see every intermediate state, so
  * only the last event of a history meets the fault. The earlier ones are processed first.
  */
+import { invalid } from '../../config/config-problem.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { HookledgerError } from '../../core/errors.ts'
 import { tagKey } from '../../orders/rules/options.ts'
 import type { ProviderPayment } from '../../orders/rules/payments.ts'
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
@@ -71,7 +71,7 @@ export function orderHistories(
   if (orders === null) return []
   if (insert === undefined)
     throw invalid(
-      "is missing. Export a function that inserts an open order and returns its id: export const drill = { order: async (db) => (await db.query('insert into orders … returning id')).rows[0].id }",
+      "drill.order is missing. Export a function that inserts an open order and returns its id: export const drill = { order: async (db) => (await db.query('insert into orders … returning id')).rows[0].id }",
     )
   const paying = [...sources.values()].filter(({ source }) => source.payments !== undefined)
   const { workflow, options } = orders
@@ -115,14 +115,15 @@ export async function insertOrder(
     row = await readRow(db, options.rows, id, options.accounts)
   } catch (error) {
     throw invalid(
-      `or orders.rows failed: ${(error as Error).message}. Your tables come from the exported setup, or from --setup FILE`,
+      `drill.order or orders.rows failed: ${(error as Error).message}. Your tables come from the exported setup, or from --setup FILE`,
     )
   }
-  if (row === undefined) throw invalid(`returned "${id}", which is not an id in orders.rows`)
+  if (row === undefined)
+    throw invalid(`drill.order returned "${id}", which is not an id in orders.rows`)
   const total = Number(row['total'])
   if (row['state'] !== 'open' || !Number.isSafeInteger(total) || total < 2)
     throw invalid(
-      `must insert an open row whose total is a whole number above 1, but orders.rows returns ${JSON.stringify(row)}`,
+      `drill.order must insert an open row whose total is a whole number above 1, but orders.rows returns ${JSON.stringify(row)}`,
     )
   const filled = (key: string, value: unknown): unknown => {
     if (key === 'payment' && row['account'] != null)
@@ -145,8 +146,4 @@ export function paymentsAfter(events: readonly object[]): ProviderPayment[] {
   for (const { payment } of events as readonly { payment: ProviderPayment }[])
     payments.set(payment.id, { ...payments.get(payment.id), ...payment })
   return [...payments.values()]
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', `drill.order ${message}`)
 }

@@ -39,6 +39,7 @@ export function planDrill(
 ): readonly PlannedCase[] {
   const sending = ranked(histories, ({ sends }) => sends)
   const looking = ranked(histories, ({ looks }) => looks)
+  const recorded = ranked(histories, ({ recorded }) => recorded)
   const reachable = [
     ...steps.receive,
     ...steps.work,
@@ -57,16 +58,10 @@ export function planDrill(
     ...hotSteps.filter((step) => reachable.includes(step)).flatMap(killed),
     ...appCases(histories, ['D0', 'D6']),
     ...otherCases(histories, seed),
-    ...coveringArray(reachable, fit, seed).map(({ played, step, action }) =>
-      planned(played, 'kill', `${step}.${action}`),
-    ),
-    ...coveringArray(
-      recorded(histories).length > 0 ? steps.reconcile : [],
-      () => recorded(histories),
-      seed,
-    ).map(({ played, step, action }) => planned(played, 'reconcile', `${step}.${action}`)),
+    ...coveringArray('kill', reachable, fit, seed),
+    ...coveringArray('reconcile', steps.reconcile, () => recorded, seed),
   ]
-  return distinct(cases)
+  return distinct(cases, (drillCase) => JSON.stringify(drillCase))
 }
 
 /** Those first in which most can go wrong; and short ones, but not so short that nothing can be lost in between. */
@@ -149,11 +144,6 @@ function appCases(histories: readonly PlayedHistory[], at: readonly string[]): P
   return [...first.values()].flat()
 }
 
-/** Those whose events the provider's records have, too. */
-function recorded(histories: readonly PlayedHistory[]): readonly PlayedHistory[] {
-  return ranked(histories, ({ recorded }) => recorded)
-}
-
 /** What is paid back comes first, and the payment last. */
 function paidLast(played: PlayedHistory): PlannedCase {
   const own = played.history.events.length
@@ -167,7 +157,7 @@ const providerFaults = ['error', 'limit', 'drop'] as const
 
 /** Every other kind with every history: of each kind one first, then the rest. */
 function otherCases(histories: readonly PlayedHistory[], seed: number): PlannedCase[] {
-  const byHistory = histories.map((played) => [
+  const all = histories.flatMap((played) => [
     planned(played, 'postgres', 'kill'),
     ...['receive', 'work', ...(played.sends ? ['dispatch'] : [])].flatMap((whose) =>
       commitFaults.map((mode) => planned(played, 'commit', `${whose}.${mode}`)),
@@ -182,19 +172,11 @@ function otherCases(histories: readonly PlayedHistory[], seed: number): PlannedC
     planned(played, 'simultaneous'),
     ...(played.refunds.length > 0 ? [paidLast(played)] : []),
     planned(played, 'off'),
-    ...(recorded([played]).length > 0 ? [planned(played, 'reconcile', 'lost')] : []),
+    ...(played.recorded ? [planned(played, 'reconcile', 'lost')] : []),
     ...orders(played, seed),
   ])
-  const seen = new Set<string>()
-  const first: PlannedCase[] = []
-  const rest: PlannedCase[] = []
-  for (const each of byHistory.flat()) {
-    const what = `${each.drillCase.kind} ${each.drillCase.detail}`
-    if (seen.has(what)) rest.push(each)
-    else first.push(each)
-    seen.add(what)
-  }
-  return [...first, ...rest]
+  const first = distinct(all, familyOf)
+  return [...first, ...all.filter((each) => !first.includes(each))]
 }
 
 /** Every order of up to three events, a sample beyond; in memory it is every order of up to six. */
@@ -211,10 +193,11 @@ function orders(played: PlayedHistory, seed: number): PlannedCase[] {
  * action: of the candidates the one comes next that shows most pairs that none before has shown.
  */
 function coveringArray(
+  kind: CaseKind,
   reachable: readonly string[],
   fit: (step: string) => readonly PlayedHistory[],
   seed: number,
-): { readonly played: PlayedHistory; readonly step: string; readonly action: string }[] {
+): PlannedCase[] {
   const random = seededRandom(seed)
   const pairs = reachable.flatMap((step) => faultActions.map((action) => ({ step, action })))
   const uses = new Map<string, number>()
@@ -231,14 +214,14 @@ function coveringArray(
     const [best] = [...fit(step)].sort((a, b) => cost(a) - cost(b))
     if (best === undefined) return []
     for (const key of keys(best)) uses.set(key, (uses.get(key) ?? 0) + 1)
-    return [{ played: best, step, action }]
+    return [planned(best, kind, `${step}.${action}`)]
   })
 }
 
-function distinct(cases: readonly PlannedCase[]): PlannedCase[] {
+function distinct(cases: readonly PlannedCase[], by: (each: DrillCase) => string): PlannedCase[] {
   const seen = new Set<string>()
   return cases.filter(({ drillCase }) => {
-    const name = JSON.stringify(drillCase)
+    const name = by(drillCase)
     if (seen.has(name)) return false
     seen.add(name)
     return true

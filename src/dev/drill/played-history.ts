@@ -2,7 +2,7 @@
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { SignedRequest } from '../../providers/provider.ts'
 import { factsOfBody } from '../../workflow/body-event.ts'
-import { isBilling, type History, type Workflow } from '../../workflow/workflow.ts'
+import { isBilling, type Workflow } from '../../workflow/workflow.ts'
 import { slugsOf, type DrillCase } from './drill-case.ts'
 import { drilledSource } from './drilled-options.ts'
 import type { AppActs, DrillWorld, Outlook, RecordedHistories } from './messages.ts'
@@ -88,18 +88,14 @@ export function fetchesFirst({ workflow, history, looks }: PlayedHistory): boole
   return looks || history.events.some(fetches)
 }
 
-/** The history under which a case is played: its own, or with more events. */
-function withEvents(history: History, events: readonly object[]): History {
-  return { ...history, events: [...history.events, ...events] }
-}
-
 /** Events as they are delivered to the source of the workflow that takes them. */
 export function signedEvents(
-  played: Pick<PlayedHistory, 'workflow' | 'history'>,
+  played: PlayedHistory,
+  events: readonly object[],
   config: ResolvedConfig,
   world: DrillWorld,
 ): readonly Signed[] {
-  return played.history.events.map((event) => {
+  return events.map((event) => {
     const { eventId, eventType } = factsOfBody(event)
     const handling = [played.workflow, ...config.workflows].find((each) =>
       each.handlers.has(eventType),
@@ -123,25 +119,12 @@ export function signedEvents(
 export function actsOf({ workflow, history }: PlayedHistory): AppActs | null {
   const { open, customers } = history
   if (open === undefined && customers === undefined) return null
-  return {
-    source: workflow.sources[0] ?? '',
-    customers: customers ?? {},
-    open:
-      open === undefined
-        ? null
-        : {
-            workflow: workflow.name,
-            id: open.id,
-            subject: open.subject,
-            expected:
-              open.expected === undefined
-                ? null
-                : {
-                    amount: String(open.expected.amount),
-                    currency: open.expected.currency,
-                  },
-          },
-  }
+  const acts = { source: workflow.sources[0] ?? '', customers: customers ?? {} }
+  if (open === undefined) return { ...acts, open: null }
+  const { id, subject, expected: price } = open
+  const expected =
+    price === undefined ? null : { amount: String(price.amount), currency: price.currency }
+  return { ...acts, open: { workflow: workflow.name, id, subject, expected } }
 }
 
 /** The events that a case plays: the history's own, or those that follow from it. */
@@ -150,7 +133,7 @@ export function historyOf(
   { kind, detail }: DrillCase,
 ): PlayedHistory['history'] {
   if (kind === 'twin') return toldTwice(history) ?? history
-  if (kind === 'refund') return withEvents(history, refunds)
+  if (kind === 'refund') return { ...history, events: [...history.events, ...refunds] }
   // lists are asked for what was made since the product was installed
   if (kind === 'reconcile' || detail === 'now') return madeNow(history)
   return history

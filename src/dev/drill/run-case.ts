@@ -21,7 +21,7 @@ import {
 import { judgeOrder, withoutOrderId } from './oracle/own-order.ts'
 import { insertOrder, type InsertedOrder } from './order-histories.ts'
 import { hasArrived, isQuiet, judge } from './oracle/judge.ts'
-import type { Asked, MadeEvent, Violation } from './oracle/verdict.ts'
+import type { Asked, MadeEvent, PromiseId, Violation } from './oracle/verdict.ts'
 import {
   actsOf,
   fetchesFirst,
@@ -117,7 +117,7 @@ class CaseRun {
     this.#shared = shared
     this.#case = drillCase
     this.#played = played
-    this.#processes = new CaseProcesses({ pool: shared.pool, ask: shared.scratch.ask })
+    this.#processes = new CaseProcesses(shared.pool, shared.scratch.ask)
     this.#sender = createSender(() => this.#processes.port)
   }
 
@@ -128,10 +128,8 @@ class CaseRun {
     this.#order = history.ownOrder && (await insertOrder(db, history.ownOrder))
     if (this.#case.detail === 'shifted') await shiftSequences(db)
     if (history.seller || history.ownOrder) await backdate(db, config.schemaName)
-    const sign = (given: readonly object[] = []): readonly Signed[] => {
-      const events = this.#order?.fill(given) ?? given
-      return signedEvents({ ...this.#played, history: { ...history, events } }, config, world)
-    }
+    const sign = (given: readonly object[] = []): readonly Signed[] =>
+      signedEvents(this.#played, this.#order?.fill(given) ?? given, config, world)
     this.#earlier = sign(history.ownOrder?.before)
     this.#events = sign(history.events)
     destination.reset()
@@ -164,10 +162,8 @@ class CaseRun {
     } catch (error) {
       if (error instanceof ChildFailure && error.code === 'HKL_CONFIG_INVALID')
         throw new HookledgerError(error.code, error.message)
-      if (error instanceof ChildFailure)
-        this.#violations.push({ fault: 'did_not_start', promise: 'P1', detail: error.message })
-      else if (error instanceof ChildGone)
-        this.#violations.push({ fault: 'process_died', promise: 'P5', detail: error.message })
+      if (error instanceof ChildFailure) this.#fail('did_not_start', 'P1', error.message)
+      else if (error instanceof ChildGone) this.#fail('process_died', 'P5', error.message)
       else throw error
     } finally {
       await this.#processes.stop()
@@ -175,11 +171,11 @@ class CaseRun {
     }
     const elsewhere = [...this.#processes.elsewhere].join(', ')
     if (elsewhere !== '')
-      this.#violations.push({
-        fault: 'sends_outside_outbox',
-        promise: 'P6',
-        detail: `an external connection to ${elsewhere} was blocked: use the outbox for external calls, and apply's db for SQL`,
-      })
+      this.#fail(
+        'sends_outside_outbox',
+        'P6',
+        `an external connection to ${elsewhere} was blocked: use the outbox for external calls, and apply's db for SQL`,
+      )
     return {
       name: nameOf(this.#case),
       drillCase: this.#case,
@@ -198,6 +194,10 @@ class CaseRun {
 
   #ask<T>(work: (db: Asked) => Promise<T>): Promise<T> {
     return this.#shared.scratch.ask(work)
+  }
+
+  #fail(fault: string, promise: PromiseId, detail: string): void {
+    this.#violations.push({ fault, promise, detail })
   }
 
   async #playEarlier(db: Asked): Promise<void> {
@@ -316,7 +316,7 @@ class CaseRun {
       return this.#processes.faults.length > 0
     if (kind === 'commit') return this.#struck
     if (kind === 'destination') return destination.calls.some(({ status }) => status !== 200)
-    if (kind === 'provider') return provider.requests > 0 || detail === '-'
+    if (kind === 'provider') return provider.requests > 0
     return true
   }
 
@@ -370,14 +370,8 @@ class CaseRun {
     const { config, destination } = this.#shared
     const { schemaName } = config
     const { kind } = this.#case
-    for (const how of this.#processes.died)
-      this.#violations.push({ fault: 'process_died', promise: 'P5', detail: how })
-    if (this.#processes.refused !== null)
-      this.#violations.push({
-        fault: 'did_not_start',
-        promise: 'P5',
-        detail: this.#processes.refused,
-      })
+    for (const how of this.#processes.died) this.#fail('process_died', 'P5', how)
+    if (this.#processes.refused !== null) this.#fail('did_not_start', 'P5', this.#processes.refused)
     const history = {
       deliveries: this.#sender.log,
       calls: destination.calls,
@@ -387,11 +381,7 @@ class CaseRun {
     const found = await judge(db, schemaName, history, true)
     this.#violations.push(...found)
     if (!quiet && !found.some(({ fault }) => fault === 'stuck'))
-      this.#violations.push({
-        fault: 'stuck',
-        promise: 'P5',
-        detail: `processing did not finish within ${quietMs / 1000} s`,
-      })
+      this.#fail('stuck', 'P5', `processing did not finish within ${quietMs / 1000} s`)
     const end = await readEnd(db, schemaName, this.#shared.scratch.productTables)
     const { ownOrder } = this.#played.history
     if (!ownOrder || !this.#order) return end
