@@ -244,9 +244,7 @@ async function reportOf(
       mail.double,
     ),
     reconciliation: await reportReconciliation(db, seeded, past),
-    differences: (await differencesOf(db, result))
-      .filter(({ id }) => !tampered.has(id))
-      .map(({ text }) => text),
+    differences: await differencesOf(db, result, tampered),
     audit: {
       holds: audited.holds,
       broken: audited.checks.filter((each) => !each.holds).map((each) => each.check),
@@ -265,27 +263,24 @@ async function reportOf(
 async function differencesOf(
   db: Database,
   result: SimulationResult,
-): Promise<{ readonly id: string; readonly text: string }[]> {
-  const rows = await orderResults(db, [...result.outcomes.keys()], 'license')
+  tampered: ReadonlySet<string>,
+): Promise<string[]> {
+  const rows = await orderResults(db, [...result.outcomes.keys()])
   const found = new Map(rows.map((row) => [row.order_id, row]))
-  const differences: { id: string; text: string }[] = []
+  const differences: string[] = []
   for (const [id, expected] of result.outcomes) {
-    const row = found.get(id) ?? { state: 'pending', entitled: false, effects: 0 }
-    if (row.state !== expected.state)
-      differences.push({
-        id,
-        text: `order ${id} is ${row.state}, the provider says ${expected.state}`,
-      })
-    else if (row.entitled !== expected.entitled)
-      differences.push({
-        id,
-        text: `order ${id} ${row.entitled ? 'entitles' : 'does not entitle'}, the provider says otherwise`,
-      })
-    else if (row.effects !== expected.licenses)
-      differences.push({
-        id,
-        text: `order ${id} has ${row.effects} licenses, the provider says ${expected.licenses}`,
-      })
+    if (tampered.has(id)) continue
+    const { state = 'pending', entitled = false, effects = 0 } = found.get(id) ?? {}
+    if (state !== expected.state)
+      differences.push(`order ${id} is ${state}, the provider says ${expected.state}`)
+    else if (entitled !== expected.entitled)
+      differences.push(
+        `order ${id} ${entitled ? 'entitles' : 'does not entitle'}, the provider says otherwise`,
+      )
+    else if (effects !== expected.licenses)
+      differences.push(
+        `order ${id} has ${effects} licenses, the provider says ${expected.licenses}`,
+      )
   }
   return differences
 }

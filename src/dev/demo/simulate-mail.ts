@@ -68,22 +68,11 @@ export async function reportMail(
 
 async function emailOperations(db: Database): Promise<EmailOperation[]> {
   const s = db.schema
-  const rows = await db.query<{
-    operation_id: string
-    order_id: string | null
-    state: string
-    calls: string
-  }>({
-    text: `select o.operation_id::text as operation_id, o.order_id, o.state,
-        (select count(*) from ${s}outbox_attempts a where a.operation_id = o.operation_id and a.kind = 'call') as calls
+  return db.query<EmailOperation>({
+    text: `select o.operation_id::text as "operationId", o.order_id as "orderId", o.state,
+        (select count(*)::int from ${s}outbox_attempts a where a.operation_id = o.operation_id and a.kind = 'call') as calls
       from ${s}outbox_operations o where o.destination = 'email' order by o.sequence`,
   })
-  return rows.map((row) => ({
-    operationId: row.operation_id,
-    orderId: row.order_id,
-    state: row.state,
-    calls: Number(row.calls),
-  }))
 }
 
 /** Effects without the one operation that they must have. */

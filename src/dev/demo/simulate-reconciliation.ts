@@ -92,19 +92,14 @@ export async function reportReconciliation(
   }
 }
 
-async function passFigures(
-  db: Database,
-): Promise<Pick<ReconciliationReport, 'passes' | 'calls' | 'records' | 'repaired'>> {
-  const s = db.schema
-  const [row] = await db.query<Record<'passes' | 'calls' | 'records' | 'repaired', string>>({
-    text: `select count(*) as passes, coalesce(sum(calls), 0) as calls, coalesce(sum(repaired), 0) as repaired,
-        coalesce(sum((select sum((k.value ->> 'records')::bigint) from jsonb_each(r.coverage) k)), 0) as records
-      from ${s}reconciliation_runs r where state = 'complete'`,
+type PassFigures = Pick<ReconciliationReport, 'passes' | 'calls' | 'records' | 'repaired'>
+
+async function passFigures(db: Database): Promise<PassFigures> {
+  const [row] = await db.query<PassFigures>({
+    text: `select count(*)::float8 as passes, coalesce(sum(calls), 0)::float8 as calls,
+        coalesce(sum((select sum((k.value ->> 'records')::bigint) from jsonb_each(r.coverage) k)), 0)::float8 as records,
+        coalesce(sum(repaired), 0)::float8 as repaired
+      from ${db.schema}reconciliation_runs r where state = 'complete'`,
   })
-  return {
-    passes: Number(row?.passes ?? 0),
-    calls: Number(row?.calls ?? 0),
-    records: Number(row?.records ?? 0),
-    repaired: Number(row?.repaired ?? 0),
-  }
+  return row!
 }

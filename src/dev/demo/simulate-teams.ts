@@ -132,24 +132,19 @@ async function foundTeams(
   )
 }
 
-async function lookFigures(
-  db: Database,
-  ids: readonly string[],
-): Promise<Pick<TeamsReport, 'hints' | 'requests' | 'example'>> {
+type LookFigures = Pick<TeamsReport, 'hints' | 'requests' | 'example'>
+
+async function lookFigures(db: Database, ids: readonly string[]): Promise<LookFigures> {
   const s = db.schema
-  const [row] = await db.query<{ hints: string; requests: string; example: string | null }>({
+  const [row] = await db.query<LookFigures>({
     text: `select
-        (select count(*) from ${s}decisions where order_id = any ($1::text[]) and evidence ? 'fetch') as hints,
-        (select coalesce(sum(sent), 0) from ${s}mirrored_objects where order_id = any ($1::text[])) as requests,
+        (select count(*)::int from ${s}decisions where order_id = any ($1::text[]) and evidence ? 'fetch') as hints,
+        (select coalesce(sum(sent), 0)::int from ${s}mirrored_objects where order_id = any ($1::text[])) as requests,
         (select order_id from ${s}mirrored_objects where order_id = any ($1::text[])
           order by sent desc, order_id limit 1) as example`,
     values: [ids],
   })
-  return {
-    hints: Number(row?.hints ?? 0),
-    requests: Number(row?.requests ?? 0),
-    example: row?.example ?? null,
-  }
+  return row!
 }
 
 function sum(numbers: readonly number[]): number {
