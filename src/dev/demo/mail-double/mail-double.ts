@@ -69,7 +69,8 @@ export class MailDouble {
     if (body === null) return
     if (body.length > bodyLimit) return send(response, failure(413, 'the email is too long'))
     const call = this.#receive(request, body)
-    const fault = this.#plan?.({ sha256: call.sha256, calls: this.#callsOf(call) }) ?? null
+    const calls = this.log.find(call.key)?.calls ?? 1
+    const fault = this.#plan?.({ sha256: call.sha256, calls }) ?? null
     const answer = fault !== null && !isAfterTheWork(fault) ? null : this.#serve(call)
     finish(request, response, fault, answer)
     await closed
@@ -91,10 +92,6 @@ export class MailDouble {
     return { number, key, sha256, body }
   }
 
-  #callsOf({ key }: Call): number {
-    return this.log.find(key)?.calls ?? 1
-  }
-
   /** No turn of the event loop between looking the key up and sending: two calls cannot both find it new. */
   #serve(call: Call): Answer {
     const { key, sha256 } = call
@@ -105,14 +102,14 @@ export class MailDouble {
       if (known.sha256 !== sha256)
         return failure(422, 'this Idempotency-Key was already used with another body')
       this.log.append({ kind: 'absorbed', at: this.#clock(), call: call.number, key })
-      return accepted(known.answer, { 'idempotent-replayed': 'true' })
+      return { status: 202, body: known.answer, headers: { 'idempotent-replayed': 'true' } }
     }
     const email = emailOf(call.body)
     if (email === null) return failure(422, 'an email is a JSON object with an address in "to"')
     const answer = { id: `email_${call.number}` }
     const at = this.#clock()
     this.log.append({ kind: 'email', at, call: call.number, key, sha256, answer, email })
-    return accepted(answer)
+    return { status: 202, body: answer }
   }
 
   #shown(): Answer {
@@ -150,10 +147,6 @@ function finish(
     default:
       if (answer !== null) send(response, answer)
   }
-}
-
-function accepted(answer: object, headers: Readonly<Record<string, string>> = {}): Answer {
-  return { status: 202, body: answer, headers }
 }
 
 function failure(status: number, error: string): Answer {

@@ -4,30 +4,24 @@
  */
 import { createRandom } from '../../testing/stripe/double/random.ts'
 
-/** What can meet a call. */
-export type MailFault =
-  /** 429 with `Retry-After`; nothing was done. */
-  | 'rate_limited'
-  /** 500; nothing was done. */
-  | 'failed_before'
-  /** The line is cut; nothing was done. */
-  | 'reset_before'
-  /** 500, although the email was sent. */
-  | 'failed_after'
-  /** The email was sent, and the answer is lost with its line. */
-  | 'answer_lost'
-  /** The email was sent, and no answer ever comes: the caller waits until it gives up. */
-  | 'timed_out'
-
 /** Every fault; those after the work are what an `Idempotency-Key` is for. */
-export const mailFaults: readonly MailFault[] = [
+export const mailFaults = [
+  /** 429 with `Retry-After`; nothing was done. */
   'rate_limited',
+  /** 500; nothing was done. */
   'failed_before',
+  /** The line is cut; nothing was done. */
   'reset_before',
+  /** 500, although the email was sent. */
   'failed_after',
+  /** The email was sent, and the answer is lost with its line. */
   'answer_lost',
+  /** The email was sent, and no answer ever comes: the caller waits until it gives up. */
   'timed_out',
-]
+] as const
+
+/** What can meet a call. */
+export type MailFault = (typeof mailFaults)[number]
 
 /** Whether the email was sent before the fault. */
 export function isAfterTheWork(fault: MailFault): boolean {

@@ -51,9 +51,8 @@ export interface ExpectedCredit {
 /** What the provider's objects say about every order that they name, by the order's id. */
 export function expectedOutcomes(double: StripeVerbs): Map<string, ExpectedOutcome> {
   const facts = gatherFacts(double)
-  const outcomes = new Map<string, ExpectedOutcome>()
-  for (const orderId of facts.orders) outcomes.set(orderId, judge(orderId, facts))
-  return outcomes
+  const orders = new Set([...facts.sessions.keys(), ...facts.intents.keys()])
+  return new Map([...orders].map((orderId) => [orderId, judge(orderId, facts)]))
 }
 
 /** The credits that paid invoices must have added, one entry an invoice. */
@@ -77,7 +76,6 @@ function minorUnits(currency: string): number {
 }
 
 interface Facts {
-  orders: Set<string>
   sessions: Map<string, Stripe.Checkout.Session[]>
   intents: Map<string, Stripe.PaymentIntent[]>
   refunds: Map<string, Stripe.Refund[]>
@@ -93,8 +91,7 @@ function gatherFacts(double: StripeVerbs): Facts {
       orderOfIntent.set(session.payment_intent, order)
     }
   }
-  const facts: Facts = {
-    orders: new Set(),
+  return {
     sessions: groupBy(sessions, orderOfSession),
     intents: groupBy(
       double.all('payment_intent'),
@@ -103,8 +100,6 @@ function gatherFacts(double: StripeVerbs): Facts {
     refunds: groupBy(double.all('refund'), (refund) => refund.payment_intent as string),
     disputes: groupBy(double.all('dispute'), (dispute) => dispute.payment_intent as string),
   }
-  for (const order of [...facts.sessions.keys(), ...facts.intents.keys()]) facts.orders.add(order)
-  return facts
 }
 
 function orderOfSession(session: Stripe.Checkout.Session): string | undefined {
@@ -190,7 +185,10 @@ function subjectOf(
   return email === undefined || email === null ? null : `email:${email.toLowerCase()}`
 }
 
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string | undefined): Map<string, T[]> {
+export function groupBy<T>(
+  items: Iterable<T>,
+  keyOf: (item: T) => string | undefined,
+): Map<string, T[]> {
   const groups = new Map<string, T[]>()
   for (const item of items) {
     const key = keyOf(item)

@@ -3,6 +3,7 @@
  * share nothing but the key on the wire. No difference means that every email arrived, and once.
  */
 import type { MailKeyRecord, MailLog } from '../mail-double/mail-log.ts'
+import { groupBy } from './expected-outcome.ts'
 
 /** What the ledger says of one email. */
 export interface EmailOperation {
@@ -15,7 +16,8 @@ export interface EmailOperation {
 
 /** Where the two say something else, one line each. */
 export function compareMail(operations: readonly EmailOperation[], log: MailLog): string[] {
-  const received = byOperation(log)
+  // Keys of one operation differ by their generation only: `id`, then `id:2`.
+  const received = groupBy(log.keys(), ({ key }) => key.split(':')[0])
   const differences: string[] = []
   for (const operation of operations) {
     differences.push(...differencesOf(operation, received.get(operation.operationId) ?? []))
@@ -48,16 +50,6 @@ function differencesOf(operation: EmailOperation, records: readonly MailKeyRecor
       differences.push(`${email} arrived as one of order ${String(sent['order'])}`)
   }
   return differences
-}
-
-/** Keys of one operation differ by their generation only: `id`, then `id:2`. */
-function byOperation(log: MailLog): Map<string, MailKeyRecord[]> {
-  const operations = new Map<string, MailKeyRecord[]>()
-  for (const record of log.keys()) {
-    const id = record.key.split(':')[0] ?? ''
-    operations.set(id, [...(operations.get(id) ?? []), record])
-  }
-  return operations
 }
 
 function sum<T>(items: readonly T[], valueOf: (item: T) => number): number {

@@ -124,7 +124,7 @@ class Simulation {
       const steps = planCart(this.#options.double, cart, random)
       this.#planSteps(steps, 500 + random.integer(0, lastBeginningMs), random, this.#track(), false)
     }
-    await this.#timeline.run({ plannedMs, spreadMs: spreadMs ?? 24_000, ...(signal && { signal }) })
+    await this.#timeline.run({ plannedMs, spreadMs: spreadMs ?? 24_000, signal })
     const stopped = signal?.aborted ?? false
     if (!stopped) {
       await Promise.all(this.#openings)

@@ -9,83 +9,58 @@ import { listPrice, type Naming, type Opening, type Scenario } from './simulated
 interface ScenarioPlan {
   /** Of 300 orders. */
   share: number
-  /** The list price is paid, or nothing: then the shop may have opened the order itself. */
-  regular: boolean
+  /** The list price is paid, or nothing: then the shop may have opened the order itself. Default: true. */
+  regular?: boolean
   /** Without a checkout session only the intent can name the order. */
   intentOnly?: boolean
   plan: (life: OrderLife) => OrderLife
 }
 
 const plans: Readonly<Record<Exclude<Scenario, 'paid'>, ScenarioPlan>> = {
-  intent_only: { share: 20, regular: true, intentOnly: true, plan: (life) => life.payIntent() },
+  intent_only: { share: 20, intentOnly: true, plan: (life) => life.payIntent() },
   declined_then_paid: {
     share: 6,
-    regular: true,
     intentOnly: true,
     plan: (life) => life.declineIntent().payIntent(),
   },
-  refunded: {
-    share: 14,
-    regular: true,
-    plan: (life) => life.pay().refund().refundEnds('gets_its_reference'),
-  },
+  refunded: { share: 14, plan: (life) => life.pay().refund().refundEnds('gets_its_reference') },
   refunded_in_parts: {
     share: 12,
-    regular: true,
     plan: (life) => life.pay().refund({ amount: life.part() }).refund({ amount: 490 }).refund(),
   },
-  partly_refunded: {
-    share: 16,
-    regular: true,
-    plan: (life) => life.pay().refund({ amount: life.part() }),
-  },
+  partly_refunded: { share: 16, plan: (life) => life.pay().refund({ amount: life.part() }) },
   refund_pending: {
     share: 8,
-    regular: true,
     plan: (life) => life.pay().refund({ pending: true }).refundEnds('succeeds'),
   },
   refund_failed: {
     share: 8,
-    regular: true,
     plan: (life) => life.pay().refund({ pending: true }).refundEnds('fails'),
   },
-  refund_returned: {
-    share: 4,
-    regular: true,
-    plan: (life) => life.pay().refund().refundEnds('fails'),
-  },
-  dispute_won: { share: 6, regular: true, plan: (life) => life.pay().dispute().disputeEnds('won') },
-  dispute_lost: {
-    share: 6,
-    regular: true,
-    plan: (life) => life.pay().dispute().disputeEnds('lost'),
-  },
-  dispute_open: { share: 4, regular: true, plan: (life) => life.pay().dispute() },
+  refund_returned: { share: 4, plan: (life) => life.pay().refund().refundEnds('fails') },
+  dispute_won: { share: 6, plan: (life) => life.pay().dispute().disputeEnds('won') },
+  dispute_lost: { share: 6, plan: (life) => life.pay().dispute().disputeEnds('lost') },
+  dispute_open: { share: 4, plan: (life) => life.pay().dispute() },
   inquiry_closed: {
     share: 3,
-    regular: true,
     plan: (life) => life.pay().dispute({ inquiry: true }).disputeEnds('warning_closed'),
   },
   partly_refunded_dispute_won: {
     share: 3,
-    regular: true,
     plan: (life) => life.pay().refund({ amount: life.part() }).dispute().disputeEnds('won'),
   },
   partly_refunded_dispute_lost: {
     share: 2,
-    regular: true,
     plan: (life) => life.pay().refund({ amount: life.part() }).dispute().disputeEnds('lost'),
   },
   refunded_dispute_won: {
     share: 2,
-    regular: true,
     plan: (life) => life.pay().refund().dispute().disputeEnds('won'),
   },
-  paid_twice: { share: 10, regular: true, plan: (life) => life.pay().pay() },
-  paid_twice_one_refunded: { share: 5, regular: true, plan: (life) => life.pay().pay().refund() },
+  paid_twice: { share: 10, plan: (life) => life.pay().pay() },
+  paid_twice_one_refunded: { share: 5, plan: (life) => life.pay().pay().refund() },
   paid_twice_both_refunded: {
     share: 2,
-    regular: true,
     plan: (life) => life.pay().pay().refund().refund({ payment: 0 }),
   },
   underpaid: { share: 8, regular: false, plan: (life) => life.pay({ amount: 1900 }) },
@@ -95,18 +70,10 @@ const plans: Readonly<Record<Exclude<Scenario, 'paid'>, ScenarioPlan>> = {
     plan: (life) => life.pay({ amount: 1900 }).pay(),
   },
   wrong_currency: { share: 3, regular: false, plan: (life) => life.pay({ currency: 'eur' }) },
-  expired: { share: 12, regular: true, plan: (life) => life.expire() },
-  expired_then_paid: { share: 5, regular: true, plan: (life) => life.expire().pay() },
-  async_paid: {
-    share: 12,
-    regular: true,
-    plan: (life) => life.pay({ outcome: 'unpaid' }).settle('succeeded'),
-  },
-  async_failed: {
-    share: 3,
-    regular: true,
-    plan: (life) => life.pay({ outcome: 'unpaid' }).settle('failed'),
-  },
+  expired: { share: 12, plan: (life) => life.expire() },
+  expired_then_paid: { share: 5, plan: (life) => life.expire().pay() },
+  async_paid: { share: 12, plan: (life) => life.pay({ outcome: 'unpaid' }).settle('succeeded') },
+  async_failed: { share: 3, plan: (life) => life.pay({ outcome: 'unpaid' }).settle('failed') },
   free: { share: 8, regular: false, plan: (life) => life.pay({ discount: listPrice.amount }) },
 }
 
@@ -144,7 +111,7 @@ export function dealNaming(scenario: Scenario, random: Random): Naming {
  * orders of which something else is true are opened by their events, so that no finding is made of it.
  */
 export function dealOpening(scenario: Scenario, naming: Naming, random: Random): Opening {
-  const isRegular = scenario === 'paid' || plans[scenario].regular
+  const isRegular = scenario === 'paid' || (plans[scenario].regular ?? true)
   if (!isRegular || naming === 'intent_other_email') return 'event'
   return random.pick(['event', 'event', 'event', 'shop_first', 'shop_late'] as const)
 }

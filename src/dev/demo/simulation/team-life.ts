@@ -3,6 +3,7 @@
  * of simulated time, and the periods are dated back so that the last of them is the present one.
  */
 import type Stripe from 'stripe'
+import { later } from '../../testing/stripe/double/billing-period.ts'
 import type { Random } from '../../testing/stripe/double/random.ts'
 import type { StripeVerbs } from '../../testing/stripe/double/verbs.ts'
 import type { Step } from './order-life.ts'
@@ -81,7 +82,7 @@ export class TeamLife {
       })
       const months = trialDays === undefined ? periods : periods - 1
       const since = Math.floor(Date.now() / 1000) - sinceDays * daySeconds
-      const start = monthsBefore(since, months) - (trialDays ?? 0) * daySeconds
+      const start = later(since, 'month', -months) - (trialDays ?? 0) * daySeconds
       this.#id = this.#double.createSubscription({
         customer: customer.id,
         price: this.#priceOf(plan),
@@ -199,15 +200,4 @@ export class TeamLife {
     const payment = this.#double.all('invoice_payment').find((each) => each.invoice === paid.id)!
     return payment.payment.payment_intent as string
   }
-}
-
-/** The same day so many months earlier, or the month's last. */
-function monthsBefore(seconds: number, months: number): number {
-  const date = new Date(seconds * 1000)
-  const day = date.getUTCDate()
-  date.setUTCDate(1)
-  date.setUTCMonth(date.getUTCMonth() - months)
-  const lastDay = new Date(Date.UTC(date.getUTCFullYear(), date.getUTCMonth() + 1, 0)).getUTCDate()
-  date.setUTCDate(Math.min(day, lastDay))
-  return Math.floor(date.getTime() / 1000)
 }

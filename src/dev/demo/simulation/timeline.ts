@@ -2,6 +2,7 @@
  * Simulated time: entries run one after the other in the order of their moments, spread over as much
  * real time as the run may take. What an entry adds later takes its place among the others.
  */
+import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 interface Entry {
@@ -16,7 +17,7 @@ export interface TimelineOptions {
   /** Milliseconds of real time that they take; 0 runs everything as fast as it goes. */
   spreadMs: number
   /** Ends the run at the next entry. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
 }
 
 /** A queue of moments. */
@@ -44,24 +45,16 @@ export class Timeline {
   }
 
   /** Runs all entries; resolves when none is left, or when the signal ends it. */
-  async run(options: TimelineOptions): Promise<void> {
+  async run({ plannedMs, spreadMs, signal }: TimelineOptions): Promise<void> {
     const started = Date.now()
-    const pace = options.spreadMs / options.plannedMs
+    const pace = spreadMs / plannedMs
     for (let entry = this.#entries.shift(); entry; entry = this.#entries.shift()) {
       const waitMs = started + entry.atMs * pace - Date.now()
-      if (waitMs > 1) await pause(waitMs, options.signal)
-      if (options.signal?.aborted) return
+      if (waitMs > 1) await sleep(waitMs, undefined, { signal }).catch(() => {})
+      if (signal?.aborted) return
       this.#nowMs = entry.atMs
       await entry.run()
     }
-  }
-}
-
-async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  try {
-    await sleep(ms, undefined, signal ? { signal } : {})
-  } catch (error) {
-    if (!signal?.aborted) throw error
   }
 }
 
@@ -71,9 +64,6 @@ export async function untilAborted(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   if (!signal) return void (await work)
-  const aborted = new Promise<void>((resolve) => {
-    if (signal.aborted) resolve()
-    signal.addEventListener('abort', () => resolve(), { once: true })
-  })
+  const aborted = signal.aborted ? Promise.resolve() : once(signal, 'abort')
   await Promise.race([work, aborted])
 }
