@@ -50,7 +50,8 @@ export async function playLife({ name, product }: Casting, options: PlayOptions)
         if (step === planned[0]) await stage.open()
         const { result, invoices } = await playStep(stage, step, step === planned.at(-1))
         // Billing reports a refused request in its own words, so a step that differs may have an error behind it.
-        if (result.result === 'differs') throwRefusal(relay.exchanges.slice(from))
+        const refusal = result.result === 'differs' && refusalIn(relay.exchanges.slice(from))
+        if (refusal) throw refusal
         steps.push(result)
         seen.push(observe(stage, invoices))
       } catch (error) {
@@ -86,11 +87,6 @@ function refusalIn(exchanges: Relay['exchanges']): Error | undefined {
       requestId: found.requestId,
     })
   )
-}
-
-function throwRefusal(exchanges: Relay['exchanges']): void {
-  const refusal = refusalIn(exchanges)
-  if (refusal) throw refusal
 }
 
 async function playStep(

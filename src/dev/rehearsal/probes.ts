@@ -37,9 +37,29 @@ function outcome(request: Promise<unknown>): Promise<string> {
   )
 }
 
+/** Changes an item, and invoices the difference at once. The change waits for its payment. */
+function upgrade(
+  api: Stripe,
+  id: string,
+  item: Stripe.SubscriptionUpdateParams.Item,
+): Promise<string> {
+  return outcome(
+    api.subscriptions.update(id, {
+      items: [item],
+      proration_behavior: 'always_invoice',
+      payment_behavior: 'pending_if_incomplete',
+    }),
+  )
+}
+
+function subscribeFlexibly({ api, id }: Buyer, prices: string[]): Promise<Stripe.Subscription> {
+  const items = prices.map((price) => ({ price }))
+  return api.subscriptions.create({ customer: id, items, billing_mode: { type: 'flexible' } })
+}
+
 /** A plan with a metered item, and 25 units that have just been sent. `isCounted` waits for the meter. */
 async function planWithUsage(
-  { api, buyer, ...lab }: Lab,
+  { buyer, ...lab }: Lab,
   isCounted: boolean,
 ): Promise<{
   id: string
@@ -53,11 +73,7 @@ async function planWithUsage(
     await lab.price(metered(meter.id)),
     await lab.price(metered(meter.id)),
   ]
-  const { id, items } = await api.subscriptions.create({
-    customer: buyer.id,
-    items: [{ price: await lab.price() }, { price }],
-    billing_mode: { type: 'flexible' },
-  })
+  const { id, items } = await subscribeFlexibly(buyer, [await lab.price(), price])
   await buyer.advance(buyer.now + 2 * hour)
   await sendUsage(buyer, meter, buyer.startedAt + 1, isCounted)
   return {
@@ -139,13 +155,7 @@ export const probes: Readonly<Record<string, Probe>> = {
     async run({ api, buyer, ...lab }) {
       const { id, items } = await lab.subscribe(await lab.price())
       await buyer.use('pm_usBankAccount_success')
-      const result = await outcome(
-        api.subscriptions.update(id, {
-          items: [{ id: items.data[0]!.id, quantity: 2 }],
-          proration_behavior: 'always_invoice',
-          payment_behavior: 'pending_if_incomplete',
-        }),
-      )
+      const result = await upgrade(api, id, { id: items.data[0]!.id, quantity: 2 })
       return `${result}; the update is ${(await api.subscriptions.retrieve(id)).pending_update ? '' : 'not '}pending`
     },
   },
@@ -209,13 +219,8 @@ export const probes: Readonly<Record<string, Probe>> = {
       const { api, buyer } = lab
       const { id, plan, billed } = await planWithUsage(lab, true)
       await buyer.use('pm_card_authenticationRequired')
-      const result = await outcome(
-        api.subscriptions.update(id, {
-          items: [{ id: plan.id, price: await lab.price({ unit_amount: 3000 }) }],
-          proration_behavior: 'always_invoice',
-          payment_behavior: 'pending_if_incomplete',
-        }),
-      )
+      const price = await lab.price({ unit_amount: 3000 })
+      const result = await upgrade(api, id, { id: plan.id, price })
       const atUpgrade = await billed()
       await buyer.advance(buyer.now + 25 * hour)
       await buyer.use('pm_card_visa')
@@ -227,11 +232,7 @@ export const probes: Readonly<Record<string, Probe>> = {
     question: "Does max_period_end move a scheduled cancellation to the yearly item's end?",
     async run({ api, buyer, ...lab }) {
       const yearly = await lab.price({ recurring: { interval: 'year' } })
-      const { id } = await api.subscriptions.create({
-        customer: buyer.id,
-        items: [{ price: yearly }, { price: await lab.price() }],
-        billing_mode: { type: 'flexible' },
-      })
+      const { id } = await subscribeFlexibly(buyer, [yearly, await lab.price()])
       await api.subscriptions.update(id, { cancel_at_period_end: true })
       const result = await outcome(api.subscriptions.update(id, { cancel_at: 'max_period_end' }))
       const { cancel_at: end } = await api.subscriptions.retrieve(id)
@@ -242,11 +243,7 @@ export const probes: Readonly<Record<string, Probe>> = {
     question:
       'After 1 paid unit became 4 for free, which invoice items do the events of a change to 5 show?',
     async run({ api, buyer, ...lab }) {
-      const { id, items } = await api.subscriptions.create({
-        customer: buyer.id,
-        items: [{ price: await lab.price() }],
-        billing_mode: { type: 'flexible' },
-      })
+      const { id, items } = await subscribeFlexibly(buyer, [await lab.price()])
       for (const quantity of [4, 5])
         await api.subscriptions.update(id, {
           items: [{ id: items.data[0]!.id, quantity }],
@@ -274,13 +271,7 @@ export const probes: Readonly<Record<string, Probe>> = {
           { items: [{ price, quantity: 50 }] },
         ],
       })
-      const result = await outcome(
-        api.subscriptions.update(id, {
-          items: [{ id: items.data[0]!.id, quantity: 2 }],
-          proration_behavior: 'always_invoice',
-          payment_behavior: 'pending_if_incomplete',
-        }),
-      )
+      const result = await upgrade(api, id, { id: items.data[0]!.id, quantity: 2 })
       const { status, phases } = await schedules.retrieve(made.id)
       return `${result}; the schedule is ${status}, and ends with ${phases.at(-1)?.items[0]?.quantity} units`
     },
