@@ -13,17 +13,10 @@ import { watchOutgoingSockets } from './outgoing-sockets.ts'
  * kill: SIGKILL of this process. stop: SIGSTOP, until somebody continues it. throw: an error out of the
  * step. dbreset: connections to the database are reset. dbhole: they are no longer read. delay: waits.
  */
-export type FaultAction = 'kill' | 'stop' | 'throw' | 'dbreset' | 'dbhole' | 'delay'
+export type FaultAction = (typeof faultActions)[number]
 
 /** Every action, in the order of the documentation. */
-export const faultActions: readonly FaultAction[] = [
-  'kill',
-  'stop',
-  'throw',
-  'dbreset',
-  'dbhole',
-  'delay',
-]
+export const faultActions = ['kill', 'stop', 'throw', 'dbreset', 'dbhole', 'delay'] as const
 
 /** What happens the nth time that a step is reached. */
 export interface Fault {

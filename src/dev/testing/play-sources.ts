@@ -4,7 +4,7 @@
  */
 import { Buffer } from 'node:buffer'
 import { HookledgerError } from '../../core/errors.ts'
-import { nearest } from '../../core/nearest.ts'
+import { suggestion } from '../../core/unknown-options.ts'
 import type { Source } from '../../providers/provider.ts'
 import { factsOfBody, type BodyFacts } from '../../workflow/body-event.ts'
 import { operationOfKey } from '../../workflow/caused-by.ts'
@@ -113,8 +113,7 @@ export class PlaySources {
   #named(name: string): NamedSource {
     const source = this.#sources.get(name)
     if (source !== undefined) return source
-    const near = nearest(name, this.#sources.keys())
-    const hint = near === null ? '' : `, did you mean "${near}"?`
+    const hint = suggestion(name, this.#sources.keys())
     throw new HookledgerError(
       'HKL_CONFIG_UNKNOWN_NAME',
       `no workflow has a source "${name}"${hint}`,

@@ -3,8 +3,7 @@
  * what the workflow decides; that it is decided once, whatever dies, is said by the database's tests.
  */
 import { HookledgerError } from '../../core/errors.ts'
-import { nearest } from '../../core/nearest.ts'
-import { warnUnknown } from '../../core/unknown-options.ts'
+import { suggestion, warnUnknown } from '../../core/unknown-options.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
 import type { Environment } from '../../workflow/event.ts'
 import { checkedOpening, type Opening, type OpeningAnswer } from '../../workflow/opening.ts'
@@ -217,8 +216,7 @@ function workflowOf(workflows: readonly Workflow[], name: string | undefined): W
   }
   const found = workflows.find((workflow) => workflow.name === name)
   if (found !== undefined) return found
-  const near = nearest(name, names)
-  const hint = near === null ? '' : `, did you mean "${near}"?`
+  const hint = suggestion(name, names)
   throw new HookledgerError('HKL_CONFIG_UNKNOWN_NAME', `no workflow is named "${name}"${hint}`)
 }
 

@@ -107,36 +107,20 @@ export function inferInterval(
   return recurs ? 'month' : 'once'
 }
 
-const fieldRules = new Map([
-  [
-    'amount',
-    {
-      accepts: (value: unknown) => Number.isSafeInteger(value) && Number(value) >= 0,
-      fix: 'use a whole number of minor units',
-    },
-  ],
-  [
-    'included',
-    {
-      accepts: (value: unknown) => Number.isSafeInteger(value) && Number(value) >= 0,
-      fix: 'use a whole number of units',
-    },
-  ],
-  [
-    'currency',
-    {
-      accepts: (value: unknown) => /^[a-z]{3}$/i.test(String(value)),
-      fix: 'use a code such as usd',
-    },
-  ],
-  [
-    'interval',
-    {
-      accepts: (value: unknown) => /^(?:once|day|week|month|year)$/.test(String(value)),
-      fix: 'use once, day, week, month or year',
-    },
-  ],
-])
+const isWhole = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0
+
+const fieldRules: Readonly<Record<string, { accepts(value: unknown): boolean; fix: string }>> = {
+  amount: { accepts: isWhole, fix: 'use a whole number of minor units' },
+  included: { accepts: isWhole, fix: 'use a whole number of units' },
+  currency: {
+    accepts: (value) => /^[a-z]{3}$/i.test(String(value)),
+    fix: 'use a code such as usd',
+  },
+  interval: {
+    accepts: (value) => /^(?:once|day|week|month|year)$/.test(String(value)),
+    fix: 'use once, day, week, month or year',
+  },
+}
 
 function checkPrices(prices: SimulatedPrices, products: Products): void {
   const known = Object.entries(products).flatMap(([name, { ids }]) => [
@@ -156,7 +140,7 @@ function checkPrices(prices: SimulatedPrices, products: Products): void {
       throw invalid(`${name}.included`, 'give the product a meter')
     for (const [field, value] of Object.entries(price)) {
       if (field === 'amount' && owner?.meter && Number.isFinite(value) && value >= 0) continue
-      const rule = fieldRules.get(field)
+      const rule = Object.hasOwn(fieldRules, field) ? fieldRules[field] : undefined
       if (!rule?.accepts(value))
         throw invalid(`${name}.${field}`, rule?.fix ?? 'use amount, currency or interval')
     }

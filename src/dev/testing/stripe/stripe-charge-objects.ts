@@ -4,7 +4,7 @@
  */
 import type Stripe from 'stripe'
 import type { PurchaseOptions } from './stripe-checkout-objects.ts'
-import { defaultCreated } from './stripe-checkout-objects.ts'
+import { billingAddress, defaultCreated } from './stripe-checkout-objects.ts'
 import { chargeId, paymentIntentId, stripeId } from './stripe-ids.ts'
 import { warnUnknownInBuilder } from './builder-options.ts'
 
@@ -57,14 +57,7 @@ export function charge(options: ChargeOptions = {}): Stripe.Charge {
     amount_refunded: amountRefunded,
     balance_transaction: stripeId('txn', id),
     billing_details: {
-      address: {
-        city: null,
-        country: 'US',
-        line1: null,
-        line2: null,
-        postal_code: '94110',
-        state: null,
-      },
+      address: billingAddress(),
       email: options.email ?? 'ada@example.com',
       name: 'Ada Example',
       phone: null,

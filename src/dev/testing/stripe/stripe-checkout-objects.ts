@@ -122,16 +122,14 @@ export function checkoutSession(options: CheckoutSessionOptions = {}): Stripe.Ch
   }
 }
 
+/** The address that every customer gives. */
+export function billingAddress(): Stripe.Address {
+  return { city: null, country: 'US', line1: null, line2: null, postal_code: '94110', state: null }
+}
+
 function customerDetails(options: PurchaseOptions): Stripe.Checkout.Session.CustomerDetails {
   return {
-    address: {
-      city: null,
-      country: 'US',
-      line1: null,
-      line2: null,
-      postal_code: '94110',
-      state: null,
-    },
+    address: billingAddress(),
     business_name: null,
     email: options.email ?? 'ada@example.com',
     individual_name: null,
