@@ -11,21 +11,8 @@ import type { Environment } from './environment.ts'
 import type { ExitCode } from './exit-codes.ts'
 import { Output, type OutputStream } from './format/output.ts'
 
-/** What the shared options are, for the types of what they give. */
-export type SharedArgs = {
-  readonly config: { type: 'string'; description: string; valueHint: string }
-  readonly json: { type: 'boolean'; description: string }
-  readonly quiet: { type: 'boolean'; description: string }
-  readonly color: {
-    type: 'boolean'
-    description: string
-    negativeDescription: string
-    default: true
-  }
-}
-
 /** The options that every command takes. */
-export const sharedArgs: SharedArgs = {
+export const sharedArgs = {
   config: {
     type: 'string',
     description: 'Use this configuration (default: search upward from here)',
@@ -39,7 +26,7 @@ export const sharedArgs: SharedArgs = {
     negativeDescription: 'Disable colors (also NO_COLOR)',
     default: true,
   },
-}
+} as const
 
 /** Where a command runs. */
 export interface CommandWorld {
@@ -54,8 +41,8 @@ export interface CommandWorld {
 }
 
 /** What a command is given. */
-export interface CommandInput<A extends ArgsDef> {
-  readonly args: ParsedArgs<A & SharedArgs>
+export interface CommandInput<A extends ArgsDef = Record<never, never>> {
+  readonly args: ParsedArgs<A & typeof sharedArgs>
   /** Every value of an option that may be repeated; commas separate too. */
   readonly list: (name: keyof A & string) => readonly string[]
   readonly out: Output

@@ -9,9 +9,8 @@ import { lossesField } from '../../billing/rules/commands/losses.ts'
 import { formatMoney, money } from '../../core/money.ts'
 import { readPlans } from '../../operator/customers/account.ts'
 import { outcomeOf, requireAllowed } from '../../operator/customers/money-actions.ts'
-import { command, usageError, type CommandWorld } from '../command.ts'
+import { command, usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
-import type { Output } from '../format/output.ts'
 import { moment } from '../format/table.ts'
 import { withDatabase, type Parts } from '../project.ts'
 import { actorOf } from '../actor.ts'
@@ -108,14 +107,6 @@ function lossText(verb: string, losses: readonly { readonly detail: string }[] =
   return losses.map(({ detail }) => ` It ${verb} ${detail}.`).join('')
 }
 
-interface Invocation {
-  readonly args: Partial<Record<'config' | 'key' | 'reason' | 'actor', string | undefined>> & {
-    readonly apply?: boolean | undefined
-  }
-  readonly out: Output
-  readonly world: CommandWorld
-}
-
 interface Steps {
   preview(parts: Parts): Promise<{ readonly text: string }>
   apply(parts: Parts, by: Record<'key' | 'reason' | 'actor', string>): Promise<Action>
@@ -124,7 +115,7 @@ interface Steps {
 const exitCodes = { done: 0, refused: 1, pending: 3 } as const
 
 function run(
-  { args, out, world }: Invocation,
+  { args, out, world }: CommandInput<typeof actionArgs>,
   name: 'refund' | 'cancel',
   steps: Steps,
 ): Promise<ExitCode> {

@@ -6,10 +6,9 @@ import { syncBilling } from '../../billing/import/sync.ts'
 import { importRows, InvalidRows, isMatched } from '../../billing/import/rows/import-rows.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { RecordsError } from '../../workflow/records.ts'
-import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'
+import { command, commandGroup, usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { importLines, problemsText, rowsLines, section, syncLines } from '../format/import-text.ts'
-import type { Output } from '../format/output.ts'
 import { withDatabase, type Parts } from '../project.ts'
 import { timeOption } from '../time-option.ts'
 import { cancelCommand, refundCommand } from './billing-actions.ts'
@@ -132,14 +131,6 @@ export const billingCommand: CommandDef = commandGroup(
   },
 )
 
-interface Invocation {
-  readonly args: {
-    readonly [Name in 'config' | 'source' | 'reason' | 'actor']?: string | undefined
-  } & { readonly apply?: boolean | undefined }
-  readonly out: Output
-  readonly world: CommandWorld
-}
-
 function run<
   Report extends {
     readonly applied: boolean
@@ -147,7 +138,7 @@ function run<
     readonly missing_credits?: readonly object[]
   },
 >(
-  { args, out, world }: Invocation,
+  { args, out, world }: CommandInput<typeof commonArgs>,
   name: string,
   work: (parts: Parts, options: CommandOptions) => Promise<Report>,
   linesOf: (report: Report) => string[],

@@ -10,7 +10,7 @@ import { warnUnknownTypes } from '../filter-warnings.ts'
 import { rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { reasonArgs, runReplay } from './replay.ts'
+import { reasonArgs, runReplay, typeArg } from './replay.ts'
 import { columns, plural, relative } from '../format/table.ts'
 import { optionalTime } from '../time-option.ts'
 
@@ -43,11 +43,7 @@ const errorsCommand: CommandDef = command(
 const listCommand: CommandDef = command(
   { name: 'list', description: 'List dead-letter events, newest first' },
   {
-    type: {
-      type: 'string',
-      description: 'Filter by event type (repeat, or separate with commas)',
-      valueHint: 'TYPE',
-    },
+    type: typeArg,
     since,
     limit: { type: 'string', description: 'Show at most this many (default: 100)', valueHint: 'N' },
   },
@@ -95,24 +91,16 @@ const replayCommand: CommandDef = command(
       description: "The provider's event id (or use --all)",
       required: false,
     },
-    type: {
-      type: 'string',
-      description: 'Filter by event type (repeat, or separate with commas)',
-      valueHint: 'TYPE',
-    },
+    type: typeArg,
     all: { type: 'boolean', description: 'Replay all dead-letter events' },
     ...reasonArgs,
   },
-  async ({ args, list, out, world }) =>
-    runReplay({
-      world,
-      out,
-      config: args.config,
-      event: args.event,
-      types: list('type'),
+  async (input) =>
+    runReplay(input, {
+      event: input.args.event,
+      types: input.list('type'),
       states: ['dead'],
-      all: args.all === true,
-      args,
+      all: input.args.all === true,
     }),
 )
 

@@ -6,9 +6,8 @@ import { runConfiguredDryRun } from '../../repair/dry-run/run.ts'
 import type { DryRunDifference } from '../../repair/dry-run/dry-run-compare.ts'
 import type { DryRunReport } from '../../repair/dry-run/dry-run.ts'
 import { printableData } from '../../observe/printable.ts'
-import { usageError, type CommandWorld } from '../command.ts'
+import { usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
-import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { plural } from '../format/table.ts'
 import { interruptible } from '../shutdown.ts'
@@ -17,17 +16,14 @@ import { interruptible } from '../shutdown.ts'
 const mostInJson = 1000
 
 /** Runs it. @throws HookledgerError HKL_CLI_USAGE without a time */
-export async function runDryRun(request: {
-  readonly world: CommandWorld
-  readonly out: Output
-  readonly config: string | undefined
-  readonly since: Date | undefined
-}): Promise<ExitCode> {
-  const { world, out, config, since } = request
+export async function runDryRun(
+  { args, out, world }: CommandInput,
+  since: Date | undefined,
+): Promise<ExitCode> {
   if (since === undefined)
     throw usageError('--dry-run needs --since: the time from which to re-evaluate events')
   return interruptible((signal) =>
-    withDatabase(world, config, async (db, { parts }) => {
+    withDatabase(world, args.config, async (db, { parts }) => {
       const differences: DryRunDifference[] = []
       const report = await runConfiguredDryRun(db, parts.config, since, {
         signal,

@@ -11,7 +11,8 @@ import { moment } from '../format/table.ts'
 import { timeOption } from '../time-option.ts'
 import { byArgs, requireBy } from '../actor.ts'
 
-const idArg = {
+/** The argument that names a finding. */
+export const idArg = {
   type: 'positional',
   description: 'Its id, or the first six characters or more',
   required: true,

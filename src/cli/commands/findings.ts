@@ -15,7 +15,7 @@ import { command, commandGroup, usageError } from '../command.ts'
 import { warnUnknownOwner } from '../filter-warnings.ts'
 import { rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
-import { assignCommand, dismissCommand } from './finding-acts.ts'
+import { assignCommand, dismissCommand, idArg } from './finding-acts.ts'
 import { requireEnough, requireFinding } from '../named-finding.ts'
 import { withDatabase } from '../project.ts'
 import { columns, moment, plural, relative } from '../format/table.ts'
@@ -70,13 +70,7 @@ const listCommand: CommandDef = command(
 
 const showCommand: CommandDef = command(
   { name: 'show', description: 'Show a finding and its evidence' },
-  {
-    id: {
-      type: 'positional',
-      description: 'Its id, or the first six characters or more',
-      required: true,
-    },
-  },
+  { id: idArg },
   async ({ args, out, world }) => {
     requireEnough(args.id)
     return withDatabase(world, args.config, async (db) => {

@@ -18,7 +18,8 @@ import { withDatabase } from '../project.ts'
 import { plural } from '../format/table.ts'
 import { byArgs, requireBy } from '../actor.ts'
 
-const idArg = {
+/** The argument that names an operation. */
+export const idArg = {
   type: 'positional',
   description: 'Its id or its first six characters, its key, or the key of outbox.add',
 } as const

@@ -7,7 +7,7 @@ import { sequencedOf } from '../../operator/shared/config.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { rowLimit } from '../limit.ts'
 import { requireOperation, unknownOperation } from '../named-operation.ts'
-import { discardCommand, resolveCommand, retryCommand } from './outbox-acts.ts'
+import { discardCommand, idArg, resolveCommand, retryCommand } from './outbox-acts.ts'
 import { listText, operationText } from '../format/outbox-text.ts'
 import { withDatabase } from '../project.ts'
 import { warnUnknownDestination } from '../filter-warnings.ts'
@@ -60,13 +60,7 @@ function sequence(text: string | undefined): string | undefined {
 
 const showCommand: CommandDef = command(
   { name: 'show', description: "Show an operation's attempts and its next step" },
-  {
-    id: {
-      type: 'positional',
-      description: 'Its id or its first six characters, its key, or the key of outbox.add',
-      required: true,
-    },
-  },
+  { id: { ...idArg, required: true } },
   async ({ args, out, world }) =>
     withDatabase(world, args.config, async (db, { parts }) => {
       const { operation_id: id } = await requireOperation(db, args.id)

@@ -6,29 +6,26 @@ import { createRedecider } from '../../repair/redecide/run.ts'
 import { formatMoney } from '../../core/money.ts'
 import type { RedecisionPlan } from '../../repair/redecide/redecide-plan.ts'
 import type { RecordedDecision } from '../../repair/replay/replay-lookup.ts'
-import { usageError, type CommandWorld } from '../command.ts'
+import { actorOf } from '../actor.ts'
+import { usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 
-/** What is asked. */
-export interface RedecideRequest {
-  readonly world: CommandWorld
-  readonly out: Output
-  readonly config: string | undefined
-  readonly event: { readonly id: string; readonly source?: string | undefined }
-  readonly by: { readonly reason: string | undefined; readonly actor: string }
-  /** Shows what would be done, and does nothing. */
-  readonly onlyPlan: boolean
-}
-
-/** Plans, shows, applies. @throws HookledgerError HKL_CLI_USAGE without a reason */
-export async function runRedecide(request: RedecideRequest): Promise<ExitCode> {
-  const { world, out, event, onlyPlan } = request
-  const { actor, reason = onlyPlan ? 'to plan a new decision' : '' } = request.by
+/**
+ * Plans, shows, applies. With `onlyPlan` it shows what would be done, and does nothing.
+ *
+ * @throws HookledgerError HKL_CLI_USAGE without a reason
+ */
+export async function runRedecide(
+  { args, out, world }: CommandInput<Record<'reason' | 'actor', { type: 'string' }>>,
+  event: { readonly id: string; readonly source?: string | undefined },
+  onlyPlan: boolean,
+): Promise<ExitCode> {
+  const { actor = actorOf(world), reason = onlyPlan ? 'to plan a new decision' : '' } = args
   if (reason.trim() === '')
     throw usageError('--redecide needs --reason: it is recorded with the decision')
-  return withDatabase(world, request.config, async (_, { parts }) => {
+  return withDatabase(world, args.config, async (_, { parts }) => {
     try {
       const { work } = await parts.contexts()
       const redecider = createRedecider(work, parts.signals, (keys, ms) =>

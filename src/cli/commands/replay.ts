@@ -17,7 +17,7 @@ import {
   type ReplayAnswer,
   type ReplayReason,
 } from '../../repair/replay/replay.ts'
-import { command, usageError, type CommandWorld } from '../command.ts'
+import { command, usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { warnUnknownTypes } from '../filter-warnings.ts'
 import type { Output } from '../format/output.ts'
@@ -47,6 +47,13 @@ export const reasonArgs = {
   },
 } as const
 
+/** The option that selects events by their type. */
+export const typeArg = {
+  type: 'string',
+  description: 'Filter by event type (repeat, or separate with commas)',
+  valueHint: 'TYPE',
+} as const
+
 const states = [
   'dead',
   'ignored',
@@ -71,11 +78,7 @@ export const replayCommand: CommandDef = command(
       type: 'boolean',
       description: 'Replay every event that has no final decision',
     },
-    type: {
-      type: 'string',
-      description: 'Filter by event type (repeat, or separate with commas)',
-      valueHint: 'TYPE',
-    },
+    type: typeArg,
     state: {
       type: 'string',
       description: `Filter by state: ${states.join(', ')}`,
@@ -92,7 +95,8 @@ export const replayCommand: CommandDef = command(
     },
     ...reasonArgs,
   },
-  async ({ args, list, out, world }) => {
+  async (input) => {
+    const { args, list } = input
     const onlyDead = args['all-dead'] === true
     const named = [...new Set([...list('state'), ...(args.failed ? ['dead', 'delayed'] : [])])].map(
       stateNamed,
@@ -101,38 +105,23 @@ export const replayCommand: CommandDef = command(
     if (args['dry-run'] === true) {
       if (others || args.event !== undefined || args.redecide === true || args.until !== undefined)
         throw usageError('--dry-run accepts only --since: it re-evaluates every event since then')
-      return runDryRun({
-        world,
-        out,
-        config: args.config,
-        since: optionalTime('since', args.since),
-      })
+      return runDryRun(input, optionalTime('since', args.since))
     }
     if (args.redecide === true) {
-      const { event, source, reason, actor = actorOf(world) } = args
+      const { event, source } = args
       if (event === undefined || others || args.since !== undefined || args.until !== undefined)
         throw usageError('--redecide takes one event id and no filters')
-      return runRedecide({
-        world,
-        out,
-        config: args.config,
-        event: { id: event, source },
-        by: { reason, actor },
-        onlyPlan: args.plan === true,
-      })
+      return runRedecide(input, { id: event, source }, args.plan === true)
     }
     if (args.plan === true) throw usageError('--plan requires --redecide')
     if (onlyDead && named.length > 0)
       throw usageError('--all-dead and --state both select states: give one of them')
-    return runReplay({
-      world,
-      out,
-      config: args.config,
+    return runReplay(input, {
       event: args.event,
       types: list('type'),
       states: onlyDead ? ['dead'] : named.length > 0 ? named : states,
       all: onlyDead || args.all === true || named.length > 0,
-      args,
+      failed: args.failed,
     })
   },
 )
@@ -146,32 +135,24 @@ function stateNamed(name: string): ReplayableState {
 
 /** What a replay was asked to do. */
 export interface ReplayRequest {
-  readonly world: CommandWorld
-  readonly out: Output
-  readonly config: string | undefined
   readonly event: string | undefined
   readonly types: readonly string[]
   readonly states: readonly ReplayableState[]
   /** Whether everything in these states is meant; a filter by type or time says so as well. */
   readonly all: boolean
-  readonly args: {
-    readonly failed?: boolean | undefined
-    readonly reason?: string | undefined
-    readonly actor?: string | undefined
-    readonly source?: string | undefined
-    readonly since?: string | undefined
-    readonly until?: string | undefined
-  }
+  readonly failed?: boolean | undefined
 }
 
 /** Runs a replay and tells what it did. */
-export async function runReplay(request: ReplayRequest): Promise<ExitCode> {
-  const { world, out, event, types, all, args } = request
+export async function runReplay(
+  { args, out, world }: CommandInput<typeof reasonArgs>,
+  { event, types, states, all, failed }: ReplayRequest,
+): Promise<ExitCode> {
   const range = timeRange(args)
   const filter = {
     types,
     ...range,
-    ...(args.failed && { since: undefined, failedSince: range.since ?? new Date(0) }),
+    ...(failed && { since: undefined, failedSince: range.since ?? new Date(0) }),
   }
   const filtered = types.length > 0 || filter.since !== undefined || filter.until !== undefined
   if (event !== undefined && (all || filtered))
@@ -180,7 +161,7 @@ export async function runReplay(request: ReplayRequest): Promise<ExitCode> {
     throw usageError('specify what to replay: an event id, --all-dead, --type TYPE, or --all')
   }
   const by = { reason: args.reason ?? 'replayed by hand', actor: args.actor ?? actorOf(world) }
-  return withDatabase(world, request.config, async (db, { parts }) => {
+  return withDatabase(world, args.config, async (db, { parts }) => {
     const configured = parts.config.sources.get(args.source ?? '')
     if (args.source !== undefined && !configured) await requireSource(db, args.source)
     await warnUnknownTypes(out, db, parts.config, types)
@@ -190,7 +171,7 @@ export async function runReplay(request: ReplayRequest): Promise<ExitCode> {
           (configured.source.forAccount ? '' : `:${configured.account}`)
         : args.source
     return event === undefined
-      ? replayFiltered(db, request, { ...filter, source }, by)
+      ? replayFiltered(db, out, states, { ...filter, source }, by)
       : replayOne(db, out, { id: event, source }, by)
   })
 }
@@ -230,7 +211,8 @@ function answerText(id: string, answer: ReplayAnswer): string {
 
 async function replayFiltered(
   db: Database,
-  { out, states }: ReplayRequest,
+  out: Output,
+  states: ReplayRequest['states'],
   filter: ReplayFilter,
   by: ReplayReason,
 ): Promise<ExitCode> {
