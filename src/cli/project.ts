@@ -9,7 +9,7 @@ import { installation, newestMigration, schemaVersion } from '../postgres/migrat
 import { createDatabase, createPool } from '../postgres/pool.ts'
 import { describeSchema } from '../postgres/schema-name.ts'
 import { findConfigFile, loadConfig, type LoadedConfig } from './config-file.ts'
-import { developmentKey, developmentSecret, findRunningDev, type DevFile } from './dev/dev-file.ts'
+import { findRunningDev, provideSimulated, type DevFile } from './dev/dev-file.ts'
 import type { CommandWorld } from './command.ts'
 import type { ExitCode } from './exit-codes.ts'
 
@@ -42,10 +42,7 @@ export async function openProject(
   void environment.schema // said before the configuration is loaded, with the variable's name
   if (dev !== null) {
     environment.provide('DATABASE_URL', dev.databaseUrl)
-    environment.provide('STRIPE_API_BASE', dev.providerUrl)
-    environment.provide('STRIPE_API_KEY', developmentKey)
-    environment.provide('STRIPE_WEBHOOK_SECRET', developmentSecret)
-    environment.provide('SHOP_EMAIL_URL', dev.emailUrl)
+    provideSimulated(environment, dev.providerUrl, dev.emailUrl)
   }
   const loaded = await loadConfig(file, cwd)
   const parts = partsOf(loaded.hookledger)
@@ -55,25 +52,22 @@ export async function openProject(
   return { file, loaded, parts, dev }
 }
 
-/** The database of a project for reports and operator acts: few connections, long statements. */
-export interface ProjectDatabase {
-  readonly db: Database
-  close(): Promise<void>
-}
-
 /**
- * Connects to the project's database.
+ * Runs `work` on the project's database, as reports and operator acts need it: few connections, long statements.
  *
  * @throws HookledgerError HKL_CONFIG_INVALID when there is none
  */
-export function connect(world: CommandWorld, project: Project): ProjectDatabase {
-  const { parts, dev } = project
+export async function withConnection<T>(
+  world: CommandWorld,
+  { parts, dev }: Project,
+  work: (db: Database) => Promise<T>,
+): Promise<T> {
   const { database, schemaName } = parts.config
   const given = typeof database === 'string' ? database : undefined
   const url = given ?? dev?.databaseUrl ?? world.environment.databaseUrl
   if ((database !== undefined && given === undefined) || url === undefined) {
     if (database === undefined) throw noDatabase(world)
-    return { db: parts.database(), close: () => parts.close() }
+    return work(parts.database()).finally(() => parts.close())
   }
   const pool = createPool({
     connectionString: url,
@@ -81,7 +75,7 @@ export function connect(world: CommandWorld, project: Project): ProjectDatabase 
     applicationName: 'hookledger-cli',
     statementTimeoutMs: reportTimeoutMs,
   })
-  return { db: createDatabase(pool, schemaName), close: () => pool.end() }
+  return work(createDatabase(pool, schemaName)).finally(() => pool.end())
 }
 
 function noDatabase(world: CommandWorld): HookledgerError {
@@ -98,14 +92,11 @@ export async function withDatabase(
   work: (db: Database, project: Project) => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const project = await openProject(world, config)
-  const { db, close } = connect(world, project)
-  try {
+  return withConnection(world, project, async (db) => {
     await installation(db)
     await requireCurrent(db)
-    return await work(db, project)
-  } finally {
-    await close()
-  }
+    return work(db, project)
+  })
 }
 
 async function requireCurrent(db: Database): Promise<void> {

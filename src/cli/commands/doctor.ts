@@ -19,7 +19,7 @@ import { sourceNeeds, type SourceNeeds } from '../../operator/status/source-need
 import { fenceLimits, wentBackProblems } from '../../operator/status/went-back.ts'
 import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
-import { connect, openProject, type Project } from '../project.ts'
+import { openProject, withConnection, type Project } from '../project.ts'
 import { plural } from '../format/table.ts'
 import { neverRun } from '../../operator/status/never-run.ts'
 import { withNeverRun } from '../format/never-run-text.ts'
@@ -52,8 +52,7 @@ export const doctorCommand: CommandDef = command(
   {},
   async ({ args, out, world }) => {
     const project = await openProject(world, args.config)
-    const { db, close } = connect(world, project)
-    try {
+    return withConnection(world, project, async (db) => {
       const { limits, environment, acceptDurability: accepted } = project.parts.config
       const found = await diagnose(db, { lockTimeoutMs: limits.lockTimeoutMs, environment })
       const [message] = await asked(db, async () => [
@@ -91,9 +90,7 @@ export const doctorCommand: CommandDef = command(
       const warnings = await asked(db, () => neverRun(db, project.parts.config))
       out.result({ ...report, never_run: warnings }, withNeverRun(doctorText))
       return report.healthy ? 0 : 3
-    } finally {
-      await close()
-    }
+    })
   },
 )
 

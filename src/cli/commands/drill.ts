@@ -81,8 +81,7 @@ export const drillCommand: CommandDef = command(
     const loaded = await loadConfig(file, world.cwd)
     const drill = drillConfigOf(loaded.drill)
     const { config, options } = partsOf(loaded.hookledger)
-    const interruption = listenForInterruption()
-    try {
+    return withInterruption(async (signal) => {
       const report = await runDrill({
         config,
         drill,
@@ -120,7 +119,7 @@ export const drillCommand: CommandDef = command(
           }),
         progress: (text) => out.progress(text),
         note: (text) => out.note(text),
-        signal: interruption.signal,
+        signal,
       })
       out.result(report, (safe, style) => drillText(safe, style))
       const unwritten = [
@@ -128,36 +127,31 @@ export const drillCommand: CommandDef = command(
         writeReport(html, () => drillHtml(report)),
       ].filter((why) => why !== null)
       for (const why of unwritten) out.error(why)
-      return interruption.exitCode() ?? exitCode(report, unwritten.length === 0)
-    } finally {
-      interruption.end()
-    }
+      return exitCode(report, unwritten.length === 0)
+    })
   },
 )
 
-interface Interruption {
-  readonly signal: AbortSignal
-  /** Null where nothing interrupted it. */
-  exitCode(): ExitCode | null
-  end(): void
-}
-
-/** The first signal lets the case in hand end and everything be removed; another one ends the process. */
-export function listenForInterruption(): Interruption {
+/**
+ * The first signal lets the case in hand end and everything be removed, and decides the exit code; another one ends
+ * the process.
+ */
+export async function withInterruption(
+  work: (signal: AbortSignal) => Promise<ExitCode>,
+): Promise<ExitCode> {
   const controller = new AbortController()
-  let code: ExitCode | null = null
+  let code: ExitCode | undefined
   const interrupt = (signal: NodeJS.Signals): void => {
     code = signal === 'SIGINT' ? 130 : 143
     controller.abort()
   }
   const signals = ['SIGINT', 'SIGTERM'] as const
   for (const signal of signals) process.once(signal, interrupt)
-  return {
-    signal: controller.signal,
-    exitCode: () => code,
-    end() {
-      for (const signal of signals) process.off(signal, interrupt)
-    },
+  try {
+    const result = await work(controller.signal)
+    return code ?? result
+  } finally {
+    for (const signal of signals) process.off(signal, interrupt)
   }
 }
 

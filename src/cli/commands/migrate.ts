@@ -19,7 +19,7 @@ import { describeSchema } from '../../postgres/schema-name.ts'
 import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
-import { connect, openProject, type Project } from '../project.ts'
+import { openProject, withConnection, type Project } from '../project.ts'
 import { retireVersion } from './retire-version.ts'
 import { plural } from '../format/table.ts'
 import { actorOf } from '../actor.ts'
@@ -64,16 +64,13 @@ export const migrateCommand: CommandDef = command(
     }
     if (args.print === true && args.roles === true)
       return printRoles(out, project.parts.config.schemaName)
-    const { db, close } = connect(world, project)
-    try {
-      if (args.print === true) return await print(db, out)
-      if (args['dry-run'] === true) return await plan(db, out)
-      if (args.retire !== undefined) return await retire(db, out, args.retire, actorOf(world))
+    return withConnection(world, project, async (db) => {
+      if (args.print === true) return print(db, out)
+      if (args['dry-run'] === true) return plan(db, out)
+      if (args.retire !== undefined) return retire(db, out, args.retire, actorOf(world))
       if (args.environment === undefined) await refuseTestByDefault(db, project)
-      return await run(db, out, project, args.roles === true)
-    } finally {
-      await close()
-    }
+      return run(db, out, project, args.roles === true)
+    })
   },
 )
 

@@ -13,7 +13,7 @@ import { findConfigFile, loadConfig } from '../config-file.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { rehearsalText } from '../format/rehearsal-text.ts'
 import { reportFile, writeReport, type ReportFile } from '../report-files.ts'
-import { listenForInterruption, requireDatabaseUrl, shield } from './drill.ts'
+import { requireDatabaseUrl, shield, withInterruption } from './drill.ts'
 
 const options = {
   sandbox: {
@@ -94,26 +94,20 @@ async function play(input: Input, sandbox: Sandbox | undefined): Promise<ExitCod
     out.warn(
       '--sandbox is experimental. Stop "stripe listen" first: it cannot be detected, and would forward the events.',
     )
-  const interruption = listenForInterruption()
-  try {
+  return withInterruption(async (signal) => {
     const { report, recording } = await rehearse(what, {
       only: args.only === undefined ? undefined : list('only'),
       products: args.product === undefined ? undefined : list('product'),
       databaseUrl: args['database-url'],
-      signal: interruption.signal,
+      signal,
       progress: (text) => out.progress(text),
     })
     out.result(report, rehearsalText)
     const unwritten = file && write(file, recording)
     if (unwritten) out.error(unwritten)
     else if (file) out.note(`Recording: ${relative(world.cwd, file.path)}`)
-    return (
-      interruption.exitCode() ??
-      (countSteps(report.lives).differs > 0 ? 3 : report.ok && !unwritten ? 0 : 1)
-    )
-  } finally {
-    interruption.end()
-  }
+    return countSteps(report.lives).differs > 0 ? 3 : report.ok && !unwritten ? 0 : 1
+  })
 }
 
 async function load({ args, world }: Input, sandbox: Sandbox | undefined): Promise<RehearsalInput> {

@@ -6,6 +6,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileDurably } from '../../dev/postgres/durable-file.ts'
 import { isRunning, readProcess } from '../../dev/postgres/process-table.ts'
+import type { Environment } from '../environment.ts'
 
 /** What the file says. `databaseUrl` is the owner's and holds a password. */
 export interface DevFile {
@@ -25,6 +26,18 @@ export const developmentSecret = 'whsec_development_only_0123456789'
 
 /** The API key if STRIPE_API_KEY is not set. Only the simulated Stripe accepts it. */
 export const developmentKey = 'sk_test_development_only'
+
+/** Points a configuration that is loaded from now on at the simulated services of `dev`. */
+export function provideSimulated(
+  environment: Environment,
+  providerUrl: string,
+  emailUrl: string,
+): void {
+  environment.provide('STRIPE_API_BASE', providerUrl)
+  environment.provide('STRIPE_API_KEY', developmentKey)
+  environment.provide('STRIPE_WEBHOOK_SECRET', developmentSecret)
+  environment.provide('SHOP_EMAIL_URL', emailUrl)
+}
 
 /** Writes `dev.env`, the variables for an app that runs beside `dev`. Returns its path. */
 export function writeDevEnv(dataDir: string, variables: Readonly<Record<string, string>>): string {

@@ -15,8 +15,8 @@ import { Closing } from '../closing.ts'
 import type { CommandWorld } from '../command.ts'
 import {
   developmentKey,
-  developmentSecret,
   findRunningDev,
+  provideSimulated,
   removeDevFile,
   writeDevEnv,
   writeDevFile,
@@ -25,13 +25,13 @@ import { keepPostgres, type KeptPostgres } from './embedded.ts'
 import { explainMissingTable, reconcileOnce } from './first-run.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { tellFailure } from '../failure.ts'
-import { openMail, type Mail } from '../demo/mail.ts'
+import { openMail } from '../demo/mail.ts'
 import type { Output } from '../format/output.ts'
-import { connect, openProject, type Project } from '../project.ts'
-import { openProvider, type Provider } from './provider.ts'
+import { openProject, withConnection, type Project } from '../project.ts'
+import { openProvider } from './provider.ts'
 import { serve, type Serving } from '../serve.ts'
 import { listenForShutdown, type Shutdown } from '../shutdown.ts'
-import { requireDemoShop, simulate, type SimulateOptions } from '../demo/simulate.ts'
+import { requireDemoShop, simulate } from '../demo/simulate.ts'
 import { simulatedSources } from '../../dev/testing/stripe/simulated-sources.ts'
 
 /** The port where none is asked for; another one when it is taken. */
@@ -114,20 +114,22 @@ export class DevSession {
   }
 
   async #work(options: DevOptions): Promise<void> {
+    const { environment } = this.#world
     await this.#lock()
     await this.#openDatabase()
-    const provider = await this.#openProvider()
-    const mail = await this.#openMail()
+    const provider = await openProvider(environment, this.#closing)
+    const mail = await openMail(environment, this.#closing)
+    provideSimulated(environment, provider.url, mail.url)
     if (this.#shutdown.signal.aborted) return
     const project = await this.#openProject(options)
-    const databaseUrl = this.#world.environment.databaseUrl ?? ''
+    const databaseUrl = environment.databaseUrl ?? ''
     const hasStore = await provider.openStore(project)
     if (!hasStore && (project.parts.config.billing ?? project.parts.config.orders))
       this.#out.warn(
         'checkouts are not simulated: that needs a stripe() source with apiBase: process.env.STRIPE_API_BASE, and that variable unset or equal to the provider address below',
       )
     const serving = await this.#serve(project, options, hasStore ? `${provider.url}/` : '/healthz')
-    const { dataDir } = this.#world.environment
+    const { dataDir } = environment
     const envFile = writeDevEnv(dataDir, {
       DATABASE_URL: databaseUrl,
       STRIPE_API_BASE: provider.url,
@@ -158,34 +160,27 @@ export class DevSession {
     })
     const { simulated: orders, report: fullReport } = options
     if (orders !== null)
-      await this.#simulate(project, { provider, mail, sender, orders, fullReport, consoleUrl })
+      await withConnection(this.#world, project, (db) =>
+        simulate({
+          out: this.#out,
+          world: this.#world,
+          project,
+          provider,
+          mail,
+          sender,
+          orders,
+          fullReport,
+          consoleUrl,
+          db,
+          url: serving.url,
+          signal: this.#shutdown.signal,
+        }),
+      )
     else if (options.worker) reconcileOnce(project, provider.url, this.#closing, this.#out)
     else this.#out.note('no worker: events wait until your app calls hookledger.start()')
     serving.setLogLevel(this.#logLevel(false))
     await this.#shutdown.requested
     this.#out.note('stopping: finishing current work')
-  }
-
-  async #simulate(
-    project: Project,
-    played: Omit<SimulateOptions, 'out' | 'world' | 'project' | 'db' | 'url' | 'signal'>,
-  ): Promise<void> {
-    const { db, close } = connect(this.#world, project)
-    const url = this.#serving?.url ?? ''
-    const signal = this.#shutdown.signal
-    try {
-      await simulate({
-        out: this.#out,
-        world: this.#world,
-        project,
-        ...played,
-        db,
-        url,
-        signal,
-      })
-    } finally {
-      await close()
-    }
   }
 
   /**
@@ -246,22 +241,6 @@ export class DevSession {
     environment.provide('DATABASE_URL', this.#postgres.url)
   }
 
-  async #openProvider(): Promise<Provider> {
-    const { environment } = this.#world
-    const provider = await openProvider(environment, this.#closing)
-    environment.provide('STRIPE_API_BASE', provider.url)
-    environment.provide('STRIPE_API_KEY', developmentKey)
-    environment.provide('STRIPE_WEBHOOK_SECRET', developmentSecret)
-    return provider
-  }
-
-  async #openMail(): Promise<Mail> {
-    const { environment } = this.#world
-    const mail = await openMail(environment, this.#closing)
-    environment.provide('SHOP_EMAIL_URL', mail.url)
-    return mail
-  }
-
   /** Loads the configuration and brings the database to what it needs. */
   async #openProject({ file, simulated }: DevOptions): Promise<Project> {
     const project = await openProject(this.#world, file)
@@ -269,17 +248,14 @@ export class DevSession {
     if (simulated !== null) requireDemoShop(project)
     const { parts, loaded } = project
     const { environment, limits } = parts.config
-    const { db, close } = connect(this.#world, project)
-    try {
+    await withConnection(this.#world, project, async (db) => {
       const { applied } = await migrate(db, {
         environment,
         partitionsAheadDays: limits.partitionsAheadDays,
       })
       if (applied.length > 0) this.#out.note(`${describeSchema(db)} is up to date`)
       await loaded.setup?.({ query: (text) => db.query({ text }) })
-    } finally {
-      await close()
-    }
+    })
     this.#closing.add('database', () => parts.close())
     const { warnings } = await parts.register().catch(explainMissingTable)
     for (const warning of warnings) this.#out.warn(warning)
