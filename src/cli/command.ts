@@ -101,6 +101,21 @@ export function usageError(message: string): HookledgerError {
   return new HookledgerError('HKL_CLI_USAGE', message)
 }
 
+/** @throws HookledgerError HKL_CLI_USAGE if an option lists a name that is not known */
+export function requireAmong(
+  option: string,
+  noun: string,
+  names: readonly string[],
+  known: readonly string[],
+): void {
+  const name = names.find((each) => !known.includes(each))
+  if (name === undefined) return
+  const near = nearest(name, known)
+  throw usageError(
+    `--${option}: unknown ${noun} "${name}"${near === null ? '' : `, did you mean ${near}?`}; expected one of: ${known.join(', ')}`,
+  )
+}
+
 /**
  * What is recorded with an act is bounded, whichever command it is.
  *

@@ -108,9 +108,9 @@ export class Environment {
     process.env[name] = value
   }
 
-  /** The variables of a child process, with some of them replaced. */
-  forChild(replaced: Readonly<Record<string, string>>): Record<string, string | undefined> {
-    return { ...this.#variables, ...replaced }
+  /** The variables of a child process. */
+  forChild(): NodeJS.ProcessEnv {
+    return { ...this.#variables }
   }
 
   #get(name: string): string | undefined {

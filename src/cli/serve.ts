@@ -16,18 +16,11 @@ import { createHookledgerServer } from '../server/server.ts'
 import type { Closing } from './closing.ts'
 import type { CommandWorld } from './command.ts'
 import type { Project } from './project.ts'
+import type { WorkRole } from './work-messages.ts'
 import { WorkProcess } from './work-process.ts'
 
-/** What a process does; all but receiving is done by a process of its own. */
-export interface Roles {
-  readonly receive: boolean
-  readonly work: boolean
-  readonly gather: boolean
-  readonly dispatch: boolean
-  readonly reconcile: boolean
-  /** The web page and its API. */
-  readonly console: boolean
-}
+/** What a process does; all but receiving is done by a process of its own. `console` is the web page and its API. */
+export type Role = 'receive' | WorkRole | 'console'
 
 /** What to serve. */
 export interface ServeOptions {
@@ -35,7 +28,7 @@ export interface ServeOptions {
   readonly project: Project
   readonly log: Log
   readonly closing: Closing
-  readonly roles: Roles
+  readonly roles: readonly Role[]
   /** What whoever is on this machine needs for the console, where the configuration names nobody. */
   readonly localConsole: LocalAccess
   /** Where `/` redirects to, unless the configuration's routes take it. */
@@ -69,14 +62,14 @@ export async function serve(options: ServeOptions): Promise<Serving> {
   let isReady = false
   closing.add('log', logSignals(parts.signals, log))
   const metrics = createMetrics(parts.signals, () => gauges(parts.database()))
-  const worker = workerRoles.some((role) => roles[role])
+  const worker = workerRoles.some((role) => roles.includes(role))
     ? startableWorker(options, metrics)
     : undefined
   const receiver = parts.receiver()
   closing.add('metrics', () => metrics.stop())
   const server = createHookledgerServer({
     ingest: (request) => receiver.ingest(request),
-    hasSource: (name) => roles.receive && receiver.hasSource(name),
+    hasSource: (name) => roles.includes('receive') && receiver.hasSource(name),
     hasAccounts: (name) => receiver.hasAccounts(name),
     onRefused: (source, reason, status) => void receiver.refuse(source, reason, { status }),
     limits: parts.config.limits,
@@ -91,7 +84,7 @@ export async function serve(options: ServeOptions): Promise<Serving> {
     parts.signals.on('outbox.operations.recorded', () => worker.wake('dispatch'))
     await worker.start()
   }
-  if (roles.console) {
+  if (roles.includes('console')) {
     const bulk = bulkLoop(parts)
     bulk.start()
     closing.add('bulk', () => bulk.stop())
@@ -136,12 +129,12 @@ function startableWorker(options: ServeOptions, metrics: Metrics): WorkProcess {
       '--config',
       project.file,
       '--roles',
-      workerRoles.filter((role) => roles[role]).join(','),
+      workerRoles.filter((role) => roles.includes(role)).join(','),
       ...(pretty ? ['--pretty'] : []),
       '--log-level',
       log.level,
     ],
-    env: world.environment.forChild({}) as NodeJS.ProcessEnv,
+    env: world.environment.forChild(),
     onReport: ({ readings }) => metrics.add(readings),
     onDeath: (how, restartMs) =>
       log.warn({ restart_ms: restartMs }, `the worker ${how}: restarting it in ${restartMs} ms`),
@@ -164,7 +157,7 @@ function consoleRoutes({
   host,
   localConsole,
 }: ServeOptions): ExtraRoutes | undefined {
-  if (!roles.console) return undefined
+  if (!roles.includes('console')) return undefined
   const own = mountConsole(project.parts, { local: isLoopback(host) ? localConsole : null })
   return (request, response, path) => {
     if (!own.isOwn(path)) return false

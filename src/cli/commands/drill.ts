@@ -11,12 +11,11 @@ import type { DrillReport } from '../../dev/drill/drill-report.ts'
 import type { DrillWorld } from '../../dev/drill/messages.ts'
 import { drillHtml } from '../../dev/drill/report/drill-html.ts'
 import { drillJunit } from '../../dev/drill/report/drill-junit.ts'
-import { nearest } from '../../core/nearest.ts'
 import { partsOf } from '../../hookledger.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { migrate } from '../../postgres/migrate.ts'
 import { createDatabase, createPool } from '../../postgres/pool.ts'
-import { command, usageError, type CommandWorld } from '../command.ts'
+import { command, requireAmong, usageError, type CommandWorld } from '../command.ts'
 import { readSetup } from './drill-setup.ts'
 import { findConfigFile, loadConfig } from '../config-file.ts'
 import { worldVariable } from './drill-child.ts'
@@ -185,13 +184,7 @@ function wholeNumber(text: string): number {
 }
 
 function kindsOf(names: readonly string[]): readonly (CaseKind | 'pure')[] {
-  for (const name of names) {
-    if (kinds.includes(name)) continue
-    const near = nearest(name, kinds)
-    throw usageError(
-      `--only: unknown kind "${name}"${near === null ? '' : `, did you mean ${near}?`}; expected one of: ${kinds.join(', ')}`,
-    )
-  }
+  requireAmong('only', 'kind', names, kinds)
   return names as readonly (CaseKind | 'pure')[]
 }
 

@@ -4,13 +4,12 @@
  */
 import type { CommandDef } from 'citty'
 import { saysWhoMayEnter } from '../../config/console-options.ts'
-import { nearest } from '../../core/nearest.ts'
 import { createLog } from '../../observe/create-log.ts'
 import { Closing } from '../closing.ts'
-import { command, usageError } from '../command.ts'
+import { command, requireAmong, usageError } from '../command.ts'
 import { tellFailure } from '../failure.ts'
 import { openProject } from '../project.ts'
-import { serve, type Roles, type Serving } from '../serve.ts'
+import { serve, type Role, type Serving } from '../serve.ts'
 import { listenForShutdown } from '../shutdown.ts'
 
 const knownRoles = ['receive', 'work', 'gather', 'dispatch', 'reconcile', 'console'] as const
@@ -60,11 +59,10 @@ export const startCommand: CommandDef = command(
       closing.add('database', () => parts.close())
       const log = createLog({ level: environment.logLevel ?? 'warn', pretty: false, color: false })
       // who only receives decides nothing: its role may not register, and it must not make others' version old
+      const onlyReceives = roles.every((role) => role === 'receive')
       const { registration } = parts
-      const { warnings } = await (onlyReceives(roles)
-        ? registration.check()
-        : registration.register())
-      if (!onlyReceives(roles)) await parts.requireFence()
+      const { warnings } = await (onlyReceives ? registration.check() : registration.register())
+      if (!onlyReceives) await parts.requireFence()
       for (const warning of warnings) log.warn({}, warning)
       serving = await serve({
         world,
@@ -81,11 +79,7 @@ export const startCommand: CommandDef = command(
       serving.ready()
       const sources = [...parts.config.sources.keys()].map((name) => `/webhooks/${name}`)
       out.note(
-        `hookledger serves ${serving.url} (${Object.entries(roles)
-          .flatMap(([role, on]) => (on ? [role] : []))
-          .join(
-            ', ',
-          )})${roles.receive ? `: POST ${sources.join(', ')}` : ''}${roles.console ? `; console at ${serving.url}/console${saysWhoMayEnter(project.parts.config.console) ? '' : ` (its key: ${world.program} console)`}` : ''}`,
+        `hookledger serves ${serving.url} (${roles.join(', ')})${roles.includes('receive') ? `: POST ${sources.join(', ')}` : ''}${roles.includes('console') ? `; console at ${serving.url}/console${saysWhoMayEnter(project.parts.config.console) ? '' : ` (its key: ${world.program} console)`}` : ''}`,
       )
       await shutdown.requested
       out.note('stopping: finishing current work')
@@ -96,28 +90,11 @@ export const startCommand: CommandDef = command(
   },
 )
 
-function rolesOf(names: readonly string[]): Roles {
-  for (const name of names) {
-    if (knownRoles.some((role) => role === name)) continue
-    const near = nearest(name, knownRoles)
-    throw usageError(
-      `--roles: unknown role "${name}"${near === null ? '' : `, did you mean ${near}?`}; expected one of: ${knownRoles.join(', ')}`,
-    )
-  }
+function rolesOf(names: readonly string[]): Role[] {
+  requireAmong('roles', 'role', names, knownRoles)
   if (names.length === 0)
     throw usageError(`--roles must name one or more of ${knownRoles.join(', ')}`)
-  return {
-    receive: names.includes('receive'),
-    work: names.includes('work'),
-    gather: names.includes('gather'),
-    dispatch: names.includes('dispatch'),
-    reconcile: names.includes('reconcile'),
-    console: names.includes('console'),
-  }
-}
-
-function onlyReceives({ receive, ...others }: Roles): boolean {
-  return receive && !Object.values(others).includes(true)
+  return knownRoles.filter((role) => names.includes(role))
 }
 
 /** @throws HookledgerError HKL_CLI_USAGE unless it is a port; 0 lets the system choose. */

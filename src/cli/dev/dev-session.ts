@@ -276,15 +276,13 @@ export class DevSession {
       project,
       log,
       closing: this.#closing,
-      roles: {
-        receive: true,
-        work: options.worker,
-        gather: options.worker,
-        dispatch: options.worker,
+      roles: [
+        'receive',
+        ...(options.worker ? (['work', 'gather', 'dispatch'] as const) : []),
         // Without a simulation there is one run at startup, and then the user decides when.
-        reconcile: options.simulated !== null,
-        console: options.console,
-      },
+        ...(options.simulated === null ? [] : (['reconcile'] as const)),
+        ...(options.console ? (['console'] as const) : []),
+      ],
       localConsole: 'open',
       home: options.console ? '/console' : otherHome,
       host: options.host,
