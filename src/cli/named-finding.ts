@@ -2,6 +2,7 @@
 import { HookledgerError } from '../core/errors.ts'
 import type { Database } from '../postgres/executor.ts'
 import { findFindings, type FindingView } from '../operator/findings/findings.ts'
+import { usageError } from './command.ts'
 
 /** Fewer characters are too likely to be those of another finding. */
 const fewest = 6
@@ -9,10 +10,7 @@ const fewest = 6
 /** @throws HookledgerError HKL_CLI_USAGE for too few characters: wrong use, whatever the database holds */
 export function requireEnough(id: string): void {
   if (id.length >= fewest) return
-  throw new HookledgerError(
-    'HKL_CLI_USAGE',
-    'the id of a finding must be at least its first six characters',
-  )
+  throw usageError('the id of a finding must be at least its first six characters')
 }
 
 /** @throws HookledgerError HKL_CLI_USAGE for too few characters, HKL_FINDING_UNKNOWN for none or several */

@@ -83,8 +83,7 @@ async function find(line: readonly string[]): Promise<Found> {
     const isWord = word !== undefined && !word.startsWith('-')
     const name = isWord ? word : ((await resolved(command.default)) as string | undefined)
     if (name === undefined) return { command, parent, rest }
-    if (!Object.hasOwn(below, name))
-      throw unknownCommand(name, Object.keys(below), parent === undefined ? '' : rest[0])
+    if (!Object.hasOwn(below, name)) throw unknownCommand(name, Object.keys(below))
     // help about a group is about the group, not about what it does when it is called bare
     if (!isWord && asksForHelp(rest)) return { command, parent, rest }
     parent = command
@@ -93,13 +92,13 @@ async function find(line: readonly string[]): Promise<Found> {
   }
 }
 
-function unknownCommand(name: string, known: readonly string[], of: string | undefined): Error {
+function unknownCommand(name: string, known: readonly string[]): Error {
   const near = nearest(name, known)
   const hint =
     near === null
       ? `; expected one of: ${known.filter((each) => !each.startsWith('internal-')).join(', ')}`
       : `, did you mean "${near}"?`
-  return usageError(`unknown command "${name}"${of === undefined || of === '' ? '' : ''}${hint}`)
+  return usageError(`unknown command "${name}"${hint}`)
 }
 
 async function usage(found: Found, world: CommandWorld): Promise<string> {

@@ -2,8 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import type { CommandDef } from 'citty'
-import { HookledgerError } from '../../core/errors.ts'
-import { command } from '../command.ts'
+import { command, usageError } from '../command.ts'
 import { billingPage } from './billing-page.generated.ts'
 import { dependenciesOf } from './init-project.ts'
 import { configs, write } from './init.ts'
@@ -47,10 +46,7 @@ export const addCommand: CommandDef = command(
   { what: { type: 'positional', description: 'What to write: billing-page', required: true } },
   async ({ args, out, world }) => {
     if (args.what !== 'billing-page')
-      throw new HookledgerError(
-        'HKL_CLI_USAGE',
-        `unknown part: run "${world.program} add billing-page"`,
-      )
+      throw usageError(`unknown part: run "${world.program} add billing-page"`)
     const { files, step } = plan(world.cwd, world.program)
     const report: Record<'written' | 'kept', string[]> = { written: [], kept: [] }
     for (const [path, content] of Object.entries(files))
@@ -91,10 +87,7 @@ function plan(cwd: string, program: string): { files: Record<string, string>; st
   const has = (path: string): boolean => existsSync(join(cwd, path))
   const config = configs.flatMap((name) => [name, `src/${name}`]).find(has)
   if (config === undefined)
-    throw new HookledgerError(
-      'HKL_CLI_USAGE',
-      `this folder has no hookledger.config.ts: run "${program} init" first`,
-    )
+    throw usageError(`this folder has no hookledger.config.ts: run "${program} init" first`)
   if (!('next' in dependenciesOf(cwd))) {
     const folder = posix.dirname(config)
     const routes = `import { createBuyer } from 'hookledger/buyer'

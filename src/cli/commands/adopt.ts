@@ -7,13 +7,12 @@ import { resolve } from 'node:path'
 import { Adoption, type AdoptCheck } from '../../import/adopt/adopt.ts'
 import type { AdoptReport } from '../../import/adopt/adopt-run.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { command, usageError } from '../command.ts'
-import type { ExitCode } from '../exit-codes.ts'
+import { command } from '../command.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { plural } from '../format/table.ts'
 import { formatMoney } from '../../core/money.ts'
-import { actorOf, byArgs } from '../actor.ts'
+import { byArgs, requireBy } from '../actor.ts'
 import { interruptible } from '../shutdown.ts'
 
 /** The command. */
@@ -32,15 +31,12 @@ export const adoptCommand: CommandDef = command(
     ...byArgs,
   },
   async ({ args, out, world }) => {
-    const { reason, check } = args
-    if (check !== true && (reason === undefined || reason.trim() === ''))
-      throw usageError('--reason is missing: the audit log requires it')
-    const actor = args.actor ?? actorOf(world)
+    const by = args.check === true ? null : requireBy(world, args)
     return withDatabase(world, args.config, async (db, { parts }) => {
       const adoption = new Adoption(db, parts.config, resolve(world.cwd, args.file))
       const checked = await adoption.check((lines) => out.progress(`${lines} lines checked`))
       requireGood(out, args.file, checked)
-      if (check === true) {
+      if (by === null) {
         const { orders, events, totals, differing, differingCount } = checked
         out.result(
           { orders, events, totals, problems: [], differing_count: differingCount, differing },
@@ -53,7 +49,15 @@ export const adoptCommand: CommandDef = command(
         )
         return 0
       }
-      return adopting(out, adoption, checked, { reason: reason ?? '', actor })
+      return interruptible(async (signal) => {
+        const report = await adoption.write(checked, {
+          ...by,
+          signal,
+          onProgress: (lines) => out.progress(`${lines} lines adopted`),
+        })
+        out.result(report, reportText)
+        return report.complete ? 0 : 130
+      })
     })
   },
 )
@@ -67,23 +71,6 @@ function requireGood(out: Output, file: string, { problems, problemCount }: Adop
     'HKL_ADOPT_INVALID',
     `${plural(problemCount, 'line')} of ${file} cannot be adopted: nothing was written`,
   )
-}
-
-async function adopting(
-  out: Output,
-  adoption: Adoption,
-  checked: AdoptCheck,
-  by: { readonly reason: string; readonly actor: string },
-): Promise<ExitCode> {
-  return interruptible(async (signal) => {
-    const report = await adoption.write(checked, {
-      ...by,
-      signal,
-      onProgress: (lines) => out.progress(`${lines} lines adopted`),
-    })
-    out.result(report, reportText)
-    return report.complete ? 0 : 130
-  })
 }
 
 /** They are told one by one: "recorded already" would be untrue of them. */

@@ -1,6 +1,5 @@
 /** `hookledger dev`: everything in one go, with a simulation of the demo shop where it is asked for. */
 import type { CommandDef } from 'citty'
-import { HookledgerError } from '../../core/errors.ts'
 import { command, usageError } from '../command.ts'
 import { findConfigFile } from '../config-file.ts'
 import { defaultPort, DevSession } from '../dev/dev-session.ts'
@@ -77,8 +76,5 @@ export const devCommand: CommandDef = command(
 function ordersOf(text: string | undefined): number {
   const orders = Number(text ?? 300)
   if (Number.isInteger(orders) && orders > 0 && orders <= 100_000) return orders
-  throw new HookledgerError(
-    'HKL_CLI_USAGE',
-    `--orders must be a whole number from 1 to 100000, not "${text}"`,
-  )
+  throw usageError(`--orders must be a whole number from 1 to 100000, not "${text}"`)
 }

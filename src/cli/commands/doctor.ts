@@ -139,19 +139,6 @@ function doctorText(report: DoctorReport, style: Style): string {
   })
   const reason =
     report.accept_durability === null ? [] : [`acceptDurability: ${report.accept_durability}`]
-  const verdict = report.healthy
-    ? style.good('no problems found')
-    : style.bad(
-        plural(
-          report.found.length +
-            report.destinations.length +
-            report.fence.length +
-            report.catalogue.length +
-            report.orders.length +
-            report.connect.length,
-          'finding',
-        ),
-      )
   const roles = report.roles.map((line) => `${style.faint('note')} ${line}`)
   const destinations = [
     ...report.destinations,
@@ -160,6 +147,9 @@ function doctorText(report: DoctorReport, style: Style): string {
     ...report.connect,
   ].map((line) => `${style.warning('look at')} ${line}`)
   const fence = report.fence.map((line) => `${style.bad('breaks P1')} ${line}`)
+  const verdict = report.healthy
+    ? style.good('no problems found')
+    : style.bad(plural(lines.length + fence.length + destinations.length, 'finding'))
   return [
     ...report.sources.flatMap(needsText),
     ...lines,

@@ -30,16 +30,13 @@ export const graphCommand: CommandDef = command(
         `no workflow is named "${args.workflow}"${near === null ? `; the configuration has ${names.join(', ') || 'none'}` : `, did you mean "${near}"?`}`,
       )
     }
-    if (out.json)
-      out.rows(
-        chosen.map((each) => ({
-          workflow: each.name,
-          version: each.version,
-          mermaid: graph(each),
-        })),
-        () => '',
-      )
-    else out.text(chosen.map((each) => graph(each)).join('\n\n'))
+    const rows = chosen.map((each) => ({
+      workflow: each.name,
+      version: each.version,
+      mermaid: graph(each),
+    }))
+    if (out.json) out.rows(rows, () => '')
+    else out.text(rows.map(({ mermaid }) => mermaid).join('\n\n'))
     return 0
   },
 )

@@ -38,9 +38,6 @@ const stripeEvents: Readonly<Record<string, (options: EventOptions) => object>> 
   'customer.updated': factories.customerUpdated,
 }
 
-/** The providers whose events need no `--body`. */
-const builtInEvents: Readonly<Record<string, typeof stripeEvent>> = { stripe: stripeEvent }
-
 const mostTimes = 10_000
 const requestMs = 15_000
 
@@ -110,14 +107,14 @@ export const sendCommand: CommandDef = command(
     const { account } = args
     const merchant = await merchantOf(world, args)
     const provider = merchant?.provider ?? args.provider
-    if (args.body === undefined && !Object.hasOwn(builtInEvents, provider))
+    if (args.body === undefined && provider !== 'stripe')
       throw usageError(`there are no built-in events for "${args.provider}": pass --body FILE`)
     const { environment } = world
     const times = count('times', args.times, mostTimes) ?? 1
     const secret = args.secret ?? environment.value('STRIPE_WEBHOOK_SECRET') ?? developmentSecret
     const event =
       args.body === undefined
-        ? builtInEvents[provider]!(args.type, merchant?.sign ?? signer(secret), {
+        ? stripeEvent(args.type, merchant?.sign ?? signer(secret), {
             order: args.order ?? '1001',
             ...optional('amount', count('amount', args.amount, Number.MAX_SAFE_INTEGER)),
             ...optional('currency', args.currency),
@@ -201,11 +198,9 @@ async function post(url: string, event: TestEvent): Promise<string> {
     await response.arrayBuffer()
     return String(response.status)
   } catch (error) {
-    const cause =
-      error instanceof Error && error.cause instanceof Error && 'code' in error.cause
-        ? String(error.cause.code)
-        : 'no response'
-    return cause
+    return error instanceof Error && error.cause instanceof Error && 'code' in error.cause
+      ? String(error.cause.code)
+      : 'no response'
   }
 }
 

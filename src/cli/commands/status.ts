@@ -7,7 +7,6 @@ import { status, type StatusReport } from '../../operator/status/status.ts'
 import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { shadowText } from '../format/status-shadow.ts'
 import { reconciliationText } from '../format/status-reconciliation.ts'
 import { columns, duration, moment, plural, relative } from '../format/table.ts'
 import { neverRun } from '../../operator/status/never-run.ts'
@@ -130,6 +129,18 @@ function gatheringText(gathering: StatusReport['gathering']): string[] {
         `  ${each.budget}: circuit breaker open until ${moment(each.until)} after ${plural(each.failures, 'failure')} in a row`,
     ),
   ]
+}
+
+/** What is in shadow, and how the last comparison came out; empty where nothing is. */
+function shadowText(shadow: StatusReport['shadow']): string[] {
+  if (shadow === null) return []
+  const names = shadow.workflows.map(({ workflow, since }) => `${workflow} (${relative(since)})`)
+  const { last } = shadow
+  const compared =
+    last === null
+      ? 'not compared yet'
+      : `${plural(last.differences, 'difference')} in ${plural(last.subjects, 'subject')}, compared ${relative(last.compared_at)}`
+  return ['', `in shadow: ${names.join(', ')}; ${compared}: hookledger shadow list`]
 }
 
 function findingsText(report: StatusReport): string[] {

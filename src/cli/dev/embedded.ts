@@ -7,12 +7,7 @@ import { startEmbeddedPostgres, type EmbeddedPostgres } from '../../dev/postgres
 import { tellFailure } from '../failure.ts'
 
 /** A database server that is kept running. */
-export interface KeptPostgres {
-  /** The owner's URL, with its password. */
-  readonly url: string
-  /** Stops it for good. */
-  stop(mode?: 'fast' | 'immediate'): Promise<void>
-}
+export type KeptPostgres = Pick<EmbeddedPostgres, 'url' | 'stop'>
 
 /** Who is told of it. */
 export interface KeepOptions {

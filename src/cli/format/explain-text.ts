@@ -15,7 +15,6 @@ import { openStates } from '../../operator/outbox/operations.ts'
 import { nextStep, operationName, unmetAction } from '../../operator/outbox/story.ts'
 import type { OperationRecord } from '../../operator/outbox/views.ts'
 import type { Style } from './output.ts'
-import { topUpLines } from './top-up-lines.ts'
 import { columns, moment, relative } from './table.ts'
 
 /** The text of an explanation. */
@@ -82,6 +81,22 @@ function freePlanLine({ subject, entitlements, due }: Explanation['free_plan'][n
     ...Object.entries(due).map(([credit, amount]) => `${amount} ${credit} not yet drawn`),
   ]
   return [`${subject} is on it`, ...parts].join(', ')
+}
+
+/** One line for each rule, then one for each purchase with a saved card. */
+function topUpLines({ top_ups: rules, card_purchases: purchases }: Explanation): string[] {
+  return [
+    ...rules.map(
+      (rule) =>
+        `${rule.subject} buys ${rule.quantity} ${rule.product} below ${rule.below} ${rule.credit}: ` +
+        `${rule.state}${rule.stop_reason === null ? '' : ` (${rule.stop_reason})`}, ` +
+        `${rule.bought_this_month} of ${rule.max_per_month} this month, set by ${rule.set_by} ${moment(rule.set_at)}`,
+    ),
+    ...purchases.map(
+      (each) =>
+        `${moment(each.started_at)} ${each.credit === null ? 'buy' : 'top-up'} of ${each.quantity} ${each.product}: ${each.outcome} (${each.operation_id})`,
+    ),
+  ]
 }
 
 function creditLine(entry: Explanation['credit_history'][number]): string {

@@ -1,27 +1,15 @@
 /** What a pass did, for a person: what it went through, and what a person is asked to look at. Pure. */
+import type { ReconcileReport, RunReport } from '../../reconciliation/report.ts'
 import type { Parts } from '../project.ts'
 import type { Style } from './output.ts'
 import { columns, duration, moment, plural } from './table.ts'
 
 type Reconciler = Awaited<ReturnType<Parts['reconciler']>>
-type PassReport = Awaited<ReturnType<Reconciler['run']>>
-type RunReport = PassReport['runs'][number]
 type PassProgress = Parameters<NonNullable<Parameters<Reconciler['run']>[0]['onProgress']>>[0]
 
 /** One source of a pass; the keys are what `--json` prints. */
-export interface RunView {
+export interface RunView extends Omit<RunReport, 'runId' | 'startedAt' | 'finishedAt'> {
   readonly run_id: string
-  readonly source: string
-  readonly how: string
-  readonly state: string
-  readonly error: string | null
-  /** By kind of record. */
-  readonly coverage: RunReport['coverage']
-  readonly calls: number
-  readonly injected: number
-  readonly opened: number
-  readonly closed: number
-  readonly repaired: number
   readonly started_at: string
   readonly finished_at: string
 }
@@ -33,7 +21,7 @@ export interface PassView {
 }
 
 /** What `--json` prints. */
-export function reportView({ complete, runs }: PassReport): PassView {
+export function reportView({ complete, runs }: ReconcileReport): PassView {
   return {
     complete,
     runs: runs.map(({ runId, startedAt, finishedAt, ...run }) => ({

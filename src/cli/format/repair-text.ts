@@ -58,11 +58,7 @@ function offerLine({ choice, does }: ChoiceOffer): string {
 /** What a repair came to, for a person. */
 export function reportText(given: RepairReport, style: Style): string {
   const { outcome, findingId } = given
-  const { repair, plan, problem } = printableData({
-    repair: given.repair,
-    plan: given.plan,
-    problem: given.problem,
-  })
+  const { repair, plan, problem } = printableData(given)
   if (repair === null || outcome === 'agreed')
     return `the records now match: nothing was changed, and finding ${findingId.slice(0, 8)} is closed`
   const order = repair.orderId
