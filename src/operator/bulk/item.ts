@@ -48,7 +48,7 @@ export async function doItem(
     await answerItem(db.schema, tx, bulk, item, done)
     isAnswered = true
   }
-  await actOn(parts, bulk, item, answer)
+  await actOn({ parts, bulk, item, answer })
   if (!isAnswered) await answerAlone(db, bulk, item, done)
 }
 
@@ -118,35 +118,31 @@ async function holdItem(
   if (rows.length === 0) throw new Overtaken()
 }
 
-type Answering = (tx: Executor) => Promise<void>
+/** A target in hand. */
+interface Turn {
+  readonly parts: AdminContext
+  readonly bulk: RunningBulk
+  readonly item: BulkItem
+  readonly answer: (tx: Executor) => Promise<void>
+}
 
-function actOn(
-  parts: AdminContext,
-  bulk: RunningBulk,
-  item: BulkItem,
-  answer: Answering,
-): Promise<void> {
-  const { work } = bulk
+function actOn(turn: Turn): Promise<void> {
+  const { work } = turn.bulk
   switch (work.act) {
     case 'replay':
-      return replay(parts, bulk, item, answer)
+      return replay(turn)
     case 'retry':
     case 'discard':
-      return onOperation(parts, bulk, item, { act: work.act, answer })
+      return onOperation(turn, work.act)
     case 'repair':
-      return repair(parts, bulk, item, { choice: work.details.choice, answer })
+      return repair(turn, work.details.choice)
     case 'assign':
     case 'dismiss':
-      return onFinding(parts, bulk, item, { work, answer })
+      return onFinding(turn, work)
   }
 }
 
-async function replay(
-  parts: AdminContext,
-  bulk: RunningBulk,
-  item: BulkItem,
-  answer: Answering,
-): Promise<void> {
+async function replay({ parts, bulk, item, answer }: Turn): Promise<void> {
   const { target, was } = item
   const before = (tx: Executor): Promise<void> => holdItem(parts.database().schema, tx, bulk, item)
   const after = async (tx: Executor, result: unknown): Promise<void> => {
@@ -164,10 +160,8 @@ async function replay(
 }
 
 async function onOperation(
-  parts: AdminContext,
-  bulk: RunningBulk,
-  { target, was }: BulkItem,
-  { act, answer }: { readonly act: 'retry' | 'discard'; readonly answer: Answering },
+  { parts, bulk, item: { target, was }, answer }: Turn,
+  act: 'retry' | 'discard',
 ): Promise<void> {
   const id = idOf(target)
   const db = parts.database()
@@ -181,16 +175,8 @@ async function onOperation(
 }
 
 async function onFinding(
-  parts: AdminContext,
-  bulk: RunningBulk,
-  { target }: BulkItem,
-  {
-    work,
-    answer,
-  }: {
-    readonly work: Extract<BulkWork, { readonly act: 'assign' | 'dismiss' }>
-    readonly answer: Answering
-  },
+  { parts, bulk, item: { target }, answer }: Turn,
+  work: Extract<BulkWork, { readonly act: 'assign' | 'dismiss' }>,
 ): Promise<void> {
   const db = parts.database()
   const id = idOf(target)
@@ -209,12 +195,7 @@ async function onFinding(
 }
 
 /** Each plan is made as its turn comes: what it changes is what both sides say then. */
-async function repair(
-  parts: AdminContext,
-  bulk: RunningBulk,
-  { target }: BulkItem,
-  { choice, answer }: { readonly choice: string | null; readonly answer: Answering },
-): Promise<void> {
+async function repair({ parts, bulk, item, answer }: Turn, choice: string | null): Promise<void> {
   let isDone = false
   const after = async (tx: Executor, result: unknown): Promise<void> => {
     const { kind } = (result ?? {}) as { readonly kind?: unknown }
@@ -226,7 +207,7 @@ async function repair(
   const { config, signals } = parts
   const db = guarded(parts.database(), { after })
   const repairs = await repairsOf({ db, config, signals, features: await parts.features() })
-  await repairs.apply(idOf(target), bulk, { choice: choice ?? undefined })
+  await repairs.apply(idOf(item.target), bulk, { choice: choice ?? undefined })
 }
 
 function idOf(target: string): string {

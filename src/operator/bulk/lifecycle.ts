@@ -61,8 +61,8 @@ export async function planBulk(
       values: [bulkId, targets.map(({ target }) => target), targets.map(({ was }) => was)],
       withinMs: planMs,
     })
-    const act = { name: 'bulk plan', bulkId, details: { act: work.act, targets: targets.length } }
-    await record(s, tx, act, by)
+    const details = { act: work.act, targets: targets.length }
+    await recordAction(s, tx, { action: 'bulk plan', target: `bulk:${bulkId}`, by, details })
     return readBulk(over(db, tx), bulkId)
   })
 }
@@ -201,12 +201,8 @@ function step(
       values: [bulkId, by.actor],
     })
     const { done, failed, pending } = bulk
-    await record(
-      db.schema,
-      tx,
-      { name, bulkId, details: { from: bulk.state, done, failed, pending } },
-      by,
-    )
+    const details = { from: bulk.state, done, failed, pending }
+    await recordAction(db.schema, tx, { action: name, target: `bulk:${bulkId}`, by, details })
     return readBulk(over(db, tx), bulkId)
   })
 }
@@ -229,22 +225,4 @@ function requireTyped(bulk: BulkView, typed: string): void {
     'HKL_API_CONFIRM',
     `nothing was done: type ${bulk.confirm} (the number of targets) to confirm`,
   )
-}
-
-async function record(
-  s: string,
-  tx: Executor,
-  act: {
-    readonly name: string
-    readonly bulkId: string
-    readonly details: Readonly<Record<string, unknown>>
-  },
-  by: BulkBy,
-): Promise<void> {
-  await recordAction(s, tx, {
-    action: act.name,
-    target: `bulk:${act.bulkId}`,
-    by,
-    details: act.details,
-  })
 }

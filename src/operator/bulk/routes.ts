@@ -38,6 +38,7 @@ async function withSample(db: Database, view: BulkView): Promise<View<typeof bul
 }
 
 const params = z.strictObject({ bulk_id: z.uuid() })
+const confirmedBody = z.strictObject({ reason: bulkReason, confirm: confirmText })
 
 export const bulkRoutes: readonly ApiRoute[] = [
   defineRoute({
@@ -98,11 +99,7 @@ export const bulkRoutes: readonly ApiRoute[] = [
     path: '/bulk/{bulk_id}/start',
     permission: 'operate',
     summary: 'Start a bulk action that you planned. `confirm` is the number of targets.',
-    shape: {
-      params,
-      body: z.strictObject({ reason: bulkReason, confirm: confirmText }),
-      answer: bulkWithSample,
-    },
+    shape: { params, body: confirmedBody, answer: bulkWithSample },
     handle: async (context, { params: { bulk_id: id }, body }) => {
       const { db, parts } = context
       const typed = { ...by(context, body), confirm: body.confirm }
@@ -116,11 +113,7 @@ export const bulkRoutes: readonly ApiRoute[] = [
     path: '/bulk/{bulk_id}/approve',
     permission: 'approve',
     summary: "Approve and run another operator's bulk action. `confirm` is the number of targets.",
-    shape: {
-      params,
-      body: z.strictObject({ reason: bulkReason, confirm: confirmText }),
-      answer: bulkWithSample,
-    },
+    shape: { params, body: confirmedBody, answer: bulkWithSample },
     handle: async (context, { params: { bulk_id: id }, body }) => {
       const { db, parts } = context
       const typed = { ...by(context, body), confirm: body.confirm }

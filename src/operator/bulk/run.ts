@@ -76,23 +76,16 @@ export function wakeBulk(parts: AdminContext): void {
 /** One turn over everything that runs; resolves whether there may be more to do. */
 export async function runBulk(parts: AdminContext): Promise<boolean> {
   const db = parts.database()
-  const running = await db.query<RunningBulk & BulkRow>({
+  const running = await db.query<Omit<RunningBulk, 'work'> & BulkWork>({
     text: `select bulk_id::text as bulk_id, act, filter, details, reason, actor from ${db.schema}bulk_acts
       where state = 'running' order by started_at limit 10`,
     repeated: true,
   })
   let more = false
-  for (const { bulk_id, reason, actor, act, filter, details } of running) {
-    const work = { act, filter, details } as unknown as BulkWork
+  for (const { bulk_id, reason, actor, ...work } of running) {
     if (await runChunk(parts, { bulk_id, reason, actor, work })) more = true
   }
   return more
-}
-
-interface BulkRow {
-  readonly act: string
-  readonly filter: object
-  readonly details: object
 }
 
 /** Resolves whether there was anything left: what another process has in hand is its own to end. */

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../outbox/acts.ts'
 import type { RedecisionPlan } from '../../repair/redecide/redecide-plan.ts'
 import { createRedecider, type Redecider } from '../../repair/redecide/run.ts'
 import { stableText } from '../../workflow/difference.ts'
@@ -127,27 +128,27 @@ export const redecideRoutes: readonly ApiRoute[] = [
     handle: async (context, { params, body }) => {
       const { event_key: key } = await requireEvent(context.db, params)
       const redecider = await redeciderOf(context)
-      const request = { event: { id: `event:${key}` }, by: by(context, body), body }
+      const event = { id: `event:${key}` }
+      const why = by(context, body)
       try {
-        return await redecide(redecider, request)
+        return await redecide(redecider, event, why, body)
       } catch (error) {
-        const first = await firstOne(redecider, request, error)
-        if (first === null) throw error
-        return recorded(first)
+        // What differs may be what somebody else has just done by the very same plan: then that is the answer.
+        const code = error instanceof HookledgerError ? error.code : null
+        if (code !== 'HKL_REPAIR_CHANGED' && code !== 'HKL_REPAIR_IMPOSSIBLE') throw error
+        const again = await redecider.plan(event, why).catch(() => null)
+        if (again?.kind !== 'recorded') throw error
+        return recorded(again.decision)
       }
     },
   }),
 ]
 
-interface RedecideRequest {
-  readonly event: { readonly id: string }
-  readonly by: { readonly reason: string; readonly actor: string }
-  readonly body: { readonly plan_id: string; readonly confirm: string }
-}
-
 async function redecide(
   redecider: Redecider,
-  { event, by: why, body }: RedecideRequest,
+  event: { readonly id: string },
+  why: ActReason,
+  body: { readonly plan_id: string; readonly confirm: string },
 ): Promise<z.input<typeof redecided>> {
   const planned = await redecider.plan(event, why)
   if (planned.kind === 'recorded') return recorded(planned.decision)
@@ -161,18 +162,6 @@ async function redecide(
   const applied = await redecider.apply(planned, why)
   if (applied.kind === 'recorded') return recorded(applied.decision)
   return { outcome: 'redecided', decision_id: applied.decisionId, order_id: plan.order.id }
-}
-
-/** What differs may be what somebody else has just done by the very same plan: then that is the answer. */
-async function firstOne(
-  redecider: Redecider,
-  { event, by: why }: RedecideRequest,
-  error: unknown,
-): Promise<{ readonly decision_id: string; readonly order_id: string | null } | null> {
-  const code = error instanceof HookledgerError ? error.code : null
-  if (code !== 'HKL_REPAIR_CHANGED' && code !== 'HKL_REPAIR_IMPOSSIBLE') return null
-  const again = await redecider.plan(event, why).catch(() => null)
-  return again?.kind === 'recorded' ? again.decision : null
 }
 
 function recorded(decision: {
