@@ -90,12 +90,8 @@ export async function listBulk(
     text: bulkListStatement(db.schema),
     values: [state ?? null, after?.[0] ?? null, after?.[1] ?? null, limit + 1],
   })
-  return pageOf(
-    rows,
-    limit,
-    ({ cursor: at, bulk_id: id }) => [at, id],
-    (row) => fromRow(bulkView, row),
-  )
+  const { items, next } = pageOf(rows, limit, ({ cursor: at, bulk_id: id }) => [at, id])
+  return { items: items.map((row) => fromRow(bulkView, row)), next }
 }
 
 /** The statement of the list, exported so that its plan can be asserted. */
@@ -112,20 +108,18 @@ export async function listBulkItems(
   { state, cursor, limit }: PageRequest & { readonly state?: BulkItemView['state'] | undefined },
 ): Promise<Page<BulkItemView>> {
   const after = readCursor(cursor, [cursorForms.bigint])
-  const rows = await db.query<{ number: number; target: string; place: string | null }>({
-    text: bulkItemsStatement(db.schema),
-    values: [bulkId, state ?? null, after?.[0] ?? '-1', limit + 1],
-  })
-  return pageOf(
-    rows,
-    limit,
-    ({ number }) => [String(number)],
-    (row) =>
-      fromRow(bulkItemView, {
-        ...row,
-        reference: row.place && { kind: row.target.split(':')[0], id: row.place },
-      }),
+  const items = await queryView(
+    db,
+    bulkItemView,
+    {
+      text: bulkItemsStatement(db.schema),
+      values: [bulkId, state ?? null, after?.[0] ?? '-1', limit + 1],
+    },
+    ({ target, place }: { target: string; place: string | null }) => ({
+      reference: place && { kind: target.split(':')[0], id: place },
+    }),
   )
+  return pageOf(items, limit, ({ number }) => [String(number)])
 }
 
 /** The statement of the targets, exported so that its plan can be asserted. */

@@ -9,7 +9,18 @@ import { textFilter } from '../shared/inputs.ts'
 import { defineList } from '../shared/list.ts'
 import { cursorForms, pageOf, pastPrefix, readCursor, stopOf } from '../shared/pager.ts'
 import { addressesOf } from './addresses.ts'
-import { customerStatus, isSubscriptionSql, statusSql } from './status.ts'
+
+/** In order of precedence: a subscription that needs attention hides a healthy one, and that an ended one. */
+const customerStatus = z.enum([
+  'unpaid',
+  'past_due',
+  'paused',
+  'active',
+  'trialing',
+  'pending',
+  'ended',
+  'expired',
+])
 
 const listedCustomer = z.strictObject({
   subject: text,
@@ -26,6 +37,16 @@ const listedCustomer = z.strictObject({
 
 type CustomerRow = Pick<z.output<typeof listedCustomer>, 'subject' | 'plan' | 'status'> & {
   held: AccessRow[]
+}
+
+/** The condition for the row `o` of `orders`. */
+const isSubscriptionSql = `o.workflow like 'billing-%-subscription'`
+
+/** SQL for the status of a subject. Null without a subscription. */
+function statusSql(s: string, subject: string): string {
+  const statuses = `'{${customerStatus.options.join()}}'::text[]`
+  return `(select o.state from ${s}orders o where o.subject = any (${mergedSubjectsSql(s, subject)})
+    and ${isSubscriptionSql} and o.state = any (${statuses}) order by array_position(${statuses}, o.state collate "default") limit 1)`
 }
 
 /** Where a subject can be known. Each column has an index. */
@@ -114,12 +135,6 @@ export const customerList = defineList({
         status,
       }
     })
-    return pageOf(
-      customers,
-      limit,
-      (last) => [last.subject],
-      (row) => row,
-      stop,
-    )
+    return pageOf(customers, limit, (last) => [last.subject], stop)
   },
 })

@@ -72,9 +72,14 @@ async function isAnyBefore(db: Database, number: bigint): Promise<boolean> {
   return rows.length > 0
 }
 
-/** The statement that reads a stretch, exported so that its plan can be asserted. */
-export function stretchStatement(s: string): string {
-  return `select * from (
+function readStretch(
+  db: Database,
+  filter: DeliveryFilter,
+  { from, before }: { readonly from: bigint; readonly before: bigint },
+  limit: number,
+): Promise<DeliveryRow[]> {
+  const s = db.schema
+  const sql = `select * from (
       select d.delivery_id, concat_ws(':', n.provider, n.provider_account, n.environment) as source, d.event_id, e.event_type,
         case when exists (select 1 from ${s}deliveries b where b.source_id = d.source_id and b.event_id = d.event_id
           and b.delivery_id < d.delivery_id) then 'duplicate' else 'new' end as verdict,
@@ -87,14 +92,6 @@ export function stretchStatement(s: string): string {
         and ($6::timestamptz is null or d.received_at < $6::timestamptz)) c
     where $7::text is null or verdict = $7
     order by delivery_id desc limit $3`
-}
-
-function readStretch(
-  db: Database,
-  filter: DeliveryFilter,
-  { from, before }: { readonly from: bigint; readonly before: bigint },
-  limit: number,
-): Promise<DeliveryRow[]> {
   const values = [
     from.toString(),
     before.toString(),
@@ -105,7 +102,7 @@ function readStretch(
     filter.verdict ?? null,
   ]
   return db.transaction(
-    (tx) => queryView(tx, listedDelivery, { text: stretchStatement(db.schema), values }),
+    (tx) => queryView(tx, listedDelivery, { text: sql, values }),
     // the index by number finds ranges of pages, which only a bitmap can tell
     { setup: `${keyedPlans}; set local enable_bitmapscan = on` },
   )

@@ -4,7 +4,6 @@
  * looked for in a bounded stretch, whatever the size of the inbox and of a backlog.
  */
 import { z } from 'zod'
-import { HookledgerError } from '../../core/errors.ts'
 import type { Executor, Value } from '../../postgres/executor.ts'
 import { period, textFilter } from '../shared/inputs.ts'
 import type { ListRequest } from '../shared/list.ts'
@@ -172,8 +171,6 @@ function keptAs(
     case 'dead':
     case 'ignored':
       return [whole(`inbox_${state}`)]
-    default:
-      throw new HookledgerError('HKL_API_INPUT_INVALID', 'state: there is no such state')
   }
 }
 

@@ -41,13 +41,7 @@ export const eventList = defineList({
           from ${db.schema}webhook_inbox v where v.event_key = any ($1::bigint[]) order by v.event_key desc`,
           values: [keys],
         })
-        return pageOf(
-          rows,
-          filter.limit,
-          (row) => [row.event_key],
-          (row) => row,
-          stop,
-        )
+        return pageOf(rows, filter.limit, (row) => [row.event_key], stop)
       },
       // Time ranges use a block range index, which needs a bitmap scan.
       { setup: `${keyedPlans}; set local enable_bitmapscan = on` },

@@ -66,13 +66,8 @@ export async function readPage<Schema extends z.ZodObject, Selected extends Row 
         from (select t.* ${from()} limit ${bind(request.limit + 1)}) t ${query.joins ?? ''} ${order}`,
       values,
     })
-    return pageOf(
-      rows,
-      request.limit,
-      (row) => row.cursor,
-      (row) => fromRow(view, { ...row, ...extend?.(row) }),
-      stop,
-    )
+    const { items, next } = pageOf(rows, request.limit, (row) => row.cursor, stop)
+    return { items: items.map((row) => fromRow(view, { ...row, ...extend?.(row) })), next }
   }
   return db.transaction(
     read,
@@ -118,17 +113,16 @@ export interface Page<Item> {
  * Builds a page from up to `limit + 1` rows. The extra row shows that another page follows. Without
  * it, the next page continues where a bounded scan stopped.
  */
-export function pageOf<Row, Item>(
-  rows: readonly Row[],
+export function pageOf<Item>(
+  rows: readonly Item[],
   limit: number,
-  cursorOf: (last: Row) => readonly string[],
-  view: (row: Row) => Item,
+  cursorOf: (last: Item) => readonly string[],
   stopped: readonly string[] | null = null,
 ): Page<Item> {
   const shown = rows.slice(0, limit)
   const last = shown.at(-1)
   const from = rows.length > limit && last !== undefined ? cursorOf(last) : stopped
-  return { items: shown.map(view), next: from === null ? null : writeCursor(from) }
+  return { items: shown, next: from === null ? null : writeCursor(from) }
 }
 
 /** The most rows that one page scans for a filter without an index. */
