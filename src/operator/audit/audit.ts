@@ -6,7 +6,7 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { count, flag, text, type View } from '../shared/columns.ts'
-import { counted, type Count } from '../shared/row-values.ts'
+import { counted } from '../shared/row-values.ts'
 import { acceptedChecks } from './acceptance.ts'
 import type { AuditCheck, AuditLimits } from './check.ts'
 import { checkpointChecks } from './checkpoints.ts'
@@ -82,6 +82,8 @@ export async function audit(
   return { holds: checks.every((each) => each.holds), checks }
 }
 
+type ViolationRow = { key: string; detail: string; total: string; known: string; is_known: boolean }
+
 /** Runs one check. */
 export async function runCheck(
   db: Database,
@@ -89,11 +91,12 @@ export async function runCheck(
   limits: AuditLimits,
 ): Promise<AuditResult> {
   const started = performance.now()
-  const base = { promise: check.promise, check: check.name, says: check.holds }
+  let rows: ViolationRow[] = []
+  let skipped: string | null = null
   try {
-    const rows = await db.transaction(
+    rows = await db.transaction(
       (tx) =>
-        tx.query<{ key: string; detail: string; total: string; known: string; is_known: boolean }>({
+        tx.query<ViolationRow>({
           text: `with v as materialized (${check.sql(db.schema, db.schemaName)}),
             w as materialized (select v.key, v.detail, ${isKnown(check, db.schema)} as is_known from v)
             select key, detail, is_known, (select count(*) from w where not is_known) as total,
@@ -103,32 +106,22 @@ export async function runCheck(
         }),
       { setup: settingsOf(check) },
     )
-    const violations = counted(rows[0]?.total)
-    const examples = rows.flatMap((row) =>
-      row.is_known ? [] : [{ key: row.key, detail: row.detail }],
-    )
-    return {
-      ...base,
-      holds: violations === 0,
-      violations,
-      known: counted(rows[0]?.known),
-      examples,
-      skipped: null,
-      duration_ms: since(started),
-    }
   } catch (error) {
     // insufficient_privilege: this role cannot see it, which is not the same as broken
     if (sqlstateOf(error) !== '42501') throw error
-    const skipped = `this role may not read what it needs (${describeDatabaseError(error)})`
-    return {
-      ...base,
-      holds: true,
-      violations: 0,
-      known: 0,
-      examples: [],
-      skipped,
-      duration_ms: since(started),
-    }
+    skipped = `this role may not read what it needs (${describeDatabaseError(error)})`
+  }
+  const violations = counted(rows[0]?.total)
+  return {
+    promise: check.promise,
+    check: check.name,
+    says: check.holds,
+    holds: violations === 0,
+    violations,
+    known: counted(rows[0]?.known),
+    examples: rows.flatMap((row) => (row.is_known ? [] : [{ key: row.key, detail: row.detail }])),
+    skipped,
+    duration_ms: Math.ceil(performance.now() - started),
   }
 }
 
@@ -152,8 +145,4 @@ function settingsOf(check: AuditCheck): string {
     'set local jit = off',
     ...(check.onHeap === true ? [heap] : []),
   ].join('; ')
-}
-
-function since(started: number): Count {
-  return Math.ceil(performance.now() - started)
 }

@@ -1,8 +1,9 @@
 /** Every promise as queries, asked of the database at this moment. */
 import { z } from 'zod'
+import type { ResolvedConfig } from '../../config/options.ts'
 import { cached } from '../shared/cached.ts'
-import { flag, text, time, type View } from '../shared/columns.ts'
-import { defineRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
+import { flag, text, time } from '../shared/columns.ts'
+import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { requiredTime } from '../shared/row-values.ts'
 import { appOrderChecks } from './app-orders.ts'
 import { audit, auditResult, defaultAuditLimits } from './audit.ts'
@@ -23,30 +24,16 @@ const answer = z.strictObject({
 })
 
 /** Whole tables are read: whoever asks while an answer is made, or within a minute, gets that one. */
-const answers = new WeakMap<object, ReturnType<typeof cached<View<typeof answer>>>>()
-
-function askPromises({ db, parts }: ApiContext): Promise<View<typeof answer>> {
-  const known = answers.get(parts)
-  const ask =
-    known ??
-    cached(60_000, async (asked) => {
-      const now = await asked.query<{ at: Date }>({ text: 'select now() as at', values: [] })
-      const limits = { ...defaultAuditLimits, pendingMs: parts.config.limits.deferralMs }
-      const { holds, checks } = await audit(
-        asked,
-        limits,
-        undefined,
-        appOrderChecks(parts.config.orders),
-      )
-      const promises = Object.entries(promiseNames).map(([promise, name]) => {
-        const own = checks.filter((each) => each.promise === promise)
-        return { promise, name, holds: own.every((each) => each.holds), checks: own }
-      })
-      return { asked_at: requiredTime(now[0]?.at ?? new Date()), holds, promises }
-    })
-  answers.set(parts, ask)
-  return ask(db)
-}
+const askPromises = cached(60_000, async (db, config: ResolvedConfig) => {
+  const now = await db.query<{ at: Date }>({ text: 'select now() as at', values: [] })
+  const limits = { ...defaultAuditLimits, pendingMs: config.limits.deferralMs }
+  const { holds, checks } = await audit(db, limits, undefined, appOrderChecks(config.orders))
+  const promises = Object.entries(promiseNames).map(([promise, name]) => {
+    const own = checks.filter((each) => each.promise === promise)
+    return { promise, name, holds: own.every((each) => each.holds), checks: own }
+  })
+  return { asked_at: requiredTime(now[0]?.at ?? new Date()), holds, promises }
+})
 
 export const auditRoutes: readonly ApiRoute[] = [
   defineRoute({
@@ -56,6 +43,6 @@ export const auditRoutes: readonly ApiRoute[] = [
     summary:
       'Run the integrity checks of `hookledger audit`. They read whole tables, so the result is cached for a minute.',
     shape: { answer },
-    handle: askPromises,
+    handle: ({ db, parts }) => askPromises(db, parts.config),
   }),
 ]

@@ -41,15 +41,7 @@ const cuts: Readonly<Record<ActivityWindow, { readonly step: number; readonly bu
 /** A commit may take so long to be seen after the moment that stands in its rows, in milliseconds. */
 const lateMs = 120_000
 
-const nothing: ActivityFigures = Object.freeze({
-  received: 0,
-  decided: 0,
-  ignored: 0,
-  duplicates: 0,
-  failed: 0,
-  sent: 0,
-  rejected: 0,
-})
+const nothing: ActivityFigures = Object.freeze(totalOf([]))
 
 /** The statement, exported so that its plan can be asserted: $1 seconds of a bucket, $2 the first moment. */
 export function activityStatement(s: string): string {
@@ -138,18 +130,10 @@ function figuresOf(counts: ReadonlyMap<string, number>): ActivityFigures {
 
 /** The sum over buckets. */
 export function totalOf(buckets: readonly ActivityFigures[]): ActivityFigures {
-  return buckets.reduce(
-    (sum, each) => ({
-      received: sum.received + each.received,
-      decided: sum.decided + each.decided,
-      ignored: sum.ignored + each.ignored,
-      duplicates: sum.duplicates + each.duplicates,
-      failed: sum.failed + each.failed,
-      sent: sum.sent + each.sent,
-      rejected: sum.rejected + each.rejected,
-    }),
-    nothing,
-  )
+  const totals = activityFigures
+    .keyof()
+    .options.map((name) => [name, buckets.reduce((sum, each) => sum + each[name], 0)])
+  return Object.fromEntries(totals) as ActivityFigures
 }
 
 async function databaseNow(db: Database): Promise<number> {

@@ -54,7 +54,7 @@ export function adviceOf(facts: AdviceFacts): Advice[] {
   ]
 }
 
-function advice(code: string, text: string, about: Reference | null = null): Advice {
+export function advice(code: string, text: string, about: Reference | null = null): Advice {
   return { code, text, kind: about?.kind ?? null, id: about?.id ?? null }
 }
 

@@ -190,19 +190,14 @@ const families: readonly Omit<GaugeFigures, 'values'>[] = [
   },
 ]
 
-/** The statement, exported so that its plan can be asserted. */
-export function gaugesStatement(s: string): string {
-  const rows = Object.entries(single).map(
-    ([name, { sql }]) =>
-      `select '${name}' as family, array[]::text[] as labels, (${sql(s)})::double precision as value`,
-  )
-  return `${rows.join('\nunion all ')}\nunion all ${labeled(s)}`
-}
-
 /** Reads all figures at once. */
 export async function gauges(db: Database): Promise<readonly GaugeFigures[]> {
+  const singles = Object.entries(single).map(
+    ([name, { sql }]) =>
+      `select '${name}' as family, array[]::text[] as labels, (${sql(db.schema)})::double precision as value`,
+  )
   const rows = await db.query<{ family: string; labels: string[]; value: number | null }>({
-    text: gaugesStatement(db.schema),
+    text: [...singles, labeled(db.schema)].join('\nunion all '),
   })
   const valuesOf = (name: string): GaugeFigures['values'] =>
     rows

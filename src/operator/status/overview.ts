@@ -4,6 +4,7 @@
  */
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
+import { wordsOf } from '../../core/labels.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/migrate.ts'
 import { gatheringStatus } from '../events/looks.ts'
@@ -11,9 +12,8 @@ import { frequentCheckpoints, reconciliationStatus } from '../findings/reconcili
 import { destinationStatus } from '../outbox/destinations.ts'
 import { count, text, type View } from '../shared/columns.ts'
 import { activityFigures, totalOf, type Activity } from './activity.ts'
-import { adviceOf, adviceView, type Advice } from './advice.ts'
+import { advice, adviceOf, adviceView, type Advice } from './advice.ts'
 import { moneyFindingKinds } from '../../billing/checks/money/kinds.ts'
-import { moneyAdvice } from './money-advice.ts'
 import { neverRun } from './never-run.ts'
 import {
   findingCounts,
@@ -93,12 +93,9 @@ export async function overview(
     ...adviceOf({ ...facts, firsts, rejections, wentBack: firsts.went_back !== null }).filter(
       (each) => !isRepeat(each, facts),
     ),
-    ...unchecked.map((text) => ({
-      code: text.includes('never been reconciled') ? 'never_reconciled' : 'never_checked',
-      text,
-      kind: null,
-      id: null,
-    })),
+    ...unchecked.map((text) =>
+      advice(text.includes('never been reconciled') ? 'never_reconciled' : 'never_checked', text),
+    ),
   ]
   return {
     ...facts,
@@ -112,6 +109,31 @@ export async function overview(
     rejections,
     shadow,
   }
+}
+
+/**
+ * The open findings of the money checks, which the overview shows before anything else.
+ * One line per kind, which leads to the finding that is due first.
+ */
+async function moneyAdvice(
+  db: Database,
+  { by_kind: counts }: OverviewFacts['findings'],
+): Promise<Advice[]> {
+  const open = (kind: string): number =>
+    counts.reduce((sum, each) => sum + (each.kind === kind ? each.open : 0), 0)
+  const kinds = moneyFindingKinds.filter((kind) => open(kind) > 0)
+  if (kinds.length === 0) return []
+  const firsts = await db.query<{ kind: string; id: string }>({
+    text: `select distinct on (kind) kind, finding_id::text as id from ${db.schema}findings
+      where state in ('open', 'repairing') and kind = any ($1::text[]) order by kind, due_at, finding_id`,
+    values: [kinds],
+  })
+  return kinds.map((kind) => ({
+    code: 'money_differs',
+    text: `${wordsOf(kind)}: ${open(kind)} ${open(kind) === 1 ? 'finding' : 'findings'}`,
+    kind: 'finding',
+    id: firsts.find((each) => each.kind === kind)?.id ?? null,
+  }))
 }
 
 /** Whether a line would only count again what the lines about money or about an unserved customer say. */
