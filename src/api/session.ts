@@ -90,12 +90,7 @@ export function sessionRoutes(
       permission: 'administer',
       summary: 'List active sessions.',
       shape: { answer: z.strictObject({ items: z.array(sessionView) }) },
-      handle: async ({ door }) => ({
-        items: ((await door.sessions?.list()) ?? []).map((each) => ({
-          ...each,
-          roles: [...each.roles],
-        })),
-      }),
+      handle: async ({ door }) => ({ items: (await door.sessions?.list()) ?? [] }),
     }),
     defineRoute({
       method: 'POST',

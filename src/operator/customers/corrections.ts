@@ -16,7 +16,7 @@ import { standings } from '../../billing/rules/subscription/decide.ts'
 import { requireKnown } from '../../config/config-problem.ts'
 import type { SubjectActor } from '../../workflow/subject-acts.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
-import { by, idText, reasonText } from '../shared/inputs.ts'
+import { by, idText, orderParams, reasonText } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
 const takenView = z.strictObject({
@@ -99,7 +99,6 @@ const takeTerms = z.strictObject({
   credit: idText,
   amount: z.number().int().min(1),
 })
-const orderParams = z.strictObject({ order_id: idText })
 const moveTerms = z.strictObject({ to: idText, keep_customer: z.boolean().optional() })
 
 const taken = ({ balance, replayed }: TakeBack): View<typeof takenView> => ({

@@ -5,10 +5,8 @@
 import { z } from 'zod'
 import { applyErasure, planErasure } from '../../app/erase.ts'
 import { count, flag, text } from '../shared/columns.ts'
-import { idText, reasonText, requireConfirmed } from '../shared/inputs.ts'
+import { reasonText, requireConfirmed, subjectParams } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
-
-const params = z.strictObject({ subject: idText })
 
 /** Other texts that stand for the same person: an email address. They are replaced as the subject is. */
 const alsoTexts = z.array(z.string().min(4).max(512)).max(20).default([])
@@ -57,7 +55,7 @@ export const eraseRoutes: readonly ApiRoute[] = [
     path: '/subjects/{subject}/erase/plan',
     permission: 'erase',
     summary: 'Preview the erasure of a subject.',
-    shape: { params, body: z.strictObject({ also: alsoTexts }), answer: report },
+    shape: { params: subjectParams, body: z.strictObject({ also: alsoTexts }), answer: report },
     handle: async ({ db }, { params: { subject }, body: { also } }) =>
       planErasure(db, { subject, also }),
   }),
@@ -67,7 +65,7 @@ export const eraseRoutes: readonly ApiRoute[] = [
     permission: 'erase',
     summary: 'Erase a subject permanently. `confirm` is the subject.',
     shape: {
-      params,
+      params: subjectParams,
       body: z.strictObject({
         reason: reasonText,
         confirm: text,

@@ -4,7 +4,7 @@ import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { ownerSql } from '../ledger/export.ts'
-import { ordersOf, type Subject } from '../explain/find-subject.ts'
+import { distinct, ordersOf, type Subject } from '../explain/find-subject.ts'
 import { similarSubject } from '../../app/subjects/suggestions.ts'
 
 /** Everything that belongs to one customer. Empty if nothing matches. */
@@ -133,8 +133,4 @@ export async function subjectsBehind(db: Database, address: string): Promise<str
   return subjects.filter(
     (each) => !each.startsWith('erased:') && !each.toLowerCase().endsWith(address.toLowerCase()),
   )
-}
-
-function distinct(values: readonly (string | null)[]): string[] {
-  return [...new Set(values)].filter((value) => value !== null)
 }

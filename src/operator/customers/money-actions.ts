@@ -9,7 +9,7 @@ import { allowedActions } from '../../config/operator-actions.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import { digits, text, type View } from '../shared/columns.ts'
-import { by, idText, reasonText } from '../shared/inputs.ts'
+import { by, idText, orderParams, reasonText, subjectParams } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
 export const operatorAction = z.enum(['cancel', 'refund'])
@@ -50,7 +50,6 @@ export function outcomeOf(action: Action): ActionOutcome {
   }
 }
 
-const orderParams = z.strictObject({ order_id: idText })
 const keyed = z.strictObject({ key: idText, reason: reasonText })
 const cancelFields = {
   /** Its id or order id. Default: the only one that is running. */
@@ -64,10 +63,7 @@ export const moneyActionRoutes: readonly ApiRoute[] = [
     path: '/orders/{order_id}/refund/preview',
     permission: 'operate',
     summary: 'Get what is left to refund of a sale, without calling the provider.',
-    shape: {
-      params: orderParams,
-      answer: z.strictObject({ amount: digits, currency: text }),
-    },
+    shape: { params: orderParams, answer: z.strictObject({ amount: digits, currency: text }) },
     async handle({ parts }, { params }) {
       requireAllowed(parts, 'refund')
       const { amount, currency } = await refundableOf(parts, params.order_id)
@@ -95,7 +91,7 @@ export const moneyActionRoutes: readonly ApiRoute[] = [
     permission: 'operate',
     summary: 'Get what a cancellation would lose. It reads from the provider, and changes nothing.',
     shape: {
-      params: z.strictObject({ subject: idText }),
+      params: subjectParams,
       body: z.strictObject({ ...cancelFields, when: cancelFields.when.unwrap() }),
       answer: z.strictObject({ losses: lossViews }),
     },
@@ -110,11 +106,7 @@ export const moneyActionRoutes: readonly ApiRoute[] = [
     path: '/subjects/{subject}/cancel',
     permission: 'operate',
     summary: "Cancel a subject's subscription, once per key. It refunds nothing.",
-    shape: {
-      params: z.strictObject({ subject: idText }),
-      body: keyed.extend(cancelFields),
-      answer: outcomeView,
-    },
+    shape: { params: subjectParams, body: keyed.extend(cancelFields), answer: outcomeView },
     async handle(context, { params, body }) {
       const cancel = requireAllowed(context.parts, 'cancel')
       return outcomeOf(await cancel({ ...params, ...body, ...by(context, body) }))

@@ -5,7 +5,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import { findSubject } from '../explain/find-subject.ts'
 import { eventHits, searchHit } from '../explain/search.ts'
 import { flag, text } from '../shared/columns.ts'
-import { idText } from '../shared/inputs.ts'
+import { idText, subjectParams } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { accountView, readAccount } from './account.ts'
 import { activityLimit, activityView, customerActivity, recentEventKeys } from './activity.ts'
@@ -60,7 +60,7 @@ export const customerRoutes: readonly ApiRoute[] = [
     path: '/subjects/{subject}',
     permission: 'read',
     summary: "Get a subject's entitlements, orders, customers and merges.",
-    shape: { params: z.strictObject({ subject: idText }), answer: subjectView },
+    shape: { params: subjectParams, answer: subjectView },
     handle: async ({ db }, { params: { subject } }) => {
       const record = await readSubject(db, subject)
       if (record !== null) return record

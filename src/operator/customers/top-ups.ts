@@ -4,7 +4,7 @@ import { removeTopUp } from '../../billing/calls/purchases/purchases.ts'
 import { mergedSubjectsSql } from '../../billing/rules/overview.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { count, digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
-import { by, idText, reasonText } from '../shared/inputs.ts'
+import { by, idText, reasonText, subjectParams } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
 const ruleView = z.strictObject({
@@ -71,7 +71,7 @@ export const removeTopUpRoute: ApiRoute = defineRoute({
   permission: 'operate',
   summary: 'Remove the top-up rule of a credit. A queued purchase is then not charged.',
   shape: {
-    params: z.strictObject({ subject: idText }),
+    params: subjectParams,
     body: z.strictObject({ credit: idText, reason: reasonText }),
     answer: z.strictObject({ removed: flag }),
   },

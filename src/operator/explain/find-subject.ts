@@ -61,9 +61,6 @@ interface Found {
 
 function subject(kind: SubjectKind, id: string, rows: readonly Found[]): Subject | null {
   if (rows.length === 0) return null
-  const distinct = (values: (string | null)[]): string[] => [
-    ...new Set(values.filter((value) => value !== null)),
-  ]
   return {
     kind,
     id,
@@ -71,6 +68,10 @@ function subject(kind: SubjectKind, id: string, rows: readonly Found[]): Subject
     event_keys: distinct(rows.map((row) => row.event_key)),
     operation_ids: [],
   }
+}
+
+export function distinct(values: readonly (string | null)[]): string[] {
+  return [...new Set(values)].filter((value) => value !== null)
 }
 
 async function findOrder(db: Database, id: string): Promise<Subject | null> {
@@ -103,13 +104,7 @@ async function findEvent(db: Database, id: string): Promise<Subject | null> {
 async function findName(db: Database, id: string): Promise<Subject | null> {
   const s = db.schema
   const rows = await db.query<Found>({
-    text: `with recursive kinds as (
-        (select source_id, kind from ${s}order_names order by source_id, kind limit 1)
-        union all
-        select next.source_id, next.kind from kinds k cross join lateral (
-          select n.source_id, n.kind from ${s}order_names n where (n.source_id, n.kind) > (k.source_id, k.kind)
-          order by n.source_id, n.kind limit 1) next
-      )
+    text: `${withKinds(s, 'order_names')}
       select n.order_id, w.event_key
       from kinds k
       cross join lateral (select * from ${s}order_names n
@@ -118,6 +113,16 @@ async function findName(db: Database, id: string): Promise<Subject | null> {
     values: [id],
   })
   return subject('name', id, rows)
+}
+
+function withKinds(s: string, table: string): string {
+  return `with recursive kinds as (
+    (select source_id, kind from ${s}${table} order by source_id, kind limit 1)
+    union all
+    select next.source_id, next.kind from kinds k cross join lateral (
+      select n.source_id, n.kind from ${s}${table} n where (n.source_id, n.kind) > (k.source_id, k.kind)
+      order by n.source_id, n.kind limit 1) next
+  )`
 }
 
 async function findPayment(db: Database, id: string): Promise<Subject | null> {
@@ -134,13 +139,7 @@ async function findPayment(db: Database, id: string): Promise<Subject | null> {
 async function findLooked(db: Database, id: string): Promise<Subject | null> {
   const s = db.schema
   const rows = await db.query<Found & { isOrder: boolean }>({
-    text: `with recursive kinds as (
-        (select source_id, kind from ${s}looked_at order by source_id, kind limit 1)
-        union all
-        select next.source_id, next.kind from kinds k cross join lateral (
-          select n.source_id, n.kind from ${s}looked_at n where (n.source_id, n.kind) > (k.source_id, k.kind)
-          order by n.source_id, n.kind limit 1) next
-      )
+    text: `${withKinds(s, 'looked_at')}
       select l.order_id, null as event_key, false as "isOrder"
       from kinds k cross join lateral (select l.order_id from ${s}looked_at l
         where l.source_id = k.source_id and l.kind = k.kind and l.object_id = $1 offset 0) l
@@ -197,7 +196,7 @@ async function findCustomer(db: Database, id: string): Promise<Subject | null> {
       order by w.event_key limit ${mostOrders}`,
     values: [id],
   })
-  const owners = [...new Set(links.map((row) => row.subject).filter((each) => each !== null))]
+  const owners = distinct(links.map((row) => row.subject))
   const orders = await Promise.all(owners.map((each) => ordersOf(db, each)))
   return subject('customer', id, [...links, ...orders.flat()])
 }
@@ -256,7 +255,7 @@ async function findEffect(db: Database, id: string): Promise<Subject | null> {
  * An order that was never opened, since what claimed it was a contradiction: somebody may have paid for
  * it all the same. Only the findings, which are few, say for which order it was meant.
  */
-async function findRefusedOrder(db: Database, id: string): Promise<Subject | null> {
+export async function findRefusedOrder(db: Database, id: string): Promise<Subject | null> {
   const rows = await db.query<Found>({
     text: `select distinct null as order_id, event_key from ${db.schema}findings
       where event_key is not null and order_id is null

@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
+import { registeredStates } from '../ledger/workflows.ts'
 import { count, flag, queryView, text, time, type View } from '../shared/columns.ts'
 import { reference, withEvent } from '../shared/reference.ts'
 import { counted, requiredTime } from '../shared/row-values.ts'
@@ -66,6 +67,10 @@ interface MoveRow {
   readonly last_at: Date | string
 }
 
+function sum(moves: readonly MoveRow[]): number {
+  return moves.reduce((total, each) => total + counted(each.times), 0)
+}
+
 /** Reads the way of an order; null when there is no such order. */
 export async function orderGraph(
   db: Database,
@@ -79,7 +84,7 @@ export async function orderGraph(
   })
   if (order === undefined) return null
   const values = [orderId]
-  const [moves, refusals, steps, known] = await Promise.all([
+  const [moves, refusals, steps, registered] = await Promise.all([
     db.query<MoveRow>({
       text: `select from_state, to_state, count(*) as times, max(decided_at) as last_at from ${s}ledger_decisions
         where order_id = $1 and to_state is not null and kind not in ('deferred', 'contradicted') group by 1, 2`,
@@ -92,10 +97,7 @@ export async function orderGraph(
       values,
     }),
     readSteps(db, orderId),
-    db.query<{ state: string; entitles: boolean }>({
-      text: `select state, entitles from ${s}workflow_states where workflow = $1 order by registered_at, state`,
-      values: [order.workflow],
-    }),
+    registeredStates(db, order.workflow),
   ])
   const workflow = workflowOf(order.workflow)
   const moved = moves.filter((each) => each.from_state !== each.to_state)
@@ -105,13 +107,10 @@ export async function orderGraph(
     is_configured: workflow !== null,
     initial: workflow?.initial ?? null,
     current: order.state,
-    states: statesOf({ workflow, known, moves, transitions, current: order.state }),
+    states: statesOf({ workflow, registered, moves, transitions, current: order.state }),
     transitions,
     path: steps.slice(0, shownSteps).reverse(),
-    omitted_steps: Math.max(
-      0,
-      moved.reduce((sum, each) => sum + counted(each.times), 0) - shownSteps,
-    ),
+    omitted_steps: Math.max(0, sum(moved) - shownSteps),
   }
 }
 
@@ -158,18 +157,15 @@ function transitionsOf(
 
 function statesOf(of: {
   readonly workflow: Workflow | null
-  readonly known: readonly { readonly state: string; readonly entitles: boolean }[]
+  readonly registered: ReadonlyMap<string, boolean>
   readonly moves: readonly MoveRow[]
   readonly transitions: readonly GraphTransition[]
   readonly current: string
 }): GraphState[] {
-  const { workflow, known, moves, transitions, current } = of
-  const registered = new Map(known.map((each) => [each.state, each.entitles]))
+  const { workflow, registered, moves, transitions, current } = of
   const touched = [...transitions.flatMap(({ from, to }) => [from, to]), current]
   // a workflow that is no longer configured: what was registered of it is all that is known
   const declared = workflow === null ? [...registered.keys()] : [...workflow.states.keys()]
-  const sum = (rows: readonly MoveRow[]): number =>
-    rows.reduce((total, each) => total + counted(each.times), 0)
   return [...new Set([...declared, ...touched])].map((state) => {
     const into = moves.filter((each) => each.to_state === state)
     const isDeclared = workflow?.states.has(state) ?? false

@@ -84,13 +84,30 @@ export async function readRecord(
     ...findings.map((finding) => `finding:${finding.finding_id}`),
     ...operations.map((operation) => `operation:${operation.operation_id}`),
   ]
+  const ofOrder = async <Schema extends z.ZodObject>(
+    view: Schema,
+    text: string,
+  ): Promise<View<Schema>[]> =>
+    orderId === null ? [] : queryView(db, view, { text, values: [orderId] })
   return {
     order: orderId === null ? null : await readOrder(db, orderId),
     events: await readEvents(db, keys),
     decisions,
-    payments: orderId === null ? [] : await readPayments(db, orderId),
-    effects: orderId === null ? [] : await readEffects(db, orderId),
-    entitlements: orderId === null ? [] : await readEntitlements(db, orderId),
+    payments: await ofOrder(
+      paymentView,
+      `select payment_id, amount, currency, applied, decision_id, recorded_at
+      from ${db.schema}ledger_payments where order_id = $1 order by recorded_at, payment_id`,
+    ),
+    effects: await ofOrder(
+      effectView,
+      `select ${effectColumns}
+      from ${db.schema}fulfillment_effects where order_id = $1 order by decision_id, effect_type, effect_reference`,
+    ),
+    entitlements: await ofOrder(
+      entitlementView,
+      `select subject, entitlement, quantity, valid_until, active, stated, granted_by, changed_by
+      from ${db.schema}entitlements where order_id = $1 order by subject, entitlement`,
+    ),
     operations,
     findings,
     acts: await actsAbout(db, targets),
@@ -190,24 +207,8 @@ async function readEvents(db: Database, keys: readonly string[]): Promise<EventV
   })
 }
 
-async function readPayments(db: Database, orderId: string): Promise<OrderRecord['payments']> {
-  return queryView(db, paymentView, {
-    text: `select payment_id, amount, currency, applied, decision_id, recorded_at
-      from ${db.schema}ledger_payments where order_id = $1 order by recorded_at, payment_id`,
-    values: [orderId],
-  })
-}
-
 const effectColumns =
   'effect_type, effect_reference, amount, currency, payment_id, data::text as data, decision_id, recorded_at'
-
-async function readEffects(db: Database, orderId: string): Promise<EffectView[]> {
-  return queryView(db, effectView, {
-    text: `select ${effectColumns}
-      from ${db.schema}fulfillment_effects where order_id = $1 order by decision_id, effect_type, effect_reference`,
-    values: [orderId],
-  })
-}
 
 /** The effects that these decisions made, by the key of their orders. */
 export async function readEffectsOf(
@@ -221,17 +222,6 @@ export async function readEffectsOf(
       where order_id = any ($1::text[]) and decision_id = any ($2::bigint[])
       order by decision_id, effect_type, effect_reference`,
     values: [[...new Set(orders)], decisions.map((each) => each.decision_id)],
-  })
-}
-
-async function readEntitlements(
-  db: Database,
-  orderId: string,
-): Promise<OrderRecord['entitlements']> {
-  return queryView(db, entitlementView, {
-    text: `select subject, entitlement, quantity, valid_until, active, stated, granted_by, changed_by
-      from ${db.schema}entitlements where order_id = $1 order by subject, entitlement`,
-    values: [orderId],
   })
 }
 

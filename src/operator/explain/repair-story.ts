@@ -1,21 +1,20 @@
 /** Repairs in words: from what to what, by whom and why, and whether both sides were seen to agree. Pure. */
 import type { RepairView } from '../findings/reconciliation.ts'
 import { textIn } from '../shared/row-values.ts'
-import type { TimelineEntry } from './timeline-entry.ts'
+import { entryBase, movement, type TimelineEntry } from './timeline-entry.ts'
 
 /** The entries of a repair: that it was applied, and that it was verified. */
 export function repairEntries(repair: RepairView): TimelineEntry[] {
-  const base = {
-    event_id: null,
-    decision_id: repair.decision_id,
-    links: [{ kind: 'finding', id: repair.finding_id }] as const,
-    figures: [],
-  }
+  const base = entryBase(
+    { kind: 'finding', id: repair.finding_id },
+    { decision_id: repair.decision_id },
+  )
+  const moved = movement(textIn(repair.previous_state, 'state'), textIn(repair.new_state, 'state'))
   const applied: TimelineEntry = {
     ...base,
     at: repair.applied_at,
     what: 'repaired',
-    text: `${repair.actor} repaired ${repair.finding_kind}${choiceOf(repair)}${movementOf(repair)}`,
+    text: `${repair.actor} repaired ${repair.finding_kind}${choiceOf(repair)}${moved}`,
     details: [
       `because ${repair.reason}`,
       `repair ${repair.repair_id} of finding ${repair.finding_id}${repair.decision_id === null ? '' : `, decision ${repair.decision_id}`}`,
@@ -35,20 +34,7 @@ export function repairEntries(repair: RepairView): TimelineEntry[] {
   return [applied, verified]
 }
 
-/** `, refunded → paid`: the states of the order, where it has one before and after. */
-function movementOf({ previous_state: before, new_state: after }: RepairView): string {
-  const from = stateIn(before)
-  const to = stateIn(after)
-  if (to === null) return ''
-  if (from === null) return `, ${to}`
-  return from === to ? `, stays ${to}` : `, ${from} → ${to}`
-}
-
 function choiceOf({ plan }: RepairView): string {
   const choice = textIn(plan, 'choice')
   return choice === null ? '' : ` by ${choice}`
-}
-
-function stateIn(value: unknown): string | null {
-  return textIn(value, 'state')
 }

@@ -8,7 +8,7 @@ import { describeOperation } from '../outbox/story.ts'
 import { operationDetail } from '../outbox/views.ts'
 import { text } from '../shared/columns.ts'
 import { configuredWorkflow, sequencedOf } from '../shared/config.ts'
-import { eventParams, findingParams, idText, operationParams } from '../shared/inputs.ts'
+import { eventParams, findingParams, operationParams, orderParams } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { appOrderView, numberedOrders, readAppOrder } from './app-order.ts'
 import { eventDetail, eventRecord } from './event-record.ts'
@@ -27,8 +27,6 @@ import {
 import { search, searchHit } from './search.ts'
 import { timelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
-
-const params = z.strictObject({ order_id: idText })
 
 const orderAnswer = recordView.extend({
   order_id: text,
@@ -83,7 +81,7 @@ export const explainRoutes: readonly ApiRoute[] = [
     path: '/orders/{order_id}',
     permission: 'read',
     summary: 'Get an order with its timeline and ledger rows.',
-    shape: { params, answer: orderAnswer },
+    shape: { params: orderParams, answer: orderAnswer },
     handle: async ({ db, parts }, { params: { order_id: id } }) => {
       const found = await findOrder(db, id)
       const own = await readAppOrder(db, parts.config.orders, id)
@@ -106,7 +104,7 @@ export const explainRoutes: readonly ApiRoute[] = [
     path: '/orders/{order_id}/graph',
     permission: 'read',
     summary: "Get an order's path through its workflow's states.",
-    shape: { params, answer: orderGraphView },
+    shape: { params: orderParams, answer: orderGraphView },
     handle: async ({ db, parts }, { params: { order_id: id } }) => {
       const graph = await orderGraph(db, id, (name) => configuredWorkflow(parts, name))
       if (graph === null) throw unknownOrder()

@@ -1,7 +1,7 @@
 /** One line of a timeline. */
 import { z } from 'zod'
 import { digits, text, time, type View } from '../shared/columns.ts'
-import { reference } from '../shared/reference.ts'
+import { reference, type Reference } from '../shared/reference.ts'
 
 export const timelineEntry = z.strictObject({
   at: time,
@@ -28,3 +28,18 @@ export const timelineEntry = z.strictObject({
   figures: z.array(z.strictObject({ name: text, amount: digits, currency: text })),
 })
 export type TimelineEntry = View<typeof timelineEntry>
+
+/** What the entries about one event, operation, finding or repair have in common. */
+export function entryBase(
+  link: Reference,
+  ids: Partial<Pick<TimelineEntry, 'event_id' | 'decision_id'>>,
+): Omit<TimelineEntry, 'at' | 'what' | 'text' | 'details'> {
+  return { event_id: null, decision_id: null, ...ids, links: [link], figures: [] }
+}
+
+/** `, refunded → paid`: the states of the order, where it has one before and after. */
+export function movement(from: string | null, to: string | null): string {
+  if (to === null) return ''
+  if (from === null) return `, ${to}`
+  return from === to ? `, stays ${to}` : `, ${from} → ${to}`
+}

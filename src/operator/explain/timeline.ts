@@ -6,14 +6,14 @@ import { wordsOf } from '../../core/labels.ts'
 import { formatMoney } from '../../core/money.ts'
 import { isSeenByPasses, type FindingView } from '../findings/findings.ts'
 import type { RunView } from '../findings/reconciliation.ts'
-import type { ActView, DecisionView, EventView } from '../ledger/views.ts'
+import type { ActView, DecisionView, EffectView, EventView } from '../ledger/views.ts'
 import { operationEntries, operationName } from '../outbox/story.ts'
 import { eventReference, type Reference } from '../shared/reference.ts'
 import { afterItsCauses } from './decision-times.ts'
 import { answerEntry, lookedFrom, namedEvidence } from './look-story.ts'
 import type { OrderRecord } from './order-record.ts'
 import { repairEntries } from './repair-story.ts'
-import type { TimelineEntry } from './timeline-entry.ts'
+import { entryBase, movement, type TimelineEntry } from './timeline-entry.ts'
 import { ordersWorkflowName } from '../../orders/rules/options.ts'
 import { textsOf, isRecord } from '../../core/json-values.ts'
 
@@ -49,23 +49,15 @@ export function timelineOf(record: OrderRecord): TimelineEntry[] {
     ...record.acts.filter((act) => !isToldAsRepair(record, act)).map((act) => acted(record, act)),
   ]
   return entries
-    .map((entry, index) => ({ entry: inOrder(entry), index }))
+    .map(inOrder)
     .sort(
       (a, b) =>
-        Date.parse(a.entry.at) - Date.parse(b.entry.at) ||
-        order.indexOf(a.entry.what) - order.indexOf(b.entry.what) ||
-        a.index - b.index,
+        Date.parse(a.at) - Date.parse(b.at) || order.indexOf(a.what) - order.indexOf(b.what),
     )
-    .map(({ entry }) => entry)
 }
 
 function arrivals(event: EventView): TimelineEntry[] {
-  const base = {
-    event_id: event.event_id,
-    decision_id: null,
-    links: [eventReference(event)],
-    figures: [],
-  }
+  const base = entryBase(eventReference(event), { event_id: event.event_id })
   const by = event.via === 'webhook' ? '' : ` via ${event.via}`
   const entries: TimelineEntry[] = [
     {
@@ -99,19 +91,13 @@ function decided(
   return {
     at: decision.decided_at,
     what: 'decided',
-    text: `${what}${wordsOf(decision.kind)}${movement(decision)}`,
+    text: `${what}${wordsOf(decision.kind)}${movement(decision.from_state, decision.to_state)}`,
     details: decisionDetails(record, decision),
     event_id: event?.event_id ?? null,
     decision_id: decision.decision_id,
     links: decisionLinks(record, decision, event),
     figures: decisionFigures(record, decision),
   }
-}
-
-function movement({ from_state: from, to_state: to }: DecisionView): string {
-  if (to === null) return ''
-  if (from === null) return `, ${to}`
-  return from === to ? `, stays ${to}` : `, ${from} → ${to}`
 }
 
 function decisionDetails(record: OrderRecord, decision: DecisionView): string[] {
@@ -164,12 +150,10 @@ function ownOperation(record: OrderRecord, kind: string, named: unknown): string
 }
 
 function found(finding: FindingView, runs: readonly RunView[]): TimelineEntry[] {
-  const base = {
-    event_id: finding.event_id,
-    decision_id: null,
-    links: [{ kind: 'finding', id: finding.finding_id }] as const,
-    figures: [],
-  }
+  const base = entryBase(
+    { kind: 'finding', id: finding.finding_id },
+    { event_id: finding.event_id },
+  )
   const times = finding.times_seen > 1 ? `, seen ${finding.times_seen} times` : ''
   const entries: TimelineEntry[] = [
     {
@@ -307,10 +291,7 @@ function targetOf(record: OrderRecord, { target }: ActView): Reference[] {
 }
 
 /** `orders` numbers each change of state and each payment as an effect, which the decision's own lines already show. */
-function isBookkeeping(
-  { order }: { readonly order: { readonly workflow: string } | null },
-  effect: { readonly effect_type: string },
-): boolean {
+function isBookkeeping({ order }: OrderRecord, effect: EffectView): boolean {
   return (
     order?.workflow === ordersWorkflowName && ['change', 'captured'].includes(effect.effect_type)
   )

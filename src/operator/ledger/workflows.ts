@@ -64,10 +64,7 @@ export async function readWorkflow(
 ): Promise<WorkflowRecord | null> {
   const s = db.schema
   const [registered, versions] = await Promise.all([
-    db.query<{ state: string; entitles: boolean }>({
-      text: `select state, entitles from ${s}workflow_states where workflow = $1 order by registered_at, state`,
-      values: [name],
-    }),
+    registeredStates(db, name),
     queryView(
       db,
       versionView,
@@ -80,7 +77,7 @@ export async function readWorkflow(
       (row) => ({ is_current: row['version'] === workflow?.version }),
     ),
   ])
-  if (workflow === null && registered.length === 0 && versions.length === 0) return null
+  if (workflow === null && registered.size === 0 && versions.length === 0) return null
   const declared = workflow?.shadowOf ?? workflow
   return {
     workflow: name,
@@ -102,23 +99,27 @@ export async function readWorkflow(
 function statesOf(
   name: string,
   workflow: Workflow | null,
-  registered: readonly { readonly state: string; readonly entitles: boolean }[],
+  known: ReadonlyMap<string, boolean>,
   counts: readonly StateCount[],
 ): WorkflowRecord['states'] {
   const ordersIn = new Map(
     counts.filter((each) => each.workflow === name).map((each) => [each.state, each.orders]),
   )
-  const known = new Map(registered.map((each) => [each.state, each.entitles]))
   const names = new Set([...(workflow?.states.keys() ?? []), ...known.keys(), ...ordersIn.keys()])
-  return [...names].map((state) => {
-    const isDeclared = workflow?.states.has(state) ?? false
-    return {
-      state,
-      entitles:
-        workflow !== null && isDeclared ? entitles(workflow, state) : (known.get(state) ?? false),
-      is_initial: workflow?.initial === state,
-      is_declared: isDeclared,
-      orders: ordersIn.get(state) ?? '0',
-    }
+  return [...names].map((state) => ({
+    state,
+    entitles: workflow?.states.has(state) ? entitles(workflow, state) : (known.get(state) ?? false),
+    is_initial: workflow?.initial === state,
+    is_declared: workflow?.states.has(state) ?? false,
+    orders: ordersIn.get(state) ?? '0',
+  }))
+}
+
+/** The states that were ever registered for a workflow, oldest first, and whether each entitles. */
+export async function registeredStates(db: Database, name: string): Promise<Map<string, boolean>> {
+  const rows = await db.query<{ state: string; entitles: boolean }>({
+    text: `select state, entitles from ${db.schema}workflow_states where workflow = $1 order by registered_at, state`,
+    values: [name],
   })
+  return new Map(rows.map((each) => [each.state, each.entitles]))
 }

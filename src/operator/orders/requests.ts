@@ -10,7 +10,7 @@ import { storeRequest } from '../../orders/rules/requests/store.ts'
 import { OrderFacts } from '../../orders/rules/facts.ts'
 import type { OrdersSetup } from '../../orders/rules/setup.ts'
 import { digits, text, type View } from '../shared/columns.ts'
-import { by, idText, reasonText } from '../shared/inputs.ts'
+import { by, idText, orderParams, reasonText } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 
 export const requestsView = z.strictObject({
@@ -57,7 +57,7 @@ export const orderRequestRoutes: readonly ApiRoute[] = [
     summary:
       'Queue a refund for an order in your own table, once per key. `amount` is in minor units.',
     shape: {
-      params: z.strictObject({ order_id: idText }),
+      params: orderParams,
       body: z.strictObject({
         key: idText,
         reason: reasonText,

@@ -2,7 +2,7 @@
  * Operations in words: how one is called, what each attempt came to, what happens next and when. Pure.
  */
 import { isActionDestination } from '../../billing/calls/action-destinations.ts'
-import type { TimelineEntry } from '../explain/timeline-entry.ts'
+import { entryBase, type TimelineEntry } from '../explain/timeline-entry.ts'
 import type { View } from '../shared/columns.ts'
 import { textIn } from '../shared/row-values.ts'
 import type {
@@ -24,12 +24,10 @@ export function operationName(
 
 /** The entries of an operation: that it was recorded, where no decision says so, and every attempt. */
 export function operationEntries(operation: OperationRecord): TimelineEntry[] {
-  const base = {
-    event_id: null,
-    decision_id: operation.decision_id,
-    links: [{ kind: 'operation', id: operation.operation_id }] as const,
-    figures: [],
-  }
+  const base = entryBase(
+    { kind: 'operation', id: operation.operation_id },
+    { decision_id: operation.decision_id },
+  )
   const recorded: TimelineEntry[] =
     operation.decision_id === null
       ? [

@@ -5,8 +5,6 @@
 
 import type { Identity, Role } from '../../config/console-options.ts'
 
-export type { Identity, Role } from '../../config/console-options.ts'
-
 /**
  * What a route asks for. `public`: anybody, signed in or not. `read`: everything but payloads. `operate`: acts
  * that are recorded, also those that move money or access. `approve`: another person's bulk act. `reveal`:

@@ -28,6 +28,8 @@ export const flagFilter = z
 export const period = { from: timeFilter, to: timeFilter }
 
 export const eventParams = z.strictObject({ source: idText, event_id: idText })
+export const orderParams = z.strictObject({ order_id: idText })
+export const subjectParams = z.strictObject({ subject: idText })
 export const operationParams = z.strictObject({ operation_id: z.uuid() })
 export const findingParams = z.strictObject({ finding_id: z.uuid() })
 export const reasonBody = z.strictObject({ reason: reasonText })

@@ -12,14 +12,8 @@ export function counted(value: string | number | null | undefined): Count {
 }
 
 /** A time that came back as a Date or as text. */
-export function isoTime(value: Date | string | null | undefined): IsoTime | null {
-  if (value === null || value === undefined) return null
-  return (value instanceof Date ? value : new Date(value)).toISOString()
-}
-
-/** A time that is never null. */
 export function requiredTime(value: Date | string): IsoTime {
-  return isoTime(value) ?? ''
+  return new Date(value).toISOString()
 }
 
 /** Whole tokens, so that digits of a string, of a fraction or of an exponent are never taken for an integer. */
