@@ -1,6 +1,7 @@
 /**
  * Fields of JSON that nobody vouches for, each as what it should be or as nothing.
  */
+import { isRecord } from '../../../core/json-values.ts'
 
 /** A JSON object. */
 export type Json = Readonly<Record<string, unknown>>
@@ -14,9 +15,7 @@ export function textIn(object: Json, field: string): string | null {
 /** An object, or null: also for a field that holds only an id. */
 export function recordIn(object: Json, field: string): Json | null {
   const value = object[field]
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-    ? (value as Json)
-    : null
+  return isRecord(value) ? value : null
 }
 
 /** The id in a field that holds an id or the whole object. */

@@ -23,17 +23,11 @@ export interface StripeRead {
   readonly signal: AbortSignal
 }
 
-/** Options of the API. */
-export interface StripeApiOptions extends StripeReach {
-  /** Undefined: the SDK's. */
-  readonly apiVersion: string | undefined
-}
-
 /** Reads Stripe's API. */
 export class StripeApi {
-  readonly #options: StripeApiOptions
+  readonly #options: StripeReach
 
-  constructor(options: StripeApiOptions) {
+  constructor(options: StripeReach) {
     this.#options = options
   }
 

@@ -77,7 +77,7 @@ function madeEvent({ type, object, fact, at }: Making, making: EventMaking): Mad
 }
 
 function sessionEvents(session: Json): readonly Making[] {
-  const object = collapsed(session, ['payment_intent'])
+  const object = collapsed(session, 'payment_intent')
   const status = textIn(session, 'status')
   if (status === 'expired') {
     return [{ type: 'checkout.session.expired', object, at: session['expires_at'] }]
@@ -101,7 +101,7 @@ function sessionEvents(session: Json): readonly Making[] {
 }
 
 function intentEvents(intent: Json): readonly Making[] {
-  const object = collapsed(intent, ['latest_charge'])
+  const object = collapsed(intent, 'latest_charge')
   const charge = chargeOf(intent)
   const ofCharge = charge === null ? [] : chargeEvents(charge)
   const tried = textIn(charge ?? {}, 'id') ?? idIn(intent, 'latest_charge')
@@ -128,7 +128,7 @@ function intentEvents(intent: Json): readonly Making[] {
 }
 
 function chargeEvents(charge: Json): readonly Making[] {
-  const object = without(charge, ['refunds'])
+  const object = without(charge, 'refunds')
   const status = textIn(charge, 'status')
   if (status === 'failed') return [{ type: 'charge.failed', object }]
   if (status === 'pending') return [{ type: 'charge.pending', object }]
@@ -141,12 +141,12 @@ function refundedCharge(charge: Json): readonly Making[] {
   const sum = amountOf(charge, 'amount_refunded')
   if (sum === 0n) return []
   const latest = recordsIn(recordIn(charge, 'refunds') ?? {}, 'data')[0]
-  const object = without(charge, ['refunds'])
+  const object = without(charge, 'refunds')
   return [{ type: 'charge.refunded', object, fact: String(sum), at: latest?.['created'] }]
 }
 
 function refundEvents(refund: Json): readonly Making[] {
-  const object = collapsed(refund, ['charge'])
+  const object = collapsed(refund, 'charge')
   const status = textIn(refund, 'status')
   const fact = status
   const updated = [
@@ -181,7 +181,7 @@ function disputeEvents(dispute: Json): readonly Making[] {
 }
 
 function invoiceEvents(invoice: Json): readonly Making[] {
-  const object = without(invoice, ['payments'])
+  const object = without(invoice, 'payments')
   const times = recordIn(invoice, 'status_transitions') ?? {}
   switch (textIn(invoice, 'status')) {
     case 'paid': {
@@ -213,7 +213,7 @@ function invoiceEvents(invoice: Json): readonly Making[] {
 function invoicePaymentEvents(payment: Json): readonly Making[] {
   if (textIn(payment, 'status') !== 'paid') return []
   const at = (recordIn(payment, 'status_transitions') ?? {})['paid_at']
-  const object = collapsed(payment, ['invoice'])
+  const object = collapsed(payment, 'invoice')
   return [{ type: 'invoice_payment.paid', object, at }]
 }
 
@@ -229,18 +229,15 @@ function subscriptionEvents(subscription: Json): readonly Making[] {
   ]
 }
 
-/** The object with ids again where whole objects were asked for. */
-function collapsed(object: Json, fields: readonly string[]): Json {
-  const ids = fields
-    .filter((field) => recordIn(object, field) !== null)
-    .map((field) => [field, idIn(object, field)] as const)
-  return ids.length === 0 ? object : { ...object, ...Object.fromEntries(ids) }
+/** The object with an id again where the whole object was asked for. */
+function collapsed(object: Json, field: string): Json {
+  return recordIn(object, field) === null ? object : { ...object, [field]: idIn(object, field) }
 }
 
-/** The object without lists that events do not carry. */
-function without(object: Json, fields: readonly string[]): Json {
-  if (!fields.some((field) => field in object)) return object
-  return Object.fromEntries(Object.entries(object).filter(([field]) => !fields.includes(field)))
+/** The object without a list that events do not carry. */
+function without(object: Json, list: string): Json {
+  if (!(list in object)) return object
+  return Object.fromEntries(Object.entries(object).filter(([field]) => field !== list))
 }
 
 function secondsOf(value: unknown): number | null {

@@ -2,12 +2,7 @@
  * What Stripe's objects claim about money. A payment bears the id of its payment intent where it has one;
  * charge, session and invoice are other names of the same money.
  */
-import type {
-  Fact,
-  PaymentFact,
-  ProviderRecord,
-  RecordReference,
-} from '../../../workflow/records.ts'
+import type { Fact, PaymentFact, ProviderRecord } from '../../../workflow/records.ts'
 import { amountOf, idIn, recordIn, recordsIn, textIn, type Json } from './json-fields.ts'
 import { kindOfId } from './stripe-kinds.ts'
 
@@ -52,13 +47,11 @@ function intentFact(intent: Json, account: string): PaymentFact {
   const status = textIn(intent, 'status')
   const charge = chargeOf(intent)
   const invoice = invoiceOf(intent)
-  const judgedBy: RecordReference | undefined =
-    invoice === null ? undefined : { kind: 'invoice', id: invoice, account }
   return {
     fact: 'payment',
     id: textIn(intent, 'id') ?? '',
     aliases: present([textIn(charge ?? {}, 'id') ?? idIn(intent, 'latest_charge'), invoice]),
-    ...(judgedBy !== undefined && { judgedBy }),
+    ...(invoice !== null && { judgedBy: { kind: 'invoice', id: invoice, account } }),
     standing: status === 'succeeded' ? 'paid' : status === 'canceled' ? 'failed' : 'unpaid',
     ...moneyOf(intent, status === 'succeeded' ? 'amount_received' : 'amount'),
     refunded: charge === null ? 0n : refundedOf(charge),

@@ -27,10 +27,8 @@ interface Answer {
 }
 
 /** A page and what its records are made from. */
-export interface StripePage {
+export interface StripePage extends Omit<RecordPage, 'records'> {
   readonly objects: readonly StripeObject[]
-  readonly next: RecordPage['next']
-  readonly malformed?: RecordPage['malformed']
 }
 
 const mostAPage = 100

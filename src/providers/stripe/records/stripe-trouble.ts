@@ -2,6 +2,7 @@
  * Why a request to Stripe came to nothing, in the words that reconciliation acts by. The messages name
  * what was asked, Stripe's codes and its request id, and nothing of any body, header or key.
  */
+import { isRecord } from '../../../core/json-values.ts'
 import { KeyRefused, RecordsError, type RecordsTrouble } from '../../../workflow/records.ts'
 import { largestAnswerBytes, type SeenAnswer } from './stripe-sdk.ts'
 
@@ -118,10 +119,7 @@ export function fieldsOf(error: unknown): {
   code: string | undefined
   param: string | undefined
 } {
-  const given = (typeof error === 'object' && error !== null ? error : {}) as Record<
-    string,
-    unknown
-  >
+  const given = isRecord(error) ? error : {}
   // Only what has the form of a code: other texts may quote what was sent.
   const word = (name: string): string | undefined => {
     const value = given[name]
