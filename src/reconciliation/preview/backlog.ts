@@ -2,7 +2,7 @@
  * Undecided events that postpone a record's comparison: a backlog of its type, which may hold the record's
  * own event under another id, or an event of its order that was just woken.
  */
-import type { Database, Executor } from '../../postgres/executor.ts'
+import type { Previewed, PreviewScope } from './inputs.ts'
 
 /** Events that have been ready for longer than this are a backlog. */
 const backlogMs = 10_000
@@ -31,19 +31,14 @@ export function anyBacklogSql(s: string): string {
     and not exists (select 1 from ${s}inbox_gathers g where g.event_key = r.event_key offset 0)`
 }
 
-export interface OrderAndType {
-  readonly orderId: string | null
-  readonly eventType: string
-}
-
 /**
  * The entries whose order has a deferred event of that type that is ready again. An event that waited for
  * a name has no order yet, so it is matched by that name: `waits_for` is "kind name or kind name".
  */
-export async function wokenFor<T extends OrderAndType>(
-  { db, tx }: { readonly db: Database; readonly tx: Executor },
-  asked: readonly T[],
-): Promise<ReadonlySet<T>> {
+export async function wokenFor(
+  { db, tx }: PreviewScope,
+  asked: readonly Previewed[],
+): Promise<ReadonlySet<Previewed>> {
   const s = db.schema
   const claimed = asked.filter(({ orderId }) => orderId !== null)
   if (claimed.length === 0) return new Set()
@@ -63,7 +58,7 @@ export async function wokenFor<T extends OrderAndType>(
           select 1 from woken w where w.event_type = k.event_type and w.names && array(
             select (n.kind || ' ' || n.name) collate "default" from ${s}order_names n where n.order_id = k.order_id collate "C"))`,
     repeated: true,
-    values: [claimed.map(({ orderId }) => orderId), claimed.map(({ eventType }) => eventType)],
+    values: [claimed.map(({ orderId }) => orderId), claimed.map(({ made }) => made.eventType)],
   })
   return new Set(rows.flatMap(({ position }) => claimed[position - 1] ?? []))
 }

@@ -16,7 +16,7 @@ import type { Outcome } from '../../workflow/outcome.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
 import { seenAnswer } from '../../workflow/seen-answer.ts'
-import type { ConfiguredSourceLike } from '../provider/sources.ts'
+import type { AccountSource } from '../provider/sources.ts'
 
 /** One event of a record. */
 export interface Previewed {
@@ -33,7 +33,6 @@ export interface Previewed {
 /** The object that a mirrored event would fetch, and its earlier fetches. */
 export interface Look extends LookedObject {
   readonly isSeen: boolean
-  readonly isKnown: boolean
   readonly knowledge: Knowledge
 }
 
@@ -44,20 +43,15 @@ export interface PreviewedGroup {
   names: ReadonlyMap<string, { readonly orderId: string; readonly workflow: string }>
 }
 
-export interface InputReader {
-  readonly tx: Executor
+/** The transaction that a preview reads in, and the account of its events. */
+export interface PreviewScope extends AccountSource {
   readonly db: Database
-}
-
-export interface RecordsOf {
-  readonly source: ConfiguredSourceLike
-  readonly account: string
+  readonly tx: Executor
 }
 
 /** Gives mirrored events their records, and all events the customers that they name. */
 export async function supplyInputs(
-  context: InputReader,
-  of: RecordsOf,
+  context: PreviewScope,
   groups: readonly PreviewedGroup[],
 ): Promise<void> {
   const looks: { readonly each: Previewed; readonly at: ReturnType<typeof objectToFetch> }[] = []
@@ -67,7 +61,7 @@ export async function supplyInputs(
       if (claim.kind !== 'claim' || each === undefined) return claim
       if (claim.candidate.handler.mirror === undefined) return claim
       try {
-        looks.push({ each, at: objectToFetch(claim, of, each.record) })
+        looks.push({ each, at: objectToFetch(claim, context, each.record) })
         return claim
       } catch (error) {
         return { kind: 'failed', event: claim.event, error }
@@ -82,7 +76,7 @@ export async function supplyInputs(
   for (const [index, { each, at }] of looks.entries()) {
     const knowledge = known[index]
     if (knowledge === undefined) continue
-    each.look = { ...at, knowledge, isKnown: knowledge.answered > 0n }
+    each.look = { ...at, knowledge }
     each.made = lookEvent(each.made, at, knowledge)
   }
   for (const group of groups) supplyRecords(group)
@@ -92,9 +86,9 @@ export async function supplyInputs(
 /** Throws what the workflow's `object` function throws. */
 function objectToFetch(
   { candidate, body, orderId, event }: Claim,
-  { source: { source }, account }: RecordsOf,
+  { source: { source }, account }: PreviewScope,
   record: ProviderRecord | null,
-): Omit<Look, 'knowledge' | 'isKnown'> {
+): Omit<Look, 'knowledge'> {
   const object = lookedObject(candidate.handler.mirror?.object({ event: body }))
   const isSeen =
     record !== null &&
@@ -113,7 +107,7 @@ function supplyRecords(group: PreviewedGroup): void {
 
 /** Reads all customers in one statement, or in none if no handler names one. */
 async function supplyCustomers(
-  { db, tx }: InputReader,
+  { db, tx }: PreviewScope,
   groups: readonly PreviewedGroup[],
 ): Promise<void> {
   const claims = groups.flatMap(({ resolved }) =>

@@ -9,7 +9,7 @@ import {
   type DecideContext,
   type LoadedBatch,
 } from '../../engine/decide.ts'
-import type { Database, Executor } from '../../postgres/executor.ts'
+import type { Database } from '../../postgres/executor.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
@@ -18,8 +18,8 @@ import type { Name, OrderLedger } from '../../workflow/order.ts'
 import type { Outcome, PaymentOutcome } from '../../workflow/outcome.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { orderlessOutcome, type Orderless } from '../../workflow/orderless-outcome.ts'
-import { recordedOutcomes, nothingRecorded } from './recorded-outcomes.ts'
-import { supplyInputs, type Previewed, type PreviewedGroup } from './inputs.ts'
+import { recordedOutcomes } from './recorded-outcomes.ts'
+import { supplyInputs, type Previewed, type PreviewedGroup, type PreviewScope } from './inputs.ts'
 import { readSourceId, sourceKey, type ConfiguredSourceLike } from '../provider/sources.ts'
 
 export interface PreviewParts extends DecideContext {
@@ -55,8 +55,6 @@ interface PreviewedFetch {
   readonly object: Name
   /** True if the event was made from this very object, so that its content is known. */
   readonly isSeen: boolean
-  /** True if the object was ever fetched. */
-  readonly isKnown: boolean
   /** True if the fetch would open or close a finding, even if the order stays the same. */
   readonly hasNews: boolean
 }
@@ -80,134 +78,121 @@ export interface Preview {
   ): Promise<readonly PaymentOutcome[]>
 }
 
+type PreviewRun = PreviewParts & PreviewScope
+
 export function createPreview(parts: PreviewParts): Preview {
+  const read = <T>(
+    source: ConfiguredSourceLike,
+    account: string,
+    work: (run: PreviewRun) => Promise<T>,
+  ): Promise<T> =>
+    parts.db.transaction(
+      async (tx) => {
+        const sourceId = await readSourceId(tx, parts.db.schema, source, account)
+        return work({ ...parts, tx, source, account, sourceId, text: sourceKey(source, account) })
+      },
+      { setup: readOnlySetup },
+    )
   return {
-    async previewEach(source, account, records, madeOf) {
+    async previewEach(source, account, records, madeOf = []) {
       if (records.every((events) => events.length === 0)) return records.map(() => [])
-      return parts.db.transaction(
-        (tx) => new PreviewRun(parts, tx, source, account).each(records, madeOf),
-        { setup: readOnlySetup },
-      )
+      return read(source, account, (run) => previewEach(run, records, madeOf))
     },
     paymentsNamed: (source, account, events) =>
-      parts.db.transaction((tx) => new PreviewRun(parts, tx, source, account).named(events), {
-        setup: readOnlySetup,
-      }),
+      read(source, account, (run) => paymentsNamed(run, events)),
   }
 }
 
-class PreviewRun {
-  readonly #parts: PreviewParts
-  readonly #tx: Executor
-  readonly #source: ConfiguredSourceLike
-  readonly #account: string
-  #next = 0n
+async function previewEach(
+  run: PreviewRun,
+  records: readonly (readonly MadeEvent[])[],
+  madeOf: readonly ProviderRecord[],
+): Promise<PreviewOutcome[][]> {
+  const groups = await route(run, records, madeOf)
+  const orders = await run.ledger.readOrders(run.tx, groups.flatMap(claimedOrders))
+  await supplyInputs(run, groups)
+  await fold(run, groups, orders)
+  const all = groups.flatMap(({ events }) => events)
+  const recordedOf = await recordedOutcomes(run, all, orders)
+  return groups.map(({ events }) =>
+    events.map((each) => {
+      const { hasNews, ...recorded } = recordedOf(each)
+      const { made, outcome, failure, orderId, needsFacts } = each
+      const orderExists = orderId !== null && orders.has(orderId)
+      const look = each.look === null ? null : { ...each.look, hasNews }
+      return { made, outcome, failure, orderId, orderExists, look, needsFacts, ...recorded }
+    }),
+  )
+}
 
-  constructor(parts: PreviewParts, tx: Executor, source: ConfiguredSourceLike, account: string) {
-    this.#parts = parts
-    this.#tx = tx
-    this.#source = source
-    this.#account = account
+async function paymentsNamed(
+  run: PreviewRun,
+  events: readonly MadeEvent[],
+): Promise<PaymentOutcome[]> {
+  const groups = await route(run, [events], [])
+  const orders = await run.ledger.readOrders(run.tx, groups.flatMap(claimedOrders))
+  const blank = new Map<string, OrderLedger>()
+  for (const each of groups.flatMap(({ resolved }) => resolved)) {
+    const order = each.kind === 'claim' ? orders.get(each.orderId) : undefined
+    if (each.kind !== 'claim' || order === undefined) continue
+    const { initial: state } = each.candidate.workflow
+    const empty = { payments: [], effects: [], entitlements: [], operations: [] }
+    blank.set(order.id, { ...order, ...empty, state })
   }
+  await fold(run, groups, blank, null)
+  return groups.flatMap((group) => group.events).flatMap(({ outcome }) => outcome?.payment ?? [])
+}
 
-  async each(
-    records: readonly (readonly MadeEvent[])[],
-    madeOf: readonly ProviderRecord[] = [],
-  ): Promise<PreviewOutcome[][]> {
-    const { ledger, db } = this.#parts
-    const sourceId = await this.#sourceId()
-    const groups = await this.#route(sourceId, records, madeOf)
-    const orders = await ledger.readOrders(this.#tx, groups.flatMap(claimedOrders))
-    await supplyInputs(
-      { tx: this.#tx, db },
-      { source: this.#source, account: this.#account },
-      groups,
-    )
-    await this.#fold(groups, orders)
-    const all = groups.flatMap(({ events }) => events)
-    const findingId = ledger.findingId.bind(ledger)
-    const known = await recordedOutcomes(
-      { db, tx: this.#tx, sourceId, sourceText: sourceKey(this.#source, this.#account), findingId },
-      all,
-      orders,
-    )
-    let at = 0
-    return groups.map(({ events }) =>
-      events.map((each) => {
-        const { eventKey, isKnown, isPending, isHeldUp, hasNews } = known[at++] ?? nothingRecorded
-        const { made, outcome, failure, orderId, needsFacts } = each
-        const orderExists = orderId !== null && orders.has(orderId)
-        const look = each.look === null ? null : { ...each.look, hasNews }
-        const result = { made, outcome, failure, orderId, orderExists, look, needsFacts, eventKey }
-        return { ...result, known: isKnown, isPending, isHeldUp }
-      }),
-    )
+function toPreviewed(
+  { source: configured, account, sourceId }: PreviewRun,
+  key: bigint,
+  made: MadeEvent,
+  record: ProviderRecord | null,
+): Previewed {
+  const { name, environment, source } = configured
+  const event: InboxEvent = {
+    key,
+    sourceId,
+    source: Object.freeze({ name, provider: source.provider, account, environment }),
+    accountAllowed: account === configured.account || source.allowsAccount(account),
+    eventId: made.eventId,
+    eventType: made.eventType,
+    receivedAt: new Date(),
+    occurredAt: made.occurredAt,
+    synthetic: true,
+    content: { readable: true, value: freezeJson(made.body) },
   }
+  const undecided = { look: null, needsFacts: false, outcome: null, failure: null, orderId: null }
+  return { made, event, record, ...undecided }
+}
 
-  async named(events: readonly MadeEvent[]): Promise<PaymentOutcome[]> {
-    const groups = await this.#route(await this.#sourceId(), [events], [])
-    const orders = await this.#parts.ledger.readOrders(this.#tx, groups.flatMap(claimedOrders))
-    const blank = new Map<string, OrderLedger>()
-    for (const each of groups.flatMap(({ resolved }) => resolved)) {
-      const order = each.kind === 'claim' ? orders.get(each.orderId) : undefined
-      if (each.kind !== 'claim' || order === undefined) continue
-      const { initial: state } = each.candidate.workflow
-      const empty = { payments: [], effects: [], entitlements: [], operations: [] }
-      blank.set(order.id, { ...order, ...empty, state })
-    }
-    await this.#fold(groups, blank, null)
-    return groups.flatMap((group) => group.events).flatMap(({ outcome }) => outcome?.payment ?? [])
-  }
+/** The events of one record are routed as a batch, so one can find its order by a name that another adds. */
+async function route(
+  run: PreviewRun,
+  records: readonly (readonly MadeEvent[])[],
+  madeOf: readonly ProviderRecord[],
+): Promise<PreviewedGroup[]> {
+  let key = 0n
+  const previewed = records.map((events, index) =>
+    events.map((made) => toPreviewed(run, (key -= 1n), made, madeOf[index] ?? null)),
+  )
+  const batches = previewed.map((events) => events.map(({ event }) => event))
+  const routed = await routeEvents(run, run.tx, batches)
+  return routed.map((each, index) => ({ ...each, events: previewed[index] ?? [] }))
+}
 
-  #sourceId(): Promise<number> {
-    return readSourceId(this.#tx, this.#parts.db.schema, this.#source, this.#account)
-  }
-
-  #previewed(made: MadeEvent, sourceId: number, record: ProviderRecord | null): Previewed {
-    const { name, account, environment, source } = this.#source
-    const identity = { name, provider: source.provider, account: this.#account, environment }
-    const event: InboxEvent = {
-      key: (this.#next -= 1n),
-      sourceId,
-      source: Object.freeze(identity),
-      accountAllowed: this.#account === account || source.allowsAccount(this.#account),
-      eventId: made.eventId,
-      eventType: made.eventType,
-      receivedAt: new Date(),
-      occurredAt: made.occurredAt,
-      synthetic: true,
-      content: { readable: true, value: freezeJson(made.body) },
-    }
-    const undecided = { look: null, needsFacts: false, outcome: null, failure: null, orderId: null }
-    return { made, event, record, ...undecided }
-  }
-
-  /** The events of one record are routed as a batch, so one can find its order by a name that another adds. */
-  async #route(
-    sourceId: number,
-    records: readonly (readonly MadeEvent[])[],
-    madeOf: readonly ProviderRecord[],
-  ): Promise<PreviewedGroup[]> {
-    const previewed = records.map((events, index) =>
-      events.map((made) => this.#previewed(made, sourceId, madeOf[index] ?? null)),
-    )
-    const batches = previewed.map((events) => events.map(({ event }) => event))
-    const routed = await routeEvents(this.#parts, this.#tx, batches)
-    return routed.map((each, index) => ({ ...each, events: previewed[index] ?? [] }))
-  }
-
-  /** Decides each record independently. `readPayers: null` ignores who owns its payments. */
-  async #fold(
-    groups: readonly PreviewedGroup[],
-    orders: ReadonlyMap<string, OrderLedger>,
-    readPayers?: null,
-  ): Promise<void> {
-    const batches = groups.map((group) => loaded(group, orders))
-    const folded = await foldClaims(this.#parts, this.#tx, batches, readPayers)
-    for (const [index, result] of folded.entries()) {
-      const group = groups[index]
-      if (group !== undefined) recordOutcomes(group, result)
-    }
+/** Decides each record independently. `readPayers: null` ignores who owns its payments. */
+async function fold(
+  run: PreviewRun,
+  groups: readonly PreviewedGroup[],
+  orders: ReadonlyMap<string, OrderLedger>,
+  readPayers?: null,
+): Promise<void> {
+  const batches = groups.map((group) => loaded(group, orders))
+  const folded = await foldClaims(run, run.tx, batches, readPayers)
+  for (const [index, result] of folded.entries()) {
+    const group = groups[index]
+    if (group !== undefined) recordOutcomes(group, result)
   }
 }
 

@@ -2,73 +2,54 @@
  * Whether a previewed outcome is already recorded, so that its event need not be inserted: the event itself
  * is stored, the same contradiction is recorded, or an event of its type waits for the same thing.
  */
-import type { Database, Executor } from '../../postgres/executor.ts'
 import { toJson } from '../../core/json.ts'
+import { isToldAlready } from '../../inbox/look-events.ts'
+import type { Ledger } from '../../ledger/ledger.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
-import {
-  isFetchRedundant,
-  knowsRecord,
-  resolvingFetches,
-  unchangingFetches,
-} from './recorded-fetches.ts'
-import type { Previewed } from './inputs.ts'
-import { anyBacklogSql, backlogSql, wokenFor, type OrderAndType } from './backlog.ts'
+import type { ProviderRecord } from '../../workflow/records.ts'
+import type { Previewed, PreviewScope } from './inputs.ts'
+import { anyBacklogSql, backlogSql, wokenFor } from './backlog.ts'
 
-export interface OutcomeReader {
-  readonly db: Database
-  readonly tx: Executor
-  readonly sourceId: number
-  readonly sourceText: string
-  readonly findingId: (kind: string, source: string, about: string) => string
+interface OutcomeReader extends PreviewScope {
+  readonly ledger: Ledger
 }
 
 /** The fields mean the same as in `PreviewOutcome`. */
-export interface RecordedOutcome {
+interface RecordedOutcome {
   readonly eventKey: bigint | null
-  readonly isKnown: boolean
+  readonly known: boolean
   readonly isPending: boolean
   readonly isHeldUp: boolean
   readonly hasNews: boolean
 }
 
-export const nothingRecorded: RecordedOutcome = Object.freeze({
-  eventKey: null,
-  isKnown: false,
-  isPending: false,
-  isHeldUp: false,
-  hasNews: false,
-})
-
-type Candidate = Omit<Previewed, 'event'>
-
-/** Returns one result per event, in the same order. */
+/** Reads what is recorded, and returns a function that gives the result for each of the events. */
 export async function recordedOutcomes(
   context: OutcomeReader,
-  events: readonly Candidate[],
+  events: readonly Previewed[],
   orders: ReadonlyMap<string, OrderLedger>,
-): Promise<readonly RecordedOutcome[]> {
+): Promise<(event: Previewed) => RecordedOutcome> {
   const keys = await eventKeys(context, events)
   const contradictions = await knownContradictions(context, events, orders)
   const waits = await knownWaits(context, events)
   const failed = await typesIn(context, events.filter(isFailure), failedSql)
   const pending = await typesIn(context, events.filter(isChanging), backlogSql)
   const overtaken = await typesIn(context, events.filter(isDeferred), anyBacklogSql)
-  const woken = await wokenFor(context, events.filter(isChanging).map(claimOf))
-  const wokenEvents = new Set([...woken].map(({ each }) => each))
-  const undecided = await undecidedKeys(context, [...keys.values()])
-  const refused = await contradictedKeys(context, [...keys.values()])
+  const woken = await wokenFor(context, events.filter(isChanging))
+  const undecided = await keysWhere(context, [...keys.values()], undecidedSql)
+  const refused = await keysWhere(context, [...keys.values()], contradictedSql)
   const news = await fetchesWithNews(context, events)
-  return events.map((each) => {
+  return (each) => {
     const eventKey = keys.get(each.made.eventId) ?? null
     const { eventType } = each.made
     const isHeldUp = isDeferred(each)
       ? overtaken.has(eventType)
-      : isChanging(each) && (pending.has(eventType) || wokenEvents.has(each))
+      : isChanging(each) && (pending.has(eventType) || woken.has(each))
     return {
       eventKey,
-      isKnown:
+      known:
         contradictions.has(each) ||
         waits.has(each) ||
         (isFailure(each) && failed.has(eventType)) ||
@@ -82,34 +63,66 @@ export async function recordedOutcomes(
       isHeldUp,
       hasNews: news.has(each),
     }
-  })
+  }
+}
+
+/** True if this version of the record already led to a fetch, or if an unlisted object was fetched before. */
+function isFetchRedundant({ made, look }: Previewed): boolean {
+  if (look === null) return false
+  return look.isSeen ? isToldAlready(made, look.knowledge) : look.knowledge.answered > 0n
+}
+
+/** Whether an order has the record's id as a payment, or as what an effect refers to. */
+function knowsRecord(order: OrderLedger | undefined, record: ProviderRecord | null): boolean {
+  if (order === undefined || record === null) return false
+  return (
+    order.effects.some(({ reference }) => reference === record.id) ||
+    order.payments.some(({ id }) => id === record.id)
+  )
 }
 
 /** The fetches that would leave their order as it is, but open or close a finding. */
 async function fetchesWithNews(
   context: OutcomeReader,
-  events: readonly Candidate[],
-): Promise<ReadonlySet<Candidate>> {
-  const still = unchangingFetches(events)
+  events: readonly Previewed[],
+): Promise<ReadonlySet<Previewed>> {
+  const still = events.filter(({ look, outcome }) => look !== null && outcome?.kind === 'absorbed')
   const flagging = still.filter(({ outcome }) => (outcome?.findings.length ?? 0) > 0)
   const flagged = await sameFindings(context, flagging)
-  const settling = await resolvingFetches({ ...context, schema: context.db.schema }, still)
+  const settling = await resolvingFetches(context, still)
   return new Set([...flagging.filter((each) => !flagged.has(each)), ...settling])
 }
 
-function isFailure({ outcome, failure }: Candidate): boolean {
+/** The fetches that would close an open finding of their order. */
+async function resolvingFetches(
+  { db, tx, text, ledger }: OutcomeReader,
+  fetches: readonly Previewed[],
+): Promise<ReadonlySet<Previewed>> {
+  const settling = fetches.flatMap((each) =>
+    (each.outcome?.settles ?? []).map((kind) => ({ each, kind })),
+  )
+  if (settling.length === 0) return new Set()
+  const rows = await tx.query<{ position: number }>({
+    text: `select k.position::integer as position from unnest($1::uuid[]) with ordinality as k(id, position)
+      where exists (select 1 from ${db.schema}findings f
+        where f.finding_id = k.id and f.state in ('open', 'repairing') offset 0)`,
+    repeated: true,
+    values: [
+      settling.map(({ each, kind }) => ledger.findingId(kind, text, `order:${each.orderId}`)),
+    ],
+  })
+  return new Set(rows.flatMap(({ position }) => settling[position - 1]?.each ?? []))
+}
+
+function isFailure({ outcome, failure }: Previewed): boolean {
   return outcome === null && failure !== null
 }
 
-function claimOf(each: Candidate): OrderAndType & { readonly each: Candidate } {
-  return { each, orderId: each.orderId, eventType: each.made.eventType }
-}
-
-function isDeferred({ outcome }: Candidate): boolean {
+function isDeferred({ outcome }: Previewed): boolean {
   return outcome?.kind === 'deferred'
 }
 
-function isChanging({ outcome }: Candidate): boolean {
+function isChanging({ outcome }: Previewed): boolean {
   return (
     outcome !== null && ['fulfilled', 'moved', 'reversed', 'contradicted'].includes(outcome.kind)
   )
@@ -125,7 +138,7 @@ const failedSql = (s: string): string => `
 /** The event types for which `sql` finds a row. */
 async function typesIn(
   { db, tx, sourceId }: OutcomeReader,
-  events: readonly Candidate[],
+  events: readonly Previewed[],
   sql: (schema: string) => string,
 ): Promise<ReadonlySet<string>> {
   if (events.length === 0) return new Set()
@@ -137,18 +150,26 @@ async function typesIn(
   return new Set(rows.map((row) => row.event_type))
 }
 
-async function undecidedKeys(
+/** The event is still to be decided. */
+const undecidedSql = (s: string): string => `
+  exists (select 1 from ${s}inbox_ready r where r.event_key = k.event_key offset 0)
+    or exists (select 1 from ${s}inbox_delayed d where d.event_key = k.event_key offset 0)
+    or exists (select 1 from ${s}inbox_suspects u where u.event_key = k.event_key offset 0)
+    or exists (select 1 from ${s}inbox_gathers g where g.event_key = k.event_key and g.waiting offset 0)`
+
+/** The event's final decision is a contradiction. */
+const contradictedSql = (s: string): string => `
+  exists (select 1 from ${s}ledger_decisions d
+    where d.event_key = k.event_key and d.final and d.kind = 'contradicted' offset 0)`
+
+async function keysWhere(
   { db, tx }: OutcomeReader,
   keys: readonly bigint[],
+  condition: (schema: string) => string,
 ): Promise<ReadonlySet<bigint>> {
   if (keys.length === 0) return new Set()
-  const s = db.schema
   const rows = await tx.query<{ event_key: string }>({
-    text: `select k.event_key::text as event_key from unnest($1::bigint[]) as k(event_key)
-      where exists (select 1 from ${s}inbox_ready r where r.event_key = k.event_key offset 0)
-        or exists (select 1 from ${s}inbox_delayed d where d.event_key = k.event_key offset 0)
-        or exists (select 1 from ${s}inbox_suspects u where u.event_key = k.event_key offset 0)
-        or exists (select 1 from ${s}inbox_gathers g where g.event_key = k.event_key and g.waiting offset 0)`,
+    text: `select k.event_key::text as event_key from unnest($1::bigint[]) as k(event_key) where ${condition(db.schema)}`,
     repeated: true,
     values: [keys.map(String)],
   })
@@ -157,7 +178,7 @@ async function undecidedKeys(
 
 async function eventKeys(
   { db, tx, sourceId }: OutcomeReader,
-  events: readonly Candidate[],
+  events: readonly Previewed[],
 ): Promise<ReadonlyMap<string, bigint>> {
   const rows = await tx.query<{ event_id: string; event_key: string }>({
     text: `select e.event_id, e.event_key::text as event_key from unnest($2::text[]) as k(id)
@@ -169,28 +190,12 @@ async function eventKeys(
   return new Map(rows.map((row) => [row.event_id, BigInt(row.event_key)]))
 }
 
-/** The events whose final decision is a contradiction. */
-async function contradictedKeys(
-  { db, tx }: OutcomeReader,
-  keys: readonly bigint[],
-): Promise<ReadonlySet<bigint>> {
-  if (keys.length === 0) return new Set()
-  const rows = await tx.query<{ event_key: string }>({
-    text: `select k.event_key::text as event_key from unnest($1::bigint[]) as k(event_key)
-      where exists (select 1 from ${db.schema}ledger_decisions d
-        where d.event_key = k.event_key and d.final and d.kind = 'contradicted' offset 0)`,
-    repeated: true,
-    values: [keys.map(String)],
-  })
-  return new Set(rows.map((row) => BigInt(row.event_key)))
-}
-
 async function knownContradictions(
   context: OutcomeReader,
-  events: readonly Candidate[],
+  events: readonly Previewed[],
   orders: ReadonlyMap<string, OrderLedger>,
-): Promise<ReadonlySet<Candidate>> {
-  const known = new Set<Candidate>()
+): Promise<ReadonlySet<Previewed>> {
+  const known = new Set<Previewed>()
   const open = events.filter((each) => {
     const { outcome } = each
     if (outcome?.kind !== 'contradicted') return false
@@ -221,8 +226,8 @@ function isPaymentKept(
 
 async function sameDecisions(
   { db, tx }: OutcomeReader,
-  events: readonly Candidate[],
-): Promise<ReadonlySet<Candidate>> {
+  events: readonly Previewed[],
+): Promise<ReadonlySet<Previewed>> {
   const withOrder = events.filter(({ outcome }) => outcome?.orderId != null)
   if (withOrder.length === 0) return new Set()
   const rows = await tx.query<{ position: number }>({
@@ -241,9 +246,9 @@ async function sameDecisions(
 
 /** A finding about an event has that event in its id, so it is also matched by its evidence. */
 async function sameFindings(
-  { db, tx, sourceText, findingId }: OutcomeReader,
-  events: readonly Candidate[],
-): Promise<ReadonlySet<Candidate>> {
+  { db, tx, text, ledger }: OutcomeReader,
+  events: readonly Previewed[],
+): Promise<ReadonlySet<Previewed>> {
   const drafts = events.flatMap((each) =>
     (each.outcome?.findings ?? []).map((draft) => ({ each, draft })),
   )
@@ -259,7 +264,7 @@ async function sameFindings(
           and f.state = 'dismissed' and f.evidence = k.evidence::jsonb offset 0)`,
     repeated: true,
     values: [
-      drafts.map(({ draft }) => findingId(draft.kind, sourceText, draft.about)),
+      drafts.map(({ draft }) => ledger.findingId(draft.kind, text, draft.about)),
       drafts.map(({ draft }) => draft.kind),
       drafts.map(({ draft }) => storable(toJson(draft.figures))),
     ],
@@ -269,20 +274,14 @@ async function sameFindings(
 
 async function knownWaits(
   { db, tx, sourceId }: OutcomeReader,
-  events: readonly Candidate[],
-): Promise<ReadonlySet<Candidate>> {
+  events: readonly Previewed[],
+): Promise<ReadonlySet<Previewed>> {
   const waits = events.flatMap((each) => {
     const { outcome } = each
     if (outcome?.kind !== 'deferred' || outcome.wait === null) return []
     const names = outcome.wait.names.map(({ kind, value }) => ({ each, kind, sourceId, value }))
-    names.push(
-      ...(outcome.wait.customers ?? []).map((value) => ({
-        each,
-        kind: 'customer',
-        sourceId,
-        value,
-      })),
-    )
+    for (const value of outcome.wait.customers ?? [])
+      names.push({ each, kind: 'customer', sourceId, value })
     const { orderId } = outcome.wait
     return orderId === null
       ? names
