@@ -2,7 +2,7 @@
  * Compares one record with the ledger, without I/O. The workflow's preview comes first: if it would absorb
  * the record's events, both sides agree. Amounts are compared with rows only where the workflow is silent.
  */
-import { formatMoney } from '../../core/money.ts'
+import { formatMoney, type Money } from '../../core/money.ts'
 import type { Figures } from '../../workflow/decision.ts'
 import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
 import { reversedSuffix, type OrderLedger } from '../../workflow/order.ts'
@@ -13,7 +13,7 @@ import type {
   ProviderRecord,
   RefundFact,
 } from '../../workflow/records.ts'
-import type { Discrepancy } from '../findings/discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import type { PreviewOutcome } from '../preview/preview.ts'
 import type { AccountSource } from '../provider/sources.ts'
 
@@ -45,10 +45,7 @@ export interface LedgerView {
   /** Whether any state of its workflow entitles. */
   readonly canEntitle: (order: OrderLedger) => boolean
   /** What the workflow would record now for the payments whose amounts differ. Null until it is previewed. */
-  readonly renamed: ReadonlyMap<
-    string,
-    { readonly amount: bigint; readonly currency: string }
-  > | null
+  readonly renamed: ReadonlyMap<string, Money> | null
 }
 
 export interface JudgedRecord {
@@ -165,7 +162,7 @@ class FactsJudge implements JudgedRecord {
       order: orderId,
       refund: fact.id,
       payment: fact.payment,
-      there: refundText(fact),
+      there: `${formatMoney(fact)} ${fact.standing}`,
     }
     if (this.#isMissing) {
       const kind = fact.standing === 'failed' ? 'over_refunded' : 'refunded_there'
@@ -185,8 +182,7 @@ class FactsJudge implements JudgedRecord {
     const orderId = row?.orderId ?? this.#orderId()
     const { id: dispute, payment, standing: there } = fact
     const figures = { order: orderId, dispute, payment, there }
-    if (this.#isMissing) return this.#found('dispute_unseen', about, orderId, figures)
-    if (this.#hasTurned(fact, orderId))
+    if (this.#isMissing || this.#hasTurned(fact, orderId))
       return this.#found('dispute_unseen', about, orderId, figures)
     if (fact.standing === 'won' || fact.isInquiry === true) return
     const order = this.#unawareOrder(fact, row)
@@ -281,14 +277,9 @@ class FactsJudge implements JudgedRecord {
 
   #found(kind: FindingKind, about: string, orderId: string | null, figures: Figures): void {
     const { kind: of, id, account } = this.#record
-    this.discrepancies.push({
-      draft: finding(kind, about, figures),
-      source: this.#view.at.text,
-      orderId,
-      eventKey: null,
-      sourceId: this.#view.at.sourceId,
-      reference: { kind: of, id, account },
-    })
+    const { text: source, sourceId } = this.#view.at
+    const links = { source, orderId, sourceId, reference: { kind: of, id, account } }
+    this.discrepancies.push(discrepancy(finding(kind, about, figures), links))
   }
 }
 
@@ -317,8 +308,4 @@ function isForeign({ outcome }: PreviewOutcome): boolean {
 
 function isOrderless({ outcome, orderExists }: PreviewOutcome): boolean {
   return outcome?.kind === 'deferred' && !orderExists
-}
-
-function refundText(fact: RefundFact): string {
-  return `${formatMoney(fact)} ${fact.standing}`
 }

@@ -29,7 +29,7 @@ export interface CompareDeps {
   readonly findings: FindingsWriter
 }
 
-export interface JudgedOne extends JudgedRecord {
+export interface JudgedOne extends Omit<JudgedRecord, 'differing'> {
   readonly record: ProviderRecord
   readonly previews: readonly PreviewOutcome[]
   /** Ids of events that replace a dead event, because their object has changed since. */
@@ -85,17 +85,12 @@ export async function judgeRecords(
       continue
     }
     const first = judgeFacts(record, facts, own, view)
-    const { discrepancies, confirmed, differing } =
+    const { discrepancies, confirmed } =
       first.differing.length === 0 || events.length === 0
         ? first
         : judgeFacts(record, facts, own, await renamed(deps, at, events, view))
     const differs = own.flatMap((each) => mirrorDiffers(at, record, each) ?? [])
-    const said = {
-      discrepancies: [...discrepancies, ...differs],
-      confirmed,
-      differing,
-      isHeldUp: false,
-    }
+    const said = { discrepancies: [...discrepancies, ...differs], confirmed, isHeldUp: false }
     judged.push({ record, mended, previews: own, isYoung: false, ...said })
   }
   return judged
@@ -105,7 +100,6 @@ const undecided: Omit<JudgedOne, 'record' | 'previews' | 'mended' | 'isHeldUp'> 
   isYoung: true,
   discrepancies: Object.freeze([]),
   confirmed: Object.freeze([]),
-  differing: Object.freeze([]),
 })
 
 function consider(
@@ -247,29 +241,12 @@ export async function readPayments(
   ids: readonly string[],
 ): Promise<ReadonlyMap<string, RecordedPayment>> {
   if (ids.length === 0) return new Map()
-  const rows = await tx.query<{
-    payment_id: string
-    order_id: string
-    amount: string
-    currency: string
-    applied: boolean
-  }>({
-    text: `select p.payment_id, p.order_id, p.amount, p.currency, p.applied from unnest($2::text[]) as k(id)
+  const rows = await tx.query<Omit<RecordedPayment, 'amount'> & { amount: string }>({
+    text: `select p.payment_id as id, p.order_id as "orderId", p.amount, p.currency, p.applied from unnest($2::text[]) as k(id)
       cross join lateral (select * from ${s}ledger_payments p
         where p.source_id = $1 and p.payment_id = k.id collate "C" offset 0) p`,
     repeated: true,
     values: [sourceId, [...new Set(ids)]],
   })
-  return new Map(
-    rows.map((row) => [
-      row.payment_id,
-      {
-        id: row.payment_id,
-        orderId: row.order_id,
-        amount: BigInt(row.amount),
-        currency: row.currency,
-        applied: row.applied,
-      },
-    ]),
-  )
+  return new Map(rows.map((row) => [row.id, { ...row, amount: BigInt(row.amount) }]))
 }

@@ -6,7 +6,7 @@ import {
   type RecordReference,
 } from '../../workflow/records.ts'
 import { inSlices } from '../in-slices.ts'
-import { judgeRecords, readPayments, type CompareDeps, type JudgedOne } from './judge-records.ts'
+import { judgeRecords, readPayments, type CompareDeps } from './judge-records.ts'
 import {
   namedRecords,
   unconfirmedPayments,
@@ -82,11 +82,8 @@ export class Judge {
     const whole = suspects.flatMap(({ record }) => record ?? [])
     for (const some of inSlices(whole, batchSize)) {
       const judged = await judgeRecords(this.#deps, at, some, this.#settledBefore)
-      for (const [index, { discrepancies }] of judged.entries()) {
-        const record = some[index]
-        if (discrepancies.length > 0 && record !== undefined)
-          again.push({ kind: record.kind, id: record.id, account })
-      }
+      for (const { record, discrepancies } of judged)
+        if (discrepancies.length > 0) again.push({ kind: record.kind, id: record.id, account })
     }
     for (const reference of again)
       await this.step(seen, 'suspect', referenceKey(reference), () => this.reference(reference))
@@ -172,7 +169,7 @@ export class Judge {
         error instanceof MalformedRecord ||
         (isRefused && reference.account !== this.#source.account)
       if (!isIsolated) throw error
-      return { reference, record: null, verdict: 'young', discrepancies: [] }
+      return judgementOf(reference, null, 'young')
     }
     return judgeFetched(this.#deps, this.#source, reference, record, this.#settledBefore)
   }
@@ -211,17 +208,16 @@ export async function judgeFetched(
   const at = await accountSource(deps.db, source, reference.account)
   if (record !== null) {
     const [judged] = await judgeRecords(deps, at, [record], settledBefore)
-    return judgementOf(reference, record, judged)
+    if (judged === undefined || judged.isYoung) return judgementOf(reference, record, 'young')
+    return judgementOf(reference, record, judged.discrepancies)
   }
   // The mirror's next fetch applies the deletion.
-  if (await isMirrored(deps, at, reference))
-    return { reference, record: null, verdict: 'young', discrepancies: [] }
+  if (await isMirrored(deps, at, reference)) return judgementOf(reference, null, 'young')
   const payments = await readPayments(deps.db.schema, deps.db, at.sourceId, [reference.id])
   const discrepancies = [...payments.values()]
     .filter(({ applied, amount }) => applied && amount > 0n)
-    .map((payment) => withoutRecord(at, { ...payment, sourceId: at.sourceId }, reference))
-  const verdict = discrepancies.length === 0 ? 'agrees' : 'differs'
-  return { reference, record: null, verdict, discrepancies }
+    .map((payment) => withoutRecord(at, payment, reference))
+  return judgementOf(reference, null, discrepancies)
 }
 
 /** Whether a mirror follows the record and has not yet applied its deletion. */
@@ -242,15 +238,10 @@ async function isMirrored(
 
 function judgementOf(
   reference: RecordReference,
-  record: ProviderRecord,
-  judged: JudgedOne | undefined,
+  record: ProviderRecord | null,
+  discrepancies: readonly Discrepancy[] | 'young',
 ): Judgement {
-  const discrepancies = judged?.discrepancies ?? []
-  const verdict =
-    judged === undefined || judged.isYoung
-      ? 'young'
-      : discrepancies.length > 0
-        ? 'differs'
-        : 'agrees'
+  if (discrepancies === 'young') return { reference, record, verdict: 'young', discrepancies: [] }
+  const verdict = discrepancies.length > 0 ? 'differs' : 'agrees'
   return { reference, record, verdict, discrepancies }
 }

@@ -2,7 +2,7 @@
 import { finding } from '../../workflow/finding-kinds.ts'
 import type { ProviderRecord } from '../../workflow/records.ts'
 import { wouldChange } from './judge-facts.ts'
-import type { Discrepancy } from '../findings/discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import type { PreviewOutcome } from '../preview/preview.ts'
 import type { AccountSource } from '../provider/sources.ts'
 
@@ -16,26 +16,18 @@ export function mirrorDiffers(
   if (look?.isSeen !== true || outcome === null || orderId === null) return null
   if (outcome.kind === 'contradicted' || !wouldChange(preview)) return null
   const { object } = look
-  return {
-    draft: finding(
-      'mirror_differs',
-      `mirror:${at.sourceId}:${orderId}:${object.kind}:${object.value}`,
-      {
-        order: orderId,
-        object: `${object.kind} ${object.value}`,
-        here: preview.orderExists ? outcome.from : null,
-        there: outcome.to,
-        ...changed('granted', outcome.granted),
-        ...changed('revoked', outcome.revoked),
-        reason: outcome.reason,
-      },
-    ),
-    source: at.text,
-    orderId,
-    eventKey: null,
-    sourceId: at.sourceId,
-    reference: { kind, id, account },
-  }
+  const about = `mirror:${at.sourceId}:${orderId}:${object.kind}:${object.value}`
+  const draft = finding('mirror_differs', about, {
+    order: orderId,
+    object: `${object.kind} ${object.value}`,
+    here: preview.orderExists ? outcome.from : null,
+    there: outcome.to,
+    ...changed('granted', outcome.granted),
+    ...changed('revoked', outcome.revoked),
+    reason: outcome.reason,
+  })
+  const reference = { kind, id, account }
+  return discrepancy(draft, { source: at.text, orderId, sourceId: at.sourceId, reference })
 }
 
 function changed(what: string, pairs: readonly string[]): Readonly<Record<string, string>> {

@@ -31,7 +31,7 @@ export class SeenRecords {
   }
 
   suspect(record: ProviderRecord): void {
-    const reference = referenceOf(record)
+    const reference = { kind: record.kind, id: record.id, account: record.account }
     const isKept = this.#suspects.size < maxWhole
     this.#suspects.set(referenceKey(reference), { reference, record: isKept ? record : null })
   }
@@ -44,10 +44,6 @@ export class SeenRecords {
   accounts(): readonly string[] {
     return [...new Set([...this.#suspects.values()].map(({ reference }) => reference.account))]
   }
-}
-
-export function referenceOf({ kind, id, account }: ProviderRecord): RecordReference {
-  return { kind, id, account }
 }
 
 export function referenceKey({ kind, id, account }: RecordReference): string {

@@ -3,18 +3,16 @@ import { finding } from '../../workflow/finding-kinds.ts'
 import { formatMoney } from '../../core/money.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { RecordReference } from '../../workflow/records.ts'
+import type { RecordedPayment } from './judge-facts.ts'
 import { entitlingIn, type CompareDeps } from './judge-records.ts'
 import { readByTime } from '../read-by-time.ts'
-import type { Discrepancy } from '../findings/discrepancy.ts'
+import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import type { AccountSource } from '../provider/sources.ts'
 
 /** An applied payment. */
 export interface LocalPayment {
   readonly sourceId: number
   readonly id: string
-  readonly orderId: string
-  readonly amount: bigint
-  readonly currency: string
 }
 
 /** An order that entitles without an applied payment. */
@@ -35,7 +33,7 @@ const maxRows = 50_000
 
 /** `source_id + 0` keeps the planner on the block range index, whatever the statistics are. */
 function paymentsStatement(s: string): string {
-  return `select p.source_id, p.payment_id, p.order_id, p.amount, p.currency,
+  return `select p.source_id, p.payment_id,
       (extract(epoch from p.recorded_at) * 1000)::text as recorded_ms from ${s}ledger_payments p
     where p.recorded_at >= $2::timestamptz and p.recorded_at < $3::timestamptz
       and p.source_id + 0 = any ($1::integer[]) and p.applied and p.amount > 0
@@ -61,24 +59,17 @@ export async function unconfirmedPayments(
   isConfirmed: (payment: LocalPayment, recordedMs: number) => boolean,
 ): Promise<LocalPayment[]> {
   const found: LocalPayment[] = []
-  await readRows<{
-    source_id: number
-    payment_id: string
-    order_id: string
-    amount: string
-    currency: string
-    recorded_ms: string
-  }>(db, paymentsStatement(db.schema), sourceIds, window, (row) => {
-    const payment = {
-      sourceId: row.source_id,
-      id: row.payment_id,
-      orderId: row.order_id,
-      amount: BigInt(row.amount),
-      currency: row.currency,
-    }
-    if (!isConfirmed(payment, Number(row.recorded_ms))) found.push(payment)
-    return found.length < maxRows
-  })
+  await readRows<{ source_id: number; payment_id: string; recorded_ms: string }>(
+    db,
+    paymentsStatement(db.schema),
+    sourceIds,
+    window,
+    (row) => {
+      const payment = { sourceId: row.source_id, id: row.payment_id }
+      if (!isConfirmed(payment, Number(row.recorded_ms))) found.push(payment)
+      return found.length < maxRows
+    },
+  )
   return found
 }
 
@@ -121,43 +112,25 @@ async function readRows<R extends object>(
 /** `paid_here` for a payment of which the provider says that there is none. */
 export function withoutRecord(
   at: AccountSource,
-  payment: LocalPayment,
+  payment: RecordedPayment,
   reference: RecordReference,
 ): Discrepancy {
-  return {
-    draft: finding('paid_here', `payment:${payment.sourceId}:${payment.id}`, {
-      order: payment.orderId,
-      payment: payment.id,
-      here: formatMoney(payment),
-      there: 'no such record',
-    }),
-    source: at.text,
-    orderId: payment.orderId,
-    eventKey: null,
-    sourceId: payment.sourceId,
-    reference,
-  }
+  const { id, orderId } = payment
+  const here = formatMoney(payment)
+  const figures = { order: orderId, payment: id, here, there: 'no such record' }
+  const draft = finding('paid_here', `payment:${at.sourceId}:${id}`, figures)
+  return discrepancy(draft, { source: at.text, orderId, sourceId: at.sourceId, reference })
 }
 
 /** `paid_here` for an order that entitles and that nothing at the provider pays for. */
 export function withoutPayment(
   at: AccountSource,
-  order: UnpaidOrder,
+  { sourceId, orderId, state }: UnpaidOrder,
   reference: RecordReference,
   there: string,
 ): Discrepancy {
-  return {
-    draft: finding('paid_here', `order:${order.orderId}`, {
-      order: order.orderId,
-      state: order.state,
-      there,
-    }),
-    source: at.text,
-    orderId: order.orderId,
-    eventKey: null,
-    sourceId: order.sourceId,
-    reference,
-  }
+  const draft = finding('paid_here', `order:${orderId}`, { order: orderId, state, there })
+  return discrepancy(draft, { source: at.text, orderId, sourceId, reference })
 }
 
 /** The records that the names of an order stand for, of the kinds that are listed. */
