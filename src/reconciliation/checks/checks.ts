@@ -37,15 +37,10 @@ export async function runChecks(
   const results: CheckResult[] = []
   const added = deps.featureChecks.flatMap(({ database = [] }) => database)
   for (const check of [...checks, ...added]) results.push(await check(deps, window))
-  const { opened, openedIds, closed } = await findings.write({
+  const { opened, closed } = await findings.write({
     found: results.flatMap(({ found = [] }) => found),
     resolved: results.flatMap(({ resolved = [] }) => resolved),
   })
   const compared = results.reduce((sum, result) => sum + (result.compared ?? 0), 0)
-  return {
-    compared,
-    openedIds,
-    opened: opened + reopened,
-    closed: closed + closedEvents + closedRestores,
-  }
+  return { compared, opened: opened + reopened, closed: closed + closedEvents + closedRestores }
 }

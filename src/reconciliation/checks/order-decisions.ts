@@ -1,7 +1,7 @@
 /** What the decisions of orders say, read for those that are looked at closely. */
 import type { Executor } from '../../postgres/executor.ts'
 import type { DecidedMove } from './decided.ts'
-import { textsOf } from '../../core/json-values.ts'
+import { isRecord, textsOf } from '../../core/json-values.ts'
 
 /** How much of an entitlement a decision stated, and until when. */
 export interface StatedFigures {
@@ -72,7 +72,5 @@ function textOf(value: unknown): string | null {
 }
 
 function figuresOf(value: unknown): Readonly<Record<string, StatedFigures>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-    ? (value as Record<string, StatedFigures>)
-    : {}
+  return isRecord(value) ? (value as Record<string, StatedFigures>) : {}
 }

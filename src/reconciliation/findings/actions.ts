@@ -58,7 +58,8 @@ export async function assignFinding(
       text: `update ${db.schema}findings set owner = $2 where finding_id = $1::uuid`,
       values: [findingId, name],
     })
-    await record(db.schema, tx, 'findings assign', findingId, by, { from, to: name })
+    const act = { action: 'findings assign', target: `finding:${findingId}`, by }
+    await recordAction(db.schema, tx, { ...act, details: { from, to: name } })
     return report
   })
 }
@@ -94,7 +95,8 @@ export async function dismissFinding(
     })
     if (rows.length === 0)
       throw new HookledgerError('HKL_CLI_USAGE', 'the dismissal must end in the future')
-    await record(db.schema, tx, 'findings dismiss', findingId, by, { from, until: day })
+    const act = { action: 'findings dismiss', target: `finding:${findingId}`, by }
+    await recordAction(db.schema, tx, { ...act, details: { from, until: day } })
     return report
   })
 }
@@ -142,20 +144,4 @@ async function lockFinding(s: string, tx: Executor, findingId: string): Promise<
       `finding ${findingId} is closed: it reopens automatically if the mismatch returns`,
     )
   return row
-}
-
-async function record(
-  s: string,
-  tx: Executor,
-  act: string,
-  findingId: string,
-  { reason, actor }: FindingActBy,
-  details: Readonly<Record<string, string>>,
-): Promise<void> {
-  await recordAction(s, tx, {
-    action: act,
-    target: `finding:${findingId}`,
-    by: { reason, actor },
-    details,
-  })
 }

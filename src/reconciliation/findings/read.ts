@@ -13,19 +13,11 @@ export interface OpenFinding {
   readonly evidence: Readonly<Record<string, unknown>>
 }
 
-interface FindingRow {
-  readonly finding_id: string
-  readonly kind: string
-  readonly order_id: string | null
-  readonly event_key: string | null
-  readonly source_id: number | null
-  readonly reference: RecordReference | null
-  readonly evidence: Readonly<Record<string, unknown>>
-}
+type FindingRow = Omit<OpenFinding, 'eventKey'> & { readonly eventKey: string | null }
 
-const columns = (s: string): string => `f.finding_id::text as finding_id, f.kind, f.order_id,
-  f.event_key::text as event_key, f.reference, f.evidence, coalesce(f.source_id,
-    (select e.source_id from ${s}inbox_events e where e.event_key = f.event_key)) as source_id`
+const columns = (s: string): string => `f.finding_id::text as id, f.kind, f.order_id as "orderId",
+  f.event_key::text as "eventKey", f.reference, f.evidence, coalesce(f.source_id,
+    (select e.source_id from ${s}inbox_events e where e.event_key = f.event_key)) as "sourceId"`
 
 const pageSize = 500
 
@@ -45,7 +37,7 @@ export async function* openFindings(
     if (last === undefined) return
     yield rows.map(openFinding)
     if (rows.length < pageSize) return
-    after = last.finding_id
+    after = last.id
   }
 }
 
@@ -62,13 +54,5 @@ export async function readFinding(
 }
 
 function openFinding(row: FindingRow): OpenFinding {
-  return {
-    id: row.finding_id,
-    kind: row.kind,
-    orderId: row.order_id,
-    eventKey: row.event_key === null ? null : BigInt(row.event_key),
-    sourceId: row.source_id,
-    reference: row.reference,
-    evidence: row.evidence,
-  }
+  return { ...row, eventKey: row.eventKey === null ? null : BigInt(row.eventKey) }
 }

@@ -16,13 +16,9 @@ export interface FindingChanges {
   readonly unchanged?: readonly string[]
 }
 
-export interface OpenedFindings {
+export interface WrittenFindings {
   /** Findings opened or reopened. */
   readonly opened: number
-  readonly openedIds: readonly string[]
-}
-
-export interface WrittenFindings extends OpenedFindings {
   readonly closed: number
 }
 
@@ -53,22 +49,22 @@ export class FindingsWriter {
     const { found = [], resolved = [], unchanged = [] } = changes
     const commit = <T>(work: (tx: Executor) => Promise<T>): Promise<T> =>
       this.#db.transaction(work, { setup: this.#setup })
-    const openedIds: string[] = []
+    let opened = 0
     let closed = 0
     for (const batch of inSlices(found, batchSize))
-      openedIds.push(...(await commit((tx) => this.found(tx, batch))).openedIds)
+      opened += (await commit((tx) => this.found(tx, batch))).opened
     for (const [because, ids] of byReason(resolved))
       for (const batch of inSlices(ids, batchSize))
         closed += await commit((tx) => this.close(tx, batch, because))
     for (const batch of inSlices(unchanged, batchSize)) await commit((tx) => this.#touch(tx, batch))
-    return { opened: openedIds.length, openedIds, closed }
+    return { opened, closed }
   }
 
   /** Writes findings in the caller's transaction. `seen` counts those that were not opened by it. */
   async found(
     tx: Executor,
     found: readonly Discrepancy[],
-  ): Promise<OpenedFindings & { readonly seen: number }> {
+  ): Promise<{ opened: number; openedIds: readonly string[]; seen: number }> {
     const part = this.#ledger.findingsPart(found)
     if (part === null) return { opened: 0, openedIds: [], seen: 0 }
     const locked = await tx.query<{ finding_id: string; state: string }>({

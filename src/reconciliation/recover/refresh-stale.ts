@@ -13,7 +13,6 @@ import {
   MalformedRecord,
   type MadeEvent,
   type ProviderRecord,
-  type RecordReference,
   type Records,
 } from '../../workflow/records.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
@@ -77,7 +76,23 @@ export async function refreshStale(
   ids: ReadonlyMap<string, number>,
   recovered: RecoveredEvents,
 ): Promise<void> {
-  await queueFetches(deps, run, await findStale(deps, run, ids), recovered, 'checked_at')
+  const { db, settings, workflows } = deps
+  const endings = workflows
+    .flatMap(finalStates)
+    .filter(({ state }) => state !== 'gone' || !mayReappear(run))
+  const accounts = new Map([...ids].map(([account, id]) => [id, account]))
+  const read = {
+    text: staleStatement(db.schema),
+    values: [
+      [...accounts.keys()],
+      settings.relookMs,
+      endings.map(({ workflow }) => workflow),
+      endings.map(({ state }) => state),
+    ],
+  }
+  const rows = await db.transaction((tx) => tx.query<StaleRow>(read), { setup: keyedPlans })
+  const stale = rows.map((row) => toStale(row, accounts.get(row.source_id) ?? ''))
+  await queueFetches(deps, run, stale, recovered, 'checked_at')
 }
 
 /** Queues a fetch, with its bills, of each suspect subscription that had none in the last day. */
@@ -173,28 +188,6 @@ export interface StaleRow {
   readonly answered?: string
 }
 
-async function findStale(
-  { db, settings, workflows }: RefreshDeps,
-  run: RefreshRun,
-  ids: ReadonlyMap<string, number>,
-): Promise<readonly Stale[]> {
-  const endings = workflows
-    .flatMap(finalStates)
-    .filter(({ state }) => state !== 'gone' || !mayReappear(run))
-  const accounts = new Map([...ids].map(([account, id]) => [id, account]))
-  const read = {
-    text: staleStatement(db.schema),
-    values: [
-      [...accounts.keys()],
-      settings.relookMs,
-      endings.map(({ workflow }) => workflow),
-      endings.map(({ state }) => state),
-    ],
-  }
-  const rows = await db.transaction((tx) => tx.query<StaleRow>(read), { setup: keyedPlans })
-  return rows.map((row) => toStale(row, accounts.get(row.source_id) ?? ''))
-}
-
 export function toStale(row: StaleRow, account: string): Stale {
   return {
     orderId: row.order_id,
@@ -236,7 +229,10 @@ async function refreshEvent(
   run: RefreshRun,
   stale: Stale,
 ): Promise<MadeEvent | null> {
-  const reference = referenceTo(run, stale)
+  const { records } = run.source.source
+  const { object, account } = stale
+  const asStored = { kind: object.kind, id: object.value, account }
+  const reference = records.namedBy(object, account) ?? asStored
   const last = await lastResponse(deps, stale)
   if (last === 'gone' && !mayReappear(run)) return null
   const made =
@@ -248,7 +244,7 @@ async function refreshEvent(
           object: last,
         })
   if (made !== null) return made
-  const isListed = run.source.source.records.kinds.some(({ kind }) => kind === reference.kind)
+  const isListed = records.kinds.some(({ kind }) => kind === reference.kind)
   const record = isListed ? await run.client.fetch(reference).catch(skipMalformed) : null
   return record === null ? null : eventFor(deps, run, stale, record)
 }
@@ -274,16 +270,6 @@ export async function retryFailedFetches(
     where source_id = any ($1::integer[]) and told and leased_until is null and due_at > now()
     for update skip locked)`
   await db.transaction((tx) => tx.query({ text, values: [sourceIds] }), { setup: keyedPlans })
-}
-
-function referenceTo({ source }: RefreshRun, { object, account }: Stale): RecordReference {
-  return (
-    source.source.records.namedBy(object, account) ?? {
-      kind: object.kind,
-      id: object.value,
-      account,
-    }
-  )
 }
 
 async function lastResponse(

@@ -10,8 +10,6 @@ export interface Checkpoint {
   readonly version: string
   /** The unfinished window, if any. */
   readonly position: Position | null
-  /** The end of the last deep window. */
-  readonly deepAt: Date | null
   /** The run that moved it last. */
   readonly runId: string | null
   /** True if that run has not compared what it read. */
@@ -28,7 +26,6 @@ interface CheckpointRow {
   readonly slice_from: string | null
   readonly slice_to: string | null
   readonly cursor: string | null
-  readonly deep_at: string | null
   readonly run_id: string | null
   readonly uncompared: boolean
   readonly installed_at: string
@@ -47,7 +44,7 @@ export async function readCheckpoint(
   const read = async (): Promise<CheckpointRow | undefined> =>
     (
       await tx.query<CheckpointRow>({
-        text: `select version::text as version, ${['through', 'window_from', 'window_to', 'slice_from', 'slice_to', 'deep_at'].map(ms).join(', ')}, cursor,
+        text: `select version::text as version, ${['through', 'window_from', 'window_to', 'slice_from', 'slice_to'].map(ms).join(', ')}, cursor,
             run_id::text as run_id, run_id is not null and not exists (
               select from ${schema}reconciliation_runs r where r.run_id = c.run_id and r.compared_at is not null) as uncompared,
             (select floor(extract(epoch from created_at) * 1000)::bigint::text from ${schema}installation) as installed_at
@@ -91,7 +88,6 @@ function toCheckpoint(sourceId: number, kind: string, row: CheckpointRow): Check
             sliceTo: moment(sliceTo),
             cursor: row.cursor,
           },
-    deepAt: row.deep_at === null ? null : moment(row.deep_at),
     runId: row.run_id,
     isUncompared: row.uncompared,
     installedAt: moment(row.installed_at),
@@ -103,6 +99,7 @@ export interface CheckpointMove {
   readonly position: Position | null
   /** Raises `through` to this; it never moves back. */
   readonly through?: Date | undefined
+  /** The end of the last deep window. */
   readonly deepAt?: Date | undefined
 }
 
@@ -152,7 +149,6 @@ export async function moveCheckpoint(
     isUncompared: true,
     position,
     through: later(read.through, through),
-    deepAt: deepAt ?? read.deepAt,
   }
 }
 

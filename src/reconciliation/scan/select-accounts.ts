@@ -178,7 +178,7 @@ async function selectAmong(
 }
 
 /** A restored database does not know which accounts were selling. */
-async function wasRestored(db: Database): Promise<boolean> {
+export async function wasRestored(db: Database): Promise<boolean> {
   for await (const page of openFindings(db, ['database_went_back']))
     if (page.some(({ evidence }) => evidence['provider_events'] === undefined)) return true
   return false

@@ -2,7 +2,6 @@
 import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { SeenRecords } from '../compare/seen-records.ts'
-import { openFindings } from '../findings/read.ts'
 import type { ApiSource } from '../provider/sources.ts'
 import type { Steps } from '../provider/steps.ts'
 import type { RunOptions } from '../report.ts'
@@ -10,6 +9,7 @@ import { retryTransient } from '../retry-transient.ts'
 import type { ListProgress } from '../scan/list-progress.ts'
 import type { RecordList } from '../scan/page.ts'
 import type { ScanPlan } from '../scan/scan.ts'
+import { wasRestored } from '../scan/select-accounts.ts'
 import { readContinuation, saveContinuation, type Continuation } from './continuation.ts'
 import { markCompared } from './run-records.ts'
 
@@ -179,9 +179,7 @@ export class RunPlan implements ScanPlan {
     const { source, options } = this.#run
     const { isMetered = false } = source.source.records
     if (options.how !== 'scheduled' || settings.objects !== 'deep' || !isMetered) return false
-    for await (const page of openFindings(db, ['database_went_back']))
-      if (page.some(({ evidence }) => evidence['provider_events'] === undefined)) return false
-    return true
+    return !(await wasRestored(db))
   }
 
   #write(continuation: Continuation | null): Promise<void> {
