@@ -18,13 +18,12 @@ import { storable } from '../../postgres/storable-text.ts'
 import { differences } from '../../workflow/difference.ts'
 import type { OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
-import type { Answers } from './ask.ts'
 import { NothingToDo, type OrderChange, type RepairDraft } from './draft.ts'
 import { earlierRepairs, endingAct, readFinding, type FindingRow } from './finding.ts'
-import { makeDraft, type RepairChoice } from './make-draft.ts'
+import { makeDraft } from './make-draft.ts'
 import type { RepairPlan } from './plan.ts'
-import type { RepairContext } from './ports.ts'
-import { outcomeOf, stateOf } from './repair-decision.ts'
+import type { Answers, RepairChoice, RepairContext } from './ports.ts'
+import { outcomeOf, stateOf, type RepairDecision } from './repair-decision.ts'
 import { recordedRepair, recordRepair, type RecordedRepair, type RepairReason } from './record.ts'
 
 /** What a transaction came to. */
@@ -71,7 +70,8 @@ export async function applyInTransaction(
     body: storable(toJson(plan)),
   })
   if (eventKey === null) throw changed(plan, ['an event of this id is stored already'])
-  const outcome = outcomeOf({ context, finding, draft, decisionId, eventKey, by })
+  const decision = { finding, draft, decisionId, eventKey, by }
+  const outcome = outcomeOf(context, decision)
   await recordRepair(s, tx, {
     plan: draft.plan,
     by,
@@ -80,7 +80,7 @@ export async function applyInTransaction(
     after: stateOf(draft.change?.after ?? null),
   })
   await reach('P3')
-  await write(context, tx, { draft, outcome, eventKey, by, finding })
+  await write(context, tx, decision, outcome)
   for (const each of context.features) await each.afterWrite?.(context, tx, finding, plan.choice)
   await reach('P4')
   const repair = await recordedRepair(s, tx, plan.id)
@@ -165,16 +165,12 @@ export function changed(
   )
 }
 
-interface Writing {
-  readonly draft: RepairDraft
-  readonly outcome: Outcome
-  readonly eventKey: bigint
-  readonly by: RepairReason
-  readonly finding: FindingRow
-}
-
-async function write(context: RepairContext, tx: Executor, writing: Writing): Promise<void> {
-  const { draft, outcome, eventKey, by, finding } = writing
+async function write(
+  context: RepairContext,
+  tx: Executor,
+  { draft, eventKey, by, finding }: RepairDecision,
+  outcome: Outcome,
+): Promise<void> {
   const { change } = draft
   const before = new Map<string, OrderLedger>()
   const after = new Map<string, OrderLedger>()
@@ -286,8 +282,5 @@ async function learn(context: RepairContext, tx: Executor, change: OrderChange):
 
 function wakesOf(change: OrderChange | null): SourceName[] {
   if (change === null || change.after.version === change.before.version) return []
-  return [
-    { sourceId: 0, kind: 'order', value: change.before.id },
-    ...change.learned.map(({ sourceId, kind, value }) => ({ sourceId, kind, value })),
-  ]
+  return [{ sourceId: 0, kind: 'order', value: change.before.id }, ...change.learned]
 }

@@ -4,7 +4,6 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
-import type { Executor } from '../../postgres/executor.ts'
 import type { Name } from '../../workflow/order.ts'
 import {
   RecordsError,
@@ -15,8 +14,6 @@ import {
 } from '../../workflow/records.ts'
 import { paymentsNamed, type FindingRow } from './finding.ts'
 import type { Answers, AskedSource, RepairContext, Unrecorded } from './ports.ts'
-
-export type { Answers }
 
 /** More names of one order are not asked about. */
 const mostNames = 20
@@ -97,14 +94,10 @@ export async function referencesOf(
   }
   // one fact seldom comes alone: what else the order's names stand for may be missing just as well
   if (finding.orderId !== null) {
-    for (const name of await namesOf(context, finding.orderId, finding.source?.sourceId ?? 0)) {
-      const reference = records.namedBy(name, account)
-      if (reference !== null) references.push(reference)
-    }
+    const names = await namesOf(context, finding.orderId, finding.source?.sourceId ?? 0)
     // what an order is put back to is judged by all that is recorded of it
-    for (const name of isChanged.has(finding.kind)
-      ? await effectsOf(context, finding.orderId)
-      : []) {
+    const effects = isChanged.has(finding.kind) ? await effectsOf(context, finding.orderId) : []
+    for (const name of [...names, ...effects]) {
       const reference = records.namedBy(name, account)
       if (reference !== null) references.push(reference)
     }
@@ -129,23 +122,14 @@ async function effectsOf(
   return rows.map(({ kind, name }) => ({ kind, value: name }))
 }
 
+/** The names of an order at one source. */
 async function namesOf(
   { db }: Pick<RepairContext, 'db'>,
   orderId: string,
   sourceId: number,
 ): Promise<readonly Name[]> {
-  return namesOfOrder(db.schema, db, orderId, sourceId)
-}
-
-/** The names of an order at one source. */
-export async function namesOfOrder(
-  schema: string,
-  tx: Pick<Executor, 'query'>,
-  orderId: string,
-  sourceId: number,
-): Promise<readonly Name[]> {
-  const rows = await tx.query<{ kind: string; name: string }>({
-    text: `select kind, name from ${schema}order_names
+  const rows = await db.query<{ kind: string; name: string }>({
+    text: `select kind, name from ${db.schema}order_names
       where order_id = $1 and source_id = $2 order by kind, name limit ${mostNames}`,
     values: [orderId, sourceId],
   })

@@ -5,12 +5,9 @@ import type { Executor } from '../../postgres/executor.ts'
 import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import { grants, type Workflow } from '../../workflow/workflow.ts'
-import type { Answers } from './ask.ts'
-import { unchanged, type DraftPayment, type OrderChange } from './draft.ts'
+import { changing, unchanged, type DraftPayment, type OrderChange } from './draft.ts'
 import type { FindingRow } from './finding.ts'
-import type { Folded, FoldedOrder, RepairContext } from './ports.ts'
-
-const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed'])
+import type { DraftInput, Folded, FoldedOrder, RepairContext } from './ports.ts'
 
 /** What folding the provider's records came to for the finding's order. */
 export interface ProviderChange {
@@ -30,13 +27,7 @@ export interface ProviderChange {
 export async function providerChange(
   context: RepairContext,
   tx: Executor,
-  input: {
-    readonly finding: FindingRow
-    readonly answers: Answers
-    readonly decisionId: bigint
-    readonly lenient: boolean
-    readonly writes: boolean
-  },
+  input: Omit<DraftInput, 'earlier' | 'asked'> & { readonly lenient: boolean },
 ): Promise<ProviderChange> {
   const { finding, answers, decisionId, lenient, writes } = input
   const { source } = finding

@@ -166,7 +166,7 @@ function offerOf(name: ChoiceName, offers: OfferContext): ChoiceOffer[] {
           }))
         : []
     case 'compensate':
-      return compensating(workflow).map((type) => ({
+      return [...(workflow?.effects.keys() ?? [])].map((type) => ({
         choice: `compensate:${type}`,
         does: `records effect ${type} again for this finding, and runs its apply`,
       }))
@@ -184,10 +184,6 @@ function offerOf(name: ChoiceName, offers: OfferContext): ChoiceOffer[] {
     default:
       return []
   }
-}
-
-function compensating(workflow: Workflow | null): string[] {
-  return workflow === null ? [] : [...workflow.effects.keys()]
 }
 
 /**
@@ -226,7 +222,9 @@ function whyNot(name: string, from: OfferContext): string | null {
   if (plain === 'restore' && name === 'provider')
     return "the provider's records do not determine the order's state"
   if (name !== plain && !others.some((each) => each === name))
-    return isChoice(name) ? `it does not resolve a finding of kind ${finding.kind}` : null
+    return choiceNames.includes(name)
+      ? `it does not resolve a finding of kind ${finding.kind}`
+      : null
   if (limits) return limits.refusal(name) ?? (name === 'refund' ? limits.advice : null)
   switch (name) {
     case 'refund':
@@ -248,10 +246,6 @@ function whyNot(name: string, from: OfferContext): string | null {
 
 /** Every choice that there is for one kind or another. */
 const choiceNames = ['provider', 'restore', 'accept', 'target', 'refund', 'compensate', 'keep']
-
-function isChoice(name: string): boolean {
-  return choiceNames.includes(name)
-}
 
 /** Somebody must choose: the message lists everything, `offers` have it one by one. */
 export class ChoiceNeeded extends HookledgerError {

@@ -18,9 +18,16 @@ import type { Outcome } from '../../workflow/outcome.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { emitOutcomes } from '../../engine/outcome-signals.ts'
 import { createRepairFold } from './repair-fold.ts'
-import { repairHolds } from './repair-holds.ts'
+import { fetchRecord } from './ask.ts'
 import { sourceLookup } from '../../config/sources.ts'
-import type { ReconcileFeature } from '../../reconciliation/setup.ts'
+import type { FetchRecord } from '../../reconciliation/compare/judge.ts'
+import {
+  createSetup,
+  type ReconcileFeature,
+  type ReconcileParts,
+  type ReconcileSetup,
+} from '../../reconciliation/setup.ts'
+import { isFindingResolved } from '../../reconciliation/verify-finding.ts'
 import { userFunctionsOf } from '../../runtime/user-functions.ts'
 
 export { differences } from '../../workflow/difference.ts'
@@ -46,9 +53,10 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
   const installed = await installation(db)
   const ledger = new Ledger(db, installed, config.findings)
   const { limits, environment, registry } = config
-  const asking = { db, source: sourceOf(config), callMs }
   const context: RepairContext = {
-    ...asking,
+    db,
+    source: sourceOf(config),
+    callMs,
     installationId: installed.id,
     environment,
     workflows: new Map([...registry.workflows, [grantWorkflow.name, grantWorkflow]]),
@@ -64,14 +72,15 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
       sources: config.sources,
       outbox: createOutboxPort(installed.id, config.destinations),
     }),
-    payer: (tx, sourceId, id) => payerOf(ledger, tx, sourceId, id),
+    payer: async (tx, sourceId, id) =>
+      (await ledger.payers(tx, [{ sourceId, id }])).get(`${sourceId}\n${id}`) ?? null,
     addOperation: operationAdder(db.schema, installed.id, config.destinations),
     functions: userFunctionsOf(parts),
     runEffects: (tx, outcome, orders) => runEffects(parts, tx, outcome, orders, context),
     told: (outcome, destinations) => {
       tell(signals, outcome, destinations)
     },
-    holds: repairHolds({ db, installed, config, signals, features }, asking),
+    holds: repairHolds({ db, installed, config, signals, features }),
     lockTimeoutMs: limits.lockTimeoutMs,
     statementTimeoutMs: limits.statementTimeoutMs,
   }
@@ -91,13 +100,19 @@ function sourceOf({ sources }: ResolvedConfig): RepairContext['source'] {
   }
 }
 
-async function payerOf(
-  ledger: Ledger,
-  tx: Executor,
-  sourceId: number,
-  id: string,
-): Promise<string | null> {
-  return (await ledger.payers(tx, [{ sourceId, id }])).get(`${sourceId}\n${id}`) ?? null
+/**
+ * Whether a finding would still be found: both sides are compared again by the very comparison that finds, the
+ * provider asked anew. What it compares by is made when it is first asked.
+ */
+function repairHolds(parts: ReconcileParts): RepairContext['holds'] {
+  let setup: ReconcileSetup | undefined
+  const fetch: FetchRecord = (reference, { name, account, source: { provider, records } }) =>
+    fetchRecord({ callMs }, { name, account, provider, records: records ?? null }, reference)
+  return async ({ id }) => {
+    setup ??= createSetup(parts)
+    const agrees = await isFindingResolved(setup, id, fetch)
+    return agrees === null ? null : !agrees
+  }
 }
 
 /** The effects' own SQL; what it throws undoes all of the repair. */

@@ -1,9 +1,12 @@
 /** A plan with what carrying it out needs besides: the order before and after, and exact operations. */
-import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
+import type { LedgerEffect, OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { OperationDraft } from '../../workflow/outbox-port.ts'
 import type { FindingDraft, PaymentOutcome } from '../../workflow/outcome.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import type { PlannedEntitlement, RepairPlan } from './plan.ts'
+
+/** Kinds of decision that change an order. */
+export const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed'])
 
 /** A payment as the ledger's statement takes it. */
 export interface DraftPayment {
@@ -22,11 +25,7 @@ export interface OrderChange {
   readonly voided: readonly { readonly sourceId: number; readonly id: string }[]
   readonly effects: readonly LedgerEffect[]
   readonly operations: readonly OperationDraft[]
-  readonly learned: readonly {
-    readonly sourceId: number
-    readonly kind: string
-    readonly value: string
-  }[]
+  readonly learned: readonly SourceName[]
   /** What the workflow's decisions found besides. */
   readonly findings: readonly FindingDraft[]
   /** Lines for a person: what the provider's records hold that is no part of it. */
@@ -100,10 +99,10 @@ export function entitlementsAfter({ before, after }: OrderChange): PlannedEntitl
 }
 
 /** Pairs that become active, and pairs that cease to be. */
-export function activeDifference({ before, after }: OrderChange): {
-  readonly granted: string[]
-  readonly revoked: string[]
-} {
+export function activeDifference({
+  before,
+  after,
+}: OrderChange): Pick<RepairPlan, 'granted' | 'revoked'> {
   const active = (ledger: OrderLedger): Set<string> =>
     new Set(ledger.entitlements.filter((row) => row.active).map(pairOf))
   const earlier = active(before)

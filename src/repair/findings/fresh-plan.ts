@@ -2,17 +2,14 @@
  * The plan for a finding as both sides are now: the provider is asked before any transaction begins, and nothing
  * is locked, so that planning is in nobody's way.
  */
-import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { askAbout, unrecordedOf, type Answers } from './ask.ts'
+import { readOnlySetup } from '../../postgres/keyed-plans.ts'
+import { askAbout, unrecordedOf } from './ask.ts'
 import { NothingToDo, type RepairDraft } from './draft.ts'
 import { earlierRepairs, type FindingRow } from './finding.ts'
-import { makeDraft, type RepairChoice } from './make-draft.ts'
+import { makeDraft } from './make-draft.ts'
 import { patiently } from './patience.ts'
 import type { RepairPlan } from './plan.ts'
-import type { RepairContext } from './ports.ts'
-
-/** One moment of the database, in which nothing can be written. */
-const readOnly = `set transaction isolation level repeatable read read only; ${keyedPlans}`
+import type { Answers, RepairChoice, RepairContext } from './ports.ts'
 
 /** A plan with what the provider said for it. */
 export interface FreshPlan {
@@ -42,7 +39,7 @@ export async function freshPlan(
           const given = { finding, answers, earlier, asked, decisionId: 0n, writes: false }
           return makeDraft(context, tx, given)
         },
-        { setup: readOnly },
+        { setup: readOnlySetup },
       ),
     )
     return { plan, answers }

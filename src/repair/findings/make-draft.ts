@@ -10,24 +10,17 @@ import { compensation, orderAsItIs, providerChange } from './change.ts'
 import { checkedChoice, choicesOf, noChoice, offersOf } from './choices.ts'
 import { NothingToDo, type OrderChange, type RepairDraft } from './draft.ts'
 import type { FindingRow } from './finding.ts'
-import { plannedDraft } from './planned-draft.ts'
+import { plannedDraft, type PlannedFrom } from './planned-draft.ts'
 import type { ChoiceName, ChoiceOffer } from './plan.ts'
-import type { DraftInput, RepairChoice, RepairContext, RepairLimits } from './ports.ts'
-import { makeRefund, paymentCandidates, refundDestination, type MadeRefund } from './refund.ts'
+import type { DraftInput, RepairContext, RepairLimits } from './ports.ts'
+import { makeRefund, paymentCandidates, refundDestination } from './refund.ts'
 import { restoringOf, type Restoring } from './restoring.ts'
 import { readStanding, type Standing } from './standing.ts'
 import { targetChange } from './target-change.ts'
 import { isBilling } from '../../workflow/workflow.ts'
 
-export type { RepairChoice }
-
 /** What was chosen, and what it changes. */
-interface Chosen {
-  readonly name: ChoiceName
-  readonly choice: string
-  readonly change: OrderChange | null
-  readonly refund: MadeRefund | null
-}
+type Chosen = Pick<PlannedFrom, 'choice' | 'change' | 'refund'>
 
 /**
  * Makes the draft.
@@ -65,25 +58,19 @@ export async function makeDraft(
   const typed = asked.choice ?? (asked.to === undefined ? undefined : 'target')
   if (asked.to !== undefined && typed !== 'target')
     throw new HookledgerError('HKL_REPAIR_CHOICE', `--to cannot be combined with ${typed}`)
-  const name = typed === undefined ? plainName(all) : checkedChoice(typed, offers, about).name
+  const { name, about: detail } =
+    typed === undefined
+      ? { name: plainName(all), about: null }
+      : checkedChoice(typed, offers, about)
   requireTold(finding, name, held, await standingOf(context, tx, held))
-  const chosen = await choose(
-    all,
-    name,
-    typed === undefined ? null : checkedChoice(typed, offers).about,
-  )
+  const chosen = await choose(all, name, detail)
   const standing = await standingOf(context, tx, chosen.change)
-  requireTold(finding, chosen.name, chosen.change, standing)
+  requireTold(finding, name, chosen.change, standing)
   return plannedDraft(context.installationId, {
-    finding,
-    answers,
-    earlier: input.earlier,
-    choice: chosen.choice,
-    isRestore: chosen.name === 'restore',
-    change: chosen.change,
+    ...input,
+    ...chosen,
+    isRestore: name === 'restore',
     standing,
-    refund: chosen.refund,
-    decisionId: input.decisionId,
     choices: offers,
   })
 }
@@ -158,10 +145,10 @@ async function choose(all: Choosing, name: ChoiceName, about: string | null): Pr
     case 'provider':
     case 'accept':
       if (all.restoring === null) return fromProvider(all, name)
-      return { name, choice: name, change: all.restoring.provided, refund: null }
+      return { choice: name, change: all.restoring.provided, refund: null }
     case 'restore': {
       const order = requireOrder(held, input.finding)
-      return { name, choice: name, change: all.restoring?.change ?? order, refund: null }
+      return { choice: name, change: all.restoring?.change ?? order, refund: null }
     }
     case 'target': {
       const { to } = input.asked
@@ -169,29 +156,28 @@ async function choose(all: Choosing, name: ChoiceName, about: string | null): Pr
       if (all.limits?.states.includes(to) === false)
         throw noChoice(`billing's order cannot be moved to "${to.slice(0, 80)}"`, all.offers)
       const order = requireOrder(held, input.finding)
-      const { finding, answers, decisionId } = input
-      const change = await targetChange(context, tx, order, { finding, answers, to, decisionId })
-      return { name, choice: `target:${to}`, change, refund: null }
+      const change = await targetChange(context, tx, order, input, to)
+      return { choice: `target:${to}`, change, refund: null }
     }
     case 'refund': {
       const payment = chosenAmong(all, 'refund', about, all.payments)
       const refund = await makeRefund(context, tx, input.finding, input.answers, payment)
-      return { name, choice: `refund:${payment}`, change: held, refund }
+      return { choice: `refund:${payment}`, change: held, refund }
     }
     case 'compensate': {
       const order = requireOrder(held, input.finding)
       const type = chosenAmong(all, 'compensate', about, [...order.workflow.effects.keys()])
       const change = compensation(order, input.finding, type, moneyOf(all, order.before))
-      return { name, choice: `compensate:${type}`, change, refund: null }
+      return { choice: `compensate:${type}`, change, refund: null }
     }
     case 'keep':
-      return { name, choice: 'keep', change: held, refund: null }
+      return { choice: 'keep', change: held, refund: null }
   }
 }
 
 async function fromProvider(all: Choosing, name: 'provider' | 'accept'): Promise<Chosen> {
   const { context, tx, input, offers } = all
-  const { finding, answers, decisionId, writes } = input
+  const { finding, answers } = input
   if (answers.source?.records == null) {
     throw noChoice(
       finding.source === null
@@ -201,14 +187,8 @@ async function fromProvider(all: Choosing, name: 'provider' | 'accept'): Promise
     )
   }
   const lenient = name === 'accept'
-  const folded = await providerChange(context, tx, {
-    finding,
-    answers,
-    decisionId,
-    lenient,
-    writes,
-  })
-  if (folded.change !== null) return { name, choice: name, change: folded.change, refund: null }
+  const folded = await providerChange(context, tx, { ...input, lenient })
+  if (folded.change !== null) return { choice: name, change: folded.change, refund: null }
   const otherwise = noChoice(
     ["the provider's records would change nothing", ...folded.notes].join('; '),
     offers.filter(({ choice }) => choice !== name),

@@ -35,28 +35,30 @@ function isPassing(error: unknown): boolean {
   return verdict === 'retry' || verdict === 'reconnect' || sqlstateOf(error) === '55P03'
 }
 
-/** Ends a run over many findings where the provider does not answer any more: each of them would wait in vain. */
-export interface Patience {
-  answered(): void
-  /** Counts a failure. @throws what is no failure of a single finding */
-  failed(error: unknown): void
-  isOver(): boolean
-}
-
 /** So many in a row that could not be asked about. */
 const mostUnanswered = 3
 
-/** Patience for one run. */
-export function createPatience(): Patience {
+/**
+ * Works through many findings, and goes on after the failure of a single one. It ends early where the provider
+ * does not answer any more: each of them would wait in vain.
+ *
+ * @throws what is no failure of a single finding
+ */
+export async function eachWhileAnswered<T>(
+  items: readonly T[],
+  signal: AbortSignal | undefined,
+  work: (item: T) => Promise<void>,
+): Promise<void> {
   let unanswered = 0
-  return {
-    answered: () => {
+  for (const item of items) {
+    signal?.throwIfAborted()
+    if (unanswered >= mostUnanswered) break
+    try {
+      await work(item)
       unanswered = 0
-    },
-    failed: (error) => {
+    } catch (error) {
       if (!(error instanceof HookledgerError)) throw error
       unanswered = error.code === 'HKL_RECONCILE_UNAVAILABLE' ? unanswered + 1 : 0
-    },
-    isOver: () => unanswered >= mostUnanswered,
+    }
   }
 }

@@ -2,7 +2,6 @@
 import { HookledgerError } from '../../core/errors.ts'
 import type { LedgerEffect } from '../../workflow/order.ts'
 import { grants } from '../../workflow/workflow.ts'
-import type { Answers } from './ask.ts'
 import {
   activeDifference,
   entitlementsAfter,
@@ -11,7 +10,6 @@ import {
   type OrderChange,
   type RepairDraft,
 } from './draft.ts'
-import type { FindingRow } from './finding.ts'
 import {
   changesLedger,
   planId,
@@ -20,21 +18,18 @@ import {
   type PlannedOrder,
   type PlannedPayment,
 } from './plan.ts'
+import type { DraftInput } from './ports.ts'
 import type { MadeRefund } from './refund.ts'
 import type { Standing } from './standing.ts'
 import { summaryOf } from './summary.ts'
 
 /** What a plan is put together from. */
-export interface PlannedFrom {
-  readonly finding: FindingRow
-  readonly answers: Answers
-  readonly earlier: number
+export interface PlannedFrom extends DraftInput {
   readonly choice: string
   readonly isRestore: boolean
   readonly change: OrderChange | null
   readonly standing: Standing | null
   readonly refund: MadeRefund | null
-  readonly decisionId: bigint
   readonly choices: readonly ChoiceOffer[]
 }
 

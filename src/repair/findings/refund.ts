@@ -8,11 +8,10 @@ import type { Executor } from '../../postgres/executor.ts'
 import { appOperationId } from '../../postgres/permanent-id.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Fact, PaymentFact } from '../../workflow/records.ts'
-import type { Answers } from './ask.ts'
 import type { RefundCall } from './draft.ts'
 import { paymentsNamed, type FindingRow } from './finding.ts'
 import type { PlannedRefund } from './plan.ts'
-import type { AskedSource, RepairContext } from './ports.ts'
+import type { Answers, AskedSource, RepairContext } from './ports.ts'
 
 /** Payments that a finding may be about, the one that came last first. */
 export function paymentCandidates(

@@ -8,22 +8,24 @@ import type { FindingRow } from './finding.ts'
 import type { RepairContext } from './ports.ts'
 import type { RepairReason } from './record.ts'
 
-/** The decision of a repair, as the ledger's statement takes it. */
-export function outcomeOf(from: {
-  readonly context: RepairContext
+/** What the decision of a repair is made from. */
+export interface RepairDecision {
   readonly finding: FindingRow
   readonly draft: RepairDraft
   readonly decisionId: bigint
   readonly eventKey: bigint
   readonly by: RepairReason
-}): Outcome {
+}
+
+/** The decision of a repair, as the ledger's statement takes it. */
+export function outcomeOf(context: RepairContext, from: RepairDecision): Outcome {
   const { draft, decisionId, by } = from
   const { change, plan } = draft
   const [payment] = change?.payments ?? []
   const base = {
     ...emptyOutcome,
     decisionId,
-    event: repairEvent(from, payment?.sourceId ?? from.finding.source?.sourceId ?? 0),
+    event: repairEvent(context, from, payment?.sourceId ?? from.finding.source?.sourceId ?? 0),
     reason: by.reason,
     evidence: evidenceOf(draft),
   }
@@ -50,20 +52,10 @@ export function outcomeOf(from: {
 
 /** The event of the source `hookledger`; payments of its decision are of the provider's source. */
 function repairEvent(
-  {
-    context,
-    finding,
-    draft,
-    eventKey,
-  }: {
-    readonly context: RepairContext
-    readonly finding: FindingRow
-    readonly draft: RepairDraft
-    readonly eventKey: bigint
-  },
+  { environment }: RepairContext,
+  { finding, draft, eventKey }: RepairDecision,
   sourceId: number,
 ): InboxEvent {
-  const { environment } = context
   return {
     key: eventKey,
     sourceId,

@@ -3,17 +3,15 @@
  * fold as a worker's, and under the same locks where a repair is carried out. Nothing is written but the key
  * of an order that is opened.
  */
-import { foldClaims, lockClaimed, routeEvents } from '../../engine/decide.ts'
-import type { Ledger } from '../../ledger/ledger.ts'
+import { foldClaims, lockClaimed, routeEvents, type DecideContext } from '../../engine/decide.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Folded, FoldInput } from './ports.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
-import type { Environment, InboxEvent } from '../../workflow/event.ts'
+import type { InboxEvent } from '../../workflow/event.ts'
 import { unopenedOrder } from '../../workflow/opening.ts'
 import { lookedObject } from '../../workflow/looked-object.ts'
 import type { Name, OrderLedger } from '../../workflow/order.ts'
 import { seenAnswer } from '../../workflow/seen-answer.ts'
-import type { OutboxPort } from '../../workflow/outbox-port.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { createRegistry, type Registry } from '../../workflow/registry.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
@@ -23,13 +21,10 @@ import type { ConfiguredSource } from '../../config/options.ts'
 import { sourceLookup } from '../../config/sources.ts'
 
 /** What folding needs. */
-export interface RepairFoldParts {
+export interface RepairFoldParts extends Omit<DecideContext, 'registry'> {
   readonly db: Database
-  readonly ledger: Ledger
   readonly workflows: readonly Workflow[]
-  readonly environment: Environment
   readonly sources: ReadonlyMap<string, ConfiguredSource>
-  readonly outbox: OutboxPort
 }
 
 /** The fold of one configuration. */

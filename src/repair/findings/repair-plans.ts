@@ -3,19 +3,13 @@
  * browser but its id, and whatever is applied comes out of a plan made anew with that very id.
  */
 import { HookledgerError } from '../../core/errors.ts'
-import { choicesOf } from './choices.ts'
+import { ChoiceNeeded, choicesOf } from './choices.ts'
 import type { ChoiceOffer, RepairPlan } from './plan.ts'
+import type { RepairChoice } from './ports.ts'
 import type { GivenPlan, RepairReport, Repairs } from './repairs.ts'
 
 export type { ChoiceOffer, RepairPlan } from './plan.ts'
 export type { RepairReport } from './repairs.ts'
-
-/** What a person chose. */
-export interface AskedRepair {
-  readonly choice?: string | undefined
-  /** The state that the order is to be in: the choice `target`. */
-  readonly to?: string | undefined
-}
 
 /** A plan, or why there is none. */
 export type PlannedRepair =
@@ -32,15 +26,14 @@ const noPlan = '00000000-0000-0000-0000-000000000000'
 export async function planRepair(
   repairs: Repairs,
   findingId: string,
-  asked: AskedRepair,
+  asked: RepairChoice,
 ): Promise<PlannedRepair> {
   try {
     const plan = await repairs.plan(findingId, asked)
     return plan === null ? { kind: 'agreed' } : { kind: 'plan', plan }
   } catch (error) {
-    const offered = offersOf(error)
-    if (offered === null) throw error
-    return { kind: 'choose', ...offered }
+    if (!(error instanceof ChoiceNeeded)) throw error
+    return { kind: 'choose', why: error.why, choices: error.offers }
   }
 }
 
@@ -82,15 +75,4 @@ function isOvertaken(error: unknown): boolean {
     code === 'HKL_REPAIR_IMPOSSIBLE' ||
     code === 'HKL_REPAIR_CHOICE'
   )
-}
-
-function offersOf(
-  error: unknown,
-): { readonly why: string; readonly choices: readonly ChoiceOffer[] } | null {
-  if (!(error instanceof HookledgerError) || error.code !== 'HKL_REPAIR_CHOICE') return null
-  const { why, offers } = error as {
-    readonly why?: string
-    readonly offers?: readonly ChoiceOffer[]
-  }
-  return why === undefined || offers === undefined ? null : { why, choices: offers }
 }

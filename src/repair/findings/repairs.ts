@@ -17,10 +17,9 @@ import {
 import { ChoiceNeeded } from './choices.ts'
 import { earlierRepairs, readFinding, type FindingRow } from './finding.ts'
 import { freshPlan, type FreshPlan } from './fresh-plan.ts'
-import type { RepairChoice } from './make-draft.ts'
 import { patiently } from './patience.ts'
 import { readChoice, type RepairPlan } from './plan.ts'
-import type { RepairContext } from './ports.ts'
+import type { RepairChoice, RepairContext } from './ports.ts'
 import { applyRules } from './rules.ts'
 import { endFinding, recordedRepair, type RecordedRepair, type RepairReason } from './record.ts'
 import {

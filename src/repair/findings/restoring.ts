@@ -8,18 +8,15 @@ import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import { grants } from '../../workflow/workflow.ts'
 import { mayHaveFound } from '../../reconciliation/checks/decided.ts'
-import { entitlementsAfter, pairOf, type DraftPayment, type OrderChange } from './draft.ts'
-import type { Answers } from './ask.ts'
-import type { FindingRow } from './finding.ts'
-import type { RepairContext } from './ports.ts'
+import {
+  changing,
+  entitlementsAfter,
+  pairOf,
+  type DraftPayment,
+  type OrderChange,
+} from './draft.ts'
+import type { DraftInput, RepairContext } from './ports.ts'
 import { readStanding, restored, type Standing } from './standing.ts'
-
-/** What it is read for, and what the provider said. */
-export interface RestoringInput {
-  readonly finding: FindingRow
-  readonly answers: Answers
-  readonly decisionId: bigint
-}
 
 /** What restoring an order comes to. */
 export interface Restoring {
@@ -47,7 +44,7 @@ interface Truth {
 export async function restoringOf(
   context: RepairContext,
   tx: Executor,
-  input: RestoringInput,
+  input: DraftInput,
   order: OrderChange,
 ): Promise<Restoring> {
   const { before, workflow } = order
@@ -74,21 +71,16 @@ export async function restoringOf(
 /** Decisions that may have been made on what somebody had changed, in words. */
 function doubtOf(change: OrderChange, { strayed, changes, grants: told }: Standing): string | null {
   if (isSame(change)) return null
-  const { after, workflow } = change
+  const { before, after, workflow } = change
   if (strayed !== null)
     return `later decisions started from the manually set state ${strayed}, so restoring them may revoke paid access`
   const open = grants(workflow, after.state)
   // a decision of an order that did not entitle would have granted nothing
-  const lost = lessened(change).find(
+  const lost = lessIn(before, after).find(
     (pair) => mayHaveFound(changes, pair) || (!open && told.get(pair)?.active === true),
   )
   if (lost === undefined) return null
   return `a decision may have relied on a manual change to ${lost}, so restoring it may revoke paid access`
-}
-
-/** Pairs that are active now, and are not, or are less or for a shorter time, afterwards. */
-function lessened({ before, after }: OrderChange): string[] {
-  return lessIn(before, after)
 }
 
 /** Whether the order is to have less than the provider's records make of it. */
@@ -96,6 +88,7 @@ function takesPaid(after: OrderLedger, truth: OrderLedger): boolean {
   return lessIn(truth, after).length > 0
 }
 
+/** Pairs that are active now, and are not, or are less or for a shorter time, afterwards. */
 function lessIn(before: OrderLedger, after: OrderLedger): string[] {
   const later = new Map(after.entitlements.map((row) => [pairOf(row), row]))
   return before.entitlements.flatMap((row) => {
@@ -121,7 +114,7 @@ function isSame(change: OrderChange): boolean {
   )
 }
 
-function unsaidOf({ answers }: RestoringInput, { isSaid }: Standing, truth: Truth | null): string {
+function unsaidOf({ answers }: DraftInput, { isSaid }: Standing, truth: Truth | null): string {
   if (answers.source?.records == null) return "and the provider's API is not configured"
   if (isSaid) return 'and an operator has overridden this order before'
   if (truth === null) return "and no provider record confirms the order's state"
@@ -132,7 +125,7 @@ function unsaidOf({ answers }: RestoringInput, { isSaid }: Standing, truth: Trut
 async function truthOf(
   context: RepairContext,
   tx: Executor,
-  { finding, answers, decisionId }: RestoringInput,
+  { finding, answers, decisionId }: DraftInput,
   { order, standing }: { readonly order: OrderChange; readonly standing: Standing },
 ): Promise<Truth | null> {
   const { source } = finding
@@ -165,8 +158,6 @@ async function truthOf(
   const isWhole = isPaidFor && before.effects.every((each) => hasEffect(ledger, each))
   return { ledger, outcomes, isPaidFor, isWhole }
 }
-
-const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed'])
 
 function paymentIn(
   { payments }: OrderLedger,

@@ -1,6 +1,6 @@
 /** Repairs by rule: what the configuration says repairs itself, recorded with the rule as actor. */
 import type { Database } from '../../postgres/executor.ts'
-import { createPatience } from './patience.ts'
+import { eachWhileAnswered } from './patience.ts'
 import type { RepairReason } from './record.ts'
 
 /** Findings that one pass repairs at most. */
@@ -21,17 +21,9 @@ export async function applyRules(
     values: [kinds],
   })
   let repaired = 0
-  const patience = createPatience()
-  for (const { finding_id: id, kind } of rows) {
-    signal?.throwIfAborted()
-    if (patience.isOver()) break
-    try {
-      const by = { actor: `rule:${kind}`, reason: `autoRepair: ${kind} is repaired automatically` }
-      if ((await apply(id, by)).outcome === 'applied') repaired++
-      patience.answered()
-    } catch (error) {
-      patience.failed(error)
-    }
-  }
+  await eachWhileAnswered(rows, signal, async ({ finding_id: id, kind }) => {
+    const by = { actor: `rule:${kind}`, reason: `autoRepair: ${kind} is repaired automatically` }
+    if ((await apply(id, by)).outcome === 'applied') repaired++
+  })
   return repaired
 }

@@ -1,4 +1,5 @@
 /** The order of a finding as it stands, and as its decisions say it should, read under its lock. */
+import { textsOf } from '../../core/json-values.ts'
 import { parseFormattedMoney, type Money } from '../../core/money.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
@@ -70,8 +71,8 @@ export async function readStanding(
     from: presentName(workflow, row.from_state),
     to: presentName(workflow, row.to_state),
     entitles: row.entitles === true,
-    granted: textsOf(row.granted),
-    revoked: textsOf(row.revoked),
+    granted: textsOf(JSON.parse(row.granted ?? 'null')),
+    revoked: textsOf(JSON.parse(row.revoked ?? 'null')),
   }))
   const figures = new Map<string, StatedFigures[]>()
   for (const { stated } of [...rows].reverse())
@@ -114,25 +115,13 @@ function figuresOf(json: string | null): [string, StatedFigures][] {
   ])
 }
 
-function textsOf(json: string | null): string[] {
-  if (json === null) return []
-  const read = JSON.parse(json) as unknown
-  return Array.isArray(read) ? read.filter((each) => typeof each === 'string') : []
-}
-
 /**
  * The order as its decisions say: its state, whose it is, what is active, how much of it and until when. Where
  * they state several figures, `truth` (the same order, folded from the provider's records) tells which holds.
  */
 export function restored(
   ledger: OrderLedger,
-  {
-    decided,
-    grants: granted,
-    figures,
-    subject,
-    expected,
-  }: Omit<Standing, 'changes' | 'strayed' | 'isSaid'>,
+  { decided, grants: granted, figures, subject, expected }: Standing,
   workflow: Workflow,
   truth: OrderLedger | null,
 ): OrderLedger {

@@ -5,10 +5,8 @@ import type { Executor } from '../../postgres/executor.ts'
 import { stateEntitlements } from '../../workflow/apply-changes.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { grants } from '../../workflow/workflow.ts'
-import type { Answers } from './ask.ts'
 import type { DraftPayment, OrderChange } from './draft.ts'
-import type { FindingRow } from './finding.ts'
-import type { RepairContext } from './ports.ts'
+import type { DraftInput, RepairContext } from './ports.ts'
 
 /**
  * The order in the state that a person names. Where that entitles, payments that the provider's records show
@@ -20,15 +18,10 @@ export async function targetChange(
   context: RepairContext,
   tx: Executor,
   held: OrderChange,
-  input: {
-    readonly finding: FindingRow
-    readonly answers: Answers
-    readonly to: string
-    readonly decisionId: bigint
-  },
+  input: DraftInput,
+  to: string,
 ): Promise<OrderChange> {
   const { workflow, before } = held
-  const { to, decisionId } = input
   if (!workflow.states.has(to)) {
     const near = nearest(to, workflow.states.keys())
     throw new HookledgerError(
@@ -47,7 +40,7 @@ export async function targetChange(
       voided.includes(each) ? { ...each, applied: false } : each,
     ),
   }
-  stateEntitlements(after, null, open, decisionId)
+  stateEntitlements(after, null, open, input.decisionId)
   const stated = after.entitlements.some((row) => row.stated)
   const notes = open && !stated ? [`${to} entitles, but the order has no entitlements`] : []
   return {
@@ -65,7 +58,7 @@ export async function targetChange(
  */
 function unpaidPayments(
   { payments }: OrderLedger,
-  { finding, answers }: { readonly finding: FindingRow; readonly answers: Answers },
+  { finding, answers }: DraftInput,
 ): OrderLedger['payments'] {
   if (finding.kind !== 'paid_here' || finding.source === null) return []
   const { sourceId, account } = finding.source
@@ -88,7 +81,7 @@ async function paidPayments(
   context: RepairContext,
   tx: Executor,
   ledger: OrderLedger,
-  { finding, answers }: { readonly finding: FindingRow; readonly answers: Answers },
+  { finding, answers }: DraftInput,
 ): Promise<DraftPayment[]> {
   const sourceId = finding.source?.sourceId ?? 0
   const payments: DraftPayment[] = []

@@ -7,7 +7,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import { fetchRecord } from './ask.ts'
 import { earlierRepairs, readFinding, type FindingRow } from './finding.ts'
 import { endsWhenRecorded, freshPlan } from './fresh-plan.ts'
-import { createPatience } from './patience.ts'
+import { eachWhileAnswered } from './patience.ts'
 import { readChoice } from './plan.ts'
 import type { RepairContext } from './ports.ts'
 import { endFinding } from './record.ts'
@@ -154,20 +154,11 @@ export async function verifyAll(
   signal?: AbortSignal,
 ): Promise<VerifyReport> {
   let verified = 0
-  let waiting = 0
+  let tried = 0
   for (const feature of context.features) await feature.beforeVerifying?.(context)
-  const patience = createPatience()
-  for (const repair of await unverifiedRepairs(context, atOnce)) {
-    signal?.throwIfAborted()
-    if (patience.isOver()) break
-    try {
-      if ((await verifyRepair(context, repair)) === 'waiting') waiting++
-      else verified++
-      patience.answered()
-    } catch (error) {
-      patience.failed(error)
-      waiting++
-    }
-  }
-  return { verified, waiting }
+  await eachWhileAnswered(await unverifiedRepairs(context, atOnce), signal, async (repair) => {
+    tried++
+    if ((await verifyRepair(context, repair)) !== 'waiting') verified++
+  })
+  return { verified, waiting: tried - verified }
 }
