@@ -6,6 +6,7 @@ import { differences } from '../../workflow/difference.ts'
 import type { LedgerEffect, LedgerEntitlement } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Resolved } from '../../workflow/resolve-event.ts'
+import { changing, pairOf } from '../findings/draft.ts'
 
 /** Something that the present code decides otherwise; the keys are what `--json` prints. */
 export interface DryRunDifference {
@@ -29,8 +30,6 @@ export interface RecordedStep {
   readonly to: string | null
   readonly evidence: Readonly<Record<string, unknown>>
 }
-
-const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed'])
 
 /** What differs between a recorded decision and an outcome; null: nothing that counts. */
 export function outcomeDifference(
@@ -60,12 +59,7 @@ export function outcomeDifference(
  * not recorded, so that one that is the same and one that is not cannot be told apart.
  */
 function isSilentMove(
-  {
-    kind,
-    from,
-    to,
-    evidence,
-  }: Pick<RecordedStep, 'from' | 'to' | 'evidence'> & { readonly kind: string },
+  { kind, from, to, evidence }: Omit<RecordedStep, 'decisionId'>,
   effects: readonly LedgerEffect[],
 ): boolean {
   if (kind === 'absorbed') return true
@@ -131,11 +125,6 @@ export interface HistoryEnd {
   /** Null: there is no order. */
   readonly state: string | null
   readonly entitlements: readonly LedgerEntitlement[]
-}
-
-/** Subject and entitlement as one text, as evidence has them. */
-export function pairOf({ subject, entitlement }: LedgerEntitlement): string {
-  return `${subject} ${entitlement}`
 }
 
 /**

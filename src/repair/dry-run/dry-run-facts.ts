@@ -11,6 +11,7 @@ import type {
   OperationState,
   OrderLedger,
 } from '../../workflow/order.ts'
+import type { StatedFigures } from '../findings/standing.ts'
 import type { HistoryWindow } from './dry-run-reads.ts'
 
 /** A row of the ledger, and when it was made by which decision. */
@@ -31,7 +32,7 @@ export interface DatedOperation {
 export interface DatedEntitlement {
   readonly row: LedgerEntitlement
   /** How much, and until when, just before the window. */
-  readonly before: Pick<LedgerEntitlement, 'quantity' | 'validUntil'>
+  readonly before: StatedFigures
   readonly changedBy: string
   readonly wasThere: boolean
   readonly wasActive: boolean
@@ -41,7 +42,10 @@ export interface DatedEntitlement {
 export interface OrderFacts {
   readonly id: string
   /** The order as it is now, without what hangs on it; null where there is none. */
-  now: OrderLedger | null
+  now: Pick<
+    OrderLedger,
+    'workflow' | 'sourceId' | 'provider' | 'providerAccount' | 'subject' | 'expected'
+  > | null
   /** Its state just before the window; null: it did not exist. */
   stateBefore: string | null
   /** What the app's opening added to the order within the window: before it was not there. */
@@ -74,20 +78,24 @@ export async function readFacts(
       },
     ]),
   )
-  await readOrders(db, tx, ids, window, facts)
-  await readMoney(db, tx, ids, window, facts)
-  await readEntitlements(db, tx, ids, window, facts)
-  await readOperations(db, tx, ids, window, facts)
+  const read = { db, tx, ids, window, facts }
+  await readOrders(read)
+  await readMoney(read)
+  await readEntitlements(read)
+  await readOperations(read)
   return facts
 }
 
-async function readOrders(
-  db: Database,
-  tx: Executor,
-  ids: readonly string[],
-  window: HistoryWindow,
-  facts: ReadonlyMap<string, OrderFacts>,
-): Promise<void> {
+/** What is read, and the facts that each reader adds to. */
+interface FactsRead {
+  readonly db: Database
+  readonly tx: Executor
+  readonly ids: readonly string[]
+  readonly window: HistoryWindow
+  readonly facts: ReadonlyMap<string, OrderFacts>
+}
+
+async function readOrders({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
   const s = db.schema
   // an opening names the state that it found, and moves nothing
   const before = (kinds: string): string =>
@@ -101,20 +109,18 @@ async function readOrders(
   const rows = await tx.query<{
     order_id: string
     workflow: string
-    state: string
     subject: string | null
     expected_amount: string | null
     currency: string | null
     source_id: number | null
     provider: string | null
     provider_account: string | null
-    version: string
     before: string | null
     subject_later: boolean
     expected_later: boolean
   }>({
-    text: `select o.order_id, o.workflow, o.state, o.subject, o.expected_amount, o.currency, o.source_id, n.provider,
-        o.provider_account, o.version,
+    text: `select o.order_id, o.workflow, o.subject, o.expected_amount, o.currency, o.source_id, n.provider,
+        o.provider_account,
         case when o.opened_at < $2::timestamptz then coalesce(${before(`d.kind <> 'opened'`)}, ${before(`d.kind = 'opened'`)}) end as before,
         ${openedLater('subject')} as subject_later, ${openedLater('expected')} as expected_later
       from unnest($1::text[]) as k(order_id)
@@ -129,31 +135,17 @@ async function readOrders(
     found.stateBefore = row.before
     found.openedLater = { subject: row.subject_later, expected: row.expected_later }
     found.now = {
-      id: row.order_id,
       workflow: row.workflow,
       sourceId: row.source_id,
       provider: row.provider,
       providerAccount: row.provider_account,
-      state: row.state,
       subject: row.subject,
       expected: amount === null || currency === null ? null : { amount: BigInt(amount), currency },
-      version: BigInt(row.version),
-      stored: true,
-      payments: [],
-      effects: [],
-      entitlements: [],
-      operations: [],
     }
   }
 }
 
-async function readMoney(
-  db: Database,
-  tx: Executor,
-  ids: readonly string[],
-  window: HistoryWindow,
-  facts: ReadonlyMap<string, OrderFacts>,
-): Promise<void> {
+async function readMoney({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
   const s = db.schema
   const payments = await tx.query<{
     order_id: string
@@ -218,13 +210,7 @@ async function readMoney(
   }
 }
 
-async function readEntitlements(
-  db: Database,
-  tx: Executor,
-  ids: readonly string[],
-  window: HistoryWindow,
-  facts: ReadonlyMap<string, OrderFacts>,
-): Promise<void> {
+async function readEntitlements({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
   const s = db.schema
   const rows = await tx.query<{
     order_id: string
@@ -238,7 +224,7 @@ async function readEntitlements(
     was_there: boolean
     was_active: boolean
     stated_later: boolean
-    stated_before: { readonly quantity: number; readonly valid_until: string | null } | null
+    stated_before: StoredFigures | null
   }>({
     text: `select t.order_id, t.subject, t.entitlement, t.quantity, t.valid_until, t.active, t.stated,
         t.changed_by::text as changed_by,
@@ -280,22 +266,17 @@ async function readEntitlements(
   }
 }
 
+/** Figures as the evidence of a decision has them. */
+export type StoredFigures = { readonly quantity: number; readonly valid_until: string | null }
+
 /** Figures that a decision stated; it states them unless they are plain. */
-function figuresOf(
-  stated: { readonly quantity: number; readonly valid_until: string | null } | null,
-): Pick<LedgerEntitlement, 'quantity' | 'validUntil'> {
+export function figuresOf(stated: StoredFigures | null): StatedFigures {
   if (stated === null) return { quantity: 1, validUntil: null }
   const { quantity, valid_until: until } = stated
   return { quantity, validUntil: until === null ? null : new Date(until) }
 }
 
-async function readOperations(
-  db: Database,
-  tx: Executor,
-  ids: readonly string[],
-  window: HistoryWindow,
-  facts: ReadonlyMap<string, OrderFacts>,
-): Promise<void> {
+async function readOperations({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
   const rows = await tx.query<{
     order_id: string
     name: string

@@ -5,9 +5,11 @@
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
-import { endDifference, outcomeDifference, pairOf, stepText } from './dry-run-compare.ts'
+import { pairOf } from '../findings/draft.ts'
+import type { StatedFigures } from '../findings/standing.ts'
+import { endDifference, outcomeDifference, stepText } from './dry-run-compare.ts'
 import type { DryRunDifference, RecordedStep } from './dry-run-compare.ts'
-import type { OrderFacts } from './dry-run-facts.ts'
+import { figuresOf, type OrderFacts, type StoredFigures } from './dry-run-facts.ts'
 import { textsOf } from '../../core/json-values.ts'
 
 /** What is decided of a claim, changing `ledger`; an error that the user's code threw comes back. */
@@ -274,19 +276,8 @@ function isSame(
 }
 
 /** The figures that a decision stated, by subject and entitlement. */
-function statedIn({
-  stated,
-}: Readonly<Record<string, unknown>>): ReadonlyMap<
-  string,
-  { readonly quantity: number; readonly validUntil: Date | null }
-> {
+function statedIn({ stated }: RecordedStep['evidence']): ReadonlyMap<string, StatedFigures> {
   if (typeof stated !== 'object' || stated === null) return new Map()
-  return new Map(
-    Object.entries(stated as Record<string, { quantity: number; valid_until: string | null }>).map(
-      ([pair, { quantity, valid_until: until }]) => [
-        pair,
-        { quantity, validUntil: until === null ? null : new Date(until) },
-      ],
-    ),
-  )
+  const entries = Object.entries(stated as Record<string, StoredFigures>)
+  return new Map(entries.map(([pair, figures]) => [pair, figuresOf(figures)]))
 }

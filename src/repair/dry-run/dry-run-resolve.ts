@@ -64,9 +64,8 @@ export class HistoryResolver {
     const answers = new AppliedAnswers()
     return async (of, order) => {
       const { workflow } = of.candidate
-      const given = await withCustomer(this.#ctx.db, this.#tx, answers.at(of, order))
-      if ('message' in given) return { ok: false, message: messageOf(given.message) }
-      const claim = given
+      const claim = await withCustomer(this.#ctx.db, this.#tx, answers.at(of, order))
+      if ('message' in claim) return { ok: false, message: messageOf(claim.message) }
       if (!order.stored) Object.assign(order, { workflow: workflow.name, state: workflow.initial })
       if (isBeyond(workflow, order))
         return { ok: false, message: `its workflow does not know state ${order.state}` }

@@ -110,23 +110,27 @@ class DryRun {
     return this.#report
   }
 
-  /** First every event: which order it belongs to now decides whose history it is a part of. */
-  async #eachEvent(window: HistoryWindow): Promise<void> {
-    const { db, reading } = this.#ctx
+  /** The keys of the window's events, or the ids of its orders, page by page. */
+  async *#pages(
+    what: 'event_key' | 'order_id',
+    window: HistoryWindow,
+    limit: number,
+  ): AsyncGenerator<string[]> {
     for (let after = '0'; ;) {
       this.#control.signal?.throwIfAborted()
-      const page = await nextFirst(db, this.#tx, 'event_key', window, after, eventsAtOnce)
+      const page = await nextFirst(this.#ctx.db, this.#tx, what, window, after, limit)
       const last = page.at(-1)
       if (last === undefined) return
       after = last.decision_id
-      const events = (
-        await readEvents(
-          db,
-          this.#tx,
-          page.map(({ about }) => about),
-          reading,
-        )
-      ).filter(({ isOwn }) => !isOwn)
+      yield page.map(({ about }) => about)
+    }
+  }
+
+  /** First every event: which order it belongs to now decides whose history it is a part of. */
+  async #eachEvent(window: HistoryWindow): Promise<void> {
+    const { db, reading } = this.#ctx
+    for await (const keys of this.#pages('event_key', window, eventsAtOnce)) {
+      const events = (await readEvents(db, this.#tx, keys, reading)).filter(({ isOwn }) => !isOwn)
       for await (const slice of withBodies(db, this.#tx, events, reading)) await this.#slice(slice)
       this.#control.onProgress?.(this.#report)
     }
@@ -216,7 +220,6 @@ class DryRun {
 
   /** Then every order with a decision in the window, and those that only the present code leads to. */
   async #eachOrder(window: HistoryWindow): Promise<void> {
-    const { db } = this.#ctx
     const { unanswered } = this.#report
     const history = new OrderHistory(
       this.#ctx,
@@ -226,17 +229,8 @@ class DryRun {
       (difference) => this.#tell(difference),
       ({ event }) => note(unanswered, event.eventId),
     )
-    for (let after = '0'; ;) {
-      this.#control.signal?.throwIfAborted()
-      const page = await nextFirst(db, this.#tx, 'order_id', window, after, ordersAtOnce)
-      const last = page.at(-1)
-      if (last === undefined) break
-      after = last.decision_id
-      await this.#group(
-        history,
-        page.map(({ about }) => about),
-      )
-    }
+    for await (const ids of this.#pages('order_id', window, ordersAtOnce))
+      await this.#group(history, ids)
     const others = [...this.#moved.keys()]
     for (let at = 0; at < others.length; at += ordersAtOnce)
       await this.#group(history, others.slice(at, at + ordersAtOnce))

@@ -9,15 +9,15 @@ import type { Executor } from '../../postgres/executor.ts'
 import { printable } from '../../workflow/checked-text.ts'
 import { findingKinds } from '../../workflow/finding-kinds.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
-import type { OrderLedger } from '../../workflow/order.ts'
-import type { Outcome } from '../../workflow/outcome.ts'
+import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
+import type { Outcome, PaymentOutcome } from '../../workflow/outcome.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
 import type { Look } from '../../engine/answers.ts'
 import { looks } from '../../workflow/resolve-event.ts'
 import { askAnew, OutdatedResponse, withInputs } from './ask-anew.ts'
 import { isBeyond } from '../../engine/batch-judgements.ts'
 import type { BoundNames } from '../../workflow/plan-batch.ts'
-import { findingsOfEvent, type RedecisionTarget } from './redecide-target.ts'
+import type { RedecisionTarget } from './redecide-target.ts'
 import type { WorkContext } from '../../engine/work-batch.ts'
 
 /** What deciding anew would change; the keys are what `--json` prints, and what is stored. */
@@ -40,18 +40,8 @@ export interface RedecisionPlan {
     /** The order's version that this was decided on. */
     readonly version: string
   }
-  readonly payment: {
-    readonly id: string
-    readonly amount: bigint
-    readonly currency: string
-    readonly applied: boolean
-  } | null
-  readonly effects: readonly {
-    readonly type: string
-    readonly reference: string
-    readonly amount: bigint | null
-    readonly currency: string | null
-  }[]
+  readonly payment: PaymentOutcome | null
+  readonly effects: readonly Pick<LedgerEffect, 'type' | 'reference' | 'amount' | 'currency'>[]
   readonly granted: readonly string[]
   readonly revoked: readonly string[]
   readonly operations: readonly {
@@ -212,14 +202,18 @@ async function aboutEvent(
   const ids = findingKinds.map((kind) =>
     ledger.findingId(kind, sourceText(event), `event:${event.key}`),
   )
-  const found = await findingsOfEvent(tx, db.schema, {
-    ids,
-    orderId: supersedes.decision.order_id,
-    eventKey: event.key,
+  // by their ids where it has no order
+  const found = await tx.query<{ finding_id: string; is_open: boolean; is_repaired: boolean }>({
+    text: `select f.finding_id::text as finding_id, f.state in ('open', 'repairing') as is_open,
+        exists (select 1 from ${db.schema}repairs r where r.finding_id = f.finding_id) as is_repaired
+      from ${db.schema}findings f
+      where f.finding_id = any ($1::uuid[]) or (f.order_id = $2 and f.event_key = $3::bigint)
+      order by f.finding_id`,
+    values: [ids, supersedes.decision.order_id, event.key.toString()],
   })
   return {
-    open: found.filter((each) => each.isOpen).map((each) => each.id),
-    isRepaired: found.some((each) => each.isRepaired),
+    open: found.filter((each) => each.is_open).map((each) => each.finding_id),
+    isRepaired: found.some((each) => each.is_repaired),
   }
 }
 

@@ -3,7 +3,7 @@
  * a decision that superseded that one. Only what changed nothing can be decided anew.
  */
 import { HookledgerError } from '../../core/errors.ts'
-import type { Database, Executor } from '../../postgres/executor.ts'
+import type { Database } from '../../postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import { findReplayable, type RecordedDecision } from '../replay/replay-lookup.ts'
 import { eventOf, type EventReading, type StoredEvent } from '../../engine/read-claimed.ts'
@@ -12,7 +12,6 @@ import type { ReplayReason } from '../replay/replay.ts'
 
 /** An event that can be decided anew. */
 export interface RedecisionTarget {
-  readonly kind: 'target'
   readonly event: InboxEvent
   /** `provider:account`. */
   readonly source: string
@@ -30,7 +29,6 @@ export interface LastWord {
 /** It was decided anew already, and that changed something (or did what there was to do). */
 export interface AlreadyRedecided {
   readonly kind: 'recorded'
-  readonly eventKey: string
   readonly decision: RecordedDecision
 }
 
@@ -71,8 +69,7 @@ export async function findLastWord(
   for (;;) {
     const next = await supersedingOf(db, word.decision.decision_id)
     if (next === null) return { kind: 'last', eventKey, word }
-    if (!changedNothing.has(next.kind))
-      return { kind: 'recorded', eventKey, decision: next.decision }
+    if (!changedNothing.has(next.kind)) return { kind: 'recorded', decision: next.decision }
     word = next
   }
 }
@@ -132,31 +129,4 @@ interface EventAgain extends StoredEvent {
   readonly account: string
   readonly environment: string
   readonly body: Uint8Array | null
-}
-
-/** Findings about an event, by their ids where it has no order. */
-export async function findingsOfEvent(
-  tx: Executor,
-  schema: string,
-  about: {
-    readonly ids: readonly string[]
-    readonly orderId: string | null
-    readonly eventKey: bigint
-  },
-): Promise<
-  readonly { readonly id: string; readonly isOpen: boolean; readonly isRepaired: boolean }[]
-> {
-  const rows = await tx.query<{ finding_id: string; is_open: boolean; is_repaired: boolean }>({
-    text: `select f.finding_id::text as finding_id, f.state in ('open', 'repairing') as is_open,
-        exists (select 1 from ${schema}repairs r where r.finding_id = f.finding_id) as is_repaired
-      from ${schema}findings f
-      where f.finding_id = any ($1::uuid[]) or (f.order_id = $2 and f.event_key = $3::bigint)
-      order by f.finding_id`,
-    values: [about.ids, about.orderId, about.eventKey.toString()],
-  })
-  return rows.map((row) => ({
-    id: row.finding_id,
-    isOpen: row.is_open,
-    isRepaired: row.is_repaired,
-  }))
 }

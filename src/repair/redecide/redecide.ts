@@ -73,7 +73,7 @@ export async function planRedecision(
   const found = await findLastWord(ctx.db, event)
   if (found.kind === 'recorded') return found
   const read = await readEventAgain(ctx.db, found.eventKey, ctx.reading, by)
-  const target: RedecisionTarget = { kind: 'target', ...read, supersedes: found.word }
+  const target: RedecisionTarget = { ...read, supersedes: found.word }
   const { plan } = await withAnswer(ctx, target, () =>
     underLock(ctx, async (tx) => {
       throw new Undone(await decideAnew(ctx, tx, target))
