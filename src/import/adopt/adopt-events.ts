@@ -3,26 +3,21 @@
  * so that a late delivery or a pass over the provider's records does not handle them again.
  */
 import type { Executor } from '../../postgres/executor.ts'
+import type { EventLine } from './adopt-line.ts'
+import { readSourceIds, type AdoptContext } from './adopt-orders.ts'
 
 /** Why an adopted event is ignored. */
 export const adoptedReason = 'adopted'
 
-/** An event that was handled, under the number of its namespace. */
-export interface HandledEvent {
-  readonly sourceId: number
-  readonly id: string
-  readonly type: string
-  readonly occurredAt: Date | null
-}
-
 /** How many are new. Those that are in the inbox already stay what they are. */
 export async function adoptEvents(
-  schema: string,
+  { db, reason, actor }: AdoptContext,
   tx: Executor,
-  events: readonly HandledEvent[],
-  by: { readonly reason: string; readonly actor: string },
+  events: readonly EventLine[],
 ): Promise<number> {
-  const s = schema
+  const s = db.schema
+  const namespaces = events.map(({ source }) => source)
+  const sourceIds = await readSourceIds(db, tx, namespaces, true)
   const rows = await tx.query({
     text: `with stored as (
         insert into ${s}inbox_events (source_id, event_id, event_type, via, occurred_at, body_sha256, body_bytes)
@@ -40,12 +35,12 @@ export async function adoptEvents(
       select event_key, (received_at at time zone 'UTC')::date, '${adoptedReason}', event_type from stored
       returning 1`,
     values: [
-      events.map((each) => each.sourceId),
+      events.map((each) => sourceIds(each.source)),
       events.map((each) => each.id),
       events.map((each) => each.type),
       events.map((each) => each.occurredAt?.toISOString() ?? null),
-      by.reason,
-      by.actor,
+      reason,
+      actor,
     ],
   })
   return rows.length

@@ -5,24 +5,17 @@
 import { money, type Money } from '../../core/money.ts'
 import { nearest } from '../../core/nearest.ts'
 import { exampleTime, strictTime } from '../../core/strict-time.ts'
+import type { SourceNamespace } from '../../inbox/source.ts'
 import { declared, keyText, printable } from '../../workflow/checked-text.ts'
 import type { EntitlementClaim } from '../../workflow/decision.ts'
-import type { Environment } from '../../workflow/event.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
 import { reversedSuffix, type LedgerEffect } from '../../workflow/order.ts'
 import { plainData } from '../../workflow/plain-data.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import type { FileRecord } from './json-records.ts'
 
-/** A namespace of ids, as the inbox knows it. */
-export interface AdoptNamespace {
-  readonly provider: string
-  readonly account: string
-  readonly environment: Environment
-}
-
 /** A configured source, as far as adopting needs it. */
-export interface AdoptSource extends AdoptNamespace {
+export interface AdoptSource extends SourceNamespace {
   readonly allowsAccount: (account: string) => boolean
 }
 
@@ -34,7 +27,7 @@ export interface AdoptKnown {
 
 /** A payment or name under the ids of one source. */
 interface Sourced {
-  readonly source: AdoptNamespace
+  readonly source: SourceNamespace
 }
 
 /** An order as the app knows it. */
@@ -47,7 +40,7 @@ export interface OrderLine {
   readonly subject: string | null
   readonly expected: Money | null
   /** The account that it belongs to; null: that of the first event about it. */
-  readonly account: AdoptNamespace | null
+  readonly account: SourceNamespace | null
   readonly names: readonly (Sourced & { readonly kind: string; readonly value: string })[]
   readonly payments: readonly (Sourced & Money & { readonly id: string })[]
   readonly effects: readonly LedgerEffect[]
@@ -108,7 +101,7 @@ function orderLine(value: Fields, line: number, known: AdoptKnown): OrderLine {
   const workflow = workflowOf(value['workflow'], known)
   const state = value['state']
   declared(workflow.name, 'state', state, workflow.states)
-  const source = (each: Fields): AdoptNamespace => sourceOf(each, value, workflow, known)
+  const source = (each: Fields): SourceNamespace => sourceOf(each, value, workflow, known)
   const names = listOf(value['names'], 'names').map((each) => {
     checkKeys(each, ['kind', 'value', 'source', 'account'], 'a name')
     const kind = idText(each['kind'], 'kind of a name')
@@ -166,7 +159,7 @@ function sourceOf(
   order: Fields,
   workflow: Workflow,
   known: AdoptKnown,
-): AdoptNamespace {
+): SourceNamespace {
   if (workflow.sources.length === 0)
     throw new LineError(
       `workflow ${workflow.name} has no source, so its orders cannot have names, payments, source or account`,
@@ -197,7 +190,7 @@ function sourceNamed(
   )
 }
 
-function namespaceOf(value: Fields, source: AdoptSource): AdoptNamespace {
+function namespaceOf(value: Fields, source: AdoptSource): SourceNamespace {
   const { provider, environment } = source
   const account = optional(value['account'], (each) => idText(each, 'account')) ?? source.account
   if (account !== source.account && !source.allowsAccount(account))

@@ -4,13 +4,13 @@
  * the rest; what is recorded already is left alone, so that a file can be adopted again.
  */
 import { HookledgerError } from '../../core/errors.ts'
-import { registerSources } from '../../inbox/source.ts'
+import { registerSources, type SourceNamespace } from '../../inbox/source.ts'
 import { wakeParts } from '../../inbox/wake-parts.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { runParts } from '../../postgres/write-parts.ts'
 import { nameKey, type SourceName } from '../../workflow/order.ts'
-import type { AdoptNamespace, OrderLine } from './adopt-line.ts'
+import type { OrderLine } from './adopt-line.ts'
 import { adoptOrder, type AdoptedOrder, type Adoption, type AdoptStanding } from './adoption.ts'
 import { unopenedOrder } from '../../workflow/opening.ts'
 import { adoptParts } from './adopt-parts.ts'
@@ -147,26 +147,12 @@ async function adoptionsOf(
       payerOf: (sourceId, id) => payers.get(`${sourceId}\n${id}`) ?? null,
     }
     const order = ledgers.get(line.id) ?? unopenedOrder(line.id, line.workflow)
-    if (!order.stored) fillNew(order, line, sourceIds)
     adoptions.set(line, adoptOrder(order, line, standing, decisionIds[index] ?? 0n))
   })
   return { adoptions, held: held.size }
 }
 
-/** What a new order is opened with. */
-function fillNew(
-  order: ReturnType<typeof unopenedOrder>,
-  { subject, expected, account }: OrderLine,
-  sourceIds: (namespace: AdoptNamespace) => number,
-): void {
-  order.subject = subject
-  order.expected = expected
-  order.sourceId = account === null ? null : sourceIds(account)
-  order.provider = account?.provider ?? null
-  order.providerAccount = account?.account ?? null
-}
-
-function namespacesOf(line: OrderLine): AdoptNamespace[] {
+function namespacesOf(line: OrderLine): SourceNamespace[] {
   const named = [...line.names, ...line.payments].map(({ source }) => source)
   return line.account === null ? named : [line.account, ...named]
 }
@@ -175,10 +161,10 @@ function namespacesOf(line: OrderLine): AdoptNamespace[] {
 export async function readSourceIds(
   db: Database,
   tx: Executor,
-  namespaces: readonly AdoptNamespace[],
+  namespaces: readonly SourceNamespace[],
   makes: boolean,
-): Promise<(namespace: AdoptNamespace) => number> {
-  const key = ({ provider, account, environment }: AdoptNamespace): string =>
+): Promise<(namespace: SourceNamespace) => number> {
+  const key = ({ provider, account, environment }: SourceNamespace): string =>
     JSON.stringify([provider, account, environment])
   const distinct = [...new Map(namespaces.map((each) => [key(each), each])).values()]
   const columns = [
@@ -187,12 +173,7 @@ export async function readSourceIds(
     distinct.map((each) => each.environment),
   ]
   if (makes && distinct.length > 0) await registerSources(tx, db.schema, distinct)
-  const rows = await tx.query<{
-    source_id: number
-    provider: string
-    account: string
-    environment: 'live' | 'test'
-  }>({
+  const rows = await tx.query<SourceNamespace & { source_id: number }>({
     text: `select s.source_id, s.provider, s.provider_account as account, s.environment
       from unnest($1::text[], $2::text[], $3::text[]) as n(provider, provider_account, environment)
       join ${db.schema}sources s on s.provider = n.provider and s.provider_account = n.provider_account

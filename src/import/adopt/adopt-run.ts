@@ -6,7 +6,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import { retry } from '../../runtime/retry.ts'
 import { adoptEvents } from './adopt-events.ts'
-import { adoptOrders, OrdersHeld, readSourceIds, type AdoptProblem } from './adopt-orders.ts'
+import { adoptOrders, OrdersHeld, type AdoptContext, type AdoptProblem } from './adopt-orders.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
@@ -54,8 +54,7 @@ export interface RunDetails {
 
 /** Writes lines as they come, in batches. */
 export class AdoptRun {
-  readonly #db: Database
-  readonly #ledger: Ledger
+  readonly #context: AdoptContext
   readonly #control: AdoptControl
   readonly #details: RunDetails
   #orders: OrderLine[] = []
@@ -66,8 +65,7 @@ export class AdoptRun {
   readonly #differing: AdoptProblem[] = []
 
   constructor(db: Database, ledger: Ledger, control: AdoptControl, details: RunDetails) {
-    this.#db = db
-    this.#ledger = ledger
+    this.#context = { db, ledger, reason: control.reason, actor: control.actor }
     this.#control = control
     this.#details = details
   }
@@ -97,18 +95,7 @@ export class AdoptRun {
     const lines = this.#orders
     this.#orders = []
     if (lines.length === 0) return
-    const { reason, actor } = this.#control
-    const db = this.#db
-    const context = {
-      db,
-      ledger: this.#ledger,
-      reason,
-      actor,
-    }
-    const done = await this.#commit(async (tx) => {
-      const batch = await adoptOrders(context, tx, lines)
-      return { ...batch, wrote: batch.adopted > 0 }
-    })
+    const done = await this.#commit((tx) => adoptOrders(this.#context, tx, lines))
     this.#counts.adopted += done.adopted
     this.#counts.same += done.same
     this.#counts.differing += done.differing.length
@@ -120,18 +107,9 @@ export class AdoptRun {
     const lines = this.#events
     this.#events = []
     if (lines.length === 0) return
-    const { reason, actor } = this.#control
-    const { adopted } = await this.#commit(async (tx) => {
-      const sourceIds = await readSourceIds(
-        this.#db,
-        tx,
-        lines.map(({ source }) => source),
-        true,
-      )
-      const events = lines.map((line) => ({ ...line, sourceId: sourceIds(line.source) }))
-      const count = await adoptEvents(this.#db.schema, tx, events, { reason, actor })
-      return { adopted: count, wrote: count > 0 }
-    })
+    const { adopted } = await this.#commit(async (tx) => ({
+      adopted: await adoptEvents(this.#context, tx, lines),
+    }))
     this.#counts.events += adopted
     this.#counts.known += lines.length - adopted
     this.#progress(lines.length)
@@ -143,26 +121,26 @@ export class AdoptRun {
   }
 
   /** One batch in one commit, with the record of the run where it is the first that writes. */
-  async #commit<T extends { readonly wrote: boolean }>(
+  async #commit<T extends { readonly adopted: number }>(
     work: (tx: Executor) => Promise<T>,
   ): Promise<T> {
     const commit = (): Promise<T> =>
-      this.#db.transaction(
+      this.#context.db.transaction(
         async (tx) => {
           const answer = await work(tx)
-          if (answer.wrote && !this.#isRecorded) await this.#record(tx)
+          if (answer.adopted > 0 && !this.#isRecorded) await this.#record(tx)
           return answer
         },
         { setup: `set local lock_timeout = '500ms'` },
       )
     const done = await retry(commit, { when: isPassing, forMs: patienceMs })
-    this.#isRecorded ||= done.wrote
+    this.#isRecorded ||= done.adopted > 0
     return done
   }
 
   async #record(tx: Executor): Promise<void> {
-    const { reason, actor } = this.#control
-    await recordAction(this.#db.schema, tx, {
+    const { db, reason, actor } = this.#context
+    await recordAction(db.schema, tx, {
       action: 'adopt',
       target: `file:${this.#details.file}`,
       by: { reason, actor },

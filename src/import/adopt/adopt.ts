@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto'
 import { basename } from 'node:path'
 import { HookledgerError } from '../../core/errors.ts'
 import { adoptionProblems, type AdoptProblem } from './adopt-orders.ts'
+import type { SourceNamespace } from '../../inbox/source.ts'
 import { Ledger } from '../../ledger/ledger.ts'
 import { registerStates } from '../../ledger/register.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -16,7 +17,6 @@ import {
   readAdoptLine,
   type AdoptKnown,
   type AdoptLine,
-  type AdoptNamespace,
   type OrderLine,
 } from './adopt-line.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
@@ -193,7 +193,7 @@ function requireNew(seen: Map<string, number>, line: AdoptLine): void {
 }
 
 function keysOf(line: AdoptLine): [what: string, key: string][] {
-  const within = ({ provider, account }: AdoptNamespace): string => `${provider}\n${account}`
+  const within = ({ provider, account }: SourceNamespace): string => `${provider}\n${account}`
   if (line.kind === 'event')
     return [[`event ${line.id}`, `event\n${within(line.source)}\n${line.id}`]]
   return [

@@ -3,7 +3,8 @@
  * events decided since is taken back. Pure; the ledger is read under the order's lock.
  */
 import { formatMoney } from '../../core/money.ts'
-import type { AdoptNamespace, OrderLine } from './adopt-line.ts'
+import type { SourceNamespace } from '../../inbox/source.ts'
+import type { OrderLine } from './adopt-line.ts'
 import { stateEntitlements } from '../../workflow/apply-changes.ts'
 import type { EntitlementClaim } from '../../workflow/decision.ts'
 import type {
@@ -11,6 +12,7 @@ import type {
   LedgerEntitlement,
   LedgerPayment,
   OrderLedger,
+  SourceName,
 } from '../../workflow/order.ts'
 import { grants, recordedEntitles } from '../../workflow/workflow.ts'
 
@@ -21,16 +23,9 @@ export interface AdoptStanding {
   /** Every state that decisions had it in or led it to. */
   readonly states: ReadonlySet<string>
   /** The number of a namespace; 0 where nothing was ever recorded under it. */
-  readonly sourceIdOf: (namespace: AdoptNamespace) => number
+  readonly sourceIdOf: (namespace: SourceNamespace) => number
   readonly ownerOf: (sourceId: number, kind: string, value: string) => string | null
   readonly payerOf: (sourceId: number, id: string) => string | null
-}
-
-/** A name to be learned. */
-export interface AdoptedName {
-  readonly sourceId: number
-  readonly kind: string
-  readonly value: string
 }
 
 /** What is written for one order. */
@@ -41,7 +36,7 @@ export interface AdoptedOrder {
   readonly ledger: OrderLedger
   readonly from: string | null
   readonly entitles: boolean | null
-  readonly names: readonly AdoptedName[]
+  readonly names: readonly SourceName[]
   readonly payments: readonly LedgerPayment[]
   /** Recorded before as not applied. */
   readonly applied: readonly LedgerPayment[]
@@ -78,7 +73,7 @@ export function adoptOrder(
   const differs = isMoved ? differenceOf(ledger, line, standing) : null
   const from = ledger.stored ? ledger.state : null
   const before = ledger.entitlements
-  const wasMissing = !ledger.stored || fillIn(ledger, line, standing)
+  const wasMissing = fillIn(ledger, line, standing) || !ledger.stored
   const to = isMoved ? ledger.state : line.state
   const changes = wasMissing || to !== ledger.state || facts.count + facts.names.length > 0
   ledger.stored = true
@@ -250,11 +245,7 @@ function recordedEffect(ledger: OrderLedger, effect: LedgerEffect): LedgerEffect
   )
 }
 
-interface Missing {
-  readonly payments: readonly LedgerPayment[]
-  readonly applied: readonly LedgerPayment[]
-  readonly effects: readonly LedgerEffect[]
-  readonly names: readonly AdoptedName[]
+interface Missing extends Pick<AdoptedOrder, 'payments' | 'applied' | 'effects' | 'names'> {
   /** Of payments and effects. */
   readonly count: number
 }
