@@ -9,6 +9,9 @@ export function logReconciliation(signals: Signals, log: LogTarget): (() => void
     signals.on('findings.overdue', (finding) =>
       log.warn(overdueFields(finding), overdueText(finding)),
     ),
+    signals.on('database.went_back', (back) =>
+      log.error({ finding_id: back.findingId, lost: back.lost }, wentBackText(back)),
+    ),
   ]
 }
 
@@ -64,15 +67,8 @@ function overdueText({ findingId, kind, owner, orderId, dueAt }: OverdueFinding)
   return `finding ${kind}${about} of ${owner} was due ${dueAt.toISOString()}; try: hookledger findings show ${findingId}`
 }
 
-type WentBack = SignalMap['database.went_back']
-
-/** What is told of a database that went back. */
-export function wentBackFields({ findingId, lost }: WentBack): Record<string, unknown> {
-  return { finding_id: findingId, lost }
-}
-
-/** The same for a person. */
-export function wentBackText({ findingId, lost }: WentBack): string {
+/** What a person is told of a database that went back. */
+function wentBackText({ findingId, lost }: SignalMap['database.went_back']): string {
   return [
     lost
       ? 'the database lost confirmed commits after a failover or restore'

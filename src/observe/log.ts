@@ -4,7 +4,7 @@
  */
 import type { EventOutcome, FailedAttempt, OperationEnd, Signals } from '../core/signals.ts'
 import { logGathering } from './log-gathering.ts'
-import { logReconciliation, wentBackFields, wentBackText } from './log-reconciliation.ts'
+import { logReconciliation } from './log-reconciliation.ts'
 import type { LogTarget } from './log-target.ts'
 import { printable } from './printable.ts'
 
@@ -77,7 +77,6 @@ export function logSignals(
         `console: ${actor ?? 'somebody'} ${outcome === 'signed_in' ? 'signed in' : `could not sign in (${outcome})`}: ${printable(reason)}`,
       ),
     ),
-    signals.on('database.went_back', (back) => log.error(wentBackFields(back), wentBackText(back))),
     ...(advice ? [signals.on('config.warned', ({ message }) => log.warn({}, message))] : []),
   ]
   return () => {
@@ -116,16 +115,20 @@ function logOutbox(signals: Signals, log: LogTarget): (() => void)[] {
   ]
 }
 
-function endFields(end: OperationEnd): Record<string, unknown> {
+/** The fields that every line about an operation's attempt or end begins with. */
+function operationFields(of: OperationEnd | FailedAttempt): Record<string, unknown> {
   return {
-    operation_id: end.operationId,
-    destination: end.destination,
-    outcome: end.outcome,
-    order_id: end.orderId ?? undefined,
-    attempts: end.attempts,
-    status: end.status ?? undefined,
-    age_ms: Math.round(end.ageMs),
+    operation_id: of.operationId,
+    destination: of.destination,
+    outcome: of.outcome,
+    order_id: of.orderId ?? undefined,
+    attempts: of.attempts,
+    status: of.status ?? undefined,
   }
+}
+
+function endFields(end: OperationEnd): Record<string, unknown> {
+  return { ...operationFields(end), age_ms: Math.round(end.ageMs) }
 }
 
 function endText(end: OperationEnd): string {
@@ -139,12 +142,7 @@ function endText(end: OperationEnd): string {
 
 function failedFields(failed: FailedAttempt): Record<string, unknown> {
   return {
-    operation_id: failed.operationId,
-    destination: failed.destination,
-    outcome: failed.outcome,
-    order_id: failed.orderId ?? undefined,
-    attempts: failed.attempts,
-    status: failed.status ?? undefined,
+    ...operationFields(failed),
     next_in_ms: failed.nextInMs === null ? undefined : Math.round(failed.nextInMs),
   }
 }

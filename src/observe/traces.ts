@@ -19,6 +19,7 @@ import { messaging, own, system } from './trace-names.ts'
 import { requireOptional } from '../runtime/optional-packages.ts'
 
 type Api = typeof opentelemetry
+type SpanName = 'send' | 'receive' | 'process' | 'settle' | 'lookup'
 
 /**
  * Traces to whatever provider the app has registered; without one, spans that go nowhere.
@@ -47,10 +48,7 @@ class OpenTelemetryTracing implements Tracing {
 
   delivery(source: string): DeliveryTrace {
     const { SpanKind } = this.#api
-    const span = this.#start(`send ${source}`, {
-      kind: SpanKind.PRODUCER,
-      attributes: attributesOf('send', 'send', source),
-    })
+    const span = this.#start('send', source, { kind: SpanKind.PRODUCER })
     return {
       context: contextOf(span),
       end: ({ eventIds, duplicate, error }) => {
@@ -70,29 +68,20 @@ class OpenTelemetryTracing implements Tracing {
     const spans = new Map<bigint, { readonly span: Span; readonly event: TracedEvent }>()
     const settles: Span[] = []
     for (const [source, of] of bySource(events)) {
-      const receive = this.#start(
-        `receive ${source}`,
-        {
-          kind: SpanKind.CLIENT,
-          startTime: moments.claimedAt,
-          attributes: {
-            ...attributesOf('receive', 'receive', source),
-            [messaging.batchCount]: of.length,
-          },
-          links: of.flatMap(({ context }) => linkTo(context)),
-        },
-        ROOT_CONTEXT,
-      )
+      const attributes = { [messaging.batchCount]: of.length }
+      const links = of.flatMap(({ context }) => linkTo(context))
+      const receiving = { kind: SpanKind.CLIENT, startTime: moments.claimedAt, attributes, links }
+      const receive = this.#start('receive', source, receiving, ROOT_CONTEXT)
       receive.end(moments.readAt)
       const within = trace.setSpan(ROOT_CONTEXT, receive)
       for (const event of of) {
         const span = this.#start(
-          `process ${source}`,
+          'process',
+          source,
           {
             kind: SpanKind.CONSUMER,
             startTime: moments.readAt,
             attributes: {
-              ...attributesOf('process', 'process', source),
               [messaging.messageId]: event.eventId,
               [own.outcome]: event.outcome,
               ...(event.orderId === null ? {} : { [own.orderId]: event.orderId }),
@@ -103,20 +92,8 @@ class OpenTelemetryTracing implements Tracing {
         )
         spans.set(event.key, { span, event })
       }
-      settles.push(
-        this.#start(
-          `settle ${source}`,
-          {
-            kind: SpanKind.CLIENT,
-            startTime: moments.decidedAt,
-            attributes: {
-              ...attributesOf('settle', 'settle', source),
-              [messaging.batchCount]: of.length,
-            },
-          },
-          within,
-        ),
-      )
+      const settling = { kind: SpanKind.CLIENT, startTime: moments.decidedAt, attributes }
+      settles.push(this.#start('settle', source, settling, within))
     }
     return {
       contextOf: (key) => {
@@ -146,13 +123,12 @@ class OpenTelemetryTracing implements Tracing {
     const { SpanKind, context, trace, ROOT_CONTEXT } = this.#api
     const { kind, destination } = attempt
     const isCall = kind === 'call'
-    const name = isCall ? 'send' : 'lookup'
     const span = this.#start(
-      `${name} ${destination}`,
+      isCall ? 'send' : 'lookup',
+      destination,
       {
         kind: isCall ? SpanKind.PRODUCER : SpanKind.CLIENT,
         attributes: {
-          ...attributesOf(name, isCall ? 'send' : null, destination),
           [messaging.messageId]: attempt.operationId,
           [own.attempt]: attempt.number,
           ...(attempt.orderId === null ? {} : { [own.orderId]: attempt.orderId }),
@@ -176,23 +152,22 @@ class OpenTelemetryTracing implements Tracing {
   }
 
   /** Looked up each time: the app may register its provider after this was made. */
-  #start(name: string, options: SpanOptions, parent?: Context): Span {
-    return this.#api.trace.getTracer(system).startSpan(name, options, parent)
+  #start(name: SpanName, destination: string, options: SpanOptions, parent?: Context): Span {
+    const attributes: Attributes = {
+      [messaging.system]: system,
+      [messaging.operationName]: name,
+      ...(name === 'lookup' ? {} : { [messaging.operationType]: name }),
+      [messaging.destination]: destination,
+      ...options.attributes,
+    }
+    const tracer = this.#api.trace.getTracer(system)
+    return tracer.startSpan(`${name} ${destination}`, { ...options, attributes }, parent)
   }
 
   /** A word of ours and no message: those can hold what a sender wrote. */
   #fail(span: Span, type: string): void {
     span.setAttribute(messaging.errorType, type)
     span.setStatus({ code: this.#api.SpanStatusCode.ERROR })
-  }
-}
-
-function attributesOf(name: string, type: string | null, destination: string): Attributes {
-  return {
-    [messaging.system]: system,
-    [messaging.operationName]: name,
-    ...(type === null ? {} : { [messaging.operationType]: type }),
-    [messaging.destination]: destination,
   }
 }
 

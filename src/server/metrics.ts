@@ -2,15 +2,14 @@
  * `/metrics` in Prometheus' text format: counters fed by signals, gauges that are asked of the database when
  * somebody looks, at most every few seconds.
  */
-import { Counter, Gauge, Histogram, Registry } from 'prom-client'
+import { Counter, Gauge, Histogram, Registry, type CounterConfiguration } from 'prom-client'
 import type { Signals } from '../core/signals.ts'
 import { replayReadings, type MeterReadings } from '../observe/meter-buffer.ts'
 import {
   counterFamilies,
   histogramFamilies,
   meterSignals,
-  type CounterName,
-  type HistogramName,
+  type Family,
   type Meter,
 } from '../observe/meters.ts'
 import type { GaugeFigures } from '../operator/status/gauges.ts'
@@ -45,22 +44,24 @@ export function createMetrics(signals: Signals, gauges?: Gauges): Metrics {
   }
 }
 
+/** What counters, gauges and histograms are all created with. */
+function optionsOf(
+  registry: Registry,
+  name: string,
+  { help, labels }: Family,
+): Omit<CounterConfiguration<string>, 'collect'> {
+  return { name: `${prefix}${name}`, help, labelNames: [...labels], registers: [registry] }
+}
+
 /** Meters that are series of a registry; one without labels is there from the start, at zero. */
 function registryMeter(registry: Registry): Meter {
-  const counters = new Map<CounterName, Counter>()
-  for (const name of Object.keys(counterFamilies) as CounterName[]) {
-    const { help, labels } = counterFamilies[name]
-    const options = { name: `${prefix}${name}`, help, labelNames: [...labels] }
-    counters.set(name, new Counter({ ...options, registers: [registry] }))
-  }
-  const histograms = new Map<HistogramName, Histogram>()
-  for (const name of Object.keys(histogramFamilies) as HistogramName[]) {
-    const { help, labels, buckets } = histogramFamilies[name]
-    const options = { name: `${prefix}${name}`, help, labelNames: [...labels] }
-    histograms.set(
-      name,
-      new Histogram({ ...options, buckets: [...buckets], registers: [registry] }),
-    )
+  const counters = new Map<string, Counter>()
+  for (const [name, family] of Object.entries(counterFamilies))
+    counters.set(name, new Counter(optionsOf(registry, name, family)))
+  const histograms = new Map<string, Histogram>()
+  for (const [name, family] of Object.entries(histogramFamilies)) {
+    const options = { ...optionsOf(registry, name, family), buckets: [...family.buckets] }
+    histograms.set(name, new Histogram(options))
   }
   return {
     count: (name, labels, by) =>
@@ -85,18 +86,10 @@ function registryMeter(registry: Registry): Meter {
 async function renderGauges(families: readonly GaugeFigures[] | null | undefined): Promise<string> {
   if (families === undefined) return ''
   const registry = new Registry()
-  const up = {
-    name: `${prefix}gauges_up`,
-    help: 'Whether the database metrics could be read.',
-  }
-  new Gauge({ ...up, registers: [registry] }).set(families === null ? 0 : 1)
-  for (const { name, help, labels, values, isCounter } of families ?? []) {
-    const options = {
-      name: `${prefix}${name}`,
-      help,
-      labelNames: [...labels],
-      registers: [registry],
-    }
+  const up = { help: 'Whether the database metrics could be read.', labels: [] }
+  new Gauge(optionsOf(registry, 'gauges_up', up)).set(families === null ? 0 : 1)
+  for (const { name, values, isCounter, ...family } of families ?? []) {
+    const options = optionsOf(registry, name, family)
     if (isCounter === true) {
       const counter = new Counter(options)
       for (const each of values) counter.labels(...each.labels).inc(each.value)
