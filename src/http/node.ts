@@ -9,12 +9,9 @@ import { warnUnknownInMount } from './mount-options.ts'
 import type { IngestAnswer, Refusal } from './answer.ts'
 import { answerOf, send } from './answer.ts'
 import { sendUnread } from './linger.ts'
-import type { RawBody } from './raw-body.ts'
 import { readRawBody } from './raw-body.ts'
 import {
-  bodyConsumed,
-  bodyTooLarge,
-  bodyTooSlow,
+  bodyRefusals,
   failedInside,
   judgeHead,
   judgeMethod,
@@ -85,7 +82,13 @@ async function receive(
   if (objection !== undefined) return refuse(options, source, request, response, objection)
 
   const body = await readRawBody(request, options.limits)
-  if ('failure' in body) return refuseBody(options, source, request, response, body.failure)
+  if ('failure' in body) {
+    if (body.failure !== 'aborted')
+      return refuse(options, source, request, response, bodyRefusals[body.failure])
+    options.onRefused?.(source, 'aborted', 499)
+    response.destroy()
+    return
+  }
   const read = reach('R2')
   if (read !== undefined) await read
 
@@ -119,22 +122,6 @@ async function flushed(response: ServerResponse): Promise<void> {
   } catch {
     response.destroy()
   }
-}
-
-function refuseBody(
-  options: MountOptions,
-  source: string,
-  request: IncomingMessage,
-  response: ServerResponse,
-  failure: Extract<RawBody, { failure: unknown }>['failure'],
-): void {
-  if (failure === 'aborted') {
-    options.onRefused?.(source, 'aborted', 499)
-    response.destroy()
-    return
-  }
-  const refusals = { too_large: bodyTooLarge, too_slow: bodyTooSlow, consumed: bodyConsumed }
-  refuse(options, source, request, response, refusals[failure])
 }
 
 function refuse(

@@ -4,12 +4,10 @@
  */
 import { Buffer } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
+import type { Limits } from '../core/limits.ts'
 
 /** How much and how long to read. */
-export interface RawBodyLimits {
-  readonly bodyBytes: number
-  readonly requestTimeoutMs: number
-}
+export type RawBodyLimits = Pick<Limits, 'bodyBytes' | 'requestTimeoutMs'>
 
 /** The bytes, or why there are none. `aborted`: the sender left, there is nobody to answer. */
 export type RawBody =

@@ -47,23 +47,20 @@ function judgeEncoding(request: IncomingMessage): Refusal | undefined {
 }
 
 /** The refusals that reading a body can end in. */
-export const bodyTooLarge: Refusal = refusal(
-  413,
-  'too_large',
-  "the body exceeds this endpoint's size limit",
-  { code: 'HKL_INBOX_BODY_TOO_LARGE' },
-)
-
-/** The body did not come in time. */
-export const bodyTooSlow: Refusal = refusal(408, 'too_slow', 'the body did not arrive in time')
-
-/** Something before us read the body; 503, because the provider must not give the event up for that. */
-export const bodyConsumed: Refusal = refusal(
-  503,
-  'body_consumed',
-  'the body was already consumed, so its signature cannot be checked: mount this route before any body parser (express.json(), express.urlencoded()), or give this route express.raw({ type: () => true })',
-  { code: 'HKL_INBOX_BODY_CONSUMED', headers: { 'retry-after': '60' } },
-)
+export const bodyRefusals: Readonly<Record<'too_large' | 'too_slow' | 'consumed', Refusal>> = {
+  too_large: refusal(413, 'too_large', "the body exceeds this endpoint's size limit", {
+    code: 'HKL_INBOX_BODY_TOO_LARGE',
+  }),
+  /** The body did not come in time. */
+  too_slow: refusal(408, 'too_slow', 'the body did not arrive in time'),
+  /** Something before us read the body; 503, because the provider must not give the event up for that. */
+  consumed: refusal(
+    503,
+    'body_consumed',
+    'the body was already consumed, so its signature cannot be checked: mount this route before any body parser (express.json(), express.urlencoded()), or give this route express.raw({ type: () => true })',
+    { code: 'HKL_INBOX_BODY_CONSUMED', headers: { 'retry-after': '60' } },
+  ),
+}
 
 /** Nobody is configured to deliver here. */
 export const sourceUnknown: Refusal = refusal(
