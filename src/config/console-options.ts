@@ -1,6 +1,6 @@
 /** Options of the console: who may come in, and what a second person has to approve. */
 import { HookledgerError } from '../core/errors.ts'
-import { nearest } from '../core/nearest.ts'
+import { suggestion } from '../core/unknown-options.ts'
 
 /** A role of a console user. */
 export type Role = 'viewer' | 'operator' | 'approver' | 'privacy' | 'admin'
@@ -109,14 +109,14 @@ function onlyKnown(given: object, names: readonly string[], where: string): void
   if (typeof given !== 'object' || given === null) throw invalid('it must be an object')
   for (const key of Object.keys(given)) {
     if (names.includes(key)) continue
-    const near = nearest(key, names)
     throw new HookledgerError(
       'HKL_CONFIG_UNKNOWN_NAME',
-      `${where}: unknown option "${key}"${near === null ? '' : `, did you mean "${near}"?`}`,
+      `${where}: unknown option "${key}"${suggestion(key, names)}`,
     )
   }
 }
 
-function invalid(problem: string): HookledgerError {
+/** A bad value among the console's options. */
+export function invalid(problem: string): HookledgerError {
   return new HookledgerError('HKL_CONFIG_INVALID', `console: ${problem}`)
 }

@@ -31,3 +31,13 @@ export async function retry<T>(
 export function retryPause(attempt: number, maxMs: number): Promise<void> {
   return sleep(backoffMs(attempt, Math.random(), { firstMs: 40, maxMs }))
 }
+
+/** Returns a function that runs `work` once and keeps its result. After a failure, the next call runs it again. */
+export function keptOnSuccess<T>(work: () => Promise<T>): () => Promise<T> {
+  let kept: Promise<T> | undefined
+  return () =>
+    (kept ??= work().catch((error: unknown) => {
+      kept = undefined
+      throw error
+    }))
+}

@@ -7,12 +7,12 @@ import { nodeMount } from '../../http/node-mount.ts'
 import type { Door } from '../../operator/shared/door.ts'
 import { createApi } from '../../api/handler.ts'
 import { routesBelow } from '../../api/routes.ts'
-import type { Authorize, SignIn } from '../../config/console-options.ts'
+import { invalid, type Authorize, type SignIn } from '../../config/console-options.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import { partsOf, type Hookledger } from '../../hookledger.ts'
-import type { Database } from '../../postgres/executor.ts'
+import { keptOnSuccess } from '../../runtime/retry.ts'
 import { appDoor } from './app-door.ts'
 import { localDoor } from './local-door.ts'
 import { consoleSecret, enterWithKey, keyPath } from './local-key.ts'
@@ -77,7 +77,7 @@ export function mountConsole(
 ): Console {
   if (prefix !== '' && !/^(\/[A-Za-z0-9._~-]+)+$/.test(prefix))
     throw invalid('prefix must be a path without a trailing slash, such as /ops')
-  const secret = secretOf(() => parts.database())
+  const secret = keptOnSuccess(() => consoleSecret(parts.database()))
   const { door, flow } = doorOf(parts, prefix, authorize, { local, secret })
   const api = createApi({ parts, door, routes: routesBelow(prefix) })
   const page = consolePage(prefix)
@@ -100,7 +100,7 @@ export function mountConsole(
         async () => enterWithKey(request, await secret(), `${prefix}/console`),
         prefix,
       )
-    return page.answer(name)
+    return page(name)
   }
   return { fetch, isOwn, node: nodeMount(fetch, isOwn) }
 }
@@ -149,18 +149,6 @@ function doorOf(
 
 type Secret = () => Promise<Uint8Array>
 
-/** The installation's secret of the console, asked for once. */
-function secretOf(db: () => Database): Secret {
-  let known: Promise<Uint8Array> | undefined
-  return () => {
-    known ??= consoleSecret(db()).catch((error: unknown) => {
-      known = undefined
-      throw error
-    })
-    return known
-  }
-}
-
 function signedIn(
   parts: HookledgerParts,
   prefix: string,
@@ -187,8 +175,4 @@ function signedIn(
   })
   const signInPath = '/console/auth/begin'
   return { door: sessionDoor(sessions, session, { signInPath, origin: publicUrl }), flow }
-}
-
-function invalid(problem: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', `console: ${problem}`)
 }

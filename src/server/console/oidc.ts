@@ -9,6 +9,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import type { Signals } from '../../core/signals.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { keptOnSuccess } from '../../runtime/retry.ts'
 import { identityProblem } from './app-door.ts'
 import { readCookie, setCookie, type CookieKind } from './cookies.ts'
 import { hashText, type Sessions } from './sessions.ts'
@@ -101,14 +102,7 @@ interface OnTheWay {
 export function createOidcFlow(options: OidcFlowOptions): OidcFlow {
   const browser: CookieKind = { ...options.session, name: 'hookledger-sign-in', sameSite: 'Lax' }
   let asked = 0
-  let found: Promise<Configuration> | undefined
-  const configuration = (): Promise<Configuration> => {
-    found ??= discover(options.signIn).catch((error: unknown) => {
-      found = undefined
-      throw error
-    })
-    return found
-  }
+  const configuration = keptOnSuccess(() => discover(options.signIn))
   const told = (
     actor: string | null,
     outcome: 'signed_in' | 'refused' | 'failed' | 'throttled',

@@ -5,11 +5,8 @@
 import { extname } from 'node:path'
 import { pageFiles } from './page-files.ts'
 
-/** Serves the page and its files. */
-export interface ConsolePage {
-  /** `name` is the path below `/console/`; anything that is no file of it is the page. */
-  answer(name: string): Response
-}
+/** Serves the page and its files. `name` is the path below `/console/`; anything that is no file of it is the page. */
+export type ConsolePage = (name: string) => Response
 
 const token = '/__hookledger_prefix__'
 
@@ -46,21 +43,19 @@ export function consolePage(prefix: string): ConsolePage {
   const files = pageFiles()
   const page = files.get('index.html')?.toString().replaceAll(token, prefix) ?? null
   files.delete('index.html')
-  return {
-    answer(name) {
-      const file = files.get(name)
-      if (file !== undefined) {
-        const type = types[extname(name)] ?? 'application/octet-stream'
-        // their names change with what is in them
-        return answered(Buffer.from(file), type, 'public, max-age=31536000, immutable')
-      }
-      if (name.startsWith('assets/')) return answered('not found', 'text/plain', 'no-store', 404)
-      if (page === null) {
-        const text = 'The console is not built: npm run console'
-        return answered(text, 'text/plain; charset=utf-8', 'no-store', 503)
-      }
-      return answered(page, 'text/html; charset=utf-8', 'no-store')
-    },
+  return (name) => {
+    const file = files.get(name)
+    if (file !== undefined) {
+      const type = types[extname(name)] ?? 'application/octet-stream'
+      // their names change with what is in them
+      return answered(Buffer.from(file), type, 'public, max-age=31536000, immutable')
+    }
+    if (name.startsWith('assets/')) return answered('not found', 'text/plain', 'no-store', 404)
+    if (page === null) {
+      const text = 'The console is not built: npm run console'
+      return answered(text, 'text/plain; charset=utf-8', 'no-store', 503)
+    }
+    return answered(page, 'text/html; charset=utf-8', 'no-store')
   }
 }
 
