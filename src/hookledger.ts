@@ -25,8 +25,7 @@ import type { HookledgerOptions } from './config/options.ts'
 import { version } from './config/version.ts'
 import { HookledgerError } from './core/errors.ts'
 import type { Limits } from './core/limits.ts'
-import { nearest } from './core/nearest.ts'
-import { checkAction, warnUnknown } from './core/unknown-options.ts'
+import { checkAction, suggestion, warnUnknown } from './core/unknown-options.ts'
 import type { Confirmation } from './app/confirm/confirm.ts'
 import { createRequestReceiver, type ReceiveOptions } from './inbox/receive-request.ts'
 import type { IngestOutcome, IngestRequest } from './inbox/receiver.ts'
@@ -327,13 +326,10 @@ async function open(
   const { workflows, findings } = parts.config
   const workflow = workflows.find((each) => each.name === order.workflow)
   if (workflow === undefined) {
-    const near = nearest(
-      order.workflow,
-      workflows.map((each) => each.name),
-    )
+    const names = workflows.map((each) => each.name)
     throw new HookledgerError(
       'HKL_CONFIG_UNKNOWN_NAME',
-      `unknown workflow "${order.workflow}"${near === null ? '' : `, did you mean "${near}"?`}`,
+      `unknown workflow "${order.workflow}"${suggestion(order.workflow, names)}`,
     )
   }
   const db = parts.database()

@@ -132,9 +132,7 @@ export async function eraseSubject(
       subject,
       by.reason,
       by.actor,
-    ]).catch((cause: unknown) => {
-      throw explained(cause)
-    })
+    ]).catch(throwExplained)
     return { status: 'pending' }
   }
   return { status: 'done' }
@@ -155,9 +153,7 @@ async function call(
     db,
     'erase_subject($1::text, $2::text[], $3::text, $4::text, $5::boolean, $6::boolean)',
     [subject, [...also], reason, actor, giveUp, apply],
-  ).catch((error: unknown) => {
-    throw explained(error)
-  })
+  ).catch(throwExplained)
   const answer = JSON.parse(result ?? '{"problem":"unknown"}') as Answer
   if (!('problem' in answer)) return { ...answer, confirm: subject }
   if (answer.problem === 'merged')
@@ -173,19 +169,19 @@ async function call(
 }
 
 /** A lock that somebody holds, or a right that is missing, is no fault of the request's. */
-function explained(error: unknown): unknown {
+function throwExplained(error: unknown): never {
   const state = sqlstateOf(error)
   if (state === '42501')
-    return new HookledgerError(
+    throw new HookledgerError(
       'HKL_ERASE_FORBIDDEN',
       'this database role may not erase: connect as the role "privacy" of "hookledger migrate --roles", or as the owner',
     )
   if (state === '55P03' || state === '40P01')
-    return new HookledgerError(
+    throw new HookledgerError(
       'HKL_ERASE_UNFINISHED',
       'an order of this subject is locked: try again in a moment; nothing was changed',
     )
-  return error
+  throw error
 }
 
 function unfinishedText(unfinished: readonly UnfinishedWork[]): string {

@@ -1,6 +1,6 @@
 /** What a host without a long-lived worker does in one invocation: after a webhook, or on a schedule. */
+import { invalid } from '../config/config-problem.ts'
 import type { ResolvedConfig } from '../config/options.ts'
-import { HookledgerError } from '../core/errors.ts'
 import type { Signals } from '../core/signals.ts'
 import { checkAction } from '../core/unknown-options.ts'
 import {
@@ -88,11 +88,7 @@ export class Invocations {
   async runOnce(options: RunOnceOptions): Promise<RunOnceResult> {
     checkAction('runOnce()', options, ['budgetMs', 'checks'])
     const { budgetMs, checks = true } = options
-    if (!(budgetMs >= 0))
-      throw new HookledgerError(
-        'HKL_CONFIG_INVALID',
-        'runOnce: budgetMs must be a number, 0 or more',
-      )
+    if (!(budgetMs >= 0)) throw invalid('runOnce: budgetMs must be a number, 0 or more')
     const since = performance.now()
     const until = since + budgetMs
     const parts = await this.#parts.runOnceParts()

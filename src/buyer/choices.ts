@@ -6,7 +6,8 @@ import { daysOf, type ListedOffer } from './offers.ts'
 import type { Choice } from './options.ts'
 import type { Shelf } from './shelves.ts'
 
-type Plan = NonNullable<Account['plan']>
+/** The plan of an account that has one. */
+export type Plan = NonNullable<Account['plan']>
 
 /** A choice that is on offer, with its defaults filled in. */
 export interface Chosen {

@@ -9,7 +9,7 @@ import type { Account } from '../billing/rules/account/account.ts'
 import { invalid } from '../config/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { partsOf, type Hookledger } from '../hookledger.ts'
-import { badInput, choose, lowers, type Chosen } from './choices.ts'
+import { badInput, choose, lowers, type Chosen, type Plan } from './choices.ts'
 import type { Buyer, BuyerOptions, ChangeChoice, Choice } from './options.ts'
 import type { Shelf, Shelves } from './shelves.ts'
 
@@ -23,8 +23,6 @@ export interface Visit {
   /** Counts a promotion code toward the subject's limit. */
   readonly guess: (subject: string, code: string) => void
 }
-
-type Plan = NonNullable<Account['plan']>
 
 /** The error for a page that shows something else than what would happen. */
 export function stale(): HookledgerError {

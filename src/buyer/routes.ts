@@ -62,6 +62,11 @@ const choice = {
 const changed = { ...choice, promotionCode: name.optional() }
 const quoted = z.int().min(0).nullable()
 const accepted = keyed.extend({ ...changed, dueNow: quoted, dueNext: quoted.optional() })
+const topUpSwitch = agreed.extend({
+  product: name,
+  on: z.boolean(),
+  amount: z.int().min(0).optional(),
+})
 
 /** By method and path. */
 export const routes: Readonly<Record<string, Route | undefined>> = {
@@ -136,10 +141,7 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
       })
     },
   ),
-  'POST /top-up': route(
-    agreed.extend({ product: name, on: z.boolean(), amount: z.int().min(0).optional() }),
-    topUp,
-  ),
+  'POST /top-up': route(topUpSwitch, topUp),
 }
 
 const mostPurchases = 20
@@ -204,14 +206,7 @@ function change(visit: Visit, body: z.infer<typeof accepted>): Promise<Action> {
 }
 
 /** A rule can be turned off even after its offer has gone. */
-async function topUp(
-  visit: Visit,
-  body: Agreed & {
-    readonly product: string
-    readonly on: boolean
-    readonly amount?: number | undefined
-  },
-): Promise<unknown> {
+async function topUp(visit: Visit, body: z.infer<typeof topUpSwitch>): Promise<unknown> {
   const { hookledger, options, buyer } = visit
   const { product, on } = body
   const { topUps } = await agreedAccount(visit, body)

@@ -10,10 +10,10 @@ import { fingerprint } from '../core/fingerprint.ts'
 import type { Combine } from '../ledger/register.ts'
 import type { Destination } from '../outbox/destination.ts'
 import type { Database } from '../postgres/executor.ts'
-import type { Source } from '../providers/provider.ts'
 import type { PlainHandler } from '../workflow/registry.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import { resolveCatalogue } from './billing-options.ts'
+import type { ConfiguredSource } from './sources.ts'
 
 /** Billing on one provider. */
 export interface BillingProvider {
@@ -44,10 +44,7 @@ interface Extended {
 /** Returns the options with billing's parts added. The app's destinations and rules take precedence. */
 export function withBilling<Options extends Extended>(
   given: Options,
-  sources: ReadonlyMap<
-    string,
-    { readonly name: string; readonly source: Source; readonly account: string }
-  >,
+  sources: ReadonlyMap<string, ConfiguredSource>,
   { schema, database }: { readonly schema: string; readonly database: () => Database },
 ): { readonly options: Options; readonly billing: ResolvedBilling | null } {
   const { billing: options, workflows = [], handlers = [], destinations = {} } = given

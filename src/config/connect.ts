@@ -1,7 +1,7 @@
 /** The database of a configuration: the app's own pool, or one of ours that ends with us. */
-import { HookledgerError } from '../core/errors.ts'
 import type { Database } from '../postgres/executor.ts'
 import { createDatabase, createPool, type PoolLike } from '../postgres/pool.ts'
+import { invalid } from './config-problem.ts'
 import { environmentVariable, isInNextJs } from './environment.ts'
 import type { ResolvedConfig } from './options.ts'
 import { watchSharedPool } from '../postgres/shared-pool-warning.ts'
@@ -36,8 +36,7 @@ export function connect(
   }
   const url = database ?? otherwise ?? environmentVariable('DATABASE_URL')
   if (url === undefined) {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
+    throw invalid(
       'no database: set DATABASE_URL, set `database` in the configuration, or run "hookledger dev"',
     )
   }

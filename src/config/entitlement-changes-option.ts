@@ -14,11 +14,10 @@ export type EntitlementListener = (change: EntitlementChange) => unknown
  */
 export type EntitlementChangesOption = { readonly to: string } | EntitlementListener
 
-/** The option with its parts apart. */
+/** The option's destination. */
 export interface ResolvedEntitlementChanges {
   /** Null: no operation is recorded. */
   readonly to: string | null
-  readonly listener: EntitlementListener | null
 }
 
 /**
@@ -30,11 +29,10 @@ export function resolveEntitlementChanges(
   option: EntitlementChangesOption | undefined,
   destinations: Iterable<string>,
 ): ResolvedEntitlementChanges {
-  if (option === undefined) return { to: null, listener: null }
-  if (typeof option === 'function') return { to: null, listener: option }
+  if (option === undefined || typeof option === 'function') return { to: null }
   if (typeof option !== 'object' || option === null || typeof option.to !== 'string')
     throw invalid("entitlementChanges must be { to: 'destination' } or a function")
   for (const key of Object.keys(option)) requireKnown('option of entitlementChanges', key, ['to'])
   requireKnown('destination of entitlementChanges', option.to, destinations)
-  return { to: option.to, listener: null }
+  return { to: option.to }
 }

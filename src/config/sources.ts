@@ -220,7 +220,7 @@ export interface VersionedSource {
   readonly otherVersion: (
     body: Readonly<Record<string, unknown>>,
     type: string,
-  ) => VersionDifference | null
+  ) => ReturnType<NonNullable<Source['otherVersion']>>
 }
 
 /** Reads a source row; names the configured source that it belongs to. */
@@ -239,10 +239,4 @@ export interface KnownSource {
   readonly unusable?: ConfiguredSource['source']['unusable']
   /** The key of the request that caused an event, where the provider says so. Never throws. */
   readonly requestKey?: ((body: Readonly<Record<string, unknown>>) => string | null) | undefined
-}
-
-/** The version that shaped an event, and the one that was expected. */
-export interface VersionDifference {
-  readonly version: string
-  readonly expected: string
 }

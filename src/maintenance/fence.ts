@@ -6,7 +6,7 @@
  */
 import { finding } from '../workflow/finding-kinds.ts'
 import { findingId, findingsPart, type FindingPolicy } from '../ledger/findings.ts'
-import type { Signals } from '../core/signals.ts'
+import type { SignalMap, Signals } from '../core/signals.ts'
 import { identityOf, type DatabaseIdentity } from '../postgres/database-identity.ts'
 import type { Database, Executor, Statement } from '../postgres/executor.ts'
 import { emptyMemory, readFenceFile, writeFenceFile, type FenceMemory } from './fence-file.ts'
@@ -36,11 +36,7 @@ export interface FenceParts {
 }
 
 /** Something that a look found. */
-export interface WentBack {
-  readonly findingId: string
-  /** Confirmed commits are missing; false: none that this process was told of. */
-  readonly lost: boolean
-}
+export type WentBack = SignalMap['database.went_back']
 
 /** The finding of one change. */
 const source = 'database'

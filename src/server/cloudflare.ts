@@ -4,9 +4,9 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { DefaultFreePlan, FreePlan, Products } from '../billing/rules/options.ts'
+import { invalid } from '../config/config-problem.ts'
 import type { HookledgerOptions } from '../config/options.ts'
 import { processEnvironment } from '../config/environment.ts'
-import { HookledgerError } from '../core/errors.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { createHookledger, currentInstance, partsOf, type Hookledger } from '../hookledger.ts'
 import { isWorkerd } from '../runtime/workerd.ts'
@@ -78,8 +78,7 @@ export function perRequest(configure: (env: unknown) => HookledgerOptions): Hook
 export function withHookledger<T>(hookledger: Hookledger, env: unknown, work: () => T): T {
   const scope = scopes.get(hookledger)
   if (scope === undefined) {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
+    throw invalid(
       'requests cannot share an instance on Cloudflare Workers: create it with perRequest() from hookledger/cloudflare',
     )
   }
@@ -87,8 +86,7 @@ export function withHookledger<T>(hookledger: Hookledger, env: unknown, work: ()
   const timer: unknown = setTimeout(() => {})
   clearTimeout(timer as number)
   if (isWorkerd() && typeof timer === 'number') {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
+    throw invalid(
       "this Worker lacks Node's timers: set compatibility_date to 2026-03-01 or later, with the flag nodejs_compat",
     )
   }
@@ -107,8 +105,7 @@ export function createWorker<Env, Context extends WorkerContext = WorkerContext>
 ): WorkerHandlers<Env, Context> {
   warnUnknown('createWorker()', options, ['fetch', 'webhookPath', 'budgetMs'])
   const { webhookPath = '/webhooks', budgetMs = 50_000 } = options
-  if (!webhookPath.startsWith('/'))
-    throw new HookledgerError('HKL_CONFIG_INVALID', 'createWorker: webhookPath must begin with /')
+  if (!webhookPath.startsWith('/')) throw invalid('createWorker: webhookPath must begin with /')
   const prefix = webhookPath.endsWith('/') ? webhookPath : `${webhookPath}/`
   return {
     fetch: (request, env, ctx) =>
@@ -144,8 +141,7 @@ function streamInScope(response: Response): Response {
 }
 
 function outsideInvocation(): never {
-  throw new HookledgerError(
-    'HKL_CONFIG_INVALID',
+  throw invalid(
     'Hookledger was used outside an invocation of the Worker: call it from the fetch of createWorker(), or inside withHookledger()',
   )
 }

@@ -4,7 +4,7 @@
  */
 import { hash, timingSafeEqual } from 'node:crypto'
 import type { Buyer, BuyerHandler, BuyerOptions } from '../buyer/index.ts'
-import { HookledgerError } from '../core/errors.ts'
+import { invalid } from '../config/config-problem.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import type { Hookledger } from '../hookledger.ts'
 import { processWide } from '../runtime/process-wide.ts'
@@ -31,8 +31,7 @@ export function webhookRoute(
   ) => {
     const { after } = await import('next/server.js')
     if (typeof after !== 'function') {
-      throw new HookledgerError(
-        'HKL_CONFIG_INVALID',
+      throw invalid(
         'webhookRoute needs Next.js 15.1 or newer: upgrade, or call hookledger.receive() in the route',
       )
     }

@@ -8,7 +8,6 @@ import { priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
 import { routeEvents } from '../../engine/decide.ts'
 import { bytesOf } from '../../inbox/inject.ts'
-import type { Ledger } from '../../ledger/ledger.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { within, withTimeout } from '../../runtime/timeout.ts'
@@ -29,7 +28,7 @@ import {
 } from './confirm-reads.ts'
 import { withLooks } from './confirm-looks.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
-import type { EventReading } from '../../engine/read-claimed.ts'
+import type { WorkContext } from '../../engine/work-batch.ts'
 import type { SourceNamespace } from '../../inbox/source.ts'
 
 /** What is asked, with every default filled in. */
@@ -57,12 +56,10 @@ export type Confirmation =
   | { readonly outcome: 'unknown' }
 
 /** What confirming needs of the other parts. */
-export interface ConfirmContext {
-  readonly db: Database
-  readonly ledger: Ledger
-  readonly reading: EventReading
-  readonly registry: Registry
-  readonly signals: Signals
+export interface ConfirmContext extends Pick<
+  WorkContext,
+  'db' | 'ledger' | 'reading' | 'registry' | 'signals'
+> {
   /**
    * Works off exactly these events, if they are ready, and asks at once for what they wait for, until a moment
    * by `performance.now()`.

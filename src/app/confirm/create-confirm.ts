@@ -6,8 +6,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import type { Signals } from '../../core/signals.ts'
 import { confirmOrder, type Confirmation, type ConfirmQuestion } from './confirm.ts'
 import type { WorkContext } from '../../engine/work-batch.ts'
-import { nearest } from '../../core/nearest.ts'
-import { checkAction } from '../../core/unknown-options.ts'
+import { checkAction, suggestion } from '../../core/unknown-options.ts'
 import { keyText } from '../../workflow/checked-text.ts'
 import type { RecordReference, Records } from '../../workflow/records.ts'
 import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
@@ -66,14 +65,13 @@ export function createConfirm(parts: ConfirmParts): Confirm {
 
 async function run(parts: ConfirmParts, question: ConfirmQuestion): Promise<Confirmation> {
   const { work } = await parts.contexts()
-  const { db, ledger, reading, registry, signals } = work
   const workOff = async (keys: readonly bigint[], until: number): Promise<void> => {
     await parts.workOff(keys)
     if (!parts.asksProviders) return
     const budgetMs = Math.max(0, until - performance.now())
     if (await parts.gatherNow(keys, budgetMs)) await parts.workOff(keys)
   }
-  return confirmOrder({ db, ledger, reading, registry, signals, workOff }, question)
+  return confirmOrder({ ...work, workOff }, question)
 }
 
 /** @throws HookledgerError HKL_CONFIRM_INVALID naming what is wrong, HKL_RECONCILE_NO_RECORDS */
@@ -127,10 +125,8 @@ function checkKind(source: string, records: Records, reference: RecordReference)
 function sourceNamed({ sources }: ResolvedConfig, name: string): ConfiguredSource {
   const found = sources.get(name)
   if (found !== undefined) return found
-  const near = nearest(String(name), sources.keys())
-  throw invalid(
-    `unknown source "${String(name).slice(0, 80)}"${near === null ? '' : `, did you mean "${near}"?`}`,
-  )
+  const hint = suggestion(String(name), sources.keys())
+  throw invalid(`unknown source "${String(name).slice(0, 80)}"${hint}`)
 }
 
 function invalid(message: string): HookledgerError {
