@@ -3,7 +3,7 @@ import type { Database } from '../../postgres/executor.ts'
 import { eachWhileAnswered } from './patience.ts'
 import type { RepairReason } from './record.ts'
 
-/** Findings that one pass repairs at most. */
+/** Findings that one pass repairs at most. It picks them at random, or those that no rule can repair would block the rest. */
 const atOnce = 500
 
 /** Repairs open findings of these kinds; what a rule cannot repair waits for a person. Answers how many it did. */
@@ -15,9 +15,9 @@ export async function applyRules(
 ): Promise<number> {
   if (kinds.length === 0) return 0
   const rows = await db.query<{ finding_id: string; kind: string }>({
-    text: `select finding_id::text as finding_id, kind from ${db.schema}findings
-      where state = 'open' and kind = any ($1::text[])
-      order by kind, finding_id limit ${atOnce}`,
+    text: `select * from (select finding_id::text as finding_id, kind from ${db.schema}findings
+        where state = 'open' and kind = any ($1::text[]) order by random() limit ${atOnce}) picked
+      order by kind, finding_id`,
     values: [kinds],
   })
   let repaired = 0

@@ -22,14 +22,15 @@ export interface UnverifiedRepair {
 /** How a finding stands after it was looked at again. */
 export type Verified = 'closed' | 'dismissed' | 'waiting'
 
-/** Repairs nobody verified yet, the oldest first. */
+/** Unverified repairs, the oldest first. They are picked at random, or those that keep waiting would block newer ones. */
 export async function unverifiedRepairs(
   { db }: RepairContext,
   limit: number,
 ): Promise<UnverifiedRepair[]> {
   const rows = await db.query<{ finding_id: string; choice: string | null; actor: string }>({
-    text: `select finding_id::text as finding_id, plan ->> 'choice' as choice, actor from ${db.schema}repairs
-      where verified_at is null order by applied_at limit $1::integer`,
+    text: `select finding_id::text as finding_id, plan ->> 'choice' as choice, actor
+      from (select * from ${db.schema}repairs where verified_at is null order by random() limit $1::integer) picked
+      order by applied_at`,
     values: [limit],
   })
   return rows.map((row) => ({
