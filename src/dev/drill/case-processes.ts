@@ -109,6 +109,24 @@ export class CaseProcesses {
     this.#lastError = child.lastError ?? this.#lastError
   }
 
+  /** Deaths that no planned fault explains, and a restart that failed. */
+  failures(): Violation[] {
+    const found = this.died.map((detail): Violation => ({
+      fault: 'process_died',
+      promise: 'P5',
+      detail,
+    }))
+    if (this.refused === null) return found
+    return [...found, { fault: 'did_not_start', promise: 'P5', detail: this.refused }]
+  }
+
+  /** One violation if a process tried to connect to anything but the drill. */
+  blockedConnections(): Violation[] {
+    if (this.elsewhere.size === 0) return []
+    const detail = `an external connection to ${[...this.elsewhere].join(', ')} was blocked: use the outbox for external calls, and apply's db for SQL`
+    return [{ fault: 'sends_outside_outbox', promise: 'P6', detail }]
+  }
+
   /** Adds the worker's last error to `stuck`. The database forgets it whenever the event is tried again. */
   explain(violation: Violation): Violation {
     const { fault, detail } = violation

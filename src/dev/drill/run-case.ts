@@ -169,13 +169,7 @@ class CaseRun {
       await this.#processes.stop()
       this.#armed?.disarm()
     }
-    const elsewhere = [...this.#processes.elsewhere].join(', ')
-    if (elsewhere !== '')
-      this.#fail(
-        'sends_outside_outbox',
-        'P6',
-        `an external connection to ${elsewhere} was blocked: use the outbox for external calls, and apply's db for SQL`,
-      )
+    this.#violations.push(...this.#processes.blockedConnections())
     return {
       name: nameOf(this.#case),
       drillCase: this.#case,
@@ -370,8 +364,7 @@ class CaseRun {
     const { config, destination } = this.#shared
     const { schemaName } = config
     const { kind } = this.#case
-    for (const how of this.#processes.died) this.#fail('process_died', 'P5', how)
-    if (this.#processes.refused !== null) this.#fail('did_not_start', 'P5', this.#processes.refused)
+    this.#violations.push(...this.#processes.failures())
     const history = {
       deliveries: this.#sender.log,
       calls: destination.calls,

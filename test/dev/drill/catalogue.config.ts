@@ -1,4 +1,7 @@
-/** The catalogue example with both kinds of hook and no histories. HOOK_FAULT makes a hook ignore its transaction. */
+/**
+ * The catalogue example with both kinds of hook and no histories. HOOK_FAULT makes a hook ignore its
+ * transaction, and HOOK_CALLS is a URL that it fetches.
+ */
 import { createHookledger } from 'hookledger'
 import pg from 'pg'
 import { hookledger as example } from '../../../examples/catalogue/hookledger.config.ts'
@@ -12,11 +15,11 @@ export const hookledger = createHookledger({
   billing: {
     ...options.billing!,
     inTransaction: {
-      paid: ({ db, subject }) =>
-        (process.env['HOOK_FAULT'] ? (pool as never) : db).query(
-          'insert into receipts values ($1)',
-          [subject],
-        ),
+      paid: async ({ db, subject }) => {
+        if (process.env['HOOK_CALLS']) await fetch(process.env['HOOK_CALLS']).catch(() => {})
+        const writer = process.env['HOOK_FAULT'] ? pool : db
+        await writer.query('insert into receipts values ($1)', [subject])
+      },
     },
     afterCommit: {
       paid: () => {},

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
+import { listen } from '../../cases/case-stripe.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { runDrillCommand } from './spawned-drill.ts'
 
@@ -40,6 +41,14 @@ test('a hook that writes outside its transaction is caught', async () => {
     HOOK_FAULT: '1',
   })
   expect(faults.map(({ fault }) => fault)).toEqual(['apply_outside_transaction'])
+})
+
+test('a hook that calls out and ignores the error is caught in a case that kills the app', async () => {
+  await using server = await listen((_, response) => response.end())
+  const { faults } = await drill(['--case', 'app/refund.D5/billing-stripe-sale/pack-bought/0'], {
+    HOOK_CALLS: server.url,
+  })
+  expect(faults.map(({ fault }) => fault)).toEqual(['sends_outside_outbox'])
 })
 
 test.each([
