@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { writeDevFile } from '../../src/cli/dev/dev-file.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { LedgerDatabase, type LedgerFixture } from '../operator/ledger-fixture.ts'
@@ -257,6 +257,19 @@ describe('hookledger migrate, doctor and prune', () => {
     } finally {
       await empty.drop()
     }
+  })
+
+  it("leaves accepted durability out of the doctor's count", async () => {
+    const empty = await createTestDatabase()
+    onTestFinished(empty.drop)
+    await empty.pool().query(`alter database ${empty.name} set synchronous_commit = off`)
+    const accepting = join(import.meta.dirname, 'accepting.config.ts')
+    const { stdout } = await run(['doctor', '--config', accepting], {
+      variables: { DATABASE_URL: empty.url },
+    })
+    expect(stdout).toContain('accepted synchronous_commit is off')
+    const problems = stdout.match(/^(look at|breaks) /gm)
+    expect(stdout).toMatch(new RegExp(`^${problems.length} findings?$`, 'm'))
   })
 
   it('prints the SQL of separate roles without making them', async () => {

@@ -43,6 +43,12 @@ describe('hookledger replay --dry-run', () => {
     ])
   })
 
+  it('warns that --source does not limit it', async () => {
+    const { stdout, stderr } = await replay('--dry-run', '--since', '2020-01-01', '--source', 'x')
+    expect(stdout).toContain('2 events and 2 orders')
+    expect(stderr).toContain('--dry-run ignores --source')
+  })
+
   it('prints what would differ and exits 3', async () => {
     process.env['PRICED'] = 'yes'
     const { code, stdout } = await replay('--dry-run', '--since', '2020-01-01')

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { commands } from '../../src/cli/commands.ts'
+import { listen } from '../cases/case-stripe.ts'
 import { run } from './memory-world.ts'
 
 const shop = join(import.meta.dirname, '../../examples/shop/hookledger.config.ts')
@@ -65,6 +66,14 @@ describe('hookledger', () => {
     expect([code, stdout]).toEqual([2, ''])
     expect(stderr).toContain(message)
     expect(stderr.trimEnd()).not.toContain('\n')
+  })
+
+  it.each([
+    [204, 0],
+    [302, 1],
+  ])('sends to a route that responds with %i, and exits %i', async (status, code) => {
+    await using server = await listen((_, response) => response.writeHead(status).end())
+    expect((await run(['send', 'stripe', 'invoice.paid', '--url', server.url])).code).toBe(code)
   })
 
   it('takes the shared options before and after the command', async () => {

@@ -132,9 +132,11 @@ async function diagnoseDestinations(db: Database, { parts }: Project): Promise<s
 }
 
 function doctorText(report: DoctorReport, style: Style): string {
+  const isAccepted = (each: Diagnosis): boolean =>
+    each.acceptable === true && report.accept_durability !== null
+  const open = report.found.filter((each) => !isAccepted(each))
   const lines = report.found.map((each) => {
-    if (each.acceptable === true && report.accept_durability !== null)
-      return `${style.warning('accepted')} ${each.message}`
+    if (isAccepted(each)) return `${style.warning('accepted')} ${each.message}`
     return `${each.breaks === undefined ? style.warning('look at') : style.bad(`breaks ${each.breaks}`)} ${each.message}`
   })
   const reason =
@@ -149,7 +151,7 @@ function doctorText(report: DoctorReport, style: Style): string {
   const fence = report.fence.map((line) => `${style.bad('breaks P1')} ${line}`)
   const verdict = report.healthy
     ? style.good('no problems found')
-    : style.bad(plural(lines.length + fence.length + destinations.length, 'finding'))
+    : style.bad(plural(open.length + fence.length + destinations.length, 'finding'))
   return [
     ...report.sources.flatMap(needsText),
     ...lines,

@@ -105,6 +105,8 @@ export const replayCommand: CommandDef = command(
     if (args['dry-run'] === true) {
       if (others || args.event !== undefined || args.redecide === true || args.until !== undefined)
         throw usageError('--dry-run accepts only --since: it re-evaluates every event since then')
+      if (args.source !== undefined)
+        input.out.warn('--dry-run ignores --source: it re-evaluates the events of every source')
       return runDryRun(input, optionalTime('since', args.since))
     }
     if (args.redecide === true) {

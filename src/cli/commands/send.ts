@@ -177,7 +177,7 @@ async function send(
     while (started < times) {
       started++
       const status = await post(url, event)
-      if (status === '200') accepted++
+      if (status.startsWith('2')) accepted++
       else refused[status] = (refused[status] ?? 0) + 1
     }
   }
