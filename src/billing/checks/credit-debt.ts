@@ -1,7 +1,6 @@
 /** Finds negative balances: credits were spent and then taken back. */
-import type { Database } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
+import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import {
   resolveOthers,
   type CheckDeps,
@@ -9,13 +8,8 @@ import {
 } from '../../reconciliation/checks/check.ts'
 
 export async function checkCreditDebt(deps: CheckDeps): Promise<CheckResult> {
-  const because = 'the balance is no longer negative'
-  return resolveOthers(deps, await debts(deps.db), { kinds: ['credit_debt'], because })
-}
-
-async function debts(db: Database): Promise<Discrepancy[]> {
-  const s = db.schema
-  const rows = await db.query<
+  const s = deps.db.schema
+  const rows = await deps.db.query<
     Record<'account_id' | 'subject' | 'credit' | 'order_id' | 'balance', string>
   >({
     text: `select a.account_id, a.subject, l.credit, l.order_id, b.balance
@@ -25,7 +19,7 @@ async function debts(db: Database): Promise<Discrepancy[]> {
       cross join lateral ${s}credit_balance_after_refunds(a.subject, l.credit) b(balance)
       where b.balance < 0`,
   })
-  return rows.map(({ account_id: account, subject, credit, order_id: orderId, balance }) =>
+  const found = rows.map(({ account_id: account, subject, credit, order_id: orderId, balance }) =>
     discrepancy(
       finding('credit_debt', `credits:${account}:${credit}`, {
         subject,
@@ -35,4 +29,6 @@ async function debts(db: Database): Promise<Discrepancy[]> {
       { orderId },
     ),
   )
+  const because = 'the balance is no longer negative'
+  return resolveOthers(deps, found, { kinds: ['credit_debt'], because })
 }

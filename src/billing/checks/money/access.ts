@@ -26,23 +26,33 @@ type PaidTime = { readonly untilMs: number; readonly entitlements: Map<string, n
 
 type Figures = Pick<Mismatch, 'has' | 'paidFor' | 'fix'>
 
+/** What each comparison works on. `held` is the access that has not ended. */
+interface Facts {
+  readonly terms: Terms
+  readonly of: Subscription
+  readonly bills: Bill[]
+  readonly held: Held[]
+  readonly nowMs: number
+}
+
 export function accessMismatches(terms: Terms, of: Subscription, nowMs: number): Mismatch[] {
   const key = of.memo.periodEnd ?? ''
   const bills = withoutUnproven(of, allBills(of))
   const held = of.held.filter(({ untilMs }) => (untilMs ?? Infinity) > nowMs)
+  const facts: Facts = { terms, of, bills, held, nowMs }
   let unpaid: Figures | undefined
   let missing: Figures | undefined
   if (of.state === 'active') {
-    unpaid = activeButFailed(of, bills, held, nowMs)
+    unpaid = activeButFailed(facts)
   } else if (of.state === 'ended') {
-    missing = paidAfterEnd(terms, of, nowMs) ?? endedEarly(terms, of, nowMs)
-  } else if (isStopped(terms, of, bills, nowMs)) {
-    unpaid = beyondPaidTime(terms, of, bills, held, nowMs)
-    missing = belowPaidTime(terms, of, bills, held, nowMs) ?? lockedOut(of, bills, held, nowMs)
+    missing = paidAfterEnd(facts) ?? endedEarly(facts)
+  } else if (isStopped(facts)) {
+    unpaid = beyondPaidTime(facts)
+    missing = belowPaidTime(facts) ?? lockedOut(facts)
   } else if (of.state === 'past_due') {
     // The provider's clock can be ahead of ours, and the grace period then starts by that one.
-    unpaid = beyondPaidTime(terms, of, bills, held, nowMs, overdueMs(of, bills) + dayMs)
-    missing = belowGrace(terms, of, bills, held, nowMs)
+    unpaid = beyondPaidTime(facts, overdueMs(of, bills) + dayMs)
+    missing = belowGrace(facts)
   }
   return [
     ...(unpaid ? [{ kind: 'access_unpaid', key, ...unpaid } as const] : []),
@@ -97,7 +107,7 @@ function billOf(sale: Sale, fetched?: Bill): Bill {
   return { createdAt: paidAt, ...fetched, id, status: 'paid', lines, isReturned, isEstimate }
 }
 
-function isStopped({ graceDays }: Terms, of: Subscription, bills: Bill[], nowMs: number): boolean {
+function isStopped({ terms: { graceDays }, of, bills, nowMs }: Facts): boolean {
   if (of.state !== 'past_due') return of.state === 'paused' || of.state === 'unpaid'
   return nowMs > overdueMs(of, bills) + (graceDays + 1) * dayMs
 }
@@ -108,13 +118,7 @@ function overdueMs({ memo }: Subscription, bills: Bill[]): number {
 }
 
 /** The grace period cannot have started before the current period and every unpaid bill. */
-function belowGrace(
-  terms: Terms,
-  { memo }: Subscription,
-  bills: Bill[],
-  held: Held[],
-  nowMs: number,
-): Figures | undefined {
+function belowGrace({ terms, of: { memo }, bills, held, nowMs }: Facts): Figures | undefined {
   const unpaid = bills.filter(({ status }) => status !== 'paid')
   if (!unpaid.some(({ status }) => status === 'failed')) return undefined
   const starts = unpaid.flatMap(({ createdAt, lines }) => [
@@ -147,26 +151,15 @@ function statusesToday(bills: readonly Bill[], nowMs: number): Bill['status'][] 
   return today.map(({ status }) => status)
 }
 
-function activeButFailed(
-  of: Subscription,
-  bills: Bill[],
-  held: Held[],
-  nowMs: number,
-): Figures | undefined {
+function activeButFailed({ of, bills, held, nowMs }: Facts): Figures | undefined {
   const statuses = statusesToday(bills, nowMs)
   if (of.memo.pause !== undefined || held.length === 0 || statuses.length === 0) return undefined
   if (!statuses.every((status) => status === 'failed')) return undefined
   return { has: describe(held), paidFor: 'nothing: the bill for the current period failed' }
 }
 
-function beyondPaidTime(
-  terms: Terms,
-  of: Subscription,
-  bills: Bill[],
-  held: Held[],
-  nowMs: number,
-  dueMs = nowMs,
-): Figures | undefined {
+function beyondPaidTime(facts: Facts, dueMs = facts.nowMs): Figures | undefined {
+  const { terms, of, bills, held, nowMs } = facts
   const statuses = statusesToday(bills, nowMs)
   if (of.memo.bills === undefined || statuses.includes('pending') || statuses.includes('waived'))
     return undefined
@@ -187,13 +180,7 @@ function beyondPaidTime(
     : { has: describe(excess), paidFor: describe(latest(paid)) }
 }
 
-function belowPaidTime(
-  terms: Terms,
-  of: Subscription,
-  bills: Bill[],
-  held: Held[],
-  nowMs: number,
-): Figures | undefined {
+function belowPaidTime({ terms, of, bills, held, nowMs }: Facts): Figures | undefined {
   const { returnsUnusedTime, endsAt } = of.memo
   const today = bills.filter(({ lines }) =>
     lines.some((line) => !line.period || covers(line, nowMs)),
@@ -216,12 +203,7 @@ function belowPaidTime(
 }
 
 /** An unpaid subscription's new invoices stay drafts, so paying an older one leaves nothing that the buyer could pay. */
-function lockedOut(
-  { state, sales }: Subscription,
-  bills: Bill[],
-  held: Held[],
-  nowMs: number,
-): Figures | undefined {
+function lockedOut({ of: { state, sales }, bills, held, nowMs }: Facts): Figures | undefined {
   const statuses = statusesToday(bills, nowMs)
   if (state !== 'unpaid' || held.length > 0 || statuses.length === 0) return undefined
   const pending = bills.find(({ status }) => status === 'pending')
@@ -239,11 +221,7 @@ function lockedOut(
 }
 
 /** A final invoice is paid moments after the end, but only credits unused time or bills the past. */
-function paidAfterEnd(
-  terms: Terms,
-  { memo, sales }: Subscription,
-  nowMs: number,
-): Figures | undefined {
+function paidAfterEnd({ terms, of: { memo, sales }, nowMs }: Facts): Figures | undefined {
   const earlierEnds = sales
     .filter(({ paidAt }) => Date.parse(paidAt) <= Date.parse(memo.endedAt ?? ''))
     .flatMap(({ lines }) => lines.map(({ period }) => period?.end))
@@ -273,7 +251,7 @@ function paidAfterEnd(
 }
 
 /** An end that is still ahead has ended access too soon. Only Stripe's test clocks run ahead of ours. */
-function endedEarly(terms: Terms, of: Subscription, nowMs: number): Figures | undefined {
+function endedEarly({ terms, of, nowMs }: Facts): Figures | undefined {
   const { endedAt = '' } = of.memo
   if (!(Date.parse(endedAt) > nowMs + dayMs) || of.orderId.startsWith('stripe:')) return undefined
   const bills = of.sales.flatMap((sale) => (sale.state === 'paid' ? billOf(sale) : []))

@@ -1,8 +1,7 @@
 /** Checks that a cancellation which `billing.cancel` reported as done has stopped the billing. */
 import { formatMoney } from '../../../core/money.ts'
-import type { Executor } from '../../../postgres/executor.ts'
 import { buysTime, productOf, returnedAmount, signOf } from './lines.ts'
-import { ms, newestMemoFirst } from './read.ts'
+import { ms, newestMemoFirst, type Query } from './read.ts'
 import { dayMs, type Mismatch, type Subscription, type Terms } from './records.ts'
 
 /** A subscription's last command, if that is a cancellation that is done. */
@@ -21,7 +20,7 @@ export interface Cancellation {
 /** By order. A subscription without commands costs one probe of an index. */
 export async function readCancellations(
   s: string,
-  tx: Pick<Executor, 'query'>,
+  tx: Query,
   orderIds: readonly string[],
 ): Promise<Map<string, Cancellation>> {
   if (orderIds.length === 0) return new Map()
@@ -81,7 +80,7 @@ export function cancellationMismatch(
  */
 export async function beforeScheduledEnd(
   s: string,
-  tx: Pick<Executor, 'query'>,
+  tx: Query,
   of: Subscription,
   nowMs: number,
 ): Promise<Subscription | undefined> {

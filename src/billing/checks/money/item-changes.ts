@@ -1,12 +1,9 @@
 /** Decides whether a change of items explains why a subscription differs from its period's bill. */
-import type { Executor } from '../../../postgres/executor.ts'
 import { buysTime, covers } from './lines.ts'
-import { ms, newestMemoFirst } from './read.ts'
+import { ms, newestMemoFirst, type Query } from './read.ts'
 import type { Sale, Subscription, Terms } from './records.ts'
 import { statedItems } from './stated-subscription.ts'
 import type { StatedSubscription } from './stated.ts'
-
-type Query = Pick<Executor, 'query'>
 
 /** One of the provider's own events about the subscription. */
 interface Report {

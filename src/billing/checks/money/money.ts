@@ -74,6 +74,7 @@ interface Result {
 }
 
 interface Run {
+  readonly schema: string
   readonly terms: Terms
   readonly results: Map<string, Result>
   readonly unbilled: Map<string, Unbilled>
@@ -90,10 +91,10 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
     open.push(...page)
   const results = new Map<string, Result>()
   const reported = groupBy(open, ({ orderId }) => orderId ?? '')
-  const run: Run = { terms, results, reported, unbilled: new Map() }
+  const run: Run = { schema: db.schema, terms, results, reported, unbilled: new Map() }
   const unreadable = new UnreadableOrders('money')
   const check: Visit = (tx, ids) =>
-    unreadable.isolate(tx, ids, (some) => checkAccounts(db.schema, tx, run, some))
+    unreadable.isolate(tx, ids, (some) => checkAccounts(tx, run, some))
   const checkAgain = async (ids: readonly string[]): Promise<void> => {
     for (const batch of inSlices(ids, batchSize))
       await db.transaction((tx) => check(tx, batch), { setup: readOnlySetup })
@@ -134,13 +135,8 @@ export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<
   return unreadable.report(deps, { found, resolved: [...resolved, ...(await settledForfeits(db))] })
 }
 
-async function checkAccounts(
-  s: string,
-  tx: Executor,
-  run: Run,
-  ids: readonly string[],
-): Promise<void> {
-  const { results, reported } = run
+async function checkAccounts(tx: Executor, run: Run, ids: readonly string[]): Promise<void> {
+  const { schema: s, results, reported } = run
   const nowMs = await readClock(s, tx)
   for (const id of ids) results.delete(id)
   const accounts = await readAccounts(s, tx, ids)
@@ -158,11 +154,7 @@ async function checkAccounts(
     const isUnsettled = 'memo' in account && account.isUnsettled
     const { access, needsFetch } =
       'memo' in account
-        ? await checkSubscription(s, tx, run, {
-            of: account,
-            nowMs,
-            cancellation: cancellations.get(account.orderId),
-          })
+        ? await checkSubscription(tx, run, account, cancellations.get(account.orderId), nowMs)
         : { access: [], needsFetch: false }
     const unproven = (reported.get(account.orderId) ?? []).flatMap(({ id, evidence }) => {
       const sale = account.sales.find((each) => each.id === evidence['sale'])
@@ -175,14 +167,11 @@ async function checkAccounts(
 }
 
 async function checkSubscription(
-  s: string,
   tx: Executor,
-  { terms, reported }: Run,
-  {
-    of,
-    nowMs,
-    cancellation,
-  }: { of: Subscription; nowMs: number; cancellation: Cancellation | undefined },
+  { schema: s, terms, reported }: Run,
+  of: Subscription,
+  cancellation: Cancellation | undefined,
+  nowMs: number,
 ): Promise<Pick<Result, 'access' | 'needsFetch'>> {
   const mismatches = accessMismatches(terms, of, nowMs)
   const ran = (await beforeScheduledEnd(s, tx, of, nowMs)) ?? of

@@ -1,7 +1,6 @@
 /** Finds plan or seat changes that were never billed because the subscription ended first. */
-import type { Executor } from '../../../postgres/executor.ts'
 import { addUnits, buysTime, productOf, signOf, sum, type Units } from './lines.ts'
-import { ms, newestMemoFirst } from './read.ts'
+import { ms, newestMemoFirst, type Query } from './read.ts'
 import { dayMs, type Item, type Line, type Sale, type Subscription, type Terms } from './records.ts'
 import { intervalMs } from './stated-sale.ts'
 
@@ -50,7 +49,7 @@ const recentMs = 35 * dayMs
 /** Leaves out a subscription whose loss is already reported. */
 export async function readUnbilled(
   s: string,
-  tx: Pick<Executor, 'query'>,
+  tx: Query,
   terms: Terms,
   all: readonly Subscription[],
 ): Promise<Unbilled[]> {

@@ -4,7 +4,7 @@ import { reversedSuffix } from '../../../workflow/order.ts'
 import type { Account, Line, Lot, Return, Sale, Subscription } from './records.ts'
 import { readStatements, type Statement } from './stated.ts'
 
-type Query = Pick<Executor, 'query'>
+export type Query = Pick<Executor, 'query'>
 
 const iso = (time: string): string =>
   `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
