@@ -81,7 +81,7 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
   const at = receivedOnClock(event, context)
   const payer = ownership === 'ours' && to === 'pending' ? input.customer?.id : undefined
   const names = payer === undefined ? learn : [...learn, startingName(payer, id)]
-  return follow(setup, input, { subscription, source, subject, to, learn: names, at })
+  return follow({ setup, input, subscription, source, subject, to, learn: names, at })
 }
 
 /** A list entry has no bills, so it cannot show what a scheduled end hides. The stored state stands. */
@@ -125,10 +125,10 @@ function requireReadable(subscription: Subscription, standing: string): void {
     )
 }
 
-function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followed): MirrorDecision {
+function follow(followed: Followed): MirrorDecision {
+  const { setup, input, subscription, source, subject, to, learn, at } = followed
   const { catalogue } = setup
   const { event, order, entitlements, context } = input
-  const { subscription, source, subject, to, learn, at } = followed
   const { id, unknown: values = [] } = subscription
   const unknown = unknownIds(catalogue, source, recalled(subscription.items, context?.memo))
   const standing = standings[to]
@@ -149,22 +149,21 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
           before: { state: order.state, entitlements, memo: context?.memo },
           at,
         })
-  const memo = nextMemo(setup, followed, context?.memo, access?.hasPaidTime === true)
+  const memo = nextMemo(followed, access?.hasPaidTime === true)
   const graceUntil = access?.graceUntil ?? null
   const items = memo.items ?? []
   const isFlagged = unknown.length > 0 && standing !== undefined
+  const hasUnknownValues = values.length > 0 && standing !== undefined
   const decision = mirrored({
     to,
     subject,
     entitle: access?.entitle,
     effects: [
-      ...(subject === undefined
-        ? []
-        : milestones(setup, input, { ...followed, subject, items, graceUntil })),
+      ...(subject === undefined ? [] : milestones({ ...followed, subject, items, graceUntil })),
       ...takeOverEffects(commandOf(event), [name('subscription', id)], true),
     ],
     flag: isFlagged ? unknownPrice({ subscription: id }, unknown) : undefined,
-    settles: values.length > 0 && standing !== undefined ? ['unknown_price'] : settles,
+    settles: hasUnknownValues ? ['unknown_price'] : settles,
     reason: graceUntil
       ? `past due: grace until ${graceUntil.toISOString()}`
       : to === 'unpaid' && subscription.status === 'active'
@@ -176,10 +175,7 @@ function follow(setup: BillingSetup, input: SubscriptionInput, followed: Followe
   return withExtras(decision, {
     memo: { ...memo, ...meteredMemo(setup, source, seen, context) },
     refetches: subscription.isBehind === true ? id : undefined,
-    flags:
-      values.length > 0 && standing !== undefined
-        ? [unknownValues({ subscription: id }, values)]
-        : [],
+    flags: hasUnknownValues ? [unknownValues({ subscription: id }, values)] : [],
     learn: isNewSubscriber ? [...learn, subscriberName(id)] : learn,
   })
 }

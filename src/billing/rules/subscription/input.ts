@@ -2,6 +2,7 @@
 import type { Name } from '../../../workflow/order.ts'
 import type { MirrorInput } from '../../../workflow/workflow.ts'
 import type { Subscription, SubscriptionStatus } from '../facts.ts'
+import type { BillingSetup } from '../routing.ts'
 import type { SubscriptionContext } from './bills.ts'
 
 /** The event, its order and the fetched subscription. */
@@ -9,6 +10,8 @@ export type SubscriptionInput = MirrorInput & { readonly context?: SubscriptionC
 
 /** A subscription of this app, and the state that its order takes. */
 export interface Followed {
+  readonly setup: BillingSetup
+  readonly input: SubscriptionInput
   readonly subscription: Subscription
   readonly source: string
   readonly subject: string | undefined

@@ -1,11 +1,11 @@
 /** The effects of a subscription's decision: its hooks, and the credits of a period that has no sale. */
 import type { AnyEffectClaim } from '../../../workflow/decision.ts'
-import { productOf, type Catalogue } from '../catalogue.ts'
+import { productOf } from '../catalogue.ts'
 import { lotsOfLine } from '../credits/line-lots.ts'
 import { hookEffects, type Announcement } from '../hooks.ts'
 import type { HookEvent } from '../options.ts'
-import { commandOf, type BillingSetup } from '../routing.ts'
-import type { Followed, SubscriptionInput } from './input.ts'
+import { commandOf } from '../routing.ts'
+import type { Followed } from './input.ts'
 
 /** What the decision has found out. */
 export interface Progress extends Followed {
@@ -17,20 +17,14 @@ export interface Progress extends Followed {
 const dayMs = 86_400_000
 
 /** The effects that the order does not have yet. */
-export function milestones(
-  setup: BillingSetup,
-  input: SubscriptionInput,
-  progress: Progress,
-): AnyEffectClaim[] {
-  const { items, to } = progress
+export function milestones(progress: Progress): AnyEffectClaim[] {
+  const { setup, input, items, to } = progress
   if (items.length === 0 || to === 'pending' || to === 'expired') return []
   const isImport = commandOf(input.event)?.action === 'import'
   const effects = [
-    ...startAndEnd(setup.catalogue, input, progress),
-    ...(isImport ? [] : notices(input, progress)).flatMap((each) =>
-      announce(setup.catalogue, input, progress, each),
-    ),
-    ...(setup.isShadow ? [] : unbilledPeriod(setup.catalogue, input, progress)),
+    ...startAndEnd(progress),
+    ...(isImport ? [] : notices(progress)).flatMap((each) => announce(progress, each)),
+    ...(setup.isShadow ? [] : unbilledPeriod(progress)),
   ]
   return effects.filter(
     ({ type, reference = '' }) =>
@@ -39,22 +33,18 @@ export function milestones(
 }
 
 /** `subscribed` and `ended` happen once each, even if the subscription is first seen after its end. */
-function startAndEnd(
-  catalogue: Catalogue,
-  input: SubscriptionInput,
-  progress: Progress,
-): AnyEffectClaim[] {
-  const { event, effects, context } = input
+function startAndEnd(progress: Progress): AnyEffectClaim[] {
+  const { event, effects, context } = progress.input
   const { subscription, to } = progress
   const has = (type: string): boolean => effects.some((each) => each.type === type)
   const eventMs = (event.occurredAt ?? event.receivedAt).getTime()
-  const isEarlier = isBeforeCutover(input, progress)
+  const isEarlier = isBeforeCutover(progress)
   const command = commandOf(event)
   const isImport = command?.action === 'import'
   // Import leaves a new subscription's hooks to its own events.
   if (isImport && !isEarlier && command.replaces === undefined) return []
   const isNews = {
-    subscribed: isNewStart(input, progress),
+    subscribed: isNewStart(progress),
     ended: has('subscribed') || !isEarlier || eventMs >= (context?.cutoverMs ?? 0),
   }
   const reached = to === 'ended' ? (['subscribed', 'ended'] as const) : (['subscribed'] as const)
@@ -63,18 +53,18 @@ function startAndEnd(
     .flatMap((hook) => {
       const notice = { hook, reference: '', fact: { id: subscription.id } }
       const isSilent = isImport || !isNews[hook]
-      return [{ type: hook }, ...(isSilent ? [] : announce(catalogue, input, progress, notice))]
+      return [{ type: hook }, ...(isSilent ? [] : announce(progress, notice))]
     })
 }
 
 type Notice = Omit<Announcement, 'items'>
 
-function notices(input: SubscriptionInput, progress: Progress): Notice[] {
-  const { event, order } = input
+function notices(progress: Progress): Notice[] {
+  const { event, order } = progress.input
   const { subscription, to, graceUntil, at } = progress
   const { id, trialEnd, isTrialEnding } = subscription
   // Reconciliation can find a subscription that was past due before billing started.
-  const isOldNews = event.synthetic && order.subject === null && isBeforeCutover(input, progress)
+  const isOldNews = event.synthetic && order.subject === null && isBeforeCutover(progress)
   if (to === 'past_due' && order.state !== to && !isOldNews) {
     const fact = { id, ...(graceUntil && { graceUntil: graceUntil.toISOString() }) }
     return [{ hook: 'pastDue', reference: at.toISOString(), fact }]
@@ -84,18 +74,13 @@ function notices(input: SubscriptionInput, progress: Progress): Notice[] {
   return []
 }
 
-function unbilledPeriod(
-  catalogue: Catalogue,
-  input: SubscriptionInput,
-  progress: Progress,
-): AnyEffectClaim[] {
-  const { subscription, source, to, at } = progress
+function unbilledPeriod(progress: Progress): AnyEffectClaim[] {
+  const { setup, input, subscription, source, to, at } = progress
   const isFirstNews = subscription.isCreation === true && !input.event.synthetic
-  if ((to !== 'active' && to !== 'trialing') || !(isFirstNews || isNewStart(input, progress)))
-    return []
+  if ((to !== 'active' && to !== 'trialing') || !(isFirstNews || isNewStart(progress))) return []
   const lots = (subscription.unbilled ?? []).flatMap((line) => {
-    const { name: product = '', credits = {} } = productOf(catalogue, source, line) ?? {}
-    const { graceDays } = catalogue
+    const { name: product = '', credits = {} } = productOf(setup.catalogue, source, line) ?? {}
+    const { graceDays } = setup.catalogue
     const paidAt = line.period?.start ?? at.toISOString()
     return lotsOfLine({ ...line, product, credits, trial: line.trial === true, paidAt, graceDays })
   })
@@ -105,23 +90,23 @@ function unbilledPeriod(
 }
 
 /** The app has handled what started before the cutover, unless its webhook arrives only now. */
-function isNewStart(input: SubscriptionInput, progress: Progress): boolean {
-  const { synthetic, occurredAt, receivedAt } = input.event
+function isNewStart(progress: Progress): boolean {
+  const { synthetic, occurredAt, receivedAt } = progress.input.event
   const ageMs =
     (occurredAt ?? receivedAt).getTime() - Date.parse(progress.subscription.createdAt ?? '')
   const isLate = !synthetic && progress.to !== 'ended' && ageMs < dayMs
-  return isLate || !isBeforeCutover(input, progress)
+  return isLate || !isBeforeCutover(progress)
 }
 
-function isBeforeCutover({ context }: SubscriptionInput, { subscription }: Progress): boolean {
+function isBeforeCutover({ input: { context }, subscription }: Progress): boolean {
   return Date.parse(subscription.createdAt ?? '') < (context?.cutoverMs ?? 0)
 }
 
-function announce(
-  catalogue: Catalogue,
-  { order }: SubscriptionInput,
-  { source, subject, items }: Progress,
-  notice: Notice,
-): AnyEffectClaim[] {
-  return hookEffects(catalogue, { order: order.id, source, subject }, { ...notice, items })
+function announce(progress: Progress, notice: Notice): AnyEffectClaim[] {
+  const { setup, input, source, subject, items } = progress
+  return hookEffects(
+    setup.catalogue,
+    { order: input.order.id, source, subject },
+    { ...notice, items },
+  )
 }

@@ -2,7 +2,6 @@
 import { productOf, type Catalogue } from '../catalogue.ts'
 import type { Item } from '../facts.ts'
 import type { Followed } from './input.ts'
-import type { BillingSetup } from '../routing.ts'
 import { recalled, rememberedKeys, type Memo, type MemoItem } from './memo.ts'
 import { countedItems, firstUnpaidBill, oldestFirst, priceKey, type ItemKey } from './paid-time.ts'
 import { termsOf } from './renewal.ts'
@@ -12,14 +11,11 @@ export function productKey(catalogue: Catalogue, source: string): ItemKey<Item> 
   return (item) => productOf(catalogue, source, item)?.name ?? `?${priceKey(item)}`
 }
 
-/** What this decision could not see stays as `before` has it. */
-export function nextMemo(
-  { catalogue, adapter, version }: BillingSetup,
-  followed: Followed,
-  before: Memo | null | undefined,
-  hasPaidTime: boolean,
-): Memo {
-  const { subscription, source } = followed
+/** What this decision could not see stays as the previous memo has it. */
+export function nextMemo(followed: Followed, hasPaidTime: boolean): Memo {
+  const { setup, input, subscription, source } = followed
+  const { catalogue, adapter, version } = setup
+  const before = input.context?.memo
   const { periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime } =
     subscription
   const isListed = (id: string): boolean => catalogue.byId.get(source)?.has(id) === true
@@ -32,7 +28,7 @@ export function nextMemo(
       return [{ product, quantity, price: ids.find(isListed), interval, isUsage }]
     })
   const known = listed(items)
-  const bills = rememberedBills(catalogue, followed, before)
+  const bills = rememberedBills(followed)
   const isPlain =
     adapter.subscriptions.snapshot !== undefined &&
     followed.to === subscription.status &&
@@ -58,11 +54,9 @@ export function nextMemo(
 }
 
 /** The last paid bill always stays, because it shows that the subscription was paid at all. */
-function rememberedBills(
-  catalogue: Catalogue,
-  { subscription, source, at }: Followed,
-  before: Memo | null | undefined,
-): Pick<Memo, 'bills' | 'needsBills'> {
+function rememberedBills(followed: Followed): Pick<Memo, 'bills' | 'needsBills'> {
+  const { setup, input, subscription, source, at } = followed
+  const before = input.context?.memo
   if (subscription.bills === undefined)
     return {
       bills: before?.bills,
@@ -81,7 +75,7 @@ function rememberedBills(
       ...bill,
       lines: recalled(bill.lines, before).map((line) => {
         const { id, ids, price, quantity, recurring, period, share, trial, amount, isUsage } = line
-        const product = productOf(catalogue, source, line)?.name
+        const product = productOf(setup.catalogue, source, line)?.name
         return {
           id,
           ids,
