@@ -2,10 +2,10 @@
 import type { Figures, Flag } from '../../workflow/decision.ts'
 import type { CreditRule } from './credits/line-lots.ts'
 import type { Item, UnknownValue } from './facts.ts'
-import type { Allowance, BillingOptions, Hooks } from './options.ts'
+import type { Allowance, BillingOptions, Hooks, Product } from './options.ts'
 
 /** A product with its short forms expanded. */
-export interface CatalogueProduct extends Hooks {
+export interface CatalogueProduct extends Hooks, Pick<Product, 'with' | 'meter' | 'maxQuantity'> {
   readonly name: string
   /** By source name. */
   readonly ids: ReadonlyMap<string, readonly string[]>
@@ -15,10 +15,6 @@ export interface CatalogueProduct extends Hooks {
   readonly credits: Readonly<Record<string, CreditRule>>
   readonly group: string | undefined
   readonly trialDays: number | undefined
-  /** The names of the products that come with it. */
-  readonly with?: readonly string[] | undefined
-  readonly meter?: string | undefined
-  readonly maxQuantity?: number | undefined
 }
 
 /** How `Infinity` is stored. Any quantity from here up is unlimited. */
