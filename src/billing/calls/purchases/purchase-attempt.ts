@@ -1,7 +1,7 @@
 /** One attempt at a purchase with a saved card. It continues from what the earlier attempts left. */
-import type { BillingActions, Ending, RefusalCode } from '../../rules/actions.ts'
+import type { Ending, RefusalCode } from '../../rules/actions.ts'
 import type { Catalogue } from '../../rules/catalogue.ts'
-import type { NewerCatalogue } from '../../rules/context.ts'
+import { findNewerCatalogue } from '../../rules/context.ts'
 import { mergedSubjectsSql } from '../../rules/overview.ts'
 import type { CardInvoice, CardPurchase, PurchaseAdapter } from '../../rules/purchases.ts'
 import { billingOrderId } from '../../rules/routing.ts'
@@ -10,23 +10,19 @@ import { isPseudonym } from '../../../core/recorded-text.ts'
 import type { CallOutcome } from '../../../outbox/destination.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
+import { finding } from '../../../workflow/finding-kinds.ts'
+import { failureOf, openFinding, type Attempt } from '../action-attempt.ts'
+import { billingOf } from '../sellers.ts'
 
 /** What an attempt works with. */
-export interface PurchaseAttempt {
+export interface PurchaseAttempt extends Pick<
+  Attempt,
+  'parts' | 'actions' | 'calls' | 'api' | 'operation'
+> {
   readonly db: Database
   readonly catalogue: Catalogue
-  /** Whether another process runs a newer catalogue. */
-  readonly newerCatalogue: () => Promise<NewerCatalogue>
   readonly provider: string
   readonly adapter: PurchaseAdapter
-  readonly api: unknown
-  readonly operation: string
-  readonly failureOf: BillingActions['failureOf']
-  readonly describe: (error: unknown) => { error: string; retryAfterMs?: number }
-  /** Opens the finding of a top-up that failed. */
-  readonly reportFailure: (credit: string, detail: string) => Promise<void>
-  /** Opens the finding of an invoice that counts as paid without a charge. */
-  readonly reportUncharged: (invoice: string) => Promise<void>
 }
 
 interface Stored {
@@ -56,6 +52,9 @@ type Stop = {
 }
 type Basket = Pick<Stored, 'product' | 'quantity' | 'addOns'>
 
+const uncharged =
+  "the total was below the provider's smallest charge, so it waits for the customer's next invoice: sell a larger quantity"
+
 function itemsOf({ product, quantity, addOns }: Basket): [product: string, quantity: number][] {
   return [[product, quantity], ...Object.entries(addOns ?? {})]
 }
@@ -70,7 +69,7 @@ export function creditsOfPurchase({ products }: Catalogue, basket: Basket, credi
 
 /** Takes steps until the purchase has ended or must wait. The rule is read again before each. */
 export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOutcome> {
-  const { adapter, api } = attempt
+  const { adapter, actions, calls, api } = attempt
   let stored = await read(attempt)
   let invoice: CardInvoice | undefined
   let stop: Stop | undefined
@@ -90,9 +89,9 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
           detail: await adapter.cannotCharge?.(api, stored.customer),
         }
     } catch (cause) {
-      const kind = cause instanceof HookledgerError ? 'refused' : attempt.failureOf(cause)
+      const kind = cause instanceof HookledgerError ? 'refused' : actions.failureOf(cause)
       const failure =
-        cause instanceof HookledgerError ? { error: cause.message } : attempt.describe(cause)
+        cause instanceof HookledgerError ? { error: cause.message } : failureOf(calls, cause)
       // A purchase whose invoice cannot be read may have been charged, so it must not end.
       if (kind === 'retry' || kind === 'uncertain' || (isFirst && stored.invoice !== null))
         return {
@@ -114,7 +113,7 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
     if (invoice !== undefined && stored.invoice === null) invoice = await bind(attempt, invoice)
     stored = await read(attempt)
     if (invoice?.state === 'paid') {
-      if (invoice.isUncharged === true) await attempt.reportUncharged(invoice.id)
+      if (invoice.isUncharged === true) await reportUncharged(attempt, invoice.id)
       await end(attempt, 'paid')
       return { kind: 'sent', receipt: { status: 'done', id: invoice.id, record: 'invoice' } }
     }
@@ -137,9 +136,11 @@ async function leaveToNewer(
   { credit }: Stored,
   { detail }: Stop,
 ): Promise<boolean> {
-  const newer = await attempt.newerCatalogue()
+  const sales = billingOf(attempt.parts.config).providers.map(({ sale }) => sale)
+  const newer = await findNewerCatalogue(attempt.db, sales)
   if (newer !== 'silent' || credit === null) return newer === 'running'
-  await attempt.reportFailure(
+  await reportFailure(
+    attempt,
     credit,
     `${detail}. The rule stays on: deploy the newer catalogue to the workers, or replace the rule if that was rolled back`,
   )
@@ -198,10 +199,27 @@ async function giveUp(
   if (invoice?.state === 'declined' && credit === null)
     return { status: 'needs_payment', invoice: invoice.id }
   if (invoice !== undefined) await attempt.adapter.withdraw(attempt.api, invoice.id)
-  if (credit !== null && detail !== undefined) await attempt.reportFailure(credit, detail)
+  if (credit !== null && detail !== undefined) await reportFailure(attempt, credit, detail)
   await end(attempt, outcome)
   const code: RefusalCode = outcome === 'failed' ? 'provider' : outcome
   return { status: 'refused', code, ...(detail !== undefined && { detail }) }
+}
+
+/** Opens the finding of a top-up that failed. */
+function reportFailure(
+  { parts, operation }: PurchaseAttempt,
+  credit: string,
+  detail: string,
+): Promise<void> {
+  const draft = finding('top_up_failed', `operation:${operation}`, { operation, credit, detail })
+  return openFinding({ parts, order: null }, draft)
+}
+
+/** Opens the finding of an invoice that counts as paid without a charge. */
+function reportUncharged({ parts, operation }: PurchaseAttempt, invoice: string): Promise<void> {
+  const figures = { operation, action: 'buy', invoice, fix: uncharged }
+  const draft = finding('money_forfeited', `operation:${operation}`, figures)
+  return openFinding({ parts, order: null }, draft)
 }
 
 async function end({ db, operation }: PurchaseAttempt, outcome: Outcome): Promise<void> {

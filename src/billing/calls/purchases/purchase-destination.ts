@@ -1,5 +1,4 @@
 /** The outbox destination of purchases. The SQL of top-up also queues a stopped rule's hook there. */
-import { findNewerCatalogue } from '../../rules/context.ts'
 import { hookDestinationName } from '../../rules/hooks.ts'
 import type { TopUpStopped } from '../../rules/top-ups.ts'
 import { isPseudonym } from '../../../core/recorded-text.ts'
@@ -7,9 +6,8 @@ import { operationAdder } from '../../../outbox/add.ts'
 import { defaultContract } from '../../../outbox/destination.ts'
 import type { CallOutcome, Destination, DestinationContract } from '../../../outbox/destination.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
-import { failureOf, openFinding, type AttemptParts } from '../action-attempt.ts'
-import { attemptPurchase, type PurchaseAttempt } from './purchase-attempt.ts'
+import { failureOf, type AttemptParts } from '../action-attempt.ts'
+import { attemptPurchase } from './purchase-attempt.ts'
 import { billingOf } from '../sellers.ts'
 
 type Stopped = Pick<TopUpStopped, 'credit' | 'reason'> & { readonly account: string }
@@ -27,16 +25,12 @@ const contract: DestinationContract = {
   breakerFailures: Number.MAX_SAFE_INTEGER,
 }
 
-const uncharged =
-  "the total was below the provider's smallest charge, so it waits for the customer's next invoice: sell a larger quantity"
-
 /** The destinations of the sources that can charge a saved card. */
 export function purchaseDestinations(parts: AttemptParts): [string, Destination][] {
   const { billing, sources } = parts.config
   return [...sources.values()].flatMap(({ name, account, source }): [string, Destination][] => {
     const { provider, calls, billing: { actions, purchases: adapter } = {} } = source
     if (!billing?.catalogue.byId.has(name) || !calls || !actions || !adapter) return []
-    const describe: PurchaseAttempt['describe'] = (cause) => failureOf(calls, cause)
     const call: Destination['call'] = async ({ operationId: operation, request }, signal) => {
       try {
         // See add_purchase_operation for the prefix.
@@ -44,34 +38,13 @@ export function purchaseDestinations(parts: AttemptParts): [string, Destination]
         const { stopped } = JSON.parse(body) as { stopped?: Stopped }
         if (stopped !== undefined) return await queueHook(parts, operation, stopped)
         return await attemptPurchase({
-          ...{ provider, adapter, operation, describe },
+          ...{ parts, provider, adapter, actions, calls, operation },
           db: parts.database(),
           catalogue: billing.catalogue,
-          newerCatalogue: () =>
-            findNewerCatalogue(
-              parts.database(),
-              billing.providers.map(({ sale }) => sale),
-            ),
           api: calls.client(account, signal),
-          failureOf: (error) => actions.failureOf(error),
-          reportUncharged: (invoice) =>
-            openFinding(
-              { parts, order: null },
-              finding('money_forfeited', `operation:${operation}`, {
-                operation,
-                action: 'buy',
-                invoice,
-                fix: uncharged,
-              }),
-            ),
-          reportFailure: (credit, detail) =>
-            openFinding(
-              { parts, order: null },
-              finding('top_up_failed', `operation:${operation}`, { operation, credit, detail }),
-            ),
         })
       } catch (cause) {
-        return { kind: 'retry', ...describe(cause) }
+        return { kind: 'retry', ...failureOf(calls, cause) }
       }
     }
     const encode: Destination['encode'] = ({ body }) => Buffer.from(JSON.stringify(body))
