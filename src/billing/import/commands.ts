@@ -10,7 +10,7 @@ import { runParts } from '../../postgres/write-parts.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
 import { createProviderClient } from '../../reconciliation/provider/client.ts'
 import type { ProviderClient } from '../../reconciliation/provider/client.ts'
-import type { MadeEvent } from '../../workflow/records.ts'
+import type { MadeEvent, ProviderRecord, RecordQuery } from '../../workflow/records.ts'
 import { billingOf, type BillingParts, type Seller } from '../calls/sellers.ts'
 
 /** The options that both commands take. */
@@ -54,6 +54,19 @@ export function askerOf({ config }: BillingParts, seller: Seller): ProviderClien
     budget: Infinity,
     signal: new AbortController().signal,
   })
+}
+
+/** The records of each page of a list. */
+export async function* pagesOf(
+  asker: ProviderClient,
+  query: Omit<RecordQuery, 'cursor' | 'signal'>,
+): AsyncGenerator<readonly ProviderRecord[]> {
+  let cursor: string | null = null
+  do {
+    const page = await asker.list({ ...query, cursor })
+    yield page.records
+    cursor = page.next
+  } while (cursor !== null)
 }
 
 /** The opening event with the command attached. The same run stores it once. */

@@ -17,7 +17,7 @@ import { isPseudonym } from '../../core/recorded-text.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
 import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { linkCustomer } from '../../app/subjects/subjects.ts'
-import { askerOf, beginCommand, commandEvent, finish, submit } from './commands.ts'
+import { askerOf, beginCommand, commandEvent, finish, pagesOf, submit } from './commands.ts'
 import type { CommandOptions, Unfinished } from './commands.ts'
 import { readErasure, readKnown, type Known } from './import-owners.ts'
 import { inspect, type Candidate } from './inspect.ts'
@@ -119,23 +119,15 @@ class SourceImport {
     this.#cutoverMs = await readCutover(this.#parts.database(), provider)
     const asker = askerOf(this.#parts, this.#seller)
     const window = { account, from: new Date(0), to: new Date(Date.now() + 60_000) }
-    async function* pagesOf(kind: string): AsyncGenerator<readonly ProviderRecord[]> {
-      let cursor: string | null = null
-      do {
-        const page = await asker.list({ ...window, kind, cursor })
-        yield page.records
-        cursor = page.next
-      } while (cursor !== null)
-    }
     async function* recordsOf(kind: string): AsyncGenerator<ProviderRecord> {
-      for await (const records of pagesOf(kind)) yield* records
+      for await (const records of pagesOf(asker, { ...window, kind })) yield* records
     }
     const keys: bigint[] = []
     let isLarge = false
     // Subscriptions come first, because their invoices inherit their subjects.
     for (const kind of [adapter.records.subscription, ...adapter.records.sales]) {
       const areSubscriptions = kind === adapter.records.subscription
-      for await (const records of pagesOf(kind)) {
+      for await (const records of pagesOf(asker, { ...window, kind })) {
         isLarge ||= areSubscriptions && records.length >= bulkFrom
         const readBulk = async (): Promise<void> => {
           if (isLarge) this.#bulk ??= await adapter.bulk?.(recordsOf)

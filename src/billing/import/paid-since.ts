@@ -3,6 +3,7 @@ import { findOpening } from '../rules/openings.ts'
 import { isPermanent } from '../../core/errors.ts'
 import type { ProviderClient } from '../../reconciliation/provider/client.ts'
 import type { Seller } from '../calls/sellers.ts'
+import { pagesOf } from './commands.ts'
 
 /** The ids of the sales that the provider's listed events report as paid since `fromMs`. */
 export async function salesPaidSince(
@@ -15,10 +16,8 @@ export async function salesPaidSince(
   const to = new Date(Date.now() + 60_000)
   for (const { kind, reachMs } of records.kinds.filter(({ holds }) => holds === 'events')) {
     const from = new Date(Math.max(fromMs, Date.now() - (reachMs ?? Infinity)))
-    let cursor: string | null = null
-    do {
-      const page = await asker.list({ account, kind, from, to, cursor })
-      for (const record of page.records) {
+    for await (const page of pagesOf(asker, { account, kind, from, to })) {
+      for (const record of page) {
         try {
           const found = findOpening(adapter.sales, seller, records.eventsOf(record))
           if (found !== undefined) ids.add(found.id)
@@ -27,8 +26,7 @@ export async function salesPaidSince(
           if (!isPermanent(error)) throw error
         }
       }
-      cursor = page.next
-    } while (cursor !== null)
+    }
   }
   return ids
 }

@@ -6,7 +6,7 @@ import { billingOrderId } from '../../rules/routing.ts'
 import { isPermanent } from '../../../core/errors.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
 import type { ProviderRecord } from '../../../workflow/records.ts'
-import { askerOf } from '../commands.ts'
+import { askerOf, pagesOf } from '../commands.ts'
 
 /** Why a subject is skipped. */
 export const busyReasons = {
@@ -73,11 +73,7 @@ async function* routesSince(
   const events = records.kinds.filter(({ holds }) => holds === 'events')
   const to = new Date(Date.now() + 1000)
   for (const { kind } of events.length > 0 ? events : records.kinds) {
-    let cursor: string | null = null
-    do {
-      const page = await asker.list({ account, kind, from, to, cursor })
-      yield page.records.flatMap(routesOf)
-      cursor = page.next
-    } while (cursor !== null)
+    for await (const page of pagesOf(asker, { account, kind, from, to }))
+      yield page.flatMap(routesOf)
   }
 }
