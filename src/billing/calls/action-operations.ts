@@ -69,7 +69,8 @@ export interface Prepared {
   decide(tx: Executor): Promise<{ readonly request: object; readonly details: object }>
 }
 
-interface Recorded {
+/** An action's operation, as it is stored. */
+export interface Recorded {
   readonly name: string
   readonly order: string
   readonly subject: string | null
@@ -238,7 +239,8 @@ async function findRecorded(
   throw keyIsUsed(operation)
 }
 
-function keyIsUsed(operation: string): HookledgerError {
+/** The error for a key that is repeated with other arguments. */
+export function keyIsUsed(operation: string): HookledgerError {
   return new HookledgerError(
     'HKL_OUTBOX_CHANGED',
     `the key was used for another action (operation ${operation}): use a new key for each request`,

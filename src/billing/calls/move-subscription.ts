@@ -12,6 +12,7 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { retry } from '../../runtime/retry.ts'
 import { checkedActor } from '../../workflow/subject-acts.ts'
 import { linkCustomer } from '../../app/subjects/subjects.ts'
+import { invalid } from './action-operations.ts'
 import { refusePlaceholder } from './tag.ts'
 import { checkedSubject, sellersOf, type BillingParts, type Seller } from './sellers.ts'
 import { customerOf } from './subscription-customer.ts'
@@ -209,8 +210,4 @@ function sellerOf({ config }: BillingParts, { order, account }: Found): Seller {
   )
   if (seller === undefined) throw invalid(`no configured source has the account of ${order}`)
   return seller
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_BILLING_INVALID', message)
 }

@@ -4,23 +4,11 @@ import { findOpening } from '../rules/openings.ts'
 import { priority } from '../../core/priority.ts'
 import { waitFinding } from '../../engine/wait-finding.ts'
 import { readSubjectWaits, type SubjectWait } from '../checks/subject-waits.ts'
-import type { Database } from '../../postgres/executor.ts'
 import { RecordsError } from '../../workflow/records.ts'
-import type { FindingsWriter } from '../../reconciliation/findings/write.ts'
-import { BudgetSpent, type ProviderClient } from '../../reconciliation/provider/client.ts'
-import type { ApiSource } from '../../reconciliation/provider/sources.ts'
+import { BudgetSpent } from '../../reconciliation/provider/client.ts'
+import type { SourceRun, SourceRunDeps } from '../../reconciliation/schedule/source-run.ts'
 
-interface WaitDeps {
-  readonly db: Database
-  readonly findings: FindingsWriter
-}
-
-interface WaitRun {
-  readonly source: ApiSource
-  readonly client: ProviderClient
-  readonly signal: AbortSignal
-  count(findings: { readonly closed: number }): void
-}
+type WaitRun = Pick<SourceRun, 'source' | 'client' | 'signal' | 'count'>
 
 /** The others get their finding first, and are checked by later runs. */
 const maxPerRun = 100
@@ -28,7 +16,7 @@ const salePrefix = /^[^:]+:sale:/
 
 /** The next sweep ignores their events. A link still wakes them, which records the sale and its refund. */
 export async function releaseRefunded(
-  { db, findings }: WaitDeps,
+  { db, findings }: Pick<SourceRunDeps, 'db' | 'findings'>,
   run: WaitRun,
   sourceId: number,
 ): Promise<void> {

@@ -6,11 +6,10 @@ import { isBilling, isBuiltIn, type Workflow } from '../../workflow/workflow.ts'
 import type { FindingRow } from '../../repair/findings/finding.ts'
 import type { RepairLimits } from '../../repair/findings/ports.ts'
 import { allowedActions } from '../../config/operator-actions.ts'
-import type { ResolvedConfig } from '../../config/options.ts'
 
 /** Null if the finding is about one of the app's own workflows. */
 export function billingLimits(
-  parts: Parameters<typeof allowedActions>[0] & { readonly config: ResolvedConfig },
+  parts: Parameters<typeof allowedActions>[0],
   { kind, orderId }: FindingRow,
   workflow: Workflow | null,
 ): RepairLimits | null {

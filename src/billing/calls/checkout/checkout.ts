@@ -4,6 +4,7 @@ import { planOf, type CatalogueProduct } from '../../rules/catalogue.ts'
 import { readCutover } from '../../rules/context.ts'
 import { checkedName } from '../../rules/credits/input.ts'
 import { currentPlan, mergedSubjectsSql, subscriptionsOf } from '../../rules/overview.ts'
+import type { BillingOverview } from '../../rules/overview.ts'
 import { billingOrderId, type OrderKind } from '../../rules/routing.ts'
 import { readTag } from '../../rules/subject.ts'
 import { requireKnown } from '../../../config/config-problem.ts'
@@ -15,6 +16,7 @@ import { readOrderFor } from '../../../app/confirm/confirm-reads.ts'
 import type { Confirmation } from '../../../app/confirm/confirm.ts'
 import type { Confirm } from '../../../app/confirm/create-confirm.ts'
 import { linkCustomer } from '../../../app/subjects/subjects.ts'
+import { invalid, unsupported } from '../action-operations.ts'
 import { checkedAddOns, checkoutAddOns, requireQuantity, type AddOns } from '../add-ons.ts'
 import { checkEligibility } from './eligibility.ts'
 import { checkFields } from '../request-fields.ts'
@@ -180,13 +182,10 @@ async function isOneTime(seller: Seller, id: string): Promise<boolean> {
   return price != null && price.interval === undefined
 }
 
-function savesCard({ name, adapter }: Seller, { saveCard = false }: CheckoutRequest): boolean {
+function savesCard(seller: Seller, { saveCard = false }: CheckoutRequest): boolean {
   if (typeof saveCard !== 'boolean') throw invalid('saveCard must be true or false')
-  if (!saveCard || adapter.purchases !== undefined) return saveCard
-  throw new HookledgerError(
-    'HKL_BILLING_UNSUPPORTED',
-    `source "${name}": it cannot charge a saved card: remove saveCard`,
-  )
+  if (!saveCard || seller.adapter.purchases !== undefined) return saveCard
+  throw unsupported(seller, 'it cannot charge a saved card: remove saveCard')
 }
 
 function offerOf(
@@ -223,14 +222,12 @@ export async function portal(
     const customer = await portalCustomer(parts.database(), seller, subject, request.subscription)
     if (customer === undefined) continue
     if (configuration !== undefined && seller.provider !== 'stripe')
-      throw new HookledgerError(
-        'HKL_BILLING_UNSUPPORTED',
-        `source "${seller.name}": only Stripe has portal configurations`,
-      )
+      throw unsupported(seller, 'only Stripe has portal configurations')
     const { portalParams = [] } = seller.adapter
     checkFields(parts, 'portal.params', given, portalParams)
     const params = Object.fromEntries(portalParams.map((name) => [name, given?.[name]]))
-    const subscription = flow && (await payingSubscription(parts, subject, request.subscription))
+    const subscription =
+      flow && (await payingSubscription(parts, subject, request.subscription))?.id
     const input = { customer, returnUrl, configuration, flow, subscription, params }
     return seller.call((api) => seller.adapter.portal(api, input))
   }
@@ -240,17 +237,17 @@ export async function portal(
   )
 }
 
-/** The id of the named subscription of the subject, or else of its plan. */
-async function payingSubscription(
+/** The named subscription of the subject, or else its plan. */
+export async function payingSubscription(
   parts: BillingParts,
   subject: string,
-  named: string | undefined,
-): Promise<string | undefined> {
+  named?: string,
+): Promise<BillingOverview['subscriptions'][number] | null> {
   const { catalogue } = billingOf(parts.config)
   const db = parts.database()
   const all = await subscriptionsOf(db.schema, db, subject, catalogue)
   const chosen = all.find(({ id, order }) => named === id || named === order)
-  return (chosen ?? currentPlan(catalogue, all))?.id
+  return chosen ?? currentPlan(catalogue, all)
 }
 
 /** After a move or merge, a subscription can have another customer than the subject's purchases. */
@@ -350,8 +347,4 @@ export async function linkedCustomers(
 function requireUrl(field: string, value: unknown): void {
   if (typeof value !== 'string' || !URL.canParse(value))
     throw invalid(`${field} must be an absolute URL, such as https://example.com/account`)
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_BILLING_INVALID', message)
 }

@@ -1,5 +1,4 @@
 /** `buy`, `setTopUp` and `removeTopUp`. A purchase grants nothing itself: its paid invoice does. */
-import type { Ending } from '../../rules/actions.ts'
 import { creditNames, type CatalogueProduct } from '../../rules/catalogue.ts'
 import { checkedName } from '../../rules/credits/input.ts'
 import type { AllowanceRule } from '../../rules/credits/reads.ts'
@@ -13,7 +12,7 @@ import { permanentId } from '../../../postgres/permanent-id.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
 import { createConfirm } from '../../../app/confirm/create-confirm.ts'
 import { actionsOf, dispatch, invalid, note, report, unsupported } from '../action-operations.ts'
-import type { Action } from '../action-operations.ts'
+import { keyIsUsed, type Action, type Recorded as RecordedAction } from '../action-operations.ts'
 import { addOnsOf, checkedAddOns, idsOf, requireQuantity, type AddOns } from '../add-ons.ts'
 import { linkedCustomers } from '../checkout/checkout.ts'
 import { creditsOfPurchase } from './purchase-attempt.ts'
@@ -70,12 +69,8 @@ export interface Purchases<Product extends string = string, Credit extends strin
   removeTopUp(request: RemoveTopUpRequest<Credit>): Promise<{ readonly removed: boolean }>
 }
 
-interface Recorded {
+interface Recorded extends Pick<RecordedAction, 'destination' | 'state' | 'receipt' | 'dueInMs'> {
   readonly source: string
-  readonly destination: string
-  readonly state: string
-  readonly receipt: Ending | null
-  readonly dueInMs: number | null
   readonly isSame: boolean | null
 }
 
@@ -262,10 +257,7 @@ async function findRecorded(
     values: [operation, subject, product, quantity, JSON.stringify(addOns)],
   })
   if (row === undefined || row.isSame === true) return row
-  throw new HookledgerError(
-    'HKL_OUTBOX_CHANGED',
-    `the key was used for another action (operation ${operation}): use a new key for each request`,
-  )
+  throw keyIsUsed(operation)
 }
 
 async function statusOf(

@@ -2,17 +2,12 @@
 import type { Invoice, InvoicePage, UpcomingInvoice } from '../../rules/account/statements.ts'
 import { isOver } from '../../rules/commands/conditions.ts'
 import { checkedName } from '../../rules/credits/input.ts'
-import {
-  currentPlan,
-  mergedSubjectsSql,
-  subscriptionsOf,
-  type BillingOverview,
-} from '../../rules/overview.ts'
+import { mergedSubjectsSql } from '../../rules/overview.ts'
 import { billingOrderId } from '../../rules/routing.ts'
 import { invalid, sellerOfOrder } from '../action-operations.ts'
-import { portalCustomer } from '../checkout/checkout.ts'
+import { payingSubscription, portalCustomer } from '../checkout/checkout.ts'
 import { checkFields } from '../request-fields.ts'
-import { billingOf, checkedSubject, sellersOf, type BillingParts } from '../sellers.ts'
+import { checkedSubject, sellersOf, type BillingParts } from '../sellers.ts'
 import { findSubscription, requireChargeable } from '../commands/subscription-commands.ts'
 
 /** The argument of `billing.invoices`. */
@@ -37,7 +32,7 @@ export async function invoices(
   const cursor = request.cursor ?? undefined
   if (cursor !== undefined) checkedName(cursor, 'cursor', 'HKL_BILLING_INVALID')
   const sellers = sellersOf(parts.config, request.source)
-  const plan = await planOfSubject(parts, subject)
+  const plan = await payingSubscription(parts, subject)
   for (const seller of sellers) {
     const { statements } = seller.adapter
     const customer = await portalCustomer(parts.database(), seller, subject, plan?.order)
@@ -97,15 +92,6 @@ async function storedSales(
   }
 }
 
-async function planOfSubject(
-  parts: BillingParts,
-  subject: string,
-): Promise<BillingOverview['plan']> {
-  const { catalogue } = billingOf(parts.config)
-  const db = parts.database()
-  return currentPlan(catalogue, await subscriptionsOf(db.schema, db, subject, catalogue))
-}
-
 function unknownCursor(): never {
   throw invalid('the cursor is unknown: request the first page again')
 }
@@ -117,7 +103,7 @@ export async function upcoming(
 ): Promise<UpcomingInvoice | null> {
   checkFields(parts, 'upcoming', request, ['subject'])
   const subject = checkedSubject(request?.subject)
-  const plan = await planOfSubject(parts, subject)
+  const plan = await payingSubscription(parts, subject)
   if (plan === null || plan.state === 'paused') return null
   const { statements } = (await sellerOfOrder(parts, plan.order)).adapter
   if (statements === undefined) return null
