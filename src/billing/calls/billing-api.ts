@@ -35,7 +35,10 @@ import { moveSubscription, previewMove } from './move-subscription.ts'
 import { previewTakeBack, takeBackCredits } from './take-back-credits.ts'
 import { cachedPrices, type ListedPrice, type PricesRequest } from './prices.ts'
 import { createPurchases, type Purchases } from './purchases/purchases.ts'
-import { createReads, type Reads } from './reads/reads.ts'
+import { invoices, upcoming } from './reads/invoices.ts'
+import { quote } from './reads/quote.ts'
+import { readBuyerAccount, type Reads } from './reads/reads.ts'
+import { statement } from './reads/statement.ts'
 import { checkFields } from './request-fields.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
 import { refusePlaceholder } from './tag.ts'
@@ -166,7 +169,11 @@ export function createBilling(parts: BillingParts, confirm: Confirm): AsyncBilli
   return Object.freeze<AsyncBilling>({
     ...createActions(parts),
     ...createPurchases(parts, allowanceOf),
-    ...createReads(parts, connection),
+    account: async (subject) => readBuyerAccount(parts.config, ...connection(), subject),
+    statement: (request) => statement(parts, request),
+    invoices: (request) => invoices(parts, request),
+    upcoming: (request) => upcoming(parts, request),
+    quote: (request) => quote(parts, request),
     prices: cachedPrices(parts),
     checkout: (request) => checkout(parts, request),
     confirm: async (request) => confirmCheckout(parts, confirm, checked(parts, 'confirm', request)),

@@ -70,16 +70,7 @@ export async function resolveChange(
   const quantity = request.quantity ?? Math.max(inherited, price.minQuantity ?? 1)
   const to = { price: price.id, quantity: price.isUsage === true ? 0 : quantity }
   const rest = held.filter((item) => item !== plan)
-  const { mixesIntervals, currency } = found.current
-  const further = await furtherItems(catalogue, seller, {
-    plan,
-    rest,
-    wanted,
-    price,
-    addOns,
-    mixesIntervals,
-    currency,
-  })
+  const further = await furtherItems(catalogue, found, { plan, rest, wanted, price, addOns })
   const items = [to, ...further.items.map(asPlan)]
   const hasShorterItem = further.items.some(({ interval }) => isShorter(interval, price.interval))
   const isSeveral = rest.length + further.items.length > 0
@@ -222,15 +213,13 @@ async function planPrice(
 /** The target's items beside the plan, and the prices of the add-ons that the request names. */
 async function furtherItems(
   catalogue: Catalogue,
-  seller: Seller,
+  { seller, current }: Found,
   change: {
     readonly plan: Held
     readonly rest: readonly Held[]
     readonly wanted: CatalogueProduct | undefined
     readonly price: CurrentPrice
     readonly addOns: NonNullable<ChangeOptions['addOns']>
-    readonly mixesIntervals: boolean | undefined
-    readonly currency: string | undefined
   },
 ): Promise<{ readonly items: NewItem[]; readonly named: string[] }> {
   const {
@@ -259,14 +248,14 @@ async function furtherItems(
     if (product && quantity && isUsage) throw meteredQuantity(product)
     const units = quantity ?? item.quantity
     const staysPriced =
-      (isUsage && change.mixesIntervals !== false) ||
+      (isUsage && current.mixesIntervals !== false) ||
       quantity === 0 ||
       isSameInterval(interval, plan.interval)
     if (product === undefined || staysPriced) add({ ...item, quantity: units }, product)
     else
       add(
         await newItem(seller, product, interval, isUsage ? undefined : units, {
-          currency: change.currency,
+          currency: current.currency,
         }),
         product,
       )
@@ -274,14 +263,12 @@ async function furtherItems(
   for (const product of new Set([...coming, ...quantities.keys()])) {
     if (rest.some((item) => item.product === product)) continue
     const quantity = quantities.get(product)
-    if (quantity !== 0) add(await newItem(seller, product, interval, quantity, change), product)
-    // An earlier change that is still under way may add it.
-    else
-      named.push(
-        ...[
-          (await pricesUpTo(seller, idsOf(product, seller), interval, change)).match?.id ?? [],
-        ].flat(),
-      )
+    if (quantity !== 0) add(await newItem(seller, product, interval, quantity, current), product)
+    else {
+      // An earlier change that is still under way may add it.
+      const { match } = await pricesUpTo(seller, idsOf(product, seller), interval, current)
+      if (match !== undefined) named.push(match.id)
+    }
   }
   if (new Set(items.map(({ price }) => price)).size < items.length)
     throw unsupported(seller, "two items would have the same price: use the provider's own API")

@@ -3,9 +3,9 @@ import { accountOf, type Account } from '../../rules/account/account.ts'
 import type { InvoicePage, UpcomingInvoice } from '../../rules/account/statements.ts'
 import type { Queryable } from '../../rules/credits/call.ts'
 import { billingOf, checkedSubject, type BillingParts } from '../sellers.ts'
-import { invoices, upcoming, type InvoicesRequest } from './invoices.ts'
-import { quote, type Quote, type QuoteRequest } from './quote.ts'
-import { statement, type Statement, type StatementRequest } from './statement.ts'
+import type { InvoicesRequest } from './invoices.ts'
+import type { Quote, QuoteRequest } from './quote.ts'
+import type { Statement, StatementRequest } from './statement.ts'
 
 /** They write nothing. */
 export interface Reads<
@@ -24,20 +24,6 @@ export interface Reads<
   upcoming(request: { readonly subject: string }): Promise<UpcomingInvoice | null>
   /** What a change, or a cancellation with `cancel: true`, would cost and when it would apply. */
   quote(request: QuoteRequest<Product>): Promise<Quote<Credit>>
-}
-
-/** `connection` joins the transaction of a running hook. */
-export function createReads(
-  parts: BillingParts,
-  connection: () => [schema: string, Queryable],
-): Reads {
-  return {
-    account: async (subject) => readBuyerAccount(parts.config, ...connection(), subject),
-    statement: (request) => statement(parts, request),
-    invoices: (request) => invoices(parts, request),
-    upcoming: (request) => upcoming(parts, request),
-    quote: (request) => quote(parts, request),
-  }
 }
 
 /** It works without the providers' API keys. */
