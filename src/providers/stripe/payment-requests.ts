@@ -11,7 +11,7 @@ import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { paymentCall } from '../payment-requests.ts'
 import { metadataIn } from './billing/fields.ts'
 import { listFor } from './billing/returns.ts'
-import { operationMetadata } from './destination/stripe-objects.ts'
+import { operationMetadata, stripeContract } from './destination/stripe-objects.ts'
 
 /** What refunds of `orders` do to a Connect charge. Each is sent only for a charge that has a transfer or a fee. */
 export type StripeRefundParams = {
@@ -27,13 +27,6 @@ export interface StripeAccess {
   readonly accountOf: (account: string | undefined) => string
   readonly refundParams: StripeRefundParams | undefined
 }
-
-const contract = {
-  idempotency: 'key',
-  retentionMs: 24 * 3_600_000,
-  marginMs: 2 * 3_600_000,
-  replaysFailures: true,
-} as const
 
 export function stripeRequests({
   calls,
@@ -52,7 +45,7 @@ export function stripeRequests({
     refund: {
       params: refundParams,
       ...paymentCall<RefundRequest>(calls, {
-        contract,
+        contract: stripeContract,
         send: (request) => refund(api(request), request),
         async find(request) {
           const refunds = await listFor(api(request), 'refunds', request.id)
@@ -67,7 +60,7 @@ export function stripeRequests({
       }),
     },
     capture: paymentCall<CaptureRequest>(calls, {
-      contract,
+      contract: stripeContract,
       // Stripe releases the rest unless `final_capture` is false.
       send: (request) =>
         api(request)
@@ -81,7 +74,7 @@ export function stripeRequests({
       find: hasStatus('succeeded', 'processing'),
     }),
     cancel: paymentCall(calls, {
-      contract,
+      contract: stripeContract,
       send: (request) =>
         api(request)
           .paymentIntents.cancel(request.id, {}, { idempotencyKey: request.key })

@@ -5,6 +5,7 @@
 import type StripeClient from 'stripe'
 import type { LookupOutcome, OutgoingRequest } from '../../../outbox/destination.ts'
 import { pickReceipt } from '../../../outbox/destinations/receipt.ts'
+import type { Json } from '../records/json-fields.ts'
 import type { StoredStripeCall } from './stripe-call.ts'
 import { stripeMethod } from './stripe-method.ts'
 import { operationMetadata, stripeFinding, type StripeFinding } from './stripe-objects.ts'
@@ -18,7 +19,7 @@ const mostPages = 50
 const clockSlackSeconds = 3600
 
 interface ListPage {
-  readonly data: readonly { readonly id: string; readonly metadata?: unknown }[]
+  readonly data: readonly { readonly id: string; readonly metadata?: Json | null }[]
   readonly has_more: boolean
 }
 
@@ -41,7 +42,9 @@ export async function lookUpStripe(
     if (signal.aborted) return { kind: 'no_answer', error: 'timed out' }
     const params = { ...filter, limit: 100, ...(after !== undefined && { starting_after: after }) }
     const found = (await list(...stored.ids, params, options)) as ListPage
-    const made = found.data.find((object) => operationOf(object.metadata) === request.operationId)
+    const made = found.data.find(
+      (each) => each.metadata?.[operationMetadata] === request.operationId,
+    )
     if (made !== undefined) return { kind: 'present', receipt: pickReceipt(made, receiptFields) }
     after = found.data.at(-1)?.id
     if (!found.has_more) return notFound(finding)
@@ -57,12 +60,6 @@ function notFound({ isComplete, list }: StripeFinding): LookupOutcome {
   return isComplete
     ? { kind: 'absent' }
     : { kind: 'no_answer', error: `${list} does not list deleted objects` }
-}
-
-function operationOf(metadata: unknown): unknown {
-  return typeof metadata === 'object' && metadata !== null
-    ? (metadata as Record<string, unknown>)[operationMetadata]
-    : undefined
 }
 
 function listFilter(

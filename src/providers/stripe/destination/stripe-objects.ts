@@ -25,9 +25,7 @@ const kept = (list: string, filters: readonly string[], byTime = true): StripeFi
 })
 
 const deletable = (list: string, filters: readonly string[]): StripeFinding => ({
-  list,
-  filters,
-  byTime: true,
+  ...kept(list, filters),
   isComplete: false,
 })
 
@@ -62,6 +60,14 @@ const findings: Readonly<Record<string, StripeFinding>> = {
   'transfers.create': kept('transfers.list', ['destination', 'transfer_group']),
   'transfers.createReversal': kept('transfers.listReversals', [], false),
 }
+
+/** Stripe removes keys once they are at least 24 hours old, and repeats a stored failure like a success. */
+export const stripeContract = {
+  idempotency: 'key',
+  retentionMs: 24 * 3_600_000,
+  marginMs: 2 * 3_600_000,
+  replaysFailures: true,
+} as const
 
 /** The metadata key under which the object of an operation carries its id. */
 export const operationMetadata = 'hookledger_operation'

@@ -2,6 +2,7 @@
  * What an error of Stripe's SDK says about an operation, by Stripe's own rules for keys: the first
  * answer of a call that began is kept and given again, failures too; what is refused before that is not.
  */
+import { isRecord } from '../../../core/json-values.ts'
 import type { CallOutcome, DestinationContract } from '../../../outbox/destination.ts'
 import type { Redactor } from '../../../outbox/destinations/redact.ts'
 import { retryAfterMs } from '../../../outbox/destinations/retry-after.ts'
@@ -18,18 +19,14 @@ interface StripeFailure {
   readonly message: string
 }
 
-/** What is needed beside the error. */
-export interface FailureContext {
-  readonly contract: DestinationContract
-  readonly redactor: Redactor
-  readonly nowMs: number
-}
-
 /** What the call came to. */
-export function stripeVerdict(error: unknown, context: FailureContext): CallOutcome {
+export function stripeVerdict(
+  error: unknown,
+  contract: DestinationContract,
+  redactor: Redactor,
+): CallOutcome {
   const failure = readFailure(error)
   if (failure === undefined) return { kind: 'uncertain', error: 'the SDK failed' }
-  const { contract, redactor, nowMs } = context
   const { statusCode, headers } = failure
   const answer = statusCode === undefined ? undefined : keptAnswer(failure, redactor)
   const seen = {
@@ -39,7 +36,7 @@ export function stripeVerdict(error: unknown, context: FailureContext): CallOutc
   const judged = judge(failure, redactor)
   if (judged.kind === 'sent' || judged.kind === 'refused') return { ...judged, ...seen }
   const after = { retryAfter: headers['retry-after'], date: headers['date'] }
-  const delay = retryAfterMs(after, nowMs, contract.maxRetryMs)
+  const delay = retryAfterMs(after, Date.now(), contract.maxRetryMs)
   return { ...judged, ...seen, ...(delay !== undefined && { retryAfterMs: delay }) }
 }
 
@@ -98,10 +95,7 @@ function readFailure(error: unknown): StripeFailure | undefined {
     code: text('code'),
     param: text('param'),
     requestId: text('requestId'),
-    headers: (typeof given['headers'] === 'object' ? (given['headers'] ?? {}) : {}) as Record<
-      string,
-      string
-    >,
+    headers: (isRecord(given['headers']) ? given['headers'] : {}) as StripeFailure['headers'],
     detail: given['detail'],
     message: text('message') ?? '',
   }

@@ -22,9 +22,10 @@ import type { StripeCall } from './stripe-call.ts'
 import { readStripeCall, writeStripeCall } from './stripe-call.ts'
 import { lookUpStripe, receiptFields, requestOptions } from './stripe-lookup.ts'
 import { checkStripeMethod, stripeMethod } from './stripe-method.ts'
+import { stripeContract } from './stripe-objects.ts'
 import { createClient, type ClientOptions } from './stripe-sdk.ts'
 import { stripeVerdict } from './stripe-verdict.ts'
-import { createTransport, type Transport } from '../../../outbox/destinations/transport.ts'
+import { createTransport } from '../../../outbox/destinations/transport.ts'
 import { checkUrl } from '../../../outbox/destinations/url-rules.ts'
 import { isWorkerd } from '../../../runtime/workerd.ts'
 import { sdkProblem, sdkVersion } from '../sdk.ts'
@@ -45,19 +46,10 @@ export interface StripeCallsOptions {
 
 const maker = 'stripeCalls()'
 
-/** Stripe removes keys once they are at least 24 hours old, and repeats a stored failure like a success. */
-const stripeContract: DeclaredContract = {
-  idempotency: 'key',
-  retentionMs: 24 * 3_600_000,
-  marginMs: 2 * 3_600_000,
-  replaysFailures: true,
-}
-
 interface Resolved extends ClientOptions {
   readonly contract: Destination['contract']
   readonly account: string | undefined
   readonly apiVersion: string | undefined
-  readonly transport: Transport
   /** Calls, with their number of ids, that the SDK was found to have. */
   readonly checked: Set<string>
 }
@@ -149,8 +141,7 @@ async function call(
     if (made === early) return { kind: 'uncertain', error: 'timed out' }
     return { kind: 'sent', receipt: pickReceipt(made, receiptFields), ...statusOf(made) }
   } catch (error) {
-    const { contract } = resolved
-    return stripeVerdict(error, { contract, redactor, nowMs: Date.now() })
+    return stripeVerdict(error, resolved.contract, redactor)
   }
 }
 
@@ -168,8 +159,7 @@ function lookUp(
       try {
         return await lookUpStripe(createClient(resolved, until), stored, request, until)
       } catch (error) {
-        const { contract } = resolved
-        const failed = stripeVerdict(error, { contract, redactor, nowMs: Date.now() })
+        const failed = stripeVerdict(error, resolved.contract, redactor)
         const said = failed.kind === 'sent' ? 'no answer' : failed.error
         const delay = 'retryAfterMs' in failed ? { retryAfterMs: failed.retryAfterMs } : {}
         return { kind: 'no_answer', error: said, ...delay }
