@@ -26,6 +26,7 @@ import { planKey, planSet, type PlanSet } from './plan-set.ts'
 import {
   isEntitling,
   isForGood,
+  noSubjectOfOurs,
   pausedCollection,
   stateOfStatus,
   type SubscriptionState,
@@ -227,7 +228,7 @@ function unlinked(
     return contradict(`subscription ${current.id} names neither a subject nor a customer`)
   }
   if (!isTentative(options, input))
-    return defer({ missing: linkedCustomer(customer), reason: 'it names no subject of ours' })
+    return defer({ missing: linkedCustomer(customer), reason: noSubjectOfOurs })
   // Another workflow may still claim it, so the order is not opened.
   return withExtras(
     awaitSubject(input.event.source?.name ?? 'stripe', customer, [ownerOf(current)]),

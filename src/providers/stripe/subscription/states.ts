@@ -92,6 +92,9 @@ export function isForGood(state: SubscriptionState): boolean {
   return state === 'canceled' || state === 'incomplete_expired' || state === 'gone'
 }
 
+/** The reason of a wait for a linked customer. Stored waits are found by it, so it must not change. */
+export const noSubjectOfOurs = 'it names no subject of ours'
+
 /** The behaviors of a paused collection: what Stripe does with the invoices meanwhile. */
 export type PausedCollection = 'keep_as_draft' | 'mark_uncollectible' | 'void'
 
