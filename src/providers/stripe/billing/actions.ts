@@ -5,6 +5,7 @@ import { HookledgerError } from '../../../core/errors.ts'
 import { idOf } from '../../../workflow/resolution.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
+import { unlessRefused } from '../subscription/pages.ts'
 import { priceToSell } from './checkout.ts'
 import { findPromotion } from './coupons.ts'
 import { currentBills, currentSubscription } from './current.ts'
@@ -20,13 +21,8 @@ type Payment = { readonly id: string; readonly amount: number }
 
 /** Undefined if the key may not read products, because a price is still useful without its name. */
 function productName(api: Stripe, { product }: Stripe.Price): Promise<string | undefined> {
-  return api.products.retrieve(idOf(product) ?? '').then(
-    ({ name }) => name,
-    (error: { readonly statusCode?: number }) => {
-      if (error.statusCode !== 403 && error.statusCode !== 404) throw error
-      return undefined
-    },
-  )
+  const name = api.products.retrieve(idOf(product) ?? '').then((found) => found.name)
+  return unlessRefused(name, [403, 404])
 }
 
 async function paymentsOf(api: Stripe, id: string, record: string): Promise<Payment[]> {

@@ -9,11 +9,10 @@ import type {
   CardPurchase,
   PurchaseAdapter,
 } from '../../../billing/rules/purchases.ts'
-import { HookledgerError } from '../../../core/errors.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
 import { idIn, recordIn } from '../records/json-fields.ts'
 import { unlessMissing } from '../subscription/pages.ts'
-import { priceToSell } from './checkout.ts'
+import { invalid, priceToSell } from './checkout.ts'
 import { required } from './fields.ts'
 import { hasInvoicePayments, listPayments } from './invoice-payments.ts'
 import { priceTerms, taxOf } from './price-terms.ts'
@@ -80,8 +79,7 @@ async function fetch(api: Stripe, id: string): Promise<CardInvoice> {
 async function oneTimePrice(api: Stripe, id: string): Promise<Stripe.Price> {
   const price = await priceToSell(api, id)
   if (price.active && !price.recurring) return price
-  throw new HookledgerError(
-    'HKL_BILLING_INVALID',
+  throw invalid(
     `the price "${id}" is archived or recurring: list an active one-time price first in the product's ids`,
   )
 }
@@ -126,8 +124,7 @@ async function finalize(api: Stripe, id: string): Promise<Stripe.Invoice> {
   const { total, currency, starting_balance: balance } = await api.invoices.retrieve(id)
   const least = smallestCharges[currency] ?? 50
   if (total < least && total + balance > 0)
-    throw new HookledgerError(
-      'HKL_BILLING_INVALID',
+    throw invalid(
       `the total of ${total} minor units of ${currency} is below Stripe's smallest charge of ${least}: raise quantity`,
     )
   return api.invoices.finalizeInvoice(id, { auto_advance: false })

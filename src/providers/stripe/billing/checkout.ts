@@ -235,6 +235,6 @@ export async function findCheckout(api: Stripe, id: string): Promise<CheckoutRes
   }
 }
 
-function invalid(message: string): HookledgerError {
+export function invalid(message: string): HookledgerError {
   return new HookledgerError('HKL_BILLING_INVALID', message)
 }

@@ -4,7 +4,7 @@ import type { SaleEvents } from '../../../billing/rules/adapter.ts'
 import type { Refund, RefundLine, SaleFacts, UnknownValue } from '../../../billing/rules/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
-import { allOf, matching } from '../subscription/pages.ts'
+import { allOf, matching, unlessRefused } from '../subscription/pages.ts'
 import { moneyIn, objectOf, required } from './fields.ts'
 import { integerIn, lineTotal } from './line-amounts.ts'
 import { returnFacts } from './returns.ts'
@@ -32,13 +32,8 @@ export async function fetchCreditNotes(api: Stripe, invoice: Json): Promise<Fetc
   if (!invoice['pre_payment_credit_notes_amount'] && !invoice['post_payment_credit_notes_amount'])
     return []
   const [path, filter] = ['GET /v1/credit_notes', { invoice: String(invoice['id']) }]
-  const notes = await allOf({
-    path,
-    ask: (page) => api.creditNotes.list({ ...filter, ...page }),
-  }).catch((error: { readonly statusCode?: unknown }) => {
-    if (error.statusCode !== 403) throw error
-    return []
-  })
+  const listed = allOf({ path, ask: (page) => api.creditNotes.list({ ...filter, ...page }) })
+  const notes = (await unlessRefused(listed, [403])) ?? []
   return Promise.all(matching(path, filter, notes).map((note) => withRefunds(api, note)))
 }
 

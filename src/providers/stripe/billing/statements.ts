@@ -13,7 +13,7 @@ import { required, timeIn } from './fields.ts'
 import { priceTerms } from './price-terms.ts'
 import { payer } from './renewal-card.ts'
 import type { Current, Subscribed } from './schedules.ts'
-import { endOfPlan, withdrawnEnd } from './updates.ts'
+import { endOfPlan, previewInvoice, withdrawnEnd } from './updates.ts'
 
 /** The statements of every Stripe source. */
 export const stripeStatements: BillingStatements<Stripe, Subscribed> = {
@@ -96,13 +96,7 @@ async function previewNext(
   // A schedule owns the cancellation fields.
   if (after !== undefined && schedule) return undefined
   const details = after === 'cancel' ? endOfPlan(api, current) : withdrawnEnd(current)
-  return api.invoices
-    .createPreview({ subscription: id, ...(after && { subscription_details: details }) })
-    .then(
-      (invoice) => ({ at, invoice }),
-      (error: unknown) => {
-        if (fieldsOf(error).code !== 'invoice_upcoming_none') throw error
-        return null
-      },
-    )
+  const params = { subscription: id, ...(after && { subscription_details: details }) }
+  const invoice = await previewInvoice(api, params)
+  return invoice && { at, invoice }
 }

@@ -220,6 +220,17 @@ export async function prepare(api: Stripe, current: Current, step: Preparation):
   if (step === 'stopRetries') await stopRetries(api, current)
 }
 
+/** Null if no invoice is upcoming. */
+export function previewInvoice(
+  api: Stripe,
+  params: Stripe.InvoiceCreatePreviewParams,
+): Promise<Stripe.Invoice | null> {
+  return api.invoices.createPreview(params).catch((error: unknown) => {
+    if (fieldsOf(error).code !== 'invoice_upcoming_none') throw error
+    return null
+  })
+}
+
 /** What a change charges now, and what it adds to the balance. */
 export async function preview(
   api: Stripe,
@@ -236,15 +247,8 @@ export async function preview(
   const free = { amount: 0, currency: raw.subscription.currency, credit: 0 }
   // Otherwise the preview would be the invoice of the next period.
   if (status === 'trialing' ? change.endTrial !== true : !isBilled) return free
-  const invoice = await api.invoices
-    .createPreview({
-      subscription: id,
-      subscription_details: details,
-      ...discountsOf(current, change),
-    })
-    .catch((error: unknown) => {
-      if (fieldsOf(error).code !== 'invoice_upcoming_none') throw error
-    })
+  const params = { subscription: id, subscription_details: details }
+  const invoice = await previewInvoice(api, { ...params, ...discountsOf(current, change) })
   if (!invoice) return free
   const { amount_due: amount, total, currency, lines, period_end: issuedAt } = invoice
   // A change that costs nothing may make no invoice. The preview is then the next renewal's.

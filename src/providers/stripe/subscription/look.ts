@@ -75,22 +75,14 @@ export async function withDetails(
 
 /** The object carries the first items only. */
 async function withAllItems(api: Stripe, found: Stripe.Subscription): Promise<Stripe.Subscription> {
-  const data = await allItems(api, found.id)
-  return { ...found, items: { ...found.items, data, has_more: false } }
-}
-
-async function allItems(api: Stripe, subscription: string): Promise<Stripe.SubscriptionItem[]> {
-  const items: Stripe.SubscriptionItem[] = []
+  const subscription = found.id
   const ask = (page: PageParameters) => api.subscriptionItems.list({ subscription, ...page })
   const isForeign = (each: Partial<Stripe.SubscriptionItem>) =>
     (each.subscription ?? subscription) !== subscription
-  for await (const data of pagesOf<Stripe.SubscriptionItem>({
-    path: 'GET /v1/subscription_items',
-    ask,
-    isForeign,
-  }))
-    items.push(...data)
-  return items
+  const list = { path: 'GET /v1/subscription_items', ask, isForeign }
+  const data: Stripe.SubscriptionItem[] = []
+  for await (const page of pagesOf<Stripe.SubscriptionItem>(list)) data.push(...page)
+  return { ...found, items: { ...found.items, data, has_more: false } }
 }
 
 /** What something on the way answers under 200 must not become what the order is. */

@@ -4,7 +4,7 @@
  */
 import type Stripe from 'stripe'
 import { HookledgerError, PermanentError } from '../../../core/errors.ts'
-import { nearest } from '../../../core/nearest.ts'
+import { suggestion } from '../../../core/unknown-options.ts'
 import { keyText } from '../../../workflow/checked-text.ts'
 import type { Plans } from './plan-set.ts'
 import { pausedCollections as behaviors, type PausedCollection } from './states.ts'
@@ -63,7 +63,7 @@ export function checkSubscriptionOptions(options: StripeSubscriptionOptions): vo
   const { grace, pausedBy } = options
   if (grace !== undefined) checkGrace(grace)
   if (pausedBy === undefined) return
-  if (!Array.isArray(pausedBy) || pausedBy.some((each: unknown) => !isBehavior(each))) {
+  if (!Array.isArray(pausedBy) || pausedBy.some((each: string) => !behaviors.includes(each))) {
     invalid(`pausedBy must be a list of ${behaviors.join(', ')}`)
   }
 }
@@ -102,13 +102,8 @@ function checkGrace(grace: unknown): void {
 function onlyKnown(given: object, names: readonly string[], what: string): void {
   for (const key of Object.keys(given)) {
     if (names.includes(key)) continue
-    const near = nearest(key, names)
-    invalid(`unknown ${what} "${key}"${near === null ? '' : `, did you mean "${near}"?`}`)
+    invalid(`unknown ${what} "${key}"${suggestion(key, names)}`)
   }
-}
-
-function isBehavior(value: unknown): boolean {
-  return typeof value === 'string' && behaviors.includes(value)
 }
 
 function invalid(problem: string): never {

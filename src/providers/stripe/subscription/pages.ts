@@ -112,9 +112,12 @@ function isObject(value: unknown): boolean {
 }
 
 /** Undefined if Stripe rejects the request for good, as for a permission that the key lacks. */
-export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
+export function unlessRefused<T>(
+  request: Promise<T>,
+  statuses: readonly number[] = [400, 403, 404],
+): Promise<T | undefined> {
   return request.catch((error: { readonly statusCode?: number }) => {
-    if ([400, 403, 404].includes(error.statusCode ?? 0)) return undefined
+    if (statuses.includes(error.statusCode ?? 0)) return undefined
     throw error
   })
 }

@@ -63,7 +63,7 @@ export function planSet(
     if (quantity <= 0) continue
     if (typeof plan === 'string') plain.add(plan)
     else {
-      for (const given of givenBy({ key, plan, quantity, item, subscription })) {
+      for (const given of givenBy(key, plan, { quantity, item, subscription })) {
         const { entitlement, quantity: each = 1 } = given
         counted.set(entitlement, (counted.get(entitlement) ?? 0) + each)
       }
@@ -79,13 +79,12 @@ export function planKey(plans: Plans, ids: readonly string[]): string | undefine
   return ids.find((each) => Object.hasOwn(plans, each))
 }
 
-interface Asked extends PlanInput {
-  readonly key: string
-  readonly plan: (input: PlanInput) => unknown
-}
-
 /** @throws PermanentError where the plan's function answers with anything else than it must */
-function givenBy({ key, plan, ...input }: Asked): readonly PlanEntitlement[] {
+function givenBy(
+  key: string,
+  plan: (input: PlanInput) => unknown,
+  input: PlanInput,
+): readonly PlanEntitlement[] {
   const answer = plan(input)
   if (answer === null || answer === undefined) return []
   const given: readonly unknown[] = Array.isArray(answer) ? answer : [answer]

@@ -107,17 +107,10 @@ export function pausedCollection(subscription: Stripe.Subscription): string | nu
 export const pausedCollections: readonly string[] = ['keep_as_draft', 'mark_uncollectible', 'void']
 
 /** The events that say "look again". */
-export type SubscriptionEventType =
-  | 'customer.subscription.created'
-  | 'customer.subscription.updated'
-  | 'customer.subscription.deleted'
-  | 'customer.subscription.paused'
-  | 'customer.subscription.resumed'
-  | 'customer.subscription.pending_update_applied'
-  | 'customer.subscription.pending_update_expired'
+export type SubscriptionEventType = (typeof subscriptionEventTypes)[number]
 
 /** The same, as a list. */
-export const subscriptionEventTypes: readonly SubscriptionEventType[] = Object.freeze([
+export const subscriptionEventTypes = Object.freeze([
   'customer.subscription.created',
   'customer.subscription.updated',
   'customer.subscription.deleted',
@@ -125,4 +118,4 @@ export const subscriptionEventTypes: readonly SubscriptionEventType[] = Object.f
   'customer.subscription.resumed',
   'customer.subscription.pending_update_applied',
   'customer.subscription.pending_update_expired',
-] satisfies SubscriptionEventType[])
+] as const)

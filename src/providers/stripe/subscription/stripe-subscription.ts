@@ -29,6 +29,7 @@ import {
   type StripeSubscriptionOptions,
   type SubscriptionHint,
 } from './options.ts'
+import { unlessRefused } from './pages.ts'
 import { planKey } from './plan-set.ts'
 import { embeddedPrice, priceIds } from './prices.ts'
 import {
@@ -87,20 +88,11 @@ export interface StripeSubscription {
  */
 export function stripeSubscription(options: StripeSubscriptionOptions): StripeSubscription {
   checkSubscriptionOptions(options)
-  const claimed = (hint: SubscriptionHint): Resolution =>
-    options.claims === undefined || options.claims(hint)
-      ? orderId(hint.id)
-      : // without its mark it may be ours all the same: it had one before, or got one since
-        waitFor([name('subscription', hint.id)])
   return Object.freeze({
     workflow: subscriptionStates,
     types: subscriptionEventTypes,
-    mirror: mirrorOf(options, claimed),
-    invoices: foreignSoon<InvoiceLike>((invoice) => {
-      const id = subscriptionOf(invoice)
-      if (id === null) return notOurs('it bills no subscription')
-      return claimed({ id, metadata: subscriptionMetadataOf(invoice) })
-    }),
+    mirror: mirrorOf(options),
+    invoices: foreignSoon<InvoiceLike>((invoice) => billedOrder(options, invoice)),
     invoicePayments: foreignSoon<InvoicePaymentLike>(({ invoice }) =>
       waitFor([name('invoice', invoice)]),
     ),
@@ -108,20 +100,25 @@ export function stripeSubscription(options: StripeSubscriptionOptions): StripeSu
   })
 }
 
-function mirrorOf(
-  options: StripeSubscriptionOptions,
-  claimed: (hint: SubscriptionHint) => Resolution,
-): SubscriptionMirror {
+function claimed(options: StripeSubscriptionOptions, hint: SubscriptionHint): Resolution {
+  if (options.claims === undefined || options.claims(hint)) return orderId(hint.id)
+  // without its mark it may be ours all the same: it had one before, or got one since
+  return waitFor([name('subscription', hint.id)])
+}
+
+function billedOrder(options: StripeSubscriptionOptions, invoice: InvoiceLike): Resolution {
+  const id = subscriptionOf(invoice)
+  if (id === null) return notOurs('it bills no subscription')
+  return claimed(options, { id, metadata: subscriptionMetadataOf(invoice) })
+}
+
+function mirrorOf(options: StripeSubscriptionOptions): SubscriptionMirror {
   return Object.freeze({
     ...foreignSoon<Stripe.Subscription | Stripe.Invoice>((object) => {
-      if (object.object === 'invoice') {
-        const billed = subscriptionOf(object)
-        if (billed === null) return notOurs('it bills no subscription')
-        return claimed({ id: billed, metadata: subscriptionMetadataOf(object) })
-      }
+      if (object.object === 'invoice') return billedOrder(options, object)
       const { id, metadata, items } = object
       const hint = { id, metadata: metadata ?? {} }
-      const resolution = claimed(hint)
+      const resolution = claimed(options, hint)
       if (resolution.kind !== 'wait' || !isUnmarked(options, hint)) return resolution
       const hasPlan = recordsIn({ ...items }, 'data').some(
         (item) => planKey(options.plans, priceIds(embeddedPrice(item)).ids) !== undefined,
@@ -154,12 +151,8 @@ async function fetchWithBuyer(
     // `decide` reports what the app's own functions throw.
     return found
   }
-  const buyer = await fetchSessionBuyer(input.api, found.id).catch(
-    (error: { statusCode?: number }) => {
-      // Reading Checkout Sessions is an optional permission here.
-      if (error.statusCode !== 403) throw error
-    },
-  )
+  // Reading Checkout Sessions is an optional permission here.
+  const buyer = await unlessRefused(fetchSessionBuyer(input.api, found.id), [403])
   return { ...found, ...(buyer && { buyer: { metadata: buyer.metadata } }) }
 }
 

@@ -4,6 +4,7 @@
  * middle; the invoices do.
  */
 import type Stripe from 'stripe'
+import { recordIn, recordsIn } from '../records/json-fields.ts'
 import { subscriptionOf } from '../stripe-names.ts'
 import { garbage, pagesOf, type PageParameters } from './pages.ts'
 
@@ -50,23 +51,14 @@ function isPaid({ status, total }: Stripe.Invoice): boolean {
   return status === 'paid' && total > 0
 }
 
-/** What is read of an invoice's lines: older ones may have none. */
-interface BilledLike {
-  readonly lines?: {
-    readonly data?: readonly ({
-      readonly period?: { readonly start?: unknown; readonly end?: unknown } | null
-    } | null)[]
-  } | null
-}
-
 /** The period that an invoice opens: the one that it bills, or follows where it bills what was used before. */
 function startOf(invoice: Stripe.Invoice | null): number | null {
   if (invoice === null) return null
   const { created } = invoice
   if (!isMoment(created)) throw garbage(path, 'an invoice has no timestamp')
-  const lines = (invoice as BilledLike).lines?.data
-  const starts = (Array.isArray(lines) ? lines : []).flatMap((line) => {
-    const { start, end } = line?.period ?? {}
+  const lines = recordsIn(recordIn({ ...invoice }, 'lines') ?? {}, 'data')
+  const starts = lines.flatMap((line) => {
+    const { start, end } = recordIn(line, 'period') ?? {}
     return [isMoment(end) && end <= created ? end : start].filter(isMoment)
   })
   return starts.length === 0 ? created : Math.max(...starts)
