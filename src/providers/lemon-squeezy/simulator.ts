@@ -90,12 +90,8 @@ export class LemonSqueezySimulator extends SimulatedAccount implements SellerSim
     const to = variant_id === undefined ? undefined : String(variant_id)
     const isFree = disable_prorations === true || !item
     const paid = isFree || !invoice_immediately || this.cardsWork
-    const changes: Record<string, unknown> = {}
-    this.billing(!invoice_immediately, () =>
-      Object.assign(
-        changes,
-        this.#replaceItem(id, Number(quantity), to, isFree ? undefined : paid),
-      ),
+    const changes: Record<string, unknown> = this.billing(!invoice_immediately, () =>
+      this.#replaceItem(id, Number(quantity), to, isFree ? undefined : paid),
     )
     if (!item) changes['first_subscription_item'] = null
     if (to && subscription['status'] === 'active') changes['renews_at'] = this.#periods.get(id)?.end

@@ -3,7 +3,6 @@ import type { SellerSimulator, SimulatedRequest } from '../../billing/rules/simu
 import { fieldOf } from '../define-source.ts'
 import type { Json } from '../seller/newest-first.ts'
 import { pageSize, partsOfRequest, Rejection, type Row } from '../seller/simulated-account.ts'
-import { periodFrom } from '../seller/translate.ts'
 import { SimulatedVendor, type Billed, type Order } from './simulated-vendor.ts'
 
 const rejection = (code: string, status = 400): Rejection =>
@@ -46,13 +45,8 @@ export class PaddleSimulator extends SimulatedVendor implements SellerSimulator 
     const unbilled = this.takeUnbilled<Order['items'][number]>(id)
     this.addUnbilled(id, unbilled)
     const { details } = this.draft({ items: [...subscription.items, ...unbilled] })
-    const ends_at = periodFrom(String(starts_at), {
-      unit:
-        fieldOf(subscription.items[0], 'price.billing_cycle.interval') === 'year'
-          ? 'year'
-          : 'month',
-      count: 1,
-    }).end
+    const unit = fieldOf(subscription.items[0], 'price.billing_cycle.interval')
+    const ends_at = this.period(unit, String(starts_at)).end
     const next_transaction = { billing_period: { starts_at, ends_at }, details, adjustments: [] }
     return { ...subscription, next_transaction }
   }

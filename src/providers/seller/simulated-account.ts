@@ -73,9 +73,9 @@ export abstract class SimulatedAccount {
   /** What the provider will do next with a subscription by itself, such as a renewal or a retry. */
   protected abstract nextWork(subscription: Row): ScheduledWork | undefined
 
-  /** A calendar year or month that starts now. */
-  protected period(unit: unknown): Period {
-    return periodFrom(this.now(), { unit: unit === 'year' ? 'year' : 'month', count: 1 })
+  /** A calendar year or month that starts now, or at `start`. */
+  protected period(unit: unknown, start: string = this.now()): Period {
+    return periodFrom(start, { unit: unit === 'year' ? 'year' : 'month', count: 1 })
   }
 
   /** The share of a period that is left. */
@@ -85,11 +85,11 @@ export abstract class SimulatedAccount {
   }
 
   /** Makes a change that is billed with the next bill if `isLater`, and otherwise as `proratesLater` says. */
-  protected billing(isLater: boolean, change: () => void): void {
+  protected billing<T>(isLater: boolean, change: () => T): T {
     const { proratesLater } = this
     this.proratesLater ||= isLater
     try {
-      change()
+      return change()
     } finally {
       this.proratesLater = proratesLater
     }
