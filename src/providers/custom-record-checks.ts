@@ -2,6 +2,7 @@
  * What functions of the user's return, held to what records, events and facts can be: nothing that could
  * not be true, or could not be kept, gets past here.
  */
+import { isRecord } from '../core/json-values.ts'
 import type {
   Fact,
   MadeEvent,
@@ -46,7 +47,7 @@ export interface CustomEvent {
  */
 export function checkedPage(query: RecordQuery, page: CustomPage): RecordPage {
   const where = `list of ${query.kind}`
-  if (!isObject(page) || !Array.isArray(page.records)) {
+  if (!isRecord(page) || !Array.isArray(page.records)) {
     throw garbage(where, 'it must return { records, next }')
   }
   const next = page.next ?? null
@@ -76,7 +77,7 @@ export function checkedRecord(
   found: CustomRecord,
 ): ProviderRecord {
   const where = `a record of kind ${asked.kind}`
-  if (!isObject(found)) throw garbage(where, 'it must be { id, createdAt, object }')
+  if (!isRecord(found)) throw garbage(where, 'it must be { id, createdAt, object }')
   const { id, createdAt, object } = found
   if (keepableName(id) === undefined)
     throw garbage(where, 'its id must be a string up to 255 bytes')
@@ -85,7 +86,7 @@ export function checkedRecord(
   if (!(createdAt instanceof Date) || Number.isNaN(createdAt.getTime())) {
     throw garbage(where, 'createdAt must be a date')
   }
-  if (!isObject(object)) throw garbage(where, 'object must be the JSON of the record')
+  if (!isRecord(object)) throw garbage(where, 'object must be the JSON of the record')
   const { kind, account } = asked
   return { kind, id, createdAt, account, object: plainJson(where, object) }
 }
@@ -109,7 +110,7 @@ export function checkedEvents(
     }
     if (known.has(eventId)) throw garbage(where, 'two events of one type need a fact each')
     known.add(eventId)
-    if (!isObject(body)) throw garbage(where, 'body must be the JSON of the event')
+    if (!isRecord(body)) throw garbage(where, 'body must be the JSON of the event')
     return {
       eventId,
       eventType: type,
@@ -175,11 +176,8 @@ function checkNames(where: string, fact: Fact): void {
   if (judgedBy === undefined) return
   const reference: unknown = judgedBy
   const isReference =
-    isObject(reference) &&
-    ['kind', 'id', 'account'].every(
-      (field) =>
-        keepableName((reference as Readonly<Record<string, unknown>>)[field]) !== undefined,
-    )
+    isRecord(reference) &&
+    ['kind', 'id', 'account'].every((field) => keepableName(reference[field]) !== undefined)
   if (!isReference) throw garbage(where, 'judgedBy must be { kind, id, account }')
 }
 
@@ -192,7 +190,7 @@ function called<T>(where: string, make: () => readonly T[]): readonly T[] {
     throw new RecordsError('garbage', `customRecords(): ${where} failed (${named})`, { cause })
   }
   const returned: unknown = made
-  if (!Array.isArray(returned) || !returned.every(isObject)) {
+  if (!Array.isArray(returned) || !returned.every(isRecord)) {
     throw garbage(where, 'it must return an array of objects')
   }
   return made
@@ -207,10 +205,6 @@ function plainJson(where: string, object: object): Readonly<Record<string, unkno
       cause,
     })
   }
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function garbage(where: string, what: string): RecordsError {

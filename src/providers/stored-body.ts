@@ -4,15 +4,10 @@
  */
 import { Buffer, isUtf8 } from 'node:buffer'
 import { freezeJson } from '../workflow/any-event.ts'
-import { parse, readBody, type BodyProblem } from './body.ts'
+import { parse, readBody, type BodyLimits, type BodyProblem } from './body.ts'
 
 /** How large a body's structure may be. */
-export interface StoredBodyLimits {
-  /** Objects and arrays inside one another. */
-  readonly depth: number
-  /** Members of all objects together. */
-  readonly keys: number
-}
+export type StoredBodyLimits = Readonly<Record<keyof BodyLimits, number>>
 
 /** The frozen object in the bytes, or why there is none. */
 export type StoredBody =

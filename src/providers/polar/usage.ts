@@ -99,11 +99,7 @@ function creditTo(meter: string | undefined, fields: unknown): number {
 /** Only the order of a cycle bills usage. */
 async function invoiced(
   api: RestApi,
-  {
-    subscription: subscription_id,
-    since,
-    meter,
-  }: { subscription: string; since: string; meter?: ProviderMeter<Counted> },
+  { subscription: subscription_id, since, meter }: Parameters<typeof polarUsage.invoiced>[1],
 ): Promise<InvoicedUsage[]> {
   const listed = await allPages(
     api,
