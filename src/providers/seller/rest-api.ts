@@ -45,7 +45,8 @@ export class RestError extends Error {
 
   constructor(request: string, response?: Response, text = '', fixes: RestSettings['fixes'] = {}) {
     const status = response?.status ?? 0
-    const reason = reasonOf(text)
+    const body = parseJson(Buffer.from(text))
+    const reason = reasonOf(body)
     const usual = [401, 403, 404].includes(status)
       ? ": check the API key's account, environment and permissions"
       : ''
@@ -54,15 +55,14 @@ export class RestError extends Error {
       `${request} ${response ? `returned ${status}${reason && ` (${reason})`}` : 'got no response'}${fix}`,
     )
     this.reason = reason
-    this.detail = detailOf(text)
+    this.detail = detailOf(body)
     this.status = status
     this.retryAfterMs = Number(response?.headers.get('retry-after')) * 1000 || null
   }
 }
 
 /** The provider's error code or the rejected field. Its prose is left out, because it can quote the buyer's data. */
-function reasonOf(text: string): string {
-  const body = parseJson(Buffer.from(text))
+function reasonOf(body: unknown): string {
   const reason = [
     'errors.0.source.pointer',
     'detail.0.loc',
@@ -81,8 +81,7 @@ function reasonOf(text: string): string {
   return reason ?? ''
 }
 
-function detailOf(text: string): string | undefined {
-  const body = parseJson(Buffer.from(text))
+function detailOf(body: unknown): string | undefined {
   return [
     'error.errors.0.message',
     'error.detail',
