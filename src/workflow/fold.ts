@@ -6,8 +6,7 @@
 import { PermanentError } from '../core/errors.ts'
 import { isPseudonym } from '../core/recorded-text.ts'
 import { printable } from './checked-text.ts'
-import type { EffectView, FoldContext } from './fold-context.ts'
-import { noOperations, viewEffects } from './fold-context.ts'
+import { noOperations, viewEffects, type FoldContext } from './fold-context.ts'
 import { contradictionOutcome, deferredOutcome, plainOutcome, type At } from './fold-outcomes.ts'
 import { applyExtras, extrasOf } from './extras.ts'
 import { finding } from './finding-kinds.ts'
@@ -51,7 +50,8 @@ export function foldOrder(
   const undone: Undone = { failures, asks }
   const [only] = claims
   if (only !== undefined && claims.length === 1) {
-    const outcome = attempt(ledger, only, context, context.allocate(only.event), undone)
+    const at = { decisionId: context.allocate(only.event), claim: only, ledger }
+    const outcome = attempt(at, context, undone)
     return { outcomes: outcome === null ? [] : [outcome], failures, asks }
   }
   const decided: Outcome[] = []
@@ -62,7 +62,7 @@ export function foldOrder(
     for (const claim of waiting) {
       const id = ids.get(claim) ?? context.allocate(claim.event)
       ids.set(claim, id)
-      const outcome = attempt(ledger, claim, context, id, undone)
+      const outcome = attempt({ decisionId: id, claim, ledger }, context, undone)
       deferred.delete(claim)
       if (outcome?.kind === 'deferred') deferred.set(claim, { outcome, version: ledger.version })
       else if (outcome !== null) {
@@ -95,16 +95,11 @@ interface Undone {
 }
 
 /** One try. An event that throws leaves no trace: not even the order that it would have opened. */
-function attempt(
-  ledger: OrderLedger,
-  claim: Claim,
-  context: FoldContext,
-  decisionId: bigint,
-  { failures, asks }: Undone,
-): Outcome | null {
+function attempt(at: At, context: FoldContext, { failures, asks }: Undone): Outcome | null {
+  const { claim, ledger } = at
   const { stored, workflow, state, version, sourceId, provider, providerAccount } = ledger
   try {
-    return decideOne(ledger, claim, context, decisionId)
+    return decideOne(at, context)
   } catch (error) {
     if (error === needsAnswer) asks.push(claim)
     else failures.push({ claim, error })
@@ -137,15 +132,10 @@ function inOrder(outcomes: readonly Outcome[], ledgers: readonly OrderLedger[]):
   }))
 }
 
-function decideOne(
-  ledger: OrderLedger,
-  claim: Claim,
-  context: FoldContext,
-  decisionId: bigint,
-): Outcome {
+function decideOne(at: At, context: FoldContext): Outcome {
+  const { claim, ledger } = at
   const { event, candidate } = claim
   const { workflow } = candidate
-  const at = { decisionId, claim, ledger }
   // an order that does not exist belongs to no workflow yet, whichever event named it first
   if (ledger.stored && ledger.workflow !== workflow.name) {
     const about = `event:${event.key}`
@@ -183,7 +173,7 @@ function decideOne(
   }
   const { version, stored } = ledger
   open(ledger, claim)
-  const outcome = answer(ledger, claim, context, decisionId, stored ? version : null)
+  const outcome = answer(at, context, stored ? version : null)
   if (outcome.rebinds && ledger.sourceId !== event.sourceId)
     open(Object.assign(ledger, { sourceId: null }), claim)
   if (stored || outcome.unopened !== true) return outcome
@@ -234,14 +224,8 @@ function nameOfOther(
   return null
 }
 
-function answer(
-  ledger: OrderLedger,
-  claim: Claim,
-  context: FoldContext,
-  decisionId: bigint,
-  versionBefore: bigint | null,
-): Outcome {
-  const at = { decisionId, claim, ledger }
+function answer(at: At, context: FoldContext, versionBefore: bigint | null): Outcome {
+  const { claim } = at
   const { handler } = claim.candidate
   const { mirror, gather } = claim.inputs ?? {}
   const isUnfetched = mirror === undefined && gather === undefined
@@ -266,10 +250,9 @@ function answer(
 const needsAnswer = new Error('the provider must be asked')
 
 function decided(at: At, context: FoldContext, shortcut?: Shortcut): Outcome {
-  const { claim, ledger } = at
+  const { claim } = at
   const { workflow, handler } = claim.candidate
-  const effects = viewEffects(ledger.effects, ledger.operations)
-  const input = inputOf(ledger, claim, context, effects)
+  const input = inputOf(at, context)
   const answered: unknown = (shortcut ?? handler).decide(input as never)
   if (answered === undefined && shortcut !== undefined) throw needsAnswer
   const mirrors = handler.mirror !== undefined
@@ -303,10 +286,7 @@ function outcomeOf(at: At, decision: AnyDecision, context: FoldContext): Outcome
   }
 }
 
-function deferral(
-  at: { readonly decisionId: bigint; readonly claim: Claim; readonly ledger: OrderLedger },
-  decision: Extract<AnyDecision, { kind: 'defer' }>,
-): Outcome {
+function deferral(at: At, decision: Extract<AnyDecision, { kind: 'defer' }>): Outcome {
   const missing = isList(decision.missing) ? decision.missing : [decision.missing]
   const names = missing.flatMap((each) => (each.kind === 'name' ? [each.name] : []))
   const customers = missing.flatMap((each) => (each.kind === 'customer' ? [each.id] : []))
@@ -341,12 +321,7 @@ type AnyDecideInput = Omit<DecideInput, 'evidence'> & {
   readonly current?: unknown
 }
 
-function inputOf(
-  ledger: OrderLedger,
-  claim: Claim,
-  context: FoldContext,
-  effects: readonly EffectView[],
-): AnyDecideInput {
+function inputOf({ claim, ledger }: At, context: FoldContext): AnyDecideInput {
   const order: Order = Object.freeze({
     id: ledger.id,
     workflow: ledger.workflow,
@@ -361,7 +336,7 @@ function inputOf(
     event: claim.body,
     order,
     payments: Object.freeze(ledger.payments.map((payment) => Object.freeze({ ...payment }))),
-    effects,
+    effects: viewEffects(ledger.effects, ledger.operations),
     operations:
       ledger.operations.length === 0 ? noOperations : Object.freeze([...ledger.operations]),
     entitlements: Object.freeze(entitlements),

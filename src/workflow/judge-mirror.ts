@@ -16,15 +16,15 @@ export function judgeMirror(judged: Judged): Outcome {
   const change = sortChange(judged)
   const { ledger, decision, workflow } = change
   const to = decision.to ?? ledger.state
-  const at: At = { decisionId: change.decisionId, claim: change.claim, ledger }
   const findings = flagged(judged)
   const settles = settled(judged)
   const money = checkMoney(change)
-  if (money.kind === 'contradicted') return contradictionOutcome(at, money.reason, money.findings)
-  if (money.kind === 'missing') return deferredOutcome(at, { description: money.description })
+  if (money.kind === 'contradicted')
+    return contradictionOutcome(change, money.reason, money.findings)
+  if (money.kind === 'missing') return deferredOutcome(change, { description: money.description })
   if (change.fresh.length === 0 && isNoChange(change, to)) {
     const reason = `unchanged: ${workflow.name} is ${to}`
-    return { ...plainOutcome(at, 'absorbed', reason), findings, settles }
+    return { ...plainOutcome(change, 'absorbed', reason), findings, settles }
   }
   return { ...applyChanges(change, to, [...findings, ...money.findings]), settles }
 }

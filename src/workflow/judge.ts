@@ -5,7 +5,7 @@
 import { PermanentError } from '../core/errors.ts'
 import { applyChanges } from './apply-changes.ts'
 import { finding, flaggedFinding } from './finding-kinds.ts'
-import { contradictionOutcome, deferredOutcome, plainOutcome, type At } from './fold-outcomes.ts'
+import { contradictionOutcome, deferredOutcome, plainOutcome } from './fold-outcomes.ts'
 import { checkMoney } from './judge-money.ts'
 import type { FindingDraft, Outcome, PaymentOutcome } from './outcome.ts'
 import { recordedPayment, sortChange, type Judged, type SortedChange } from './sorted-change.ts'
@@ -24,7 +24,7 @@ export function judge(judged: Judged): Outcome {
     change.payment === null ? null : judged.context.payerOf(claim.event.sourceId, change.payment.id)
   if (stolen !== null && stolen !== ledger.id) {
     return contradictionOutcome(
-      at(change),
+      change,
       `payment ${change.payment?.id} is recorded for order ${stolen}`,
       [
         finding('fulfilled_twice', `payment:${claim.event.sourceId}:${change.payment?.id}`, {
@@ -37,25 +37,24 @@ export function judge(judged: Judged): Outcome {
   }
   // check 3: everything exists
   if (change.fresh.length === 0 && !change.paymentIsNew) {
-    return plainOutcome(at(change), 'absorbed', absorbedReason(change))
+    return plainOutcome(change, 'absorbed', absorbedReason(change))
   }
   const findings = [...paidTwice(change), ...flagged(change)]
   // check 4: money
   const money = checkMoney(change)
   if (money.kind === 'contradicted')
-    return contradictionOutcome(at(change), money.reason, money.findings, unapplied(change))
-  if (money.kind === 'missing')
-    return deferredOutcome(at(change), { description: money.description })
+    return contradictionOutcome(change, money.reason, money.findings, unapplied(change))
+  if (money.kind === 'missing') return deferredOutcome(change, { description: money.description })
   // check 5: the transition
   const to = decision.to ?? ledger.state
   if (to !== ledger.state && !(workflow.transitions.get(ledger.state) ?? []).includes(to)) {
     if (isReachable(workflow, ledger.state, to)) {
-      return deferredOutcome(at(change), {
+      return deferredOutcome(change, {
         description: `a state of order ${ledger.id} from which it can be ${to}`,
       })
     }
     return contradictionOutcome(
-      at(change),
+      change,
       `${ledger.state} to ${to} is not permitted`,
       [
         finding('transition_refused', `event:${claim.event.key}`, {
@@ -68,10 +67,6 @@ export function judge(judged: Judged): Outcome {
     )
   }
   return applyChanges(change, to, [...findings, ...money.findings])
-}
-
-function at(change: SortedChange): At {
-  return { decisionId: change.decisionId, claim: change.claim, ledger: change.ledger }
 }
 
 function absorbedReason(change: SortedChange): string {
