@@ -25,9 +25,6 @@ export interface FoldContext {
   readonly outbox: OutboxPort
 }
 
-/** An effect as users see it. */
-export type EffectView = Effect
-
 /**
  * Joins effects with their reversals, whichever came first. A reversal that came before its effect
  * shows as a reversed effect without an amount, so that whoever decides about the effect can know.
@@ -35,13 +32,13 @@ export type EffectView = Effect
 export function viewEffects(
   rows: readonly LedgerEffect[],
   operations: readonly Operation[],
-): readonly EffectView[] {
+): readonly Effect[] {
   const reversals = new Map<string, LedgerEffect>()
   for (const row of rows) {
     if (row.type.endsWith(reversedSuffix))
       reversals.set(`${reversedType(row)}\n${row.reference}`, row)
   }
-  const views: EffectView[] = []
+  const views: Effect[] = []
   for (const row of rows) {
     if (row.type.endsWith(reversedSuffix)) continue
     views.push(

@@ -37,14 +37,12 @@ export interface GrantEnd extends GrantReason {
 }
 
 /** A grant that can be written. */
-export interface CheckedGrant {
+export interface CheckedGrant extends GrantReason {
   readonly id: string
   readonly subject: string
   /** Sorted by name. */
   readonly entitlements: readonly { readonly entitlement: string; readonly quantity: number }[]
   readonly until: Date | null
-  readonly reason: string
-  readonly actor: string
 }
 
 const firstMs = Date.parse('0001-01-01T00:00:00Z')

@@ -100,14 +100,7 @@ export interface LedgerPayment extends Payment {
 }
 
 /** An effect row. A reversal is a row of its own, under the same reference. */
-export interface LedgerEffect {
-  readonly type: string
-  readonly reference: string
-  readonly amount: bigint | null
-  readonly currency: string | null
-  readonly payment: string | null
-  readonly data: Readonly<Record<string, unknown>>
-}
+export type LedgerEffect = Omit<Effect, 'reversed' | 'operations'>
 
 /** An entitlement row: `stated` while it belongs to the set last stated, `active` while the state entitles. */
 export interface LedgerEntitlement extends Entitlement {
@@ -119,10 +112,8 @@ export interface LedgerEntitlement extends Entitlement {
 export const reversedSuffix = ':reversed'
 
 /** A name in the namespace of one source; source 0 and kind `order` is an order's own id. */
-export interface SourceName {
+export interface SourceName extends Name {
   readonly sourceId: number
-  readonly kind: string
-  readonly value: string
 }
 
 /** Returns the map key of a name. */

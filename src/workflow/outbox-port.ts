@@ -16,16 +16,10 @@ export interface OperationRequest {
 }
 
 /** An operation as the commit of its effect writes it. */
-export interface OperationDraft {
+export interface OperationDraft extends Omit<OperationRequest, 'body'> {
   readonly operationId: string
-  readonly destination: string
-  readonly orderId: string
-  readonly effectType: string
-  readonly effectReference: string
-  readonly name: string
   /** The exact bytes; they are never made again. */
   readonly request: Uint8Array
-  readonly whileStates: readonly string[] | null
 }
 
 /** The outbox, as far as deciding is concerned. */

@@ -3,7 +3,7 @@
  */
 import type { Figures } from './decision.ts'
 import type { InboxEvent } from './event.ts'
-import type { LedgerEffect, Name } from './order.ts'
+import type { LedgerEffect, Name, Payment } from './order.ts'
 import type { OperationDraft } from './outbox-port.ts'
 
 /** What became of an event. The first seven are final. */
@@ -47,12 +47,7 @@ export interface FindingDraft {
 }
 
 /** A payment as a decision names it. */
-export interface PaymentOutcome {
-  readonly id: string
-  readonly amount: bigint
-  readonly currency: string
-  readonly applied: boolean
-}
+export type PaymentOutcome = Payment
 
 /** What a deferred event waits for. */
 export interface Wait {

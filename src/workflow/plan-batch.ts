@@ -7,7 +7,6 @@ import type { FoldContext } from './fold-context.ts'
 import type { InboxEvent } from './event.ts'
 import { unopenedOrder } from './opening.ts'
 import { nameKey, type Name, type OrderLedger, type SourceName } from './order.ts'
-import type { OutboxPort } from './outbox-port.ts'
 import type { Outcome } from './outcome.ts'
 import {
   settleWaiting,
@@ -98,7 +97,7 @@ function teach(claim: Claim, names: Map<string, NamedOrder>): void {
 export type Payers = ReadonlyMap<string, string>
 
 /** What folding a batch needs. */
-export interface FoldBatchInput {
+export interface FoldBatchInput extends Pick<FoldContext, 'derive' | 'outbox'> {
   readonly claims: readonly Claim[]
   /** Never modified. Orders that do not exist are absent. */
   readonly ledgers: ReadonlyMap<string, OrderLedger>
@@ -108,8 +107,6 @@ export interface FoldBatchInput {
   readonly payers: Payers
   /** Selects the outcomes that get an entry in `checkpoints`. */
   readonly needsCheckpoint?: (outcome: Outcome) => boolean
-  readonly derive: (orderId: string, name: string) => string
-  readonly outbox: OutboxPort
 }
 
 /** The decisions of a batch. */
