@@ -3,6 +3,7 @@
  * over HTTP are verified and named by their source instead.
  */
 import { fingerprint } from '../core/fingerprint.ts'
+import { isRecord } from '../core/json-values.ts'
 import { freezeJson } from './any-event.ts'
 import type { Environment, EventContent } from './event.ts'
 
@@ -44,8 +45,7 @@ export function factsOfBody(body: object | string): BodyFacts {
 function parsed(text: string): Record<string, unknown> | null {
   try {
     const value: unknown = JSON.parse(text)
-    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
-    return isObject ? (value as Record<string, unknown>) : null
+    return isRecord(value) ? value : null
   } catch {
     return null
   }

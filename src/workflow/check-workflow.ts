@@ -2,7 +2,7 @@
  * What can be said of a workflow before it meets an event. It only warns: each warning names what is
  * probably a mistake, and what to do about it.
  */
-import { nearest } from '../core/nearest.ts'
+import { suggestion } from '../core/unknown-options.ts'
 import { factsOfBody } from './body-event.ts'
 import { checkConfluence, lookText } from './confluence.ts'
 import { isUnsaid } from './history-provider.ts'
@@ -94,9 +94,7 @@ function checkTypes(workflow: Workflow, sends: SentTypes): Found[] {
   const found: Found[] = []
   for (const type of workflow.handlers.keys()) {
     if (known.has(type)) continue
-    const near = nearest(type, known)
-    const hint = near === null ? '' : `, did you mean "${near}"?`
-    found.push(['never_sent', `none of its sources sends "${type}"${hint}`])
+    found.push(['never_sent', `none of its sources sends "${type}"${suggestion(type, known)}`])
   }
   return found
 }

@@ -17,13 +17,12 @@ import type {
   PaymentClaim,
 } from './decision.ts'
 import { checkSends } from './checked-send.ts'
+import { isValidEnd } from './order.ts'
 import type { OutboxPort } from './outbox-port.ts'
 import type { Workflow } from './workflow.ts'
 
 const kinds = ['fulfill', 'move', 'reverse', 'mirror', 'skip', 'defer', 'contradict']
 const maxAmount = 2n ** 63n - 1n
-const firstMs = Date.parse('0001-01-01T00:00:00Z')
-const endMs = Date.parse('+010000-01-01T00:00:00Z')
 
 /** What a decision is held to besides its workflow. */
 export interface DecisionContext {
@@ -128,13 +127,11 @@ function checkMissing(
       keyText(missing.id, 'customer to be linked')
       return
     case 'effect':
+    case 'operation':
       declared(workflow.name, 'effect', missing.type, workflow.effects)
       return
     case 'state':
       for (const state of missing.states) declared(workflow.name, 'state', state, workflow.states)
-      return
-    case 'operation':
-      declared(workflow.name, 'effect', missing.type, workflow.effects)
       return
     default:
       throw new PermanentError(
@@ -249,10 +246,7 @@ function checkEntitlement(claim: EntitlementClaim, where: string): void {
     throw new PermanentError(`${where}: a quantity must be a positive integer`)
   }
   const until: unknown = claim.validUntil ?? null
-  if (
-    until !== null &&
-    !(until instanceof Date && until.getTime() >= firstMs && until.getTime() < endMs)
-  ) {
+  if (until !== null && !isValidEnd(until)) {
     throw new PermanentError(`${where}: validUntil must be a Date of the years 1 to 9999`)
   }
 }

@@ -3,7 +3,7 @@
  * be a call that is never made, or made for nobody: the event ends dead instead, with the nearest known name.
  */
 import { PermanentError } from '../core/errors.ts'
-import { nearest } from '../core/nearest.ts'
+import { suggestion } from '../core/unknown-options.ts'
 import { declared, keyText, printable } from './checked-text.ts'
 import type { AnyEffectClaim, Send } from './decision.ts'
 import type { OutboxPort } from './outbox-port.ts'
@@ -53,10 +53,8 @@ function checkDestination(
   if (typeof to === 'string' && isDeclared && outbox.known(to)) return
   const shown = printable(String(to).slice(0, 80))
   const whose = isDeclared ? 'no destination is named' : 'the workflow declares no destination'
-  const near = nearest(shown, isDeclared ? outbox.names() : (workflow.destinations ?? []))
-  throw new PermanentError(
-    `${at}: ${whose} "${shown}"${near === null ? '' : `, did you mean "${near}"?`}`,
-  )
+  const hint = suggestion(shown, isDeclared ? outbox.names() : (workflow.destinations ?? []))
+  throw new PermanentError(`${at}: ${whose} "${shown}"${hint}`)
 }
 
 function checkStates(states: unknown, workflow: Workflow, at: string): void {

@@ -3,7 +3,7 @@
  * it is a PermanentError: the event ends dead with a reason that names the culprit.
  */
 import { PermanentError } from '../core/errors.ts'
-import { nearest } from '../core/nearest.ts'
+import { suggestion } from '../core/unknown-options.ts'
 
 /** The longest order id or name, in UTF-8 bytes: index keys stay far below PostgreSQL's limit. */
 export const maxKeyBytes = 255
@@ -48,8 +48,7 @@ export function declared(
   names: ReadonlyMap<string, unknown>,
 ): void {
   if (typeof value === 'string' && names.has(value)) return
-  const near = nearest(String(value).slice(0, 80), names.keys())
-  const hint = near === null ? '' : `, did you mean "${near}"?`
+  const hint = suggestion(String(value).slice(0, 80), names.keys())
   const shown = printable(String(value).slice(0, 80))
   throw new PermanentError(`workflow ${workflow} declares no ${what} "${shown}"${hint}`)
 }

@@ -94,12 +94,6 @@ export function finding(kind: FindingKind, about: string, figures: Figures): Fin
 export function flaggedFinding(kind: string, about: string, figures: Figures): FindingDraft {
   const known = Object.hasOwn(kinds, kind)
     ? kinds[kind as FindingKind]
-    : { class: 'contradiction', severity: 'medium' }
-  return {
-    kind,
-    class: known.class as FindingDraft['class'],
-    severity: known.severity as FindingDraft['severity'],
-    about,
-    figures,
-  }
+    : ({ class: 'contradiction', severity: 'medium' } as const)
+  return { kind, ...known, about, figures }
 }

@@ -14,7 +14,7 @@ import { judge } from './judge.ts'
 import { appliedBefore, judgeMirror, withEvidence } from './judge-mirror.ts'
 import type { Name, Order, OrderLedger } from './order.ts'
 import { checkedDecision } from './checked-decision.ts'
-import type { AnyDecision, Missing } from './decision.ts'
+import type { AnyDecision } from './decision.ts'
 import { describeMissing } from './describe-missing.ts'
 import type { Outcome } from './outcome.ts'
 import { looks, type Claim } from './resolve-event.ts'
@@ -287,7 +287,7 @@ function outcomeOf(at: At, decision: AnyDecision, context: FoldContext): Outcome
 }
 
 function deferral(at: At, decision: Extract<AnyDecision, { kind: 'defer' }>): Outcome {
-  const missing = isList(decision.missing) ? decision.missing : [decision.missing]
+  const missing = [decision.missing].flat()
   const names = missing.flatMap((each) => (each.kind === 'name' ? [each.name] : []))
   const customers = missing.flatMap((each) => (each.kind === 'customer' ? [each.id] : []))
   for (const id of customers) requireNamed(at.claim, id)
@@ -310,10 +310,6 @@ function requireNamed({ candidate, event, inputs }: Claim, id: string): void {
       ? `${where}: decide waits for customer ${printable(id)} to be linked, but it already is: use customer.subject`
       : `${where}: decide waits for customer ${printable(id)} to be linked, which the handler's \`customer\` does not name`,
   )
-}
-
-function isList(missing: Missing | readonly Missing[]): missing is readonly Missing[] {
-  return Array.isArray(missing)
 }
 
 type AnyDecideInput = Omit<DecideInput, 'evidence'> & {

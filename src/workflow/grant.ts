@@ -5,6 +5,7 @@ import { warnUnknown } from '../core/unknown-options.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { nameFlaw, reasonFlaw } from '../core/recorded-text.ts'
 import { keyText, printable } from './checked-text.ts'
+import { isValidEnd } from './order.ts'
 
 /** One thing that is given away: its name, or its name with a quantity. */
 export type GrantedEntitlement =
@@ -45,9 +46,6 @@ export interface CheckedGrant extends GrantReason {
   readonly until: Date | null
 }
 
-const firstMs = Date.parse('0001-01-01T00:00:00Z')
-const endMs = Date.parse('+010000-01-01T00:00:00Z')
-
 /**
  * The grant, checked. `newId` names it where the request does not.
  *
@@ -68,7 +66,8 @@ export function checkedGrant(given: GrantRequest, newId: () => string): CheckedG
     if (quantities.has(name)) throw invalid(`the entitlement "${printable(name)}" is named twice`)
     quantities.set(name, quantity)
   }
-  if (until !== null && !isDate(until)) throw invalid('until must be a Date of the years 1 to 9999')
+  if (until !== null && !isValidEnd(until))
+    throw invalid('until must be a Date of the years 1 to 9999')
   return {
     id: id === undefined ? newId() : key(id, 'id of the grant'),
     subject: key(subject, 'subject of the grant'),
@@ -106,10 +105,6 @@ function key(value: unknown, what: string): string {
   } catch (error) {
     throw invalid(error instanceof Error ? error.message : `the ${what} is not valid`)
   }
-}
-
-function isDate(value: unknown): boolean {
-  return value instanceof Date && value.getTime() >= firstMs && value.getTime() < endMs
 }
 
 function invalid(message: string): HookledgerError {

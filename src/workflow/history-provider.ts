@@ -4,13 +4,12 @@
  * made, and the end must be the same.
  */
 import { PermanentError } from '../core/errors.ts'
-import { toJson } from '../core/json.ts'
-import { anyEvent, freezeJson } from './any-event.ts'
+import { anyEvent } from './any-event.ts'
 import type { BodyFacts } from './body-event.ts'
 import type { InboxEvent } from './event.ts'
 import { lookedObject } from './looked-object.ts'
 import type { Name } from './order.ts'
-import type { PlayProvider } from './play-answers.ts'
+import { readBack, type PlayProvider } from './play-answers.ts'
 import type { AnyHandler, History, Workflow } from './workflow.ts'
 
 /** When a look is made: after everything has happened, or as soon as an event has come. */
@@ -103,12 +102,7 @@ function isOf(body: unknown, { value }: Name): boolean {
 
 /** What a history says, by its keys: frozen once, however often it is played. */
 function plainOf(values: Readonly<Record<string, unknown>> = {}): ReadonlyMap<string, unknown> {
-  return new Map(
-    Object.entries(values).map(([key, value]) => [
-      key,
-      freezeJson(JSON.parse(toJson(value ?? null)) as unknown),
-    ]),
-  )
+  return new Map(Object.entries(values).map(([key, value]) => [key, readBack(value ?? null)]))
 }
 
 function textOf({ kind, value }: Name): string {

@@ -108,6 +108,14 @@ export interface LedgerEntitlement extends Entitlement {
   readonly grantedBy: bigint | null
 }
 
+const firstMs = Date.parse('0001-01-01T00:00:00Z')
+const endMs = Date.parse('+010000-01-01T00:00:00Z')
+
+/** Whether an entitlement can end then: it is a Date of the years 1 to 9999. */
+export function isValidEnd(value: unknown): boolean {
+  return value instanceof Date && value.getTime() >= firstMs && value.getTime() < endMs
+}
+
 /** The suffix of the effect type under which the reversal of an effect is recorded. */
 export const reversedSuffix = ':reversed'
 

@@ -183,7 +183,7 @@ export class PlayAnswers {
 }
 
 /** As it is read back from a database: plain JSON, and nobody else's to change. */
-function readBack(found: unknown): unknown {
+export function readBack(found: unknown): unknown {
   return found === undefined ? undefined : freezeJson(JSON.parse(toJson(found)) as unknown)
 }
 

@@ -3,7 +3,8 @@
  * stops the start with the name of the culprit and the nearest known one.
  */
 import { HookledgerError } from '../core/errors.ts'
-import { nearest } from '../core/nearest.ts'
+import { isRecord } from '../core/json-values.ts'
+import { suggestion } from '../core/unknown-options.ts'
 import type { AnyHandler, EffectOptions, History, MirrorLook, StateOptions } from './workflow.ts'
 
 /** Declared states or effects, with their options checked. */
@@ -81,10 +82,7 @@ export function historiesOf(
     ])
     for (const part of ['present', 'gathered', 'customers'] as const) {
       const values: unknown = history[part]
-      if (
-        values !== undefined &&
-        (typeof values !== 'object' || values === null || Array.isArray(values))
-      )
+      if (values !== undefined && !isRecord(values))
         invalid(`${where}, history "${name}": ${part} must be an object`)
     }
     if (
@@ -152,8 +150,7 @@ export function checkOptions(where: string, options: object, known: readonly str
     invalid(`${where}: its options must be an object`)
   for (const key of Object.keys(options)) {
     if (known.includes(key)) continue
-    const near = nearest(key, known)
-    invalid(`${where}: unknown option "${key}"${near === null ? '' : `, did you mean "${near}"?`}`)
+    invalid(`${where}: unknown option "${key}"${suggestion(key, known)}`)
   }
 }
 
@@ -171,8 +168,7 @@ export function checkKnown(
   known: ReadonlyMap<string, unknown>,
 ): void {
   if (known.has(value)) return
-  const near = nearest(String(value), known.keys())
-  invalid(`${where}: unknown ${what} "${value}"${near === null ? '' : `, did you mean "${near}"?`}`)
+  invalid(`${where}: unknown ${what} "${value}"${suggestion(String(value), known.keys())}`)
 }
 
 /** Checks what names a workflow, source, state or effect. */
