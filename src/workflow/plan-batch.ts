@@ -142,8 +142,7 @@ export function foldBatch(input: FoldBatchInput): FoldedBatch {
     if (first === undefined) continue
     // an order that does not exist and that no event may open: its events wait for the app to open it
     const ledger = after.get(orderId) ?? unopenedOrder(orderId, first.candidate.workflow)
-    for (const { candidate } of claims)
-      if (candidate.workflow.name === ledger.workflow) adoptRenames(ledger, candidate.workflow)
+    for (const { candidate } of claims) adoptRenames(ledger, candidate.workflow)
     const result = foldOrder(ledger, claims, context, (outcome) => {
       if (input.needsCheckpoint?.(outcome) === true)
         checkpoints.set(outcome.event, snapshotOf(ledger))

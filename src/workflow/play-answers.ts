@@ -119,11 +119,9 @@ export class PlayAnswers {
     if (isFinal(kind) && evidence['fetch'] !== undefined) look.applied = look.answer?.number ?? 0n
   }
 
-  /** Links a customer with a subject; what it was linked with before, or null. */
-  link(customer: PlayCustomer, subject: string): string | null {
-    const before = this.#links.get(customerKey(customer)) ?? null
+  /** Links a customer with a subject. */
+  link(customer: PlayCustomer, subject: string): void {
     this.#links.set(customerKey(customer), subject)
-    return before
   }
 
   /** The subject that a customer is linked with; null: none. */

@@ -94,11 +94,10 @@ export class PlayRun {
     if (order !== null) this.#work(new Set(this.#inbox.wake([orderKey(order.id)])), now)
   }
 
-  /** Links a customer with a subject, and works off what waited for it; answers what it was linked with. */
-  link(customer: PlayCustomer, subject: string, now: Date): string | null {
-    const before = this.#answers.link(customer, subject)
+  /** Links a customer with a subject, and works off what waited for it. */
+  link(customer: PlayCustomer, subject: string, now: Date): void {
+    this.#answers.link(customer, subject)
     this.#work(new Set(this.#inbox.wake([customerKey(customer)])), now)
-    return before
   }
 
   /** The subject that a customer is linked with; null: none. */
