@@ -3,7 +3,7 @@
  * that wait or have a finding, and a fixed share of the others, so its cost does not grow with the table.
  */
 import type { ResolvedOrders } from '../../config/orders.ts'
-import { inspectedKinds, inspectOrders, stillHolds, type InspectedOrder } from '../rules/inspect.ts'
+import { inspectedKinds, inspectNow, stillHolds, type InspectedOrder } from '../rules/inspect.ts'
 import { ordersWorkflowName } from '../rules/options.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
@@ -129,11 +129,8 @@ class RowCheck {
   }
 
   #inspect(ids: readonly string[]): Promise<InspectedOrder[]> {
-    const { db } = this.#deps
     this.#run.signal.throwIfAborted()
-    return db.transaction((tx) => inspectOrders(db, tx, this.#orders.rows, ids), {
-      setup: readOnlySetup,
-    })
+    return inspectNow(this.#deps.db, this.#orders.rows, ids)
   }
 
   async #position(name: string): Promise<string> {

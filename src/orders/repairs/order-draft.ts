@@ -101,15 +101,8 @@ async function choose(
   const { name, about } = checkedChoice(typed, choices)
   const held = await orderAsItIs(context, tx, id, writes)
   if (writes) await rows.lock(tx, [id], 'wait')
-  const repair = {
-    ...input,
-    context,
-    tx,
-    held,
-    payments,
-    choices,
-    row: (await rows.read(tx, [id])).get(id),
-  }
+  const row = (await rows.read(tx, [id])).get(id)
+  const repair = { ...input, context, tx, held, choices, row }
   const chosen = { choice: name, refund: null, choices }
   switch (name) {
     case 'provider':
@@ -254,17 +247,9 @@ async function command(
   return change
 }
 
-function fold(
-  { context, tx, finding, answers, decisionId, writes }: Repair,
-  events: readonly MadeEvent[],
-): Promise<ProviderChange> {
-  return providerChange(context, tx, {
-    finding,
-    answers: { ...answers, events },
-    decisionId,
-    writes,
-    lenient: false,
-  })
+function fold(repair: Repair, events: readonly MadeEvent[]): Promise<ProviderChange> {
+  const answers = { ...repair.answers, events }
+  return providerChange(repair.context, repair.tx, { ...repair, answers, lenient: false })
 }
 
 function impossible(message: string): HookledgerError {

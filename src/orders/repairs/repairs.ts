@@ -1,11 +1,10 @@
 /** Connects the repairs of the app's orders to the generic steps: fetching, planning and verifying. */
 import { HookledgerError } from '../../core/errors.ts'
-import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { factText } from '../../repair/findings/ask.ts'
 import { standingOf } from '../../repair/findings/make-draft.ts'
 import { plannedDraft } from '../../repair/findings/planned-draft.ts'
 import type { FeatureRepairs } from '../../repair/findings/ports.ts'
-import { inspectOrders, stillHolds } from '../rules/inspect.ts'
+import { inspectNow, stillHolds } from '../rules/inspect.ts'
 import { factOf } from '../rules/records.ts'
 import { replayDeadPayments } from './dead-payments.ts'
 import { fetchOrderPayments } from './fetch-payments.ts'
@@ -38,23 +37,13 @@ export const orderRepairs: FeatureRepairs = {
   beforeVerifying: replayDeadPayments,
   async hasRefundEnded({ db, orders }, { kind, orderId }) {
     if (orders === null || orderId === null) return false
-    const [inspected] = await db.transaction(
-      (tx) => inspectOrders(db, tx, orders.rows, [orderId]),
-      {
-        setup: readOnlySetup,
-      },
-    )
+    const [inspected] = await inspectNow(db, orders.rows, [orderId])
     const captures = inspected?.facts.captures ?? []
     return stillHolds(kind, inspected) === true && captures.every(({ leaving }) => leaving === 0n)
   },
   async isSettled({ db, orders }, { kind, orderId }) {
     if (orders === null || orderId === null) return null
-    const [inspected] = await db.transaction(
-      (tx) => inspectOrders(db, tx, orders.rows, [orderId]),
-      {
-        setup: readOnlySetup,
-      },
-    )
+    const [inspected] = await inspectNow(db, orders.rows, [orderId])
     const holds = stillHolds(kind, inspected)
     const isAccepted = kind !== 'row_differs' && inspected?.facts.all('acceptance').length
     if (holds === false && isAccepted && inspected?.difference)

@@ -1,6 +1,7 @@
 /** Reads orders beside their rows, and finds what differs. It writes and locks nothing. */
 import { readOrders } from '../../ledger/read-orders.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
+import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { addUnseenRequests } from './requests/open.ts'
 import { approvals, underWay } from './attempts.ts'
@@ -68,6 +69,15 @@ export async function inspectOrders(
     })
   }
   return inspected
+}
+
+/** The same, in a snapshot of its own. */
+export function inspectNow(
+  db: Database,
+  rows: AppRows,
+  ids: readonly string[],
+): Promise<InspectedOrder[]> {
+  return db.transaction((tx) => inspectOrders(db, tx, rows, ids), { setup: readOnlySetup })
 }
 
 /** Whether a finding of this kind still applies. Null if it is not one that these rules open. */
