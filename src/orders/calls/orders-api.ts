@@ -6,8 +6,9 @@ import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { checkAction, warnUnknown } from '../../core/unknown-options.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
-import { readDetails } from './read-details.ts'
+import { readOrders } from '../../ledger/read-orders.ts'
 import { accountToFetch } from '../rules/accounts.ts'
+import { detailsOf, sourceNames } from '../rules/details.ts'
 import { fetchedEvent } from '../rules/events.ts'
 import { OrderFacts, statusOf } from '../rules/facts.ts'
 import {
@@ -18,6 +19,7 @@ import {
 } from '../rules/options.ts'
 import { fetchPayment } from '../rules/records.ts'
 import { idText, namedOrder } from '../rules/routing.ts'
+import { standingOf } from '../rules/rules.ts'
 import {
   awaitCapture,
   isCapturing,
@@ -25,8 +27,11 @@ import {
   type CaptureParts,
 } from '../requests/await-capture.ts'
 import type { RequestKind } from '../rules/requests/facts.ts'
-import { storeRequest } from '../rules/requests/store.ts'
+import { addUnseenRequests } from '../rules/requests/open.ts'
+import { argument, storeRequest } from '../rules/requests/store.ts'
 import type { OrderCancelRequest, OrderMoneyRequest } from '../rules/requests/types.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { within, withTimeout } from '../../runtime/timeout.ts'
 import { keyText } from '../../workflow/checked-text.ts'
@@ -139,6 +144,28 @@ export function createOrders(parts: CaptureParts): Orders {
   })
 }
 
+/** The state is that of the last decision, and the total that of the present row. */
+async function readDetails(
+  setup: ResolvedOrders,
+  on: Database | Executor,
+  given: string,
+): Promise<OrderDetails | null> {
+  if ('transaction' in on)
+    return on.transaction((tx) => readDetails(setup, tx, given), { setup: readOnlySetup })
+  const { rows, schema, nameOf } = setup
+  await rows.shape(on)
+  const id = rows.canonical(given)
+  const order = (await readOrders(schema, on, [id])).get(id)
+  const facts = OrderFacts.of(order)
+  const last = order?.workflow === ordersWorkflowName ? facts.lastChange : undefined
+  if (last === undefined) return null
+  await addUnseenRequests(schema, on, new Map([[id, facts]]))
+  const standing = standingOf(facts, (await rows.read(on, [id])).get(id))
+  const names = await sourceNames({ schema, query: on.query.bind(on) }, nameOf, facts)
+  const reason = last.standing?.reason ?? standing.reason
+  return detailsOf(id, facts, last, { ...standing, reason }, names)
+}
+
 async function confirm(
   parts: CaptureParts,
   orders: ResolvedOrders,
@@ -184,10 +211,11 @@ async function confirm(
     account: account ?? configured.account,
     environment: configured.environment,
   }
+  const onError = (error: unknown): void => report(parts, error)
   const decide = async (event: MadeEvent): Promise<OrderFacts | null> => {
     const keys = await storeMadeEvents(db, 'confirm', namespace, [event])
     for (;;) {
-      const working = parts.workOff(keys).catch((error: unknown) => report(parts, error))
+      const working = parts.workOff(keys).catch(onError)
       await within(Math.max(0, until - performance.now()), working)
       if ((await unfinishedAmong(db, keys)).length === 0) return read()
       if (performance.now() + pollMs >= until) return null
@@ -198,12 +226,7 @@ async function confirm(
   const retry = facts && orders.options.autoCapture === true && retryEvent(id, known, facts)
   if (retry) facts = await decide(retry)
   if (facts !== null && isCapturing(facts))
-    facts = await awaitCapture(parts, orders, {
-      id,
-      until,
-      read,
-      report: (error) => report(parts, error),
-    })
+    facts = await awaitCapture(parts, orders, { id, until, read, report: onError })
   return facts === null ? { outcome: 'pending' } : resultOf(id, facts)
 }
 
@@ -227,12 +250,4 @@ function checked(
   if (!Number.isSafeInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > 60_000)
     throw new Error('timeoutMs must be a whole number from 1 to 60000')
   return { id: idText(id), source, payment: keyText(payment, 'payment'), timeoutMs }
-}
-
-function argument<T>(code: HookledgerError['code'], call: string, check: () => T): T {
-  try {
-    return check()
-  } catch (error) {
-    throw new HookledgerError(code, `orders.${call}: ${(error as Error).message}`)
-  }
 }

@@ -11,9 +11,10 @@ import type { FindingDraft } from '../../workflow/outcome.ts'
 import { requestsOf } from './requests/facts.ts'
 import type { OrderInput } from './decide.ts'
 import type { Report } from './events.ts'
-import { OrderFacts, sum, type PaymentKey } from './facts.ts'
+import { OrderFacts, type PaymentKey } from './facts.ts'
 import { tagKey } from './options.ts'
 import type { ProviderPayment } from './payments.ts'
+import { refundedOf } from './records.ts'
 import type { OrdersSetup, PayingSource } from './setup.ts'
 
 type Sources = ReadonlyMap<string, PayingSource>
@@ -161,10 +162,8 @@ function foreignFinding(
   source: number,
   reason: string,
 ): FindingDraft[] {
-  const { id, amount, metadata, refunds = [] } = payment
-  const refunded = sum(
-    refunds.map((each) => (each.status === 'succeeded' ? each.amount.amount : 0n)),
-  )
+  const { id, amount, metadata } = payment
+  const refunded = refundedOf(payment, 'succeeded')
   if (amount === undefined || !metadata?.[tagKey] || refunded >= amount.amount) return []
   const figures = { order: order.id, payment: id, account: event.source.account, reason }
   return [{ ...finding('foreign_account', `payment:${source}:${id}`, figures), source: 'app' }]

@@ -1,6 +1,7 @@
 /** Derives what hooks and `orders.get` are told about an order. */
 import type { Money } from '../../core/money.ts'
 import type { BuiltInSql } from '../../workflow/built-in.ts'
+import type { SourceIdentity } from '../../workflow/event.ts'
 import { requestsFor, requestsOf } from './requests/facts.ts'
 import { authorizations, paymentStatus, replacedBy } from './attempts.ts'
 import {
@@ -15,11 +16,7 @@ import {
 import type { OrderDetails, OrderPayment, OrderRefund } from './options.ts'
 
 /** A row of the table `sources`. */
-export interface StoredSource {
-  readonly provider: string
-  readonly account: string
-  readonly environment: string
-}
+export type StoredSource = Omit<SourceIdentity, 'name'>
 
 /** The configured names of the order's sources, by id. It reads only those that `known` lacks. */
 export async function sourceNames(

@@ -76,10 +76,11 @@ function isRepair({ event }: BuiltInApplyInput): boolean {
 }
 
 async function hookInput(
-  { rows, schema, sources, nameOf }: OrdersSetup,
+  setup: OrdersSetup,
   { db, order: { id }, effect, ledger, event, send, onCommit }: BuiltInApplyInput,
   whileStates?: readonly OrderState[],
 ): Promise<OrderHookContext> {
+  const { rows, schema, nameOf } = setup
   const facts = OrderFacts.of(ledger)
   const sql: BuiltInSql = {
     schema,
@@ -95,6 +96,6 @@ async function hookInput(
     restoring: effect.data['restoring'] === true,
     outbox: { add: (operation) => send({ ...operation, order: id }, whileStates) },
     onCommit,
-    ...hookRequests({ rows, schema, sources }, appExecutor(db), id),
+    ...hookRequests(setup, appExecutor(db), id),
   }
 }

@@ -6,6 +6,7 @@ import { windowMsOf } from '../../../outbox/promise.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 import type { EffectOptions } from '../../../workflow/workflow.ts'
 import type { StoredSource } from '../details.ts'
+import type { OrdersSetup } from '../setup.ts'
 import type { RequestFacts, Target } from './facts.ts'
 import {
   requestContract,
@@ -13,15 +14,11 @@ import {
   requestOperationId,
   type RequestBody,
 } from './operations.ts'
-import { insertRequest, type RequestStore } from './store.ts'
+import { insertRequest } from './store.ts'
 
-interface Setup extends RequestStore {
-  readonly nameOf: (source: StoredSource) => string
-}
-
-export function requestEffects(setup: Setup): Record<keyof RequestFacts, EffectOptions> {
+export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, EffectOptions> {
   const effect = <Data>(
-    write: (setup: Setup, tx: Executor, order: string, data: Data) => Promise<unknown>,
+    write: (setup: OrdersSetup, tx: Executor, order: string, data: Data) => Promise<unknown>,
   ): EffectOptions => ({
     apply: async ({ db, order, effect: { data } }) =>
       void (await write(setup, appExecutor(db), order.id, data as Data)),
@@ -40,7 +37,7 @@ export function requestEffects(setup: Setup): Record<keyof RequestFacts, EffectO
 }
 
 async function send(
-  setup: Setup,
+  setup: OrdersSetup,
   tx: Executor,
   order: string,
   plan: RequestFacts['requestPlan'],
@@ -56,7 +53,7 @@ async function send(
 
 /** Returns the operation's id, or null if the payment's source cannot make the request. */
 async function sendTo(
-  { schema: s, sources, nameOf }: Setup,
+  { schema: s, sources, nameOf }: OrdersSetup,
   tx: Executor,
   order: string,
   { name: key, kind, rowHash }: RequestFacts['requestPlan'],
@@ -96,7 +93,7 @@ async function sendTo(
 }
 
 async function close(
-  { schema: s }: Setup,
+  { schema: s }: OrdersSetup,
   tx: Executor,
   order: string,
   { name: key, discards }: RequestFacts['requestEnd'],

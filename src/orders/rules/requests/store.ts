@@ -4,17 +4,11 @@ import { suggestion } from '../../../core/unknown-options.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 import { keyText } from '../../../workflow/checked-text.ts'
 import { ordersWorkflowName } from '../options.ts'
-import type { Payments } from '../payments.ts'
 import { idText } from '../routing.ts'
-import { bucketMask, idHashSql, type AppRows } from '../rows.ts'
+import { bucketMask, idHashSql } from '../rows.ts'
+import type { OrdersSetup } from '../setup.ts'
 import { ownKeyPrefix, type Asked, type RequestKind } from './facts.ts'
 import type { OrderMoneyRequest, OrderRequestCalls } from './types.ts'
-
-export interface RequestStore {
-  readonly schema: string
-  readonly rows: AppRows
-  readonly sources: ReadonlyMap<string, { readonly payments: Payments }>
-}
 
 type Stored = Promise<'added' | 'existed'>
 
@@ -27,7 +21,7 @@ const mostFromHooks = 20
  * @throws HookledgerError HKL_ORDER_REQUEST_INVALID, HKL_ORDER_REQUEST_UNSUPPORTED, HKL_ORDER_REQUEST_CHANGED or HKL_ORDER_UNKNOWN
  */
 export async function storeRequest(
-  store: RequestStore,
+  store: OrdersSetup,
   tx: Executor,
   { kind, origin }: Pick<Asked, 'kind' | 'origin'>,
   given: OrderMoneyRequest & { readonly id: unknown },
@@ -37,7 +31,7 @@ export async function storeRequest(
   // An operator's key must not take one that the app will use.
   const key = origin === 'operator' ? `${ownKeyPrefix}operator:${own.key}` : own.key
   const asked = { ...own, key, origin }
-  const typed = argument(kind, () => idText(given.id))
+  const typed = argument('HKL_ORDER_REQUEST_INVALID', kind, () => idText(given.id))
   await rows.shape(tx)
   const id = rows.canonical(typed)
   const hasRow = (await rows.lock(tx, [id], 'wait')).has(id)
@@ -90,7 +84,7 @@ async function wasPaidEarlier(s: string, tx: Executor, id: string): Promise<bool
 }
 
 /** A hook's transaction already holds the row's lock. */
-export function hookRequests(store: RequestStore, tx: Executor, id: string): OrderRequestCalls {
+export function hookRequests(store: OrdersSetup, tx: Executor, id: string): OrderRequestCalls {
   const add = async (kind: RequestKind, given: OrderMoneyRequest): Stored => {
     const { schema: s } = store
     let asked: Omit<Asked, 'origin'>
@@ -139,13 +133,13 @@ export async function insertRequest(
 }
 
 function checked(
-  { sources }: RequestStore,
+  { sources }: OrdersSetup,
   kind: RequestKind,
   given: OrderMoneyRequest,
   more: readonly string[],
 ): Omit<Asked, 'origin'> {
   const names = [...more, 'key', ...(kind === 'cancel' ? [] : ['amount', 'payment'])]
-  const asked = argument(kind, () => {
+  const asked = argument('HKL_ORDER_REQUEST_INVALID', kind, () => {
     if (typeof given !== 'object' || given === null) throw new Error(`pass { ${names.join(', ')} }`)
     // A misspelled amount would otherwise refund everything.
     const unknown = Object.keys(given).find((name) => !names.includes(name))
@@ -179,13 +173,11 @@ function isStorable(key: unknown): boolean {
   return typeof key === 'string' && !key.includes('\0') && !key.startsWith(ownKeyPrefix)
 }
 
-function argument<T>(kind: RequestKind, check: () => T): T {
+/** Rethrows what `check` throws with this code and the name of the call. */
+export function argument<T>(code: HookledgerError['code'], call: string, check: () => T): T {
   try {
     return check()
   } catch (error) {
-    throw new HookledgerError(
-      'HKL_ORDER_REQUEST_INVALID',
-      `orders.${kind}: ${(error as Error).message}`,
-    )
+    throw new HookledgerError(code, `orders.${call}: ${(error as Error).message}`)
   }
 }
