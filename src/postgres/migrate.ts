@@ -8,8 +8,7 @@ import type { Environment } from '../workflow/event.ts'
 import type { Database, Executor } from './executor.ts'
 import { retryOnLocks } from './lock-retry.ts'
 import { lastMigration } from './last-migration.generated.ts'
-import { schemaPrefix } from './schema-name.ts'
-import { describeSchema } from './schema-name.ts'
+import { describeSchema, schemaPrefix } from './schema-name.ts'
 import { sqlstateOf } from './sqlstate.ts'
 import { load } from '../runtime/load.ts'
 
@@ -77,7 +76,8 @@ async function applyOne(db: Database, migration: Migration): Promise<boolean> {
       })
       if (done.length > 0) return false
       await tx.query({ text: `set local lock_timeout = '200ms'` })
-      await runScript(tx, migrationSql(migration.sql, db.schemaName))
+      // The script has no values: the driver sends it whole, as one simple message.
+      await tx.query({ text: migrationSql(migration.sql, db.schemaName) })
       await tx.query({ text: recordSql(db.schema, migration) })
       return true
     },
@@ -199,11 +199,6 @@ export function newerMessage(db: Database, version: number): string {
   return `${describeSchema(db)} is at migration ${version}, which is incompatible with this code (migration ${newestMigration}): deploy the newer version`
 }
 
-/** The script has no values: the driver sends it whole, as one simple message. */
-async function runScript(tx: Executor, sql: string): Promise<void> {
-  await tx.query({ text: sql })
-}
-
 async function fixEnvironment(db: Database, environment: Environment): Promise<void> {
   await db.query({
     text: `insert into ${db.schema}installation (environment) values ($1) on conflict (one_row) do nothing`,
@@ -233,15 +228,10 @@ export async function installation(
   db: Pick<Database, 'query' | 'schema' | 'schemaName' | 'place'>,
 ): Promise<Installation> {
   try {
-    const [row] = await db.query<{
-      installation_id: string
-      environment: Environment
-      secret: Uint8Array
-    }>({
-      text: `select installation_id, environment, secret from ${db.schema}installation`,
+    const [row] = await db.query<Installation>({
+      text: `select installation_id as id, environment, secret from ${db.schema}installation`,
     })
-    if (row !== undefined)
-      return { id: row.installation_id, environment: row.environment, secret: row.secret }
+    if (row !== undefined) return row
   } catch (error) {
     if (!['42P01', '3F000'].includes(sqlstateOf(error) ?? '')) throw error
   }

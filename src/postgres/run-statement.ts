@@ -54,7 +54,7 @@ export async function run<R extends object>(
   client: Pick<pg.ClientBase, 'query'>,
   statement: Statement,
   answerWithinMs: number | undefined,
-  pool: object | undefined,
+  pool: object,
 ): Promise<Result<R>> {
   try {
     statement.onSend?.()
@@ -78,12 +78,8 @@ export function resultOf<R>(
 }
 
 /** What to throw for a statement that failed. Only the app's own statement may quote values. */
-export function failureOf(
-  statement: Statement | undefined,
-  error: unknown,
-  pool: object | undefined,
-): unknown {
-  if (pool !== undefined && isPreparedElsewhere(sqlstateOf(error))) forgetPrepared(pool)
+export function failureOf(statement: Statement | undefined, error: unknown, pool: object): unknown {
+  if (isPreparedElsewhere(sqlstateOf(error))) forgetPrepared(pool)
   return statement?.extended === true ? error : withoutValues(error)
 }
 

@@ -138,8 +138,8 @@ async function diagnoseIndexes(db: Database): Promise<Diagnosis[]> {
       rows.filter((row) => row.table === table),
     )
     if (problem === null) return []
-    const message = `unique index ${index} on ${table} ${problem}: ${promise} does not hold; rebuild it before starting`
-    return [{ code: 'HKL_SCHEMA_BROKEN', message, breaks: promise } as const]
+    const remedy = '; rebuild it before starting'
+    return [broken(promise, `unique index ${index} on ${table} ${problem}`, remedy)]
   })
 }
 
@@ -192,13 +192,7 @@ async function diagnoseConstraints(db: Database): Promise<Diagnosis[]> {
             ? 'is not enforced'
             : null
     if (problem === null) return []
-    return [
-      {
-        code: 'HKL_SCHEMA_BROKEN',
-        message: `${what} ${name} on ${table} ${problem}: P4 does not hold`,
-        breaks: 'P4',
-      } as const,
-    ]
+    return [broken('P4', `${what} ${name} on ${table} ${problem}`)]
   })
 }
 
@@ -213,11 +207,9 @@ async function diagnoseTriggers(db: Database): Promise<Diagnosis[]> {
   })
   return appendOnlyTables
     .filter((table) => !rows.some((row) => row.table === table))
-    .map((table) => ({
-      code: 'HKL_SCHEMA_BROKEN',
-      message: `the trigger that keeps ${table} append-only is missing or disabled: P8 does not hold`,
-      breaks: 'P8',
-    }))
+    .map((table) =>
+      broken('P8', `the trigger that keeps ${table} append-only is missing or disabled`),
+    )
 }
 
 async function diagnoseKept(db: Database): Promise<Diagnosis[]> {
@@ -228,11 +220,9 @@ async function diagnoseKept(db: Database): Promise<Diagnosis[]> {
   })
   return keptTables
     .filter(([table, trigger]) => !rows.some((row) => row.table === table && row.name === trigger))
-    .map(([table, trigger]) => ({
-      code: 'HKL_SCHEMA_BROKEN',
-      message: `the trigger ${trigger} that keeps ${table} immutable is missing or disabled: P8 does not hold`,
-      breaks: 'P8',
-    }))
+    .map(([table, trigger]) =>
+      broken('P8', `the trigger ${trigger} that keeps ${table} immutable is missing or disabled`),
+    )
 }
 
 async function diagnosePersistence(db: Database): Promise<Diagnosis[]> {
@@ -240,9 +230,13 @@ async function diagnosePersistence(db: Database): Promise<Diagnosis[]> {
     text: `select relname as name from pg_class where relnamespace = to_regnamespace($1) and relkind in ('r', 'p') and relpersistence <> 'p' order by relname`,
     values: [db.schema.slice(0, -1)],
   })
-  return rows.map(({ name }) => ({
-    code: 'HKL_SCHEMA_BROKEN',
-    message: `table ${name} is unlogged and would be empty after a crash: P1 does not hold; run: alter table ${db.schema}${name} set logged`,
-    breaks: 'P1',
-  }))
+  return rows.map(({ name }) => {
+    const remedy = `; run: alter table ${db.schema}${name} set logged`
+    return broken('P1', `table ${name} is unlogged and would be empty after a crash`, remedy)
+  })
+}
+
+function broken(promise: string, problem: string, remedy = ''): Diagnosis {
+  const message = `${problem}: ${promise} does not hold${remedy}`
+  return { code: 'HKL_SCHEMA_BROKEN', message, breaks: promise }
 }
