@@ -2,18 +2,11 @@
  * Set-up mistakes that events reveal: another API release, thin payloads, and live events on a test schema.
  * A process reports each once, in the commit of the first such event.
  */
+import type { FoundDiscrepancy } from '../ledger/findings.ts'
 import { finding } from '../workflow/finding-kinds.ts'
 import type { FindingDraft, Outcome } from '../workflow/outcome.ts'
 import type { Settled } from './outcome-parts.ts'
 import type { VersionedSource } from '../config/sources.ts'
-
-/** A finding, as a batch writes it. */
-export interface FoundVersion {
-  readonly draft: FindingDraft
-  readonly source: string
-  readonly orderId: null
-  readonly eventKey: bigint
-}
 
 /** More versions than any provider has; past it nothing more is told. */
 const mostVersions = 200
@@ -28,8 +21,8 @@ export class ApiVersions {
   }
 
   /** What a batch has to tell: of versions that this process told nothing of. */
-  found(settled: readonly Settled[]): readonly FoundVersion[] {
-    const found = new Map<string, FoundVersion>()
+  found(settled: readonly Settled[]): readonly FoundDiscrepancy[] {
+    const found = new Map<string, FoundDiscrepancy>()
     for (const { outcome } of settled) {
       const source = this.#sources.get(outcome.event.source.name ?? '')
       const draft = source === undefined ? null : mistakeOf(outcome, source)
@@ -44,7 +37,7 @@ export class ApiVersions {
   }
 
   /** They are stored: nothing tells of them again. */
-  told(found: readonly FoundVersion[]): void {
+  told(found: readonly FoundDiscrepancy[]): void {
     for (const { source, draft } of found) {
       const told = this.#told.get(source) ?? new Set<string>()
       this.#told.set(source, told.add(draft.about))

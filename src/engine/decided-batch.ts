@@ -3,12 +3,13 @@
  * is woken, the ledger's part. Nothing here asks the database.
  */
 import type { LedgerBatch } from '../ledger/batch.ts'
+import type { FoundDiscrepancy } from '../ledger/findings.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { InboxEvent } from '../workflow/event.ts'
 import { nameKey, type OrderLedger, type SourceName } from '../workflow/order.ts'
+import type { Outcome } from '../workflow/outcome.ts'
 import type { Claim, Resolved } from '../workflow/resolve-event.ts'
 import type { Look } from './answers.ts'
-import type { FoundVersion } from './api-versions.ts'
 import type { Asking } from './ask-parts.ts'
 import { resolvedKinds } from './batch-judgements.ts'
 import type { Retried, Settled } from './outcome-parts.ts'
@@ -75,7 +76,8 @@ export function newNames({ settled, bound }: DecidedBatch): LearnedName[] {
   return learned
 }
 
-function sourceText(event: InboxEvent): string {
+/** An event's source, as findings name it. */
+export function sourceText(event: InboxEvent): string {
   return `${event.source.provider}:${event.source.account}:${event.source.environment}`
 }
 
@@ -98,7 +100,7 @@ export function ledgerBatch(
   { settled, before, after }: DecidedBatch,
   ledger: Ledger,
   actor: string,
-  otherVersions: readonly FoundVersion[],
+  otherVersions: readonly FoundDiscrepancy[],
 ): LedgerBatch {
   return {
     decided: settled.map(({ row, outcome }) => ({
@@ -108,20 +110,35 @@ export function ledgerBatch(
     })),
     before,
     after,
-    findings: [
-      ...settled.flatMap(({ outcome }) =>
-        outcome.findings.map((draft) => ({
-          draft,
-          source: sourceText(outcome.event),
-          orderId: outcome.orderId,
-          eventKey: outcome.event.key,
-        })),
-      ),
-      ...otherVersions,
-    ],
+    findings: [...settled.flatMap(findingsOf), ...otherVersions],
     closedFindings: settled.flatMap((each) => endedFindings(each, ledger)),
     actor,
   }
+}
+
+/** The ledger's part where events die outside a batch, which changes no order. */
+export function deadBatch(
+  dead: readonly { readonly outcome: Outcome; readonly attempts: number }[],
+  actor: string,
+): LedgerBatch {
+  return {
+    decided: dead.map(({ outcome, attempts }) => ({ outcome, attempts, recorded: true })),
+    before: new Map(),
+    after: new Map(),
+    findings: dead.flatMap(findingsOf),
+    closedFindings: [],
+    actor,
+  }
+}
+
+function findingsOf({ outcome }: Pick<Settled, 'outcome'>): FoundDiscrepancy[] {
+  const { findings, event, orderId } = outcome
+  return findings.map((draft) => ({
+    draft,
+    source: sourceText(event),
+    orderId,
+    eventKey: event.key,
+  }))
 }
 
 /** Findings that end with an outcome: about the event, and those about its order that it says are settled. */

@@ -10,7 +10,7 @@ import { judgeEventFailure, remedyOf, type EventFailure } from './batch-failure.
 import { BatchRow } from './batch-row.ts'
 import { LookupFailure } from './built-in-sql.ts'
 import type { Selection } from './claim.ts'
-import type { UnopenedEvent } from './decided-batch.ts'
+import { deadBatch, type UnopenedEvent } from './decided-batch.ts'
 import { readClaimed } from './read-claimed.ts'
 import { notGathered } from './ask-parts.ts'
 import { inboxParts } from './outcome-parts.ts'
@@ -300,30 +300,8 @@ async function failEvent(
         wakes: [],
       })
       if (verdict.dead) parts.push(notGathered(db.schema, [found.row.key.toString()]))
-      const { source } = found.event
-      await ledger.apply(
-        tx,
-        {
-          decided: settled.map((each) => ({
-            outcome: each.outcome,
-            attempts: found.row.attempts + 1,
-            recorded: true,
-          })),
-          before: new Map(),
-          after: new Map(),
-          findings: settled.flatMap((each) =>
-            each.outcome.findings.map((draft) => ({
-              draft,
-              source: `${source.provider}:${source.account}:${source.environment}`,
-              orderId: null,
-              eventKey: found.event.key,
-            })),
-          ),
-          closedFindings: [],
-          actor: worker,
-        },
-        parts,
-      )
+      const died = outcome === null ? [] : [{ outcome, attempts: found.row.attempts + 1 }]
+      await ledger.apply(tx, deadBatch(died, worker), parts)
       return settled
     },
     batch.claiming(own, worker, limits),

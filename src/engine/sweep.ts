@@ -12,6 +12,7 @@ import { emptyOutcome } from '../workflow/outcome.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
 import { waitFinding, type CoveredWaits } from './wait-finding.ts'
 import { notGathered } from './ask-parts.ts'
+import { deadBatch, sourceText } from './decided-batch.ts'
 import type { SourceLookup } from '../config/sources.ts'
 import type { SourceName } from '../workflow/order.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
@@ -146,47 +147,22 @@ async function countLoneDeaths(
   const finished = counted.filter((row) => row.starts >= most).map((row) => row.event_key)
   if (finished.length === 0) return
   const events = await readHeads(ctx, tx, finished)
-  await ctx.ledger.apply(
-    tx,
+  const reason = `it crashed its worker ${most} times when run in isolation`
+  const dead = events.map(({ event, decisionId, attempts }) => ({
+    outcome: deadOutcome(event, decisionId, reason),
+    attempts,
+  }))
+  await ctx.ledger.apply(tx, deadBatch(dead, ctx.worker), [
     {
-      decided: events.map(({ event, decisionId, attempts }) => ({
-        outcome: deadOutcome(
-          event,
-          decisionId,
-          `it crashed its worker ${most} times when run in isolation`,
-        ),
-        attempts,
-        recorded: true,
-      })),
-      before: new Map(),
-      after: new Map(),
-      findings: events.flatMap(({ event, decisionId }) =>
-        deadOutcome(
-          event,
-          decisionId,
-          `it crashed its worker ${most} times when run in isolation`,
-        ).findings.map((draft) => ({
-          draft,
-          source: sourceText(event),
-          orderId: null,
-          eventKey: event.key,
-        })),
-      ),
-      closedFindings: [],
-      actor: ctx.worker,
-    },
-    [
-      {
-        name: 'died',
-        sql: `gone_suspects as (delete from ${s}inbox_suspects where event_key = any (:1::bigint[]) returning event_key, received_on, attempts),
+      name: 'died',
+      sql: `gone_suspects as (delete from ${s}inbox_suspects where event_key = any (:1::bigint[]) returning event_key, received_on, attempts),
           died as (insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by)
             select event_key, received_on, 'it crashed its worker when run in isolation', attempts, 'operator'
             from gone_suspects order by event_key returning 1)`,
-        values: [finished],
-      },
-      notGathered(s, finished),
-    ],
-  )
+      values: [finished],
+    },
+    notGathered(s, finished),
+  ])
 }
 
 interface EventHead {
@@ -246,10 +222,6 @@ async function readHeads(
       },
     }
   })
-}
-
-function sourceText(event: InboxEvent): string {
-  return `${event.source.provider}:${event.source.account}:${event.source.environment}`
 }
 
 /** Waits past their deadline: a finding, or ignored where the type says so. Both can still be woken. */

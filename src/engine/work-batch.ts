@@ -7,6 +7,7 @@ import { areStepsPlanned, reach } from '../core/failpoints.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Tracing } from '../core/tracing.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
+import type { FoundDiscrepancy } from '../ledger/findings.ts'
 import { operationParts } from '../outbox/operations-part.ts'
 import type { Destinations } from '../outbox/outbox-port.ts'
 import type { Database, Executor, TransactionOptions } from '../postgres/executor.ts'
@@ -15,7 +16,7 @@ import type { InboxEvent } from '../workflow/event.ts'
 import { linkedOutcome } from '../workflow/caused-by.ts'
 import { nameKey, type Name, type SourceName } from '../workflow/order.ts'
 import type { Outcome } from '../workflow/outcome.ts'
-import type { ApiVersions, FoundVersion } from './api-versions.ts'
+import type { ApiVersions } from './api-versions.ts'
 import { askParts, partAsks } from './ask-parts.ts'
 import type { LookedAt } from './answers.ts'
 import { BatchOutdated, judgeEventFailure } from './batch-failure.ts'
@@ -133,7 +134,7 @@ class Batch {
   readonly #mode: BatchMode
   readonly row: BatchRow
   readonly tracer: BatchTracer | null
-  otherVersions: readonly FoundVersion[] = []
+  otherVersions: readonly FoundDiscrepancy[] = []
   postponed: readonly Postponed[] = []
   /** A lone event saves round trips by not waiting for answers that are nearly certain. A wrong guess repeats only it. */
   #isHasty = false
