@@ -69,6 +69,34 @@ export function lookKey({ orderId, sourceId, kind, objectId }: LookedAt): string
   return JSON.stringify([orderId, sourceId, kind, objectId])
 }
 
+/** What is looked at as four columns of values. */
+export function keyValues(looked: readonly LookedAt[]): (string | number)[][] {
+  return [
+    looked.map((each) => each.orderId),
+    looked.map((each) => each.sourceId),
+    looked.map((each) => each.kind),
+    looked.map((each) => each.objectId),
+  ]
+}
+
+/** What is looked at, as a locked row names it. */
+export interface LockedRow {
+  readonly order_id: string
+  readonly source_id: number
+  readonly kind: string
+  readonly object_id: string
+}
+
+/** What a locked row is about. */
+export function lookedAtOf(row: LockedRow): LookedAt {
+  return {
+    orderId: row.order_id,
+    sourceId: row.source_id,
+    kind: row.kind,
+    objectId: row.object_id,
+  }
+}
+
 /**
  * Locks what the claims look at and reads the answers. The orders must be locked already, and nothing that
  * is missing is written: whoever asks writes it.
@@ -174,11 +202,7 @@ function inputsOf(claim: Claim, look: Look, row: EvidenceRow, value: unknown): C
 }
 
 /** The columns of the evidence are null unless an event has asked for this object and there is a response. */
-interface LookRow extends Omit<EvidenceRow, 'number'> {
-  order_id: string
-  source_id: number
-  kind: string
-  object_id: string
+interface LookRow extends LockedRow, Omit<EvidenceRow, 'number'> {
   sent: string
   answered: string
   applied: string
@@ -233,21 +257,9 @@ async function lockLookedAt(
   const rows = await tx.query<LookRow>({
     text: lookedAtStatement(db.schema),
     repeated: true,
-    values: [
-      distinct.map((each) => each.orderId),
-      distinct.map((each) => each.sourceId),
-      distinct.map((each) => each.kind),
-      distinct.map((each) => each.objectId),
-      distinct.map((each) => `{${each.events.join()}}`),
-      evidenceMs,
-    ],
+    values: [...keyValues(distinct), distinct.map((each) => `{${each.events.join()}}`), evidenceMs],
   })
-  return new Map(
-    rows.map((row) => {
-      const { order_id: orderId, source_id: sourceId, kind, object_id: objectId } = row
-      return [lookKey({ orderId, sourceId, kind, objectId }), row]
-    }),
-  )
+  return new Map(rows.map((row) => [lookKey(lookedAtOf(row)), row]))
 }
 
 interface EvidenceRow {

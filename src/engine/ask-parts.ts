@@ -12,7 +12,7 @@ import { gatheredEvent } from '../workflow/gathering.ts'
 import type { OrderLedger } from '../workflow/order.ts'
 import { isFinal } from '../workflow/outcome.ts'
 import type { Claim } from '../workflow/resolve-event.ts'
-import { lookKey, mostTries, type Look, type LookedAt } from './answers.ts'
+import { keyValues, lookKey, mostTries, type Look } from './answers.ts'
 import { looks } from '../workflow/resolve-event.ts'
 import type { ClaimedRow } from './claim.ts'
 import type { Retried, Settled } from './outcome-parts.ts'
@@ -72,15 +72,6 @@ export function askParts(s: string, writes: AskWrites): WritePart[] {
 
 const columns = ':1::text[], :2::integer[], :3::text[], :4::text[]'
 const keyColumns = 'order_id, source_id, kind, object_id'
-
-function keyValues(rows: readonly LookedAt[]): WritePart['values'] {
-  return [
-    rows.map((each) => each.orderId),
-    rows.map((each) => each.sourceId),
-    rows.map((each) => each.kind),
-    rows.map((each) => each.objectId),
-  ]
-}
 
 /** The number to go on from, of something that is looked at again after it was forgotten. */
 function lastNumber(s: string): string {

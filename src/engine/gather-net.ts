@@ -6,8 +6,7 @@ import { keyedPlans } from '../postgres/keyed-plans.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import { runParts, type WritePart } from '../postgres/write-parts.ts'
 import type { Registry } from '../workflow/registry.ts'
-import type { LookedAt } from './answers.ts'
-import { lookedAtOf, type LockedRow } from './gather/due.ts'
+import { lookedAtOf, type LockedRow, type LookedAt } from './answers.ts'
 
 /** Makes ready what waits in vain; resolves with how many events that were. */
 export async function rescueGathers(db: Database): Promise<number> {

@@ -113,20 +113,26 @@ async function knownSources(
     else known.set(id, lookup.identify(JSON.parse(stored.namespace) as SourceNamespace))
   }
   if (missing.size === 0) return known
-  const rows = await tx.query<{
-    source_id: number
-    provider: string
-    provider_account: string
-    environment: string
-  }>({
+  const rows = await tx.query<SourceColumns & { source_id: number }>({
     text: `select source_id, provider, provider_account, environment from ${db.schema}sources
       where source_id = any ($1::integer[])`,
     values: [[...missing]],
   })
-  for (const { source_id: id, provider, provider_account: account, environment } of rows) {
-    known.set(id, lookup.identify({ provider, account, environment }))
-  }
+  for (const row of rows) known.set(row.source_id, identifyRow(lookup, row))
   return known
+}
+
+/** The columns of `sources` that name a source. */
+export interface SourceColumns {
+  readonly provider: string
+  readonly provider_account: string
+  readonly environment: string
+}
+
+/** What the source in a row is to the configuration. */
+export function identifyRow(lookup: SourceLookup, row: SourceColumns): KnownSource {
+  const { provider, provider_account: account, environment } = row
+  return lookup.identify({ provider, account, environment })
 }
 
 interface BodyRow {

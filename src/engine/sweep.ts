@@ -7,12 +7,13 @@ import type { Limits } from '../core/limits.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import { customerKind } from '../ledger/link-customer.ts'
 import type { Database, Executor, Row, Statement } from '../postgres/executor.ts'
-import type { Environment, InboxEvent } from '../workflow/event.ts'
+import type { InboxEvent } from '../workflow/event.ts'
 import { emptyOutcome } from '../workflow/outcome.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
 import { waitFinding, type CoveredWaits } from './wait-finding.ts'
 import { notGathered } from './ask-parts.ts'
 import { deadBatch, sourceText } from './decided-batch.ts'
+import { identifyRow, type SourceColumns } from './read-claimed.ts'
 import type { SourceLookup } from '../config/sources.ts'
 import type { SourceName } from '../workflow/order.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
@@ -171,6 +172,16 @@ interface EventHead {
   readonly attempts: number
 }
 
+interface HeadRow extends SourceColumns {
+  event_key: string
+  source_id: number
+  event_id: string
+  event_type: string
+  received_at: Date | string
+  decision_id: string
+  attempts: number
+}
+
 /** Events without their bodies, for decisions that need none. */
 async function readHeads(
   ctx: SweepContext,
@@ -178,18 +189,7 @@ async function readHeads(
   keys: readonly string[],
 ): Promise<EventHead[]> {
   const s = ctx.db.schema
-  const rows = await tx.query<{
-    event_key: string
-    source_id: number
-    provider: string
-    provider_account: string
-    environment: Environment
-    event_id: string
-    event_type: string
-    received_at: Date | string
-    decision_id: string
-    attempts: number
-  }>({
+  const rows = await tx.query<HeadRow>({
     text: `select e.event_key, e.source_id, s.provider, s.provider_account, s.environment, e.event_id, e.event_type, e.received_at,
         nextval(pg_get_serial_sequence('${s}ledger_decisions', 'decision_id')) as decision_id,
         coalesce(u.attempts, d.attempts, 0) as attempts
@@ -200,11 +200,7 @@ async function readHeads(
     values: [[...keys]],
   })
   return rows.map((row) => {
-    const found = ctx.sources.identify({
-      provider: row.provider,
-      account: row.provider_account,
-      environment: row.environment,
-    })
+    const found = identifyRow(ctx.sources, row)
     return {
       decisionId: BigInt(row.decision_id),
       attempts: row.attempts,

@@ -5,7 +5,7 @@
 import { priorities, type Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
-import type { LookedAt } from '../answers.ts'
+import { identifyRow, type SourceColumns } from '../read-claimed.ts'
 import { allowanceOf, type BudgetFigures } from './budget.ts'
 import {
   accountBudget,
@@ -26,11 +26,8 @@ export interface DueAccount {
   readonly dueInMs: number
 }
 
-interface DueRow {
+interface DueRow extends SourceColumns {
   readonly source_id: number
-  readonly provider: string
-  readonly provider_account: string
-  readonly environment: string
   readonly due_ms: number
   readonly budgets: readonly BudgetRow[] | null
 }
@@ -91,9 +88,7 @@ export async function readDue(
       where d.due_at is not null order by d.source_id`,
   })
   const due = rows.flatMap((row) => {
-    const account = row.provider_account
-    const { provider, environment } = row
-    const { identity } = reading.sources.identify({ provider, account, environment })
+    const { identity } = identifyRow(reading.sources, row)
     const { name } = identity
     if (name === null) return []
     const dueInMs = selection.isEarly === true ? 0 : Number(row.due_ms)
@@ -147,24 +142,4 @@ export function dealShares(
   }
   for (const { dueInMs } of due) if (dueInMs > 0) waits.push(dueInMs)
   return { shares, waitMs: waits.length === 0 ? null : Math.min(...waits) }
-}
-
-/** A locked request, as its row names it. */
-export interface LockedRow {
-  readonly order_id: string
-  readonly source_id: number
-  readonly kind: string
-  readonly object_id: string
-  /** Whether somebody had it, and let its lease run out. */
-  readonly has_expired: boolean
-}
-
-/** What a locked row is about. */
-export function lookedAtOf(row: LockedRow): LookedAt {
-  return {
-    orderId: row.order_id,
-    sourceId: row.source_id,
-    kind: row.kind,
-    objectId: row.object_id,
-  }
 }

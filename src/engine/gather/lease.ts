@@ -7,10 +7,9 @@ import type { Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { anyEvent, freezeJson } from '../../workflow/any-event.ts'
 import type { Order } from '../../workflow/order.ts'
-import type { LookedAt } from '../answers.ts'
+import { lookedAtOf, type LockedRow } from '../answers.ts'
 import { eventOf, type StoredEvent } from '../read-claimed.ts'
-import { dealShares, lookedAtOf, readDue } from './due.ts'
-import type { DueAccount, FetchSelection, LockedRow } from './due.ts'
+import { dealShares, readDue, type DueAccount, type FetchSelection } from './due.ts'
 import type { GatherContext, LeasedFetch } from './gather-context.ts'
 import { leaseStatement } from './lease-statement.ts'
 
@@ -69,13 +68,14 @@ function rotated(due: readonly DueAccount[], after: number | undefined): readonl
 interface TakenRow extends LockedRow, Omit<StoredEvent, 'source_id'> {
   /** Another process has used up a budget since it was read. The other columns are null if nothing was leased. */
   readonly is_short: boolean
+  /** Whether somebody had it, and let its lease run out. */
+  readonly has_expired: boolean
   readonly probes_source: boolean
   readonly probes_account: boolean
   readonly stored_type: string
   readonly body: Uint8Array | null
   readonly number: string
   readonly workflow: string
-  readonly event_type: string
   readonly event_key: string
   readonly attempts: number
   readonly priority: Priority
@@ -133,16 +133,6 @@ function requestingEvent(
   const stored = { ...row, event_type: row.stored_type }
   const event = eventOf(BigInt(row.event_key), stored, reading.sources.identify(source), content)
   return anyEvent(event, freezeJson(content.value))
-}
-
-/** What is looked at as four columns of values. */
-export function keyValues(looked: readonly LookedAt[]): (string | number)[][] {
-  return [
-    looked.map((each) => each.orderId),
-    looked.map((each) => each.sourceId),
-    looked.map((each) => each.kind),
-    looked.map((each) => each.objectId),
-  ]
 }
 
 function orderOf(row: TakenRow): Order | null {

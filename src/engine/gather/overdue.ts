@@ -1,16 +1,14 @@
 /** Requests that nobody has answered for too long: a person is told, once for each of them. */
 import { runParts } from '../../postgres/write-parts.ts'
+import { keyValues, lookedAtOf, type LockedRow } from '../answers.ts'
+import { identifyRow, type SourceColumns } from '../read-claimed.ts'
 import type { GatherContext } from './gather-context.ts'
-import { lookedAtOf, type LockedRow } from './due.ts'
 import { gatherSetup } from './lease.ts'
 
 /** So many are told of in one transaction. */
 const atOnce = 200
 
-interface OverdueRow extends LockedRow {
-  readonly provider: string
-  readonly provider_account: string
-  readonly environment: string
+interface OverdueRow extends LockedRow, SourceColumns {
   readonly attempts: number
   readonly asked_at: Date | string
   readonly last_error: string | null
@@ -41,36 +39,24 @@ export async function tellOverdue(ctx: GatherContext): Promise<number> {
         values: [ctx.settings.overdueMs],
       })
       if (rows.length === 0) return 0
-      const looked = rows.map(lookedAtOf)
       await runParts(tx, [
         {
           name: 'told_fetches',
           sql: `told_fetches as (
             update ${s}fetches f set told = true from unnest(:1::text[], :2::integer[], :3::text[], :4::text[]) as n(order_id, source_id, kind, object_id)
             where f.order_id = n.order_id and f.source_id = n.source_id and f.kind = n.kind and f.object_id = n.object_id returning 1)`,
-          values: [
-            looked.map((each) => each.orderId),
-            looked.map((each) => each.sourceId),
-            looked.map((each) => each.kind),
-            looked.map((each) => each.objectId),
-          ],
+          values: keyValues(rows.map(lookedAtOf)),
         },
         ...ctx.findings.parts(
-          rows.map((row) => {
-            const { provider, provider_account: account, environment } = row
-            const found = ctx.reading.sources.identify({ provider, account, environment })
-            return {
-              about: lookedAtOf(row),
-              source: found.identity,
-              attempts: row.attempts,
-              waitingSince: new Date(row.asked_at).toISOString(),
-              error:
-                row.last_error ??
-                (row.attempts === 0
-                  ? 'nothing was asked yet: is a gatherer running?'
-                  : 'no answer'),
-            }
-          }),
+          rows.map((row) => ({
+            about: lookedAtOf(row),
+            source: identifyRow(ctx.reading.sources, row).identity,
+            attempts: row.attempts,
+            waitingSince: new Date(row.asked_at).toISOString(),
+            error:
+              row.last_error ??
+              (row.attempts === 0 ? 'nothing was asked yet: is a gatherer running?' : 'no answer'),
+          })),
           [],
         ),
       ])

@@ -9,7 +9,7 @@ import type { Executor } from '../../postgres/executor.ts'
 import { withLiterals } from '../../postgres/literal.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { runParts, type WritePart } from '../../postgres/write-parts.ts'
-import { lookKey } from '../answers.ts'
+import { keyValues, lookedAtOf, lookKey, type LockedRow } from '../answers.ts'
 import { accountResult, afterResult, sourceResult, type BudgetFigures } from './budget.ts'
 import {
   accountBudget,
@@ -21,8 +21,8 @@ import {
 } from './budget-rows.ts'
 import type { FinishedFetch, GatherContext, LeasedFetch } from './gather-context.ts'
 import type { GatherSettings } from '../../config/gather-options.ts'
-import { lookedAtOf, sameObject, type LockedRow } from './due.ts'
-import { gatherSetup, keyValues } from './lease.ts'
+import { sameObject } from './due.ts'
+import { gatherSetup } from './lease.ts'
 
 /** A request that failed, and when it is made again. */
 export interface FailedFetch {
