@@ -13,7 +13,6 @@ import type { OrderLedger } from '../workflow/order.ts'
 import { isFinal } from '../workflow/outcome.ts'
 import type { Claim } from '../workflow/resolve-event.ts'
 import { keyValues, lookKey, mostTries, type Look } from './answers.ts'
-import { looks } from '../workflow/resolve-event.ts'
 import type { ClaimedRow } from './claim.ts'
 import type { Retried, Settled } from './outcome-parts.ts'
 
@@ -252,9 +251,4 @@ function appliedOf(
       applied.set(lookKey(look), { look, decisionId: outcome.decisionId })
   }
   return [...applied.values()]
-}
-
-/** Whether any claim of a batch looks at its provider: only then is anything of this read or written. */
-export function anyLooks(claims: readonly Claim[]): boolean {
-  return claims.some(looks)
 }

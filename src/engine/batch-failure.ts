@@ -4,6 +4,7 @@
 import { isMarkedAsBusy } from '../postgres/busy-lock.ts'
 import { HookledgerError, isPermanent, RetryAfter } from '../core/errors.ts'
 import { backoffMs } from '../core/backoff.ts'
+import type { Limits } from '../core/limits.ts'
 import { classify, describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
 import { NotYet } from '../workflow/built-in.ts'
 
@@ -28,7 +29,12 @@ export class BatchOutdated extends Error {
 
 /** What to do with a batch that failed. */
 export type BatchRemedy =
-  'without_event' | 'decide_again' | 'without_new_orders' | 'run_again' | 'split' | 'give_up'
+  | 'without_event'
+  | 'decide_again'
+  | 'without_new_orders'
+  | 'run_again'
+  | 'split'
+  | 'give_up'
 
 /** Judges the failure of a batch. */
 export function remedyOf(error: unknown): BatchRemedy {
@@ -69,11 +75,7 @@ export type EventVerdict =
 export function judgeEventFailure(
   thrown: unknown,
   failures: number,
-  limits: {
-    readonly maxAttempts: number
-    readonly firstRetryMs: number
-    readonly maxRetryMs: number
-  },
+  limits: Pick<Limits, 'maxAttempts' | 'firstRetryMs' | 'maxRetryMs'>,
 ): EventVerdict {
   const { error, message } = readable(thrown)
   if (error instanceof NotYet)

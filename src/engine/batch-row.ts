@@ -9,8 +9,9 @@
 import { randomUUID } from 'node:crypto'
 import type { Limits } from '../core/limits.ts'
 import type { Database, TransactionOptions } from '../postgres/executor.ts'
-import { hasBilling, type Registry } from '../workflow/registry.ts'
+import { hasBilling } from '../workflow/registry.ts'
 import { claimSettings, claimStatement, type Selection } from './claim.ts'
+import type { LoadContext } from './load-claims.ts'
 import { claimedColumns, lockedEvent, type EventReading, type LockedEvent } from './read-claimed.ts'
 
 const genericPlans = { plan_cache_mode: 'force_generic_plan' }
@@ -24,15 +25,7 @@ export class BatchRow {
   readonly #reading: EventReading
   readonly #keepsPlans: boolean
 
-  constructor({
-    db,
-    reading,
-    registry,
-  }: {
-    readonly db: Database
-    readonly reading: EventReading
-    readonly registry: Registry
-  }) {
+  constructor({ db, reading, registry }: Pick<LoadContext, 'db' | 'reading' | 'registry'>) {
     // The reads of `orders` take longer to plan than to run. Billing's batches are large, and are worth their own plans.
     this.#keepsPlans =
       !hasBilling(registry) &&

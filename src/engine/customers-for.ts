@@ -18,11 +18,9 @@ export async function customersFor(
     try {
       return { claims: await withCustomers(db, tx, left, purpose), failures }
     } catch (error) {
-      const failed =
-        error instanceof EventFailure
-          ? left.find((each) => each.event.key === error.key)
-          : undefined
-      if (failed === undefined || !(error instanceof EventFailure)) throw error
+      if (!(error instanceof EventFailure)) throw error
+      const failed = left.find((each) => each.event.key === error.key)
+      if (failed === undefined) throw error
       failures.push({ claim: failed, error: error.cause })
       left = left.filter((each) => each !== failed)
     }

@@ -3,10 +3,10 @@
  * what is left of an event that went another way is dropped. Nothing should ever be caught.
  */
 import { keyedPlans } from '../postgres/keyed-plans.ts'
-import type { Database, Executor } from '../postgres/executor.ts'
-import { runParts, type WritePart } from '../postgres/write-parts.ts'
-import type { Registry } from '../workflow/registry.ts'
-import { lookedAtOf, type LockedRow, type LookedAt } from './answers.ts'
+import type { Database } from '../postgres/executor.ts'
+import { runParts } from '../postgres/write-parts.ts'
+import { lookedAtOf, type LockedRow } from './answers.ts'
+import type { WorkContext } from './work-batch.ts'
 
 /** Makes ready what waits in vain; resolves with how many events that were. */
 export async function rescueGathers(db: Database): Promise<number> {
@@ -42,13 +42,7 @@ export async function rescueGathers(db: Database): Promise<number> {
 }
 
 /** What releasing needs: whether this process is the newest of its configuration, and what it looks at. */
-export interface ReleaseContext {
-  readonly db: Database
-  readonly registry: Registry
-  readonly mayIgnore: (tx: Executor) => Promise<boolean>
-  /** Closes what was found about requests that nobody makes any more. */
-  readonly unaskedFindings: (looked: readonly LookedAt[]) => readonly WritePart[]
-}
+export type ReleaseContext = Pick<WorkContext, 'db' | 'registry' | 'mayIgnore' | 'unaskedFindings'>
 
 interface DroppedRow extends LockedRow {
   readonly told: boolean

@@ -6,7 +6,6 @@ import { classify } from '../postgres/sqlstate.ts'
 import { settleAll } from '../workflow/plan-batch.ts'
 import { looks, type Claim, type Resolved } from '../workflow/resolve-event.ts'
 import { readAnswers, withCustomers, type Look, type ReadAnswers } from './answers.ts'
-import { anyLooks } from './ask-parts.ts'
 import { BatchOutdated } from './batch-failure.ts'
 import { isBeyond } from './batch-judgements.ts'
 import { lockClaimed, type DecideContext } from './decide.ts'
@@ -98,7 +97,7 @@ export class ClaimLoader {
   /** What the provider answered, for those that are decided from it: nothing at all for other batches. */
   async #answers(claims: readonly Claim[]): Promise<ReadAnswers> {
     const { db, reading, limits } = this.#ctx
-    const answers = anyLooks(claims)
+    const answers = claims.some(looks)
       ? await readAnswers(db, this.#tx, claims, reading, limits.evidenceMs)
       : { claims, failures: [], looks: new Map<bigint, Look>() }
     if (answers.looks.size > 0) await reach('G6')

@@ -112,9 +112,10 @@ async function runSelection(
     report.left.push(...done.left)
     if (selection.kind !== 'suspect') await runGroups(ctx, grouped(done.unopened), report)
   } catch (error) {
-    if (reruns >= maxReruns)
-      return exhausted(ctx, error, keysOf(selection, seen), mode, report, reruns)
-    await remedy(ctx, error, keysOf(selection, seen), mode, report, reruns)
+    const failed = keysOf(selection, seen)
+    if (reruns < maxReruns) await remedy(ctx, error, failed, mode, report, reruns)
+    else if (mayBeOneEvent(error)) await split(ctx, error, failed, mode, report, reruns)
+    else throw error
   }
 }
 
@@ -188,20 +189,12 @@ const crowded: ReadonlySet<string> = new Set(['55P03', '53300', '57P03'])
  * the events after all (a trigger of the app's that refuses at COMMIT), and the others need not wait for
  * it. Where nothing answers, there is nothing to part.
  */
-async function exhausted(
-  ctx: WorkContext,
-  error: unknown,
-  selection: Selection,
-  mode: BatchMode,
-  report: RunReport,
-  reruns: number,
-): Promise<void> {
+function mayBeOneEvent(error: unknown): boolean {
   const state = sqlstateOf(error)
   const isRefusal = state !== undefined && !crowded.has(state) && classify(error) === 'retry'
   // a fault of code: of what it was given, no connection throws these
   const isFault = error instanceof TypeError || error instanceof RangeError
-  if (!isRefusal && !isFault) throw error
-  return split(ctx, error, selection, mode, report, reruns)
+  return isRefusal || isFault
 }
 
 async function split(

@@ -134,7 +134,7 @@ function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): F
   let body: Uint8Array
   try {
     // through JSON's own reading of it, so that what has a `toJSON` is what the worker will see
-    body = Buffer.from(toJson({ value: isMirror && value === null ? null : value }))
+    body = Buffer.from(toJson({ value }))
   } catch {
     return failed('the result is not plain data: return a JSON-serializable value')
   }

@@ -34,7 +34,6 @@ export interface FailedFetch {
 
 /** A budget whose breaker opened or shut. */
 export interface BreakerChange {
-  readonly budget: string
   readonly source: string
   /** Null: the source as a whole. */
   readonly account: string | null
@@ -332,7 +331,6 @@ async function settleBudgets(
     if (isOpen === wasOpen) return []
     const { name, account } = fetch.source
     return {
-      budget,
       source: name,
       account: budget === sourceBudget(name) ? null : account,
       failures: figures.failures,
