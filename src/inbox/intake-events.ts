@@ -9,7 +9,7 @@ import type { IncomingDelivery, IncomingEvent } from './intake-statement.ts'
 import type { InboxSource, NamedInboxEvent, RawDelivery } from './source.ts'
 
 /** The longest id, type or account that is stored, in bytes of UTF-8. */
-const longestNameBytes = 255
+export const longestNameBytes = 255
 
 /** A text of at most this many UTF-16 units cannot be longer than `longestNameBytes`. */
 const surelyShort = 85

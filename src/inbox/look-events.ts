@@ -9,6 +9,7 @@ import { toJson } from '../core/json.ts'
 import type { Name } from '../workflow/order.ts'
 import type { MadeEvent } from '../workflow/records.ts'
 import type { Executor } from '../postgres/executor.ts'
+import { longestNameBytes } from './intake-events.ts'
 
 /** An object of an order that a mirror looks at. */
 export interface LookedObject {
@@ -79,9 +80,6 @@ export async function readKnowledge(
   return known
 }
 
-/** The longest id that is stored, in bytes of UTF-8. */
-const longestIdBytes = 255
-
 /** The event under the id of a look that would add to what is known. */
 export function lookEvent(
   made: MadeEvent,
@@ -91,7 +89,7 @@ export function lookEvent(
   const look = `look-${answered + 1n}`
   const plain = `object:${object.kind}:${object.value}:${look}`
   const eventId = orderId === object.value ? plain : `${plain}:${orderId}`
-  if (Buffer.byteLength(eventId, 'utf8') <= longestIdBytes) return { ...made, eventId }
+  if (Buffer.byteLength(eventId, 'utf8') <= longestNameBytes) return { ...made, eventId }
   return { ...made, eventId: `object:${hash('sha256', eventId)}:${look}` }
 }
 

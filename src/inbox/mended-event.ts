@@ -7,12 +7,10 @@ import { hash } from 'node:crypto'
 import { toJson } from '../core/json.ts'
 import type { MadeEvent } from '../workflow/records.ts'
 import type { Executor } from '../postgres/executor.ts'
+import { longestNameBytes } from './intake-events.ts'
 
 /** Only ids that Hookledger gives: a provider's own id is one event for ever. */
 const ownPrefix = 'object:'
-
-/** The longest id that is stored, in bytes of UTF-8. */
-const longestIdBytes = 255
 
 /** The id under which a body is told again: the first one's, and what tells the body. */
 function mendedId(eventId: string, sha256: string): string {
@@ -56,7 +54,7 @@ export async function mendedEvents(
     if (known === undefined) return event
     const sha256 = hash('sha256', Buffer.from(toJson(event.body), 'utf8'))
     const eventId = mendedId(event.eventId, sha256)
-    const isSame = sha256 === known || Buffer.byteLength(eventId, 'utf8') > longestIdBytes
+    const isSame = sha256 === known || Buffer.byteLength(eventId, 'utf8') > longestNameBytes
     return isSame ? event : { ...event, eventId }
   })
 }

@@ -3,11 +3,11 @@
  * as bytes and within the limits; the answer says 200 only when the delivery is stored.
  */
 import { Buffer } from 'node:buffer'
-import type { ErrorCode } from '../core/errors.ts'
 import { reach } from '../core/failpoints.ts'
 import type { Limits } from '../core/limits.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
-import type { IngestOutcome, Receiver } from './receiver.ts'
+import type { IngestOutcome, IngestRefusal, Receiver } from './receiver.ts'
+import { tooLarge, unavailable } from './receiver.ts'
 
 /** How a request is received. */
 export interface ReceiveOptions {
@@ -54,7 +54,7 @@ export function createRequestReceiver(options: RequestReceiverOptions): RequestR
       }
       return toResponse(outcome)
     } catch {
-      return toResponse(failedInside)
+      return toResponse(unavailable('unavailable'))
     }
   }
 }
@@ -68,11 +68,8 @@ function keepAlive(waitUntil: (work: Promise<unknown>) => void, work: Promise<un
   }
 }
 
-interface RequestRefusal {
-  readonly status: 400 | 401 | 404 | 405 | 408 | 413 | 415 | 503
-  readonly code: ErrorCode
-  readonly message: string
-  readonly retryAfterSeconds?: number
+interface RequestRefusal extends Omit<IngestRefusal, 'status'> {
+  readonly status: IngestRefusal['status'] | 405 | 408 | 415
 }
 
 type Outcome = IngestOutcome | RequestRefusal
@@ -194,12 +191,6 @@ const encoded: RequestRefusal = {
   message: 'send the body without content-encoding',
 }
 
-const tooLarge: RequestRefusal = {
-  status: 413,
-  code: 'HKL_INBOX_BODY_TOO_LARGE',
-  message: "the body exceeds this endpoint's size limit",
-}
-
 const tooSlow: RequestRefusal = {
   status: 408,
   code: 'HKL_HTTP_REQUEST_REFUSED',
@@ -219,11 +210,4 @@ const bodyConsumed: RequestRefusal = {
   message:
     'the body was read before receive() was called, so its signature cannot be checked: do not call request.json() or request.text() first, or pass the bytes to ingest()',
   retryAfterSeconds: 60,
-}
-
-const failedInside: RequestRefusal = {
-  status: 503,
-  code: 'HKL_INBOX_UNAVAILABLE',
-  message: 'the delivery was not stored; retry it',
-  retryAfterSeconds: 5,
 }

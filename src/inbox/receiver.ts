@@ -267,7 +267,7 @@ const notFound: IngestRefusal = {
   message: 'no source of this name is configured',
 }
 
-const tooLarge: IngestRefusal = {
+export const tooLarge: IngestRefusal = {
   status: 413,
   code: 'HKL_INBOX_BODY_TOO_LARGE',
   message: "the body exceeds this endpoint's size limit",
@@ -280,7 +280,7 @@ const notAuthentic: IngestRefusal = {
   message: 'the signature is invalid or expired',
 }
 
-function unavailable(reason: NotStored): IngestRefusal {
+export function unavailable(reason: NotStored): IngestRefusal {
   const message =
     reason === 'unstorable'
       ? "the delivery could not be stored; the receiver's log has the cause"

@@ -10,9 +10,10 @@ import type { Database } from '../postgres/executor.ts'
 export interface RejectionsOptions {
   readonly database: Database
   readonly signals: Signals
-  /** Milliseconds between writes. Default 1000. */
-  readonly writeEveryMs?: number
 }
+
+/** Milliseconds between writes. */
+const writeEveryMs = 1000
 
 /** Different counters kept between two writes; sources and reasons are few, so this is a guard. */
 const mostCounters = 1000
@@ -30,7 +31,6 @@ interface Counter {
 export class Rejections {
   readonly #database: Database
   readonly #signals: Signals
-  readonly #writeEveryMs: number
   #counters = new Map<string, Counter>()
   #timer: NodeJS.Timeout | undefined
   #writing: Promise<void> | undefined
@@ -39,7 +39,6 @@ export class Rejections {
   constructor(options: RejectionsOptions) {
     this.#database = options.database
     this.#signals = options.signals
-    this.#writeEveryMs = options.writeEveryMs ?? 1000
   }
 
   /** Counts one refusal and signals it. `source` is a configured name or `unknownSource`. */
@@ -57,7 +56,7 @@ export class Rejections {
   /** Waits for the scheduled write without bringing it forward. */
   async written(): Promise<void> {
     await this.#writing
-    if (this.#timer !== undefined) await sleep(this.#writeEveryMs)
+    if (this.#timer !== undefined) await sleep(writeEveryMs)
     await this.#writing
   }
 
@@ -84,7 +83,7 @@ export class Rejections {
         this.#writing = undefined
         if (this.#counters.size > 0) this.#scheduleWrite()
       })
-    }, this.#writeEveryMs)
+    }, writeEveryMs)
     this.#timer.unref()
   }
 
