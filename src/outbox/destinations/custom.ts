@@ -2,7 +2,7 @@
  * Operations as calls of a person's function, under the contract that the person declares. What it
  * throws means that nobody knows, unless it says otherwise.
  */
-import { HookledgerError, isPermanent } from '../../core/errors.ts'
+import { isPermanent } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import type {
@@ -15,10 +15,10 @@ import type {
 } from '../destination.ts'
 import type { DeclaredContract } from './declared-contract.ts'
 import { declaredContract } from './declared-contract.ts'
-import { withDeferredProblem } from './deferred-problem.ts'
+import { withDeferredProblem, wrong } from './deferred-problem.ts'
 import { early, ended, withDeadline } from './ended.ts'
 import { bigintsAsText, jsonBody, requestBytes } from './json-body.ts'
-import { checkedLookup } from './lookup-outcome.ts'
+import { checkedLookup, delayOf } from './lookup-outcome.ts'
 import { isNotDone } from './not-done.ts'
 import { keptReceipt } from './receipt.ts'
 import { createRedactor } from './redact.ts'
@@ -76,13 +76,14 @@ export function custom<Body = unknown>(options: CustomOptions<Body>): Destinatio
 
 function checkOptions<Body>(options: CustomOptions<Body>): DestinationContract {
   const given = options as { readonly [Name in keyof CustomOptions]?: unknown }
-  if (typeof given.call !== 'function') throw wrong('call must be a function')
+  if (typeof given.call !== 'function') throw wrong(maker, 'call must be a function')
   if (given.lookup !== undefined && typeof given.lookup !== 'function') {
-    throw wrong('lookup must be a function')
+    throw wrong(maker, 'lookup must be a function')
   }
   const declared = given.contract as DeclaredContract | undefined
   if (declared?.idempotency === undefined) {
     throw wrong(
+      maker,
       "contract.idempotency is required: 'key' if the function honors its idempotency key, otherwise 'none'",
     )
   }
@@ -134,12 +135,6 @@ function thrown(error: unknown): CallOutcome {
   return { kind: 'uncertain', error: `the function threw ${name}${http}`, ...delayOf(delayMs) }
 }
 
-function delayOf(value: unknown): { retryAfterMs?: number } {
-  return typeof value === 'number' && value >= 0 && Number.isFinite(value)
-    ? { retryAfterMs: value }
-    : {}
-}
-
 function messageOf(error: unknown): string {
   const message: unknown = (error as { message?: unknown }).message
   return typeof message === 'string' ? nothing.text(message) : 'without a message'
@@ -151,8 +146,4 @@ function toCall<Body>(
 ): CustomCall<Body> {
   const text = new TextDecoder('utf-8', { fatal: true }).decode(request)
   return Object.freeze({ operationId, key, body: JSON.parse(text) as Body, signal })
-}
-
-function wrong(problem: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', `${maker}: ${problem}`)
 }

@@ -2,10 +2,10 @@
  * What a person declares of a destination, over the defaults: checked as a whole, since a lease shorter
  * than its call or a margin longer than the retention would break the promise silently.
  */
-import { HookledgerError } from '../../core/errors.ts'
 import { suggestion } from '../../core/unknown-options.ts'
 import type { DestinationContract } from '../destination.ts'
 import { defaultContract } from '../destination.ts'
+import { wrong } from './deferred-problem.ts'
 
 /** What a destination declares; the rest is the default of its kind. */
 export type DeclaredContract = Partial<DestinationContract>
@@ -99,8 +99,4 @@ function checkWhole(maker: string, contract: DestinationContract, given: Declare
 
 function withoutUndefined(declared: DeclaredContract): DeclaredContract {
   return Object.fromEntries(Object.entries(declared).filter(([, value]) => value !== undefined))
-}
-
-function wrong(maker: string, problem: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', `${maker}: ${problem}`)
 }

@@ -6,6 +6,11 @@ import { HookledgerError } from '../../core/errors.ts'
 import type { Destination } from '../destination.ts'
 import { defaultContract } from '../destination.ts'
 
+/** The error for a bad option of `maker`, such as `http()`. */
+export function wrong(maker: string, problem: string): HookledgerError {
+  return new HookledgerError('HKL_CONFIG_INVALID', `${maker}: ${problem}`)
+}
+
 /** The destination, or one that carries its problem and encodes and calls nothing. */
 export function withDeferredProblem<Body>(
   kind: string,

@@ -3,6 +3,8 @@
  * among those that are stored.
  */
 import { HookledgerError } from '../../core/errors.ts'
+import { isRecord } from '../../core/json-values.ts'
+import { wrong } from './deferred-problem.ts'
 import { isHeaderName, isHeaderValue } from './http-request.ts'
 
 const ours: ReadonlySet<string> = new Set([
@@ -43,19 +45,19 @@ export function checkHeaders(
   keyHeader: string | null,
 ): Readonly<Record<string, string>> {
   if (headers === undefined) return {}
-  if (typeof headers !== 'object' || headers === null || Array.isArray(headers)) {
-    throw wrong(maker, option, 'must be an object of header names and values')
+  if (!isRecord(headers)) {
+    throw wrong(maker, `${option} must be an object of header names and values`)
   }
   const checked = new Map<string, string>()
   for (const [name, value] of Object.entries(headers)) {
     const lower = name.toLowerCase()
     const at = `${option}['${name}']`
-    if (!isHeaderName(name)) throw wrong(maker, option, 'has an invalid header name')
+    if (!isHeaderName(name)) throw wrong(maker, `${option} has an invalid header name`)
     if (ours.has(lower) || lower === keyHeader || checked.has(lower)) {
-      throw wrong(maker, at, 'is set by Hookledger, or twice')
+      throw wrong(maker, `${at} is set by Hookledger, or twice`)
     }
     if (option === 'headers' && secret.test(lower)) {
-      throw wrong(maker, at, 'would be stored with every request; put it in secretHeaders')
+      throw wrong(maker, `${at} would be stored with every request; put it in secretHeaders`)
     }
     checked.set(lower, headerValue(maker, option, at, value))
   }
@@ -70,9 +72,5 @@ function headerValue(maker: string, option: string, at: string, value: unknown):
     )
   }
   if (typeof value === 'string' && isHeaderValue(value)) return value
-  throw wrong(maker, at, 'must be printable text without line breaks')
-}
-
-function wrong(maker: string, option: string, problem: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', `${maker}: ${option} ${problem}`)
+  throw wrong(maker, `${at} must be printable text without line breaks`)
 }

@@ -4,6 +4,7 @@
  * sent.
  */
 import { PermanentError } from '../../core/errors.ts'
+import { isRecord } from '../../core/json-values.ts'
 import { requestBytes } from './json-body.ts'
 
 /** Methods that an operation may have. */
@@ -52,21 +53,14 @@ export function readHttpRequest(bytes: Uint8Array): StoredHttpRequest | undefine
 function parse(bytes: Uint8Array): Record<string, unknown> | undefined {
   try {
     const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
-    return typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? (value as Record<string, unknown>)
-      : undefined
+    return isRecord(value) ? value : undefined
   } catch {
     return undefined
   }
 }
 
 function isTextRecord(value: unknown): value is Record<string, string> {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    !Array.isArray(value) &&
-    Object.values(value).every((item) => typeof item === 'string')
-  )
+  return isRecord(value) && Object.values(value).every((item) => typeof item === 'string')
 }
 
 /** Whether the text is a header's name. */
@@ -93,9 +87,9 @@ export function targetUrl(base: URL, path: string): URL {
   if (!/^\/(?!\/)/.test(path)) throw new PermanentError('path must begin with one /')
   const wanted = `${base.pathname.replace(/(?<!\/)\/+$/, '')}${path}`
   const url = new URL(base.origin)
-  const [pathname = '', query] = splitOnce(wanted, '?')
+  const [pathname = '', ...query] = wanted.split('?')
   url.pathname = pathname
-  url.search = query ?? ''
+  url.search = query.join('?')
   const isSame = `${url.pathname}${url.search}` === wanted && !/[\\#]/.test(wanted)
   if (!isSame) {
     throw new PermanentError(
@@ -103,9 +97,4 @@ export function targetUrl(base: URL, path: string): URL {
     )
   }
   return url
-}
-
-function splitOnce(text: string, separator: string): [string, string?] {
-  const at = text.indexOf(separator)
-  return at === -1 ? [text] : [text.slice(0, at), text.slice(at + 1)]
 }

@@ -4,6 +4,7 @@
  * judged by what the answer proves.
  */
 import { HookledgerError, isPermanent, PermanentError } from '../../core/errors.ts'
+import { isRecord } from '../../core/json-values.ts'
 import type {
   CallOutcome,
   Destination,
@@ -222,8 +223,7 @@ function bodyText(
     if (typeof body === 'string') return body.toWellFormed()
     throw new PermanentError('the body must be a string, or the content type JSON')
   }
-  const isObject = typeof body === 'object' && body !== null && !Array.isArray(body)
-  if (!isJson || !isObject) {
+  if (!isJson || !isRecord(body)) {
     throw new PermanentError('the body must be a JSON object, since the key is one of its fields')
   }
   if (Object.hasOwn(body, field.name)) {

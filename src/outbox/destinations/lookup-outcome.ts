@@ -28,15 +28,19 @@ function readOutcome(result: unknown, redactor: Redactor): LookupOutcome {
   }
   if (said.kind === 'present') return { kind: 'present', receipt: keptReceipt(said.receipt) }
   if (said.kind === 'absent') return { kind: 'absent' }
-  const delay = said.retryAfterMs
   return {
     kind: 'no_answer',
     error:
       said.kind === 'no_answer' && typeof said.error === 'string'
         ? redactor.text(said.error)
         : 'the lookup was inconclusive',
-    ...(typeof delay === 'number' &&
-      delay >= 0 &&
-      Number.isFinite(delay) && { retryAfterMs: delay }),
+    ...delayOf(said.retryAfterMs),
   }
+}
+
+/** The delay that a person's function asks for, if it is a valid one. */
+export function delayOf(value: unknown): { retryAfterMs?: number } {
+  return typeof value === 'number' && value >= 0 && Number.isFinite(value)
+    ? { retryAfterMs: value }
+    : {}
 }

@@ -2,6 +2,7 @@
  * What is kept of an answer in the ledger: a few ids and figures, never a document. Whatever a
  * destination or a person's function gives is cut to that here.
  */
+import { isRecord } from '../../core/json-values.ts'
 import type { Receipt } from '../destination.ts'
 
 const mostFields = 20
@@ -14,7 +15,7 @@ function storable(text: string): string {
 
 /** The fields that can be kept: texts (cut at 255 characters), numbers, booleans and nulls, 20 at most. */
 export function keptReceipt(value: unknown): Receipt {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return {}
+  if (!isRecord(value)) return {}
   const kept: [string, Receipt[string]][] = []
   for (const [name, field] of Object.entries(value)) {
     if (kept.length === mostFields) break
@@ -38,12 +39,11 @@ function isExact(value: number): boolean {
 
 /** The named fields of an object that are ids or figures. */
 export function pickReceipt(value: unknown, names: readonly string[]): Receipt {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return {}
-  const fields = value as Record<string, unknown>
+  if (!isRecord(value)) return {}
   return keptReceipt(
     Object.fromEntries(
       names.flatMap((name) => {
-        const field = Object.hasOwn(fields, name) ? fields[name] : undefined
+        const field = Object.hasOwn(value, name) ? value[name] : undefined
         return field === undefined || field === null ? [] : [[name, field]]
       }),
     ),

@@ -3,8 +3,8 @@
  * host that is listed in `allow` may be anything (http, private, any port), and only that host.
  */
 import { isIP } from 'node:net'
-import { HookledgerError } from '../../core/errors.ts'
 import { refusedAddress } from './addresses.ts'
+import { wrong } from './deferred-problem.ts'
 
 /** What a person listed. */
 export interface UrlRules {
@@ -119,8 +119,4 @@ function readHost(text: string): ListedHost | undefined {
   const url = new URL(`ws://${host}/`)
   const port = /:(\d+)$/.exec(host)?.[1]
   return { hostname: url.hostname, port: port === undefined ? null : String(Number(port)) }
-}
-
-function wrong(maker: string, problem: string): HookledgerError {
-  return new HookledgerError('HKL_CONFIG_INVALID', `${maker}: ${problem}`)
 }
