@@ -62,9 +62,8 @@ interface Standing {
 /** How the operation's row changes. */
 interface Change {
   readonly to: ActReport['to']
-  readonly newWindow: boolean
-  readonly newGeneration: boolean
-  readonly receipt: Receipt | null
+  readonly newGeneration?: boolean
+  readonly receipt?: Receipt
 }
 
 /**
@@ -86,7 +85,7 @@ export function retryOperation(
     if (standing.state === 'dead') {
       const { idempotency, replaysFailures } = traits.contract
       const newGeneration = idempotency === 'key' && replaysFailures && standing.key_age_ms !== null
-      return { to: 'pending', newWindow: true, newGeneration, receipt: null }
+      return { to: 'pending', newGeneration }
     }
     const plan = planOf(
       {
@@ -104,7 +103,7 @@ export function retryOperation(
         `operation ${standing.operation_id} may have been done, and "${standing.destination}" can no longer deduplicate it: check the destination, then resolve it as sent or not done`,
       )
     }
-    return { to: 'uncertain', newWindow: false, newGeneration: false, receipt: null }
+    return { to: 'uncertain' }
   })
 }
 
@@ -129,11 +128,11 @@ export function resolveOperation(
   const decide = (standing: Standing, destination: Destination): Change => {
     if (resolution.as === 'sent') {
       const receipt = resolution.receipt ?? { resolved_by: by.actor }
-      return { to: 'sent', newWindow: false, newGeneration: false, receipt }
+      return { to: 'sent', receipt }
     }
     const { idempotency, replaysFailures } = destination.contract
     const newGeneration = idempotency === 'key' && replaysFailures && standing.attempts > 0
-    return { to: 'pending', newWindow: true, newGeneration, receipt: null }
+    return { to: 'pending', newGeneration }
   }
   return act(context, operationId, 'outbox resolve', by, decide, details)
 }
@@ -149,12 +148,7 @@ export function discardOperation(
   operationId: string,
   by: ActReason,
 ): Promise<ActReport> {
-  return act(context, operationId, discard, by, () => ({
-    to: 'discarded',
-    newWindow: false,
-    newGeneration: false,
-    receipt: null,
-  }))
+  return act(context, operationId, discard, by, () => ({ to: 'discarded' }))
 }
 
 const discard = 'outbox discard'
@@ -265,7 +259,8 @@ async function writeChange(
   change: Change,
 ): Promise<void> {
   const s = ctx.db.schema
-  const { to, newWindow, newGeneration, receipt } = change
+  const { to, newGeneration = false, receipt = null } = change
+  const newWindow = to === 'pending'
   const ends = to === 'sent' || to === 'discarded'
   await tx.query({
     text: `update ${s}outbox_operations set state = $2, next_attempt_at = case when $3::boolean then null else now() end,

@@ -13,79 +13,67 @@ import { addOperation } from './operations-part.ts'
 import type { Destinations } from './outbox-port.ts'
 import { promiseOf, windowMsOf } from './promise.ts'
 
-/** What adding needs to know. */
-interface AddContext {
-  readonly schema: string
-  readonly installationId: string
-  readonly destinations: Destinations
-  /** Null: traces are off. */
-  readonly tracing: Tracing | null
-}
-
-/** Records an operation in the transaction of `tx`. */
+/**
+ * Records an operation in the transaction of `tx`. `existed`: the same was recorded before, and it
+ * is not sent again.
+ *
+ * @throws HookledgerError HKL_CONFIG_UNKNOWN_NAME for a destination that is not configured,
+ * HKL_OUTBOX_CHANGED when this key was recorded with another body
+ * @throws PermanentError for a body that the destination cannot encode
+ */
 export type AddOperation = (
   tx: Executor,
   operation: AppOperation,
   whileStates?: readonly string[],
 ) => Promise<'added' | 'existed'>
 
-/** Binds {@link addToOutbox} to an installation. */
+/** Creates the {@link AddOperation} of an installation. `tracing` is null where traces are off. */
 export function operationAdder(
   schema: string,
   installationId: string,
   destinations: Destinations,
   tracing: Tracing | null = null,
 ): AddOperation {
-  return (tx, operation, whileStates) =>
-    addToOutbox({ schema, installationId, destinations, tracing }, tx, operation, whileStates)
-}
-
-/**
- * Records an operation on `tx`. `existed`: the same was recorded before, and it is not sent again.
- *
- * @throws HookledgerError HKL_CONFIG_UNKNOWN_NAME for a destination that is not configured,
- * HKL_OUTBOX_CHANGED when this key was recorded with another body
- * @throws PermanentError for a body that the destination cannot encode
- */
-async function addToOutbox(
-  context: AddContext,
-  tx: Executor,
-  operation: AppOperation,
-  whileStates: readonly string[] | undefined,
-): Promise<'added' | 'existed'> {
-  if (typeof operation !== 'object' || operation === null)
-    throw new HookledgerError('HKL_CONFIG_INVALID', 'outbox.add: pass { to, key, body }')
-  warnUnknown('outbox.add()', operation, ['to', 'key', 'body', 'order'])
-  const { to, key, body, order = null } = operation
-  const destination = context.destinations.get(to)
-  if (destination === undefined) {
-    const near = nearest(to, context.destinations.keys())
+  return async (tx, operation, whileStates) => {
+    if (typeof operation !== 'object' || operation === null)
+      throw new HookledgerError('HKL_CONFIG_INVALID', 'outbox.add: pass { to, key, body }')
+    warnUnknown('outbox.add()', operation, ['to', 'key', 'body', 'order'])
+    const { to, key, body, order = null } = operation
+    const destination = destinations.get(to)
+    if (destination === undefined) {
+      const near = nearest(to, destinations.keys())
+      throw new HookledgerError(
+        'HKL_CONFIG_UNKNOWN_NAME',
+        `unknown destination "${String(to).slice(0, 80)}"${near === null ? '' : `, did you mean "${near}"?`}`,
+      )
+    }
+    if (
+      typeof key !== 'string' ||
+      key === '' ||
+      Buffer.byteLength(key) > 255 ||
+      key.includes('\0')
+    ) {
+      throw new HookledgerError(
+        'HKL_CONFIG_INVALID',
+        'outbox.add: key must be a string of 1 to 255 bytes that identifies the operation',
+      )
+    }
+    const operationId = appOperationId(installationId, to, key)
+    const answer = await addOperation(schema, tx, {
+      operationId,
+      destination: to,
+      name: key,
+      orderId: order,
+      whileStates,
+      request: destination.encode({ operationId, orderId: order, body }),
+      promise: promiseOf(destination),
+      windowMs: windowMsOf(destination.contract),
+      trace: tracing?.active() ?? null,
+    })
+    if (answer !== 'changed') return answer
     throw new HookledgerError(
-      'HKL_CONFIG_UNKNOWN_NAME',
-      `unknown destination "${String(to).slice(0, 80)}"${near === null ? '' : `, did you mean "${near}"?`}`,
+      'HKL_OUTBOX_CHANGED',
+      `outbox.add: operation ${operationId} of destination "${to}" was recorded with another body, and a recorded operation is immutable: use another key`,
     )
   }
-  if (typeof key !== 'string' || key === '' || Buffer.byteLength(key) > 255 || key.includes('\0')) {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
-      'outbox.add: key must be a string of 1 to 255 bytes that identifies the operation',
-    )
-  }
-  const operationId = appOperationId(context.installationId, to, key)
-  const answer = await addOperation(context.schema, tx, {
-    operationId,
-    destination: to,
-    name: key,
-    orderId: order,
-    whileStates,
-    request: destination.encode({ operationId, orderId: order, body }),
-    promise: promiseOf(destination),
-    windowMs: windowMsOf(destination.contract),
-    trace: context.tracing?.active() ?? null,
-  })
-  if (answer !== 'changed') return answer
-  throw new HookledgerError(
-    'HKL_OUTBOX_CHANGED',
-    `outbox.add: operation ${operationId} of destination "${to}" was recorded with another body, and a recorded operation is immutable: use another key`,
-  )
 }

@@ -24,18 +24,22 @@ export interface Candidate {
   readonly dueAt: string
 }
 
-interface CandidateRow {
+/** What is read of every operation that a round locks. */
+export interface OperationRow {
   readonly operation_id: string
-  readonly state: string
   readonly key_generation: number
   readonly attempts: number
   readonly calls: number
   readonly lookups: number
   readonly flagged: boolean
   readonly order_id: string | null
-  readonly while_states: readonly string[] | null
   readonly key_age_ms: number | null
   readonly age_ms: number
+}
+
+interface CandidateRow extends OperationRow {
+  readonly state: string
+  readonly while_states: readonly string[] | null
   readonly recorded_ms: number
   readonly due_at: string
   readonly blocked: boolean

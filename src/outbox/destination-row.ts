@@ -65,12 +65,7 @@ export async function lockFigures(
 }
 
 /** What a transaction leaves in the row. */
-export interface FiguresAfter {
-  readonly underWay: number
-  readonly failures: number
-  readonly closedForMs: number | null
-  readonly tokens: number
-}
+export type FiguresAfter = Omit<DestinationFigures, 'sinceRefillMs' | 'paused'>
 
 /** The update of a locked destination's figures; its values follow `offset` others. */
 export function figuresUpdate(schema: string, offset: number): string {

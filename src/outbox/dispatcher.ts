@@ -34,7 +34,6 @@ const writingMs = 1500
 
 /** Creates a dispatcher; nothing runs before `start` or `drain`. */
 export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatcher {
-  const { signals } = options
   const dispatcher = `dispatcher:${process.pid}:${randomBytes(4).toString('hex')}`
   const waker = createWaker(options, poller)
   const lanes = new Map(
@@ -42,17 +41,12 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
       name,
       new Lane(
         {
-          db: options.db,
+          ...options,
           name,
           destination,
-          installationId: options.installationId,
-          policy: options.policy,
-          signals,
-          functions: options.functions,
           dispatcher,
           batch: options.limits.dispatchBatch,
           lockTimeoutMs: options.limits.lockTimeoutMs,
-          tracing: options.tracing ?? null,
         },
         () => waker.wake(),
         poller,

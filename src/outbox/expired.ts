@@ -3,20 +3,12 @@
  * done, which is what becomes of the operation; the attempt keeps no answer, in case it still comes.
  */
 import type { Executor } from '../postgres/executor.ts'
+import type { OperationRow } from './candidates.ts'
 import type { DispatchContext, FinishedAttempt } from './dispatch-context.ts'
 
-interface ExpiredRow {
-  readonly operation_id: string
+interface ExpiredRow extends OperationRow {
   readonly lease: string
-  readonly attempts: number
-  readonly key_generation: number
-  readonly calls: number
-  readonly lookups: number
-  readonly flagged: boolean
-  readonly order_id: string | null
   readonly was_uncertain: boolean
-  readonly key_age_ms: number | null
-  readonly age_ms: number
 }
 
 /** Locks operations whose lease ran out, as attempts that ended without a word. */

@@ -130,7 +130,7 @@ function stepOf(
   switch (outcome.kind) {
     case 'sent':
     case 'present':
-      return { ...nothing, state: 'sent', receipt: outcome.receipt }
+      return sentStep(outcome.receipt)
     case 'refused':
       if (standing.uncertain && !outcome.settlesEarlier)
         return stillUncertain(standing, outcome, traits, random)
@@ -142,7 +142,6 @@ function stepOf(
       return provenAbsent(standing, traits)
     case 'uncertain':
     case 'died':
-      return stillUncertain(standing, outcome, traits, random)
     case 'no_answer':
       return stillUncertain(standing, outcome, traits, random)
   }
@@ -157,6 +156,11 @@ const nothing: Omit<Step, 'state'> = {
   lookups: 0,
   uncalled: 0,
   finding: null,
+}
+
+/** The step of an operation that was done. */
+export function sentStep(receipt: Receipt): Step {
+  return { ...nothing, state: 'sent', receipt }
 }
 
 interface Failure {

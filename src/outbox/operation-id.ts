@@ -3,15 +3,10 @@
  * recording an operation twice is recording it once.
  */
 import { permanentId } from '../postgres/permanent-id.ts'
+import type { OperationRequest } from '../workflow/outbox-port.ts'
 
 /** The facts that make the id of an effect's operation. */
-export interface EffectOperation {
-  readonly orderId: string
-  readonly effectType: string
-  readonly effectReference: string
-  readonly destination: string
-  readonly name: string
-}
+export type EffectOperation = Omit<OperationRequest, 'body' | 'whileStates'>
 
 /** The id of an operation that an effect asks for. */
 export function effectOperationId(installationId: string, of: EffectOperation): string {

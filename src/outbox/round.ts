@@ -5,7 +5,7 @@
 import { reach } from '../core/failpoints.ts'
 import type { Executor } from '../postgres/executor.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
-import { breakerAfter, budgetOf, type Budget } from './budget.ts'
+import { breakerAfter, budgetOf } from './budget.ts'
 import { lockDue, sortCandidates } from './candidates.ts'
 import {
   dispatchSetup,
@@ -67,7 +67,8 @@ async function roundIn(
     ...breaker,
     tokens: Math.max(0, budget.tokens - (contract.ratePerSecond === null ? 0 : leased)),
   })
-  const lease = await leaseWithin(ctx, tx, { budget, wanted, from, after })
+  const most = Math.min(wanted, budget.most, ctx.batch)
+  const lease = await leaseWithin(ctx, tx, most, from, after)
   if (lease.leased.length === 0) {
     const text = figuresUpdate(db.schema, 0)
     await tx.query({ text, repeated: true, values: figuresValues(name, after(0)) })
@@ -94,19 +95,10 @@ type Lease = Pick<RoundReport, 'leased' | 'sorted' | 'more' | 'until'>
 async function leaseWithin(
   ctx: DispatchContext,
   tx: Executor,
-  {
-    budget,
-    wanted,
-    from,
-    after,
-  }: {
-    readonly budget: Budget
-    readonly wanted: number
-    readonly from: string
-    readonly after: (leased: number) => FiguresAfter
-  },
+  most: number,
+  from: string,
+  after: (leased: number) => FiguresAfter,
 ): Promise<Lease> {
-  const most = Math.min(wanted, budget.most, ctx.batch)
   if (most <= 0) return { leased: [], sorted: null, more: false, until: null }
   const due = await lockDue(ctx, tx, most, from)
   if (due.length === 0) return { leased: [], sorted: null, more: false, until: null }

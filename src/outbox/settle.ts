@@ -6,7 +6,6 @@
 import type { Executor } from '../postgres/executor.ts'
 import { storable } from '../postgres/storable-text.ts'
 import { runParts } from '../postgres/write-parts.ts'
-import type { Receipt } from './destination.ts'
 import {
   traitsOf,
   type DispatchContext,
@@ -15,7 +14,7 @@ import {
 } from './dispatch-context.ts'
 import { findingParts, type OperationFinding } from './findings.ts'
 import { lateProofs, settleLate } from './late.ts'
-import { stepAfter, type AttemptOutcome, type Step } from './next-step.ts'
+import { sentStep, stepAfter, type AttemptOutcome, type Step } from './next-step.ts'
 import { receiptJson } from './receipt-json.ts'
 import { unparkOrders } from './unpark.ts'
 
@@ -86,21 +85,6 @@ export function holding({
   lease,
 }: Pick<LeasedOperation, 'operationId' | 'lease'>): string {
   return `${operationId} ${lease}`
-}
-
-/** The step of an operation that was done. */
-export function sentStep(receipt: Receipt): Step {
-  return {
-    state: 'sent',
-    receipt,
-    nextInMs: null,
-    error: null,
-    newWindow: false,
-    newGeneration: false,
-    lookups: 0,
-    uncalled: 0,
-    finding: null,
-  }
 }
 
 interface SteppedAttempt extends FinishedAttempt {

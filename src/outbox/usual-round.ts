@@ -8,9 +8,10 @@ import type { Statement } from '../postgres/executor.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { dispatchSetup } from './destination-row.ts'
 import type { DispatchContext, FinishedAttempt, LeasedOperation } from './dispatch-context.ts'
+import { sentStep } from './next-step.ts'
 import { receiptJson } from './receipt-json.ts'
 import type { RoundReport, RoundRequest } from './round-report.ts'
-import { answerOf, sentStep, statusOf, type SettledAttempt } from './settle.ts'
+import { answerOf, statusOf, type SettledAttempt } from './settle.ts'
 
 /** What `dispatch_round` answers: all of it text beside the bytes, since it comes in binary form. */
 interface RoundRow {

@@ -6,9 +6,9 @@
 import type { Signals } from '../core/signals.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
-import { keyedPlans } from '../postgres/keyed-plans.ts'
 import { runParts } from '../postgres/write-parts.ts'
 import { idName } from '../workflow/plan-batch.ts'
+import { dispatchSetup } from './destination-row.ts'
 
 /** Wakes of one transaction at most. */
 const atOnce = 200
@@ -54,10 +54,8 @@ export async function wakeOrders(
       })
       return { done: done.length, more: wakes.length === atOnce }
     },
-    {
-      // a process that is stopped in here keeps the orders for so long, and no longer
-      setup: `set local idle_in_transaction_session_timeout = 3000; set local lock_timeout = ${Math.ceil(lockTimeoutMs)}; ${keyedPlans}`,
-    },
+    // a process that is stopped in here keeps the orders only until the idle timeout
+    { setup: dispatchSetup(lockTimeoutMs) },
   )
   if (woken > 0) signals.emit('outbox.events.woken', { events: woken })
   return report
