@@ -7,7 +7,7 @@ import type { Installation } from '../postgres/migrate.ts'
 import type { WritePart } from '../postgres/write-parts.ts'
 import type { OrderLedger, SourceName } from '../workflow/order.ts'
 import type { BoundNames, Payers } from '../workflow/plan-batch.ts'
-import { applyBatch } from './apply.ts'
+import { applyBatch, type ApplyContext } from './apply.ts'
 import type { LedgerBatch } from './batch.ts'
 import { findingId, findingsPart, type FindingPolicy, type FoundDiscrepancy } from './findings.ts'
 import { lockOrders, type LockedOrders, type NewOrder } from './lock-orders.ts'
@@ -18,7 +18,7 @@ import { readOrders } from './read-orders.ts'
 export class Ledger {
   readonly #db: Database
   readonly #secret: Installation['secret']
-  readonly #context: { installationId: string; policy: FindingPolicy; tellsEvents: boolean }
+  readonly #context: ApplyContext
 
   /** `tellsEvents`: entitlement changes caused by events are also sent to a destination. */
   constructor(
@@ -57,8 +57,17 @@ export class Ledger {
   }
 
   /** Finds the orders that already own these payments. */
-  payers(tx: Executor, payments: readonly PaymentKey[]): Promise<Payers> {
-    return payers(this.#db, tx, payments)
+  async payers(tx: Executor, payments: readonly PaymentKey[]): Promise<Payers> {
+    if (payments.length === 0) return new Map()
+    const rows = await tx.query<{ source_id: number; payment_id: string; order_id: string }>({
+      text: `select p.source_id, p.payment_id, p.order_id
+      from unnest($1::integer[], $2::text[]) as k(source_id, payment_id)
+      cross join lateral (select * from ${this.#db.schema}ledger_payments p
+        where p.source_id = k.source_id and p.payment_id = k.payment_id offset 0) p`,
+      repeated: true,
+      values: [payments.map((each) => each.sourceId), payments.map((each) => each.id)],
+    })
+    return new Map(rows.map((row) => [`${row.source_id}\n${row.payment_id}`, row.order_id]))
   }
 
   /** Writes a batch and any further parts in one statement. With `isLater`, it does not wait for the result. */
@@ -92,21 +101,4 @@ export class Ledger {
 export interface PaymentKey {
   readonly sourceId: number
   readonly id: string
-}
-
-async function payers(
-  db: Database,
-  tx: Executor,
-  payments: readonly PaymentKey[],
-): Promise<Payers> {
-  if (payments.length === 0) return new Map()
-  const rows = await tx.query<{ source_id: number; payment_id: string; order_id: string }>({
-    text: `select p.source_id, p.payment_id, p.order_id
-      from unnest($1::integer[], $2::text[]) as k(source_id, payment_id)
-      cross join lateral (select * from ${db.schema}ledger_payments p
-        where p.source_id = k.source_id and p.payment_id = k.payment_id offset 0) p`,
-    repeated: true,
-    values: [payments.map((each) => each.sourceId), payments.map((each) => each.id)],
-  })
-  return new Map(rows.map((row) => [`${row.source_id}\n${row.payment_id}`, row.order_id]))
 }

@@ -32,13 +32,9 @@ export function configurationVersion(
   const members = [
     ...workflows.map((each) => `${each.name}@${each.version}`),
     ...sources.map((each) => `source ${each}`),
-    ...handlers.flatMap(({ source, types }) => types.map((type) => handlerMember(source, type))),
+    ...handlers.flatMap(({ source, types }) => types.map((type) => `handler ${source} ${type}`)),
   ].sort()
   return { version: fingerprint(members), members }
-}
-
-function handlerMember(source: string, type: string): string {
-  return `handler ${source} ${type}`
 }
 
 /** Where configurations stand among the versions: no workflow can be named so. */

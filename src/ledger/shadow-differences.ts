@@ -63,11 +63,7 @@ export async function replaceDifferences(
 /** Stores what a comparison over all subjects came to. */
 export async function storeComparison(
   db: Database,
-  counts: {
-    readonly subjects: number
-    readonly differences: number
-    readonly tooYoung: number
-  },
+  counts: { readonly subjects: number; readonly tooYoung: number },
 ): Promise<void> {
   await db.query({
     text: `insert into ${db.schema}shadow_comparisons (compared_at, subjects, differences, too_young)
