@@ -1,13 +1,20 @@
 /**
- * A stored body as the engine decides on it: what `readBody` reads, deeply frozen, in one pass over
- * what was parsed. A worker does this for every event, so each further pass would be felt.
+ * A stored body as the engine decides on it: the JSON object in the bytes, deeply frozen in one pass
+ * over what was parsed. A worker does this for every event, so each further pass would be felt.
  */
 import { Buffer, isUtf8 } from 'node:buffer'
-import { freezeJson } from '../workflow/any-event.ts'
-import { parse, readBody, type BodyLimits, type BodyProblem } from './body.ts'
+import { isRecord } from '../core/json-values.ts'
 
 /** How large a body's structure may be. */
-export type StoredBodyLimits = Readonly<Record<keyof BodyLimits, number>>
+export interface StoredBodyLimits {
+  /** Objects and arrays inside one another. */
+  readonly depth: number
+  /** Members of all objects together. */
+  readonly keys: number
+}
+
+/** Why a body cannot be read. */
+export type BodyProblem = 'not_utf8' | 'not_json' | 'too_deep' | 'too_many_keys' | 'not_object'
 
 /** The frozen object in the bytes, or why there is none. */
 export type StoredBody =
@@ -17,22 +24,49 @@ export type StoredBody =
 /** Up to this size a body cannot be so deep or so full that parsing it first would hurt. */
 const smallBytes = 64 * 1024
 
-/** Reads and freezes a body. Never throws. */
+/**
+ * Reads and freezes a body (UTF-8, without a byte order mark). Never throws. Keys named `__proto__`
+ * are left out, so that copying with `Object.assign` cannot change a prototype.
+ */
 export function readStoredBody(bytes: Uint8Array, limits: StoredBodyLimits): StoredBody {
-  if (bytes.byteLength > smallBytes) {
-    const read = readBody(bytes, limits)
-    return read.ok ? { ok: true, value: freezeJson(read.value) } : read
-  }
   if (!isUtf8(bytes)) return { ok: false, reason: 'not_utf8' }
-  const value = parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))
-  if (value === undefined) return { ok: false, reason: 'not_json' }
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return { ok: false, reason: 'not_object' }
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const exceeded = text.length > smallBytes ? exceededLimit(text, limits) : null
+  if (exceeded !== null) return { ok: false, reason: exceeded }
+  let value: unknown
+  try {
+    value = JSON.parse(text.toString('utf8'))
+  } catch {
+    return { ok: false, reason: 'not_json' }
+  }
+  if (!isRecord(value)) return { ok: false, reason: 'not_object' }
   const census: Census = { keys: 0, deepest: limits.depth, tooDeep: false }
   freeze(value, 1, census)
   if (census.tooDeep) return { ok: false, reason: 'too_deep' }
   if (census.keys > limits.keys) return { ok: false, reason: 'too_many_keys' }
-  return { ok: true, value: value as Readonly<Record<string, unknown>> }
+  return { ok: true, value }
+}
+
+const quote = 0x22
+const backslash = 0x5c
+const colon = 0x3a
+
+/** Checks the limits in linear time, before anything is built. Outside of strings, every colon is one key. */
+function exceededLimit(text: Buffer, limits: StoredBodyLimits): BodyProblem | null {
+  let depth = 0
+  let keys = 0
+  for (let at = 0; at < text.length; at++) {
+    const byte = text[at]
+    if (byte === quote) {
+      at++
+      while (at < text.length && text[at] !== quote) at += text[at] === backslash ? 2 : 1
+    } else if (byte === colon) {
+      if (++keys > limits.keys) return 'too_many_keys'
+    } else if (byte === 0x7b || byte === 0x5b) {
+      if (++depth > limits.depth) return 'too_deep'
+    } else if (byte === 0x7d || byte === 0x5d) depth--
+  }
+  return null
 }
 
 interface Census {

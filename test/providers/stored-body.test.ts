@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { readBody } from '../../src/providers/body.ts'
 import { readStoredBody } from '../../src/providers/stored-body.ts'
 import { invoicePaid, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
 
@@ -24,7 +23,8 @@ describe('readStoredBody', () => {
     }
   })
 
-  it('agrees with readBody about every object, whatever its size', () => {
+  it('agrees with JSON.parse about every value, whatever its size', () => {
+    const key = fc.string({ unit: 'binary', maxLength: 5 }).filter((each) => each !== '__proto__')
     const { any } = fc.letrec((tie) => ({
       any: fc.oneof(
         { maxDepth: 5 },
@@ -33,7 +33,7 @@ describe('readStoredBody', () => {
         fc.integer(),
         fc.string({ unit: 'binary', maxLength: 8 }),
         fc.array(tie('any'), { maxLength: 4 }),
-        fc.dictionary(fc.string({ unit: 'binary', maxLength: 5 }), tie('any'), {
+        fc.dictionary(key, tie('any'), {
           maxKeys: 4,
           noNullPrototype: true,
         }),
@@ -42,11 +42,10 @@ describe('readStoredBody', () => {
     fc.assert(
       fc.property(any, (value) => {
         const text = JSON.stringify(value)
-        const expected = readBody(bytes(text))
-        for (const body of sizes(text)) {
-          const read = readStoredBody(body, limits)
-          expect(read).toEqual(expected.ok ? { ok: true, value: expected.value } : expected)
-        }
+        const expected = text.startsWith('{')
+          ? { ok: true, value: JSON.parse(text) }
+          : { ok: false, reason: 'not_object' }
+        for (const body of sizes(text)) expect(readStoredBody(body, limits)).toEqual(expected)
       }),
     )
   })
@@ -62,12 +61,18 @@ describe('readStoredBody', () => {
     for (const [text, expected] of [
       ['{', 'not_json'],
       ['', 'not_json'],
+      ['{}{}', 'not_json'],
       ['[]', 'not_object'],
       ['null', 'not_object'],
       ['1', 'not_object'],
       [deep(64), 'ok'],
       [deep(65), 'too_deep'],
       [deep(5000), 'too_deep'],
+      [`{"a":${'['.repeat(64)}${']'.repeat(64)}}`, 'too_deep'],
+      ['['.repeat(1e6), 'too_deep'],
+      [`{"n":"${'\\'.repeat(1e6)}`, 'not_json'],
+      [`{"n":${'-'.repeat(1e6)}}`, 'not_json'],
+      [']}'.repeat(5e5), 'not_json'],
     ] as const) {
       for (const body of sizes(text))
         expect([text.length, reason(body)]).toEqual([text.length, expected])
@@ -76,12 +81,31 @@ describe('readStoredBody', () => {
       expect(reason(body, { ...limits, keys: 20 })).toBe('ok')
       expect(reason(body, { ...limits, keys: 19 })).toBe('too_many_keys')
     }
-    expect(reason(Buffer.from([0x7b, 0xff, 0x7d]))).toBe('not_utf8')
+    // A stray byte, a surrogate, an overlong form and UTF-16.
+    for (const hex of ['7bff7d', '22eda08022', '22c0af22', 'fffe7b007d00'])
+      expect(reason(Buffer.from(hex, 'hex'))).toBe('not_utf8')
     expect(reason(Buffer.from([0xef, 0xbb, 0xbf, 0x7b, 0x7d]))).toBe('not_json')
   })
 
+  it.each([
+    ['brackets and colons in strings', '{"a":"[[[{{{:::\\"[:","b\\\\":1}'],
+    ['lone surrogates and NUL', '{"a":"\\ud800","\\u0000":"\\u0000"}'],
+    ['names that JavaScript uses', '{"constructor":1,"toString":2}'],
+  ])('reads %s as text', (_, text) => {
+    for (const body of sizes(text))
+      expect(readStoredBody(body, { depth: 1, keys: 2 })).toEqual({
+        ok: true,
+        value: JSON.parse(text),
+      })
+  })
+
+  it('reads a view into a larger buffer and nothing around it', () => {
+    const view = bytes('xx{"a":1}yy').subarray(2, -2)
+    expect(readStoredBody(view, limits)).toEqual({ ok: true, value: { a: 1 } })
+  })
+
   it('leaves members named __proto__ out, at any depth', () => {
-    for (const body of sizes('{"__proto__":{"a":1},"b":[{"__proto__":1,"c":2}]}')) {
+    for (const body of sizes('{"__proto__":{"a":1},"b":[{"\\u005f_proto__":1,"c":2}]}')) {
       expect(readStoredBody(body, limits)).toEqual({ ok: true, value: { b: [{ c: 2 }] } })
     }
   })

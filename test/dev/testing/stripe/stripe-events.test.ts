@@ -1,6 +1,5 @@
 import Stripe from 'stripe'
 import { describe, expect, it } from 'vitest'
-import { readBody } from '../../../../src/providers/body.ts'
 import { stripeEventTypes } from '../../../../src/providers/stripe/stripe-event-types.ts'
 import { stripe } from '../../../../src/providers/stripe/stripe.ts'
 import { signStandardWebhook, signStripe } from '../../../../src/dev/testing/sign.ts'
@@ -83,7 +82,7 @@ describe('event factories', () => {
           apiVersion: stripeApiVersion,
         },
       ])
-      expect(readBody(request.rawBody)).toEqual({ ok: true, value: event, warnings: [] })
+      expect(JSON.parse(Buffer.from(request.rawBody).toString())).toEqual(event)
     },
   )
 
