@@ -188,18 +188,12 @@ function tryAgain(
 /** The destination's complete record does not have it: nothing is unknown any more. */
 function provenAbsent({ calls }: OperationStanding, { contract }: DestinationTraits): Step {
   const newGeneration = contract.idempotency === 'key' && contract.replaysFailures
+  const anew = { ...nothing, newWindow: true, newGeneration }
   if (calls >= contract.maxAttempts) {
     const error = `gave up after ${calls} calls: a lookup proved that none of them was done`
-    return { ...nothing, state: 'dead', error, newWindow: true, finding: 'operation_dead' }
+    return { ...anew, state: 'dead', error, finding: 'operation_dead' }
   }
-  return {
-    ...nothing,
-    state: 'pending',
-    nextInMs: 0,
-    error: 'a lookup proved that it was not done',
-    newWindow: true,
-    newGeneration,
-  }
+  return { ...anew, state: 'pending', nextInMs: 0, error: 'a lookup proved that it was not done' }
 }
 
 /** Nobody knows whether it was done. It is never dead and never canceled: what is next, the plan says. */

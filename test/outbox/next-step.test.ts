@@ -140,6 +140,12 @@ describe('stepAfter', () => {
     })
   })
 
+  it('gives up with a new key, so that a retry is not answered with the stored failure', () => {
+    const before = standing({ uncertain: true, keyAgeMs: windowMs, calls: 10 })
+    const step = stepAfter(before, { kind: 'absent' }, traits({ replaysFailures: true }, true), 0.5)
+    expect(step).toMatchObject({ state: 'dead', newGeneration: true })
+  })
+
   it('waits as the destination asks, but never longer than its contract allows', () => {
     const wait = (retryAfterMs: number, random = 0): number | null =>
       stepAfter(standing(), { kind: 'retry', error: 'x', retryAfterMs }, traits(), random).nextInMs
