@@ -29,12 +29,7 @@ export class BatchOutdated extends Error {
 
 /** What to do with a batch that failed. */
 export type BatchRemedy =
-  | 'without_event'
-  | 'decide_again'
-  | 'without_new_orders'
-  | 'run_again'
-  | 'split'
-  | 'give_up'
+  'without_event' | 'decide_again' | 'without_new_orders' | 'run_again' | 'split' | 'give_up'
 
 /** Judges the failure of a batch. */
 export function remedyOf(error: unknown): BatchRemedy {

@@ -14,6 +14,7 @@ import type {
   OrderLedger,
 } from '../workflow/order.ts'
 import { freezeJson } from '../workflow/any-event.ts'
+import { unopenedOrder } from '../workflow/opening.ts'
 import { byteOrder } from './byte-order.ts'
 
 /** An order that a batch may open. */
@@ -105,7 +106,11 @@ async function lockOrInsert(
   const ledgers = ledgersOf(rows.filter(({ inserted }) => inserted == null))
   for (const { inserted } of rows) {
     const order = inserted == null ? undefined : byId.get(inserted)
-    if (order !== undefined) ledgers.set(order.id, newLedger(order))
+    if (order !== undefined)
+      ledgers.set(
+        order.id,
+        unopenedOrder(order.id, { name: order.workflow, initial: order.initial }),
+      )
   }
   return ledgers
 }
@@ -152,25 +157,6 @@ function ledgerOf(row: LedgerRow): OrderLedger {
         : Object.freeze({ amount: BigInt(row.amount), currency: row.currency }),
     version: BigInt(row.version ?? 0),
     stored: true,
-    payments: [],
-    effects: [],
-    entitlements: [],
-    operations: [],
-  }
-}
-
-function newLedger(order: NewOrder): OrderLedger {
-  return {
-    id: order.id,
-    workflow: order.workflow,
-    sourceId: null,
-    provider: null,
-    providerAccount: null,
-    state: order.initial,
-    subject: null,
-    expected: null,
-    version: 0n,
-    stored: false,
     payments: [],
     effects: [],
     entitlements: [],

@@ -65,7 +65,10 @@ function checkedExpected(given: Money): Money {
 }
 
 /** An order that nobody opened yet. */
-export function unopenedOrder(id: string, workflow: Workflow): OrderLedger {
+export function unopenedOrder(
+  id: string,
+  workflow: Pick<Workflow, 'name' | 'initial'>,
+): OrderLedger {
   return {
     id,
     workflow: workflow.name,

@@ -2,6 +2,7 @@
 import { customerKind } from '../../ledger/link-customer.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { WaitingEvent } from '../../engine/wait-finding.ts'
+import { noSubjectOfOurs } from '../../providers/stripe/subscription/states.ts'
 import { noSubject } from '../rules/subject.ts'
 
 /** A sale, or a subscription with its invoices, that has no subject. */
@@ -25,7 +26,7 @@ function groupsSql(s: string): string {
         select w.event_key, w.source_id, ${named(`'order'`)} as order_id, ${named(`'subscriber', 'subscription'`)} as subscription,
           (select least(occurred_at, received_at) from ${s}inbox_events where event_key = w.event_key) as paid_at
         from ${s}inbox_waits w cross join lateral (select from ${s}inbox_deferred d where d.event_key = w.event_key
-          and d.at_deadline = 'finding' and d.waits_for ~ '${noSubject}|it names no subject of ours' offset 0) d
+          and d.at_deadline = 'finding' and d.waits_for ~ '${noSubject}|${noSubjectOfOurs}' offset 0) d
         where w.kind = '${customerKind}'),
       groups as (
         select source_id, min(event_key) as event_key, array_agg(distinct order_id) as orders, min(paid_at) as paid_at from waits

@@ -59,8 +59,7 @@ export class DrillProcess {
   readonly exited: Promise<string>
   #isGone = false
   #waiting:
-    | { take(report: ChildReport): void; gone(how: string): void; stopped(): void }
-    | undefined
+    { take(report: ChildReport): void; gone(how: string): void; stopped(): void } | undefined
   #fault: FaultAction | null = null
   #refused: string[] = []
   /** The role that it has, or had last. */

@@ -6,7 +6,21 @@ import { faultActions } from '../testing/fault-plan.ts'
 import type { PromiseId } from './oracle/verdict.ts'
 
 /** Kinds of case, in the order of the documentation. */
-export type CaseKind = keyof typeof caseKinds
+export type CaseKind =
+  | 'plain'
+  | 'kill'
+  | 'permutation'
+  | 'duplicate'
+  | 'simultaneous'
+  | 'twin'
+  | 'refund'
+  | 'off'
+  | 'postgres'
+  | 'commit'
+  | 'provider'
+  | 'destination'
+  | 'reconcile'
+  | 'app'
 
 interface KindOfCase {
   /** What it is, for people. */
@@ -20,7 +34,7 @@ interface KindOfCase {
 const actions = `\\.(${faultActions.join('|')})`
 
 /** Every kind that is played on a database. */
-export const caseKinds = {
+export const caseKinds: Readonly<Record<CaseKind, KindOfCase>> = {
   plain: { title: 'no fault', promises: [] },
   kill: {
     title: 'a fault is injected at a named step',
@@ -55,7 +69,7 @@ export const caseKinds = {
     promises: ['P2'],
     details: /^(hold|(refund|cancel|change|report)\.D[056])$/,
   },
-} as const satisfies Record<string, KindOfCase>
+}
 
 /** One case. */
 export interface DrillCase {
@@ -110,7 +124,7 @@ export function caseOf(name: string): DrillCase | null {
   const [kind = '', detail = '', workflow = '', history = '', steps = '', ...rest] = name.split('/')
   const isSteps = /^\d+(\.\d+)*$/.test(steps)
   if (!isKind(kind) || !isSteps || rest.length > 0) return null
-  const { details = /^-$/ }: KindOfCase = caseKinds[kind]
+  const { details = /^-$/ } = caseKinds[kind]
   if (!details.test(detail)) return null
   return {
     kind,

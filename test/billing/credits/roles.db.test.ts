@@ -7,7 +7,6 @@ import {
   creditBalance,
   creditBalances,
   creditHistory,
-  creditLots,
 } from '../../../src/billing/rules/credits/reads.ts'
 import { createDatabase } from '../../../src/postgres/pool.ts'
 import {
@@ -33,7 +32,6 @@ it('lets the worker write only through the functions, and the console only read'
   await a.grant(5)
   const db = as('console')
   expect(await creditBalances(db.schema, db, a.subject)).toMatchObject([{ balance: 105 }])
-  expect(await creditLots(db.schema, db, a.subject)).toHaveLength(2)
   expect(await creditHistory(db.schema, db, a.subject, { limit: 1 })).toMatchObject([by])
   expect(await hasEntitlement(db.schema, db, a.subject, 'pro')).toBe(false)
   expect(await auditViolations(db)).toEqual([])

@@ -1,11 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { overUserExecutor } from '../../../src/billing/rules/credits/call.ts'
 import { hasEntitlement } from '../../../src/billing/rules/credits/has.ts'
-import {
-  creditBalances,
-  creditHistory,
-  creditLots,
-} from '../../../src/billing/rules/credits/reads.ts'
+import { creditBalances, creditHistory } from '../../../src/billing/rules/credits/reads.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { writeMerge } from '../../../src/ledger/merge-subjects.ts'
 import type { Database, Executor } from '../../../src/postgres/executor.ts'
@@ -69,8 +65,8 @@ describe('spending', () => {
     await a.grant(100)
     await a.grant(20, 'promotion', new Date(day(5)))
     await a.spend(30)
-    expect(await creditLots(db.schema, db, a.subject)).toMatchObject([
-      { spent: 20, starts_at: null, expires_at: day(5) },
+    expect(await lotsOf(a.subject)).toMatchObject([
+      { spent: 20, starts_at: null, expires_at: new Date(day(5)) },
       { spent: 10, expires_at: null },
     ])
     expect(await times(3, () => a.unspend())).toEqual(Array(3).fill({ balance: 120 }))
@@ -207,7 +203,7 @@ describe('sales', () => {
         await a.sale(`in_${index}`, [
           lot([1000, 200, -500][index] ?? 0, { periodEnd, periodStart: day(index - 10) }),
         ])
-      const lots = await creditLots(db.schema, db, a.subject)
+      const lots = await lotsOf(a.subject)
       expect(Object.fromEntries(lots.map((each) => [each.granted, each.revoked]))).toEqual({
         1: 0,
         2: 0,
@@ -361,3 +357,13 @@ it('has() sees active entitlements, also through merges', async () => {
     expect([await has(name), await has(name, 'other')], name).toEqual([true, false])
   for (const name of ['ended', 'refunded', 'unknown']) expect(await has(name), name).toBe(false)
 })
+
+/** A subject's lots, newest first. */
+function lotsOf(subject) {
+  return db.query({
+    text: `select granted::int, revoked::int, spent::int, starts_at, expires_at
+      from ${db.schema}credit_accounts join ${db.schema}credit_lots using (account_id)
+      where subject = $1 and granted > 0 order by lot_id desc`,
+    values: [subject],
+  })
+}

@@ -16,22 +16,6 @@ export interface CreditBalance {
   readonly held: number
 }
 
-/** Credits that were granted together. */
-export interface CreditLot {
-  readonly lot_id: string
-  readonly credit: string
-  readonly order_id: string | null
-  readonly product: string | null
-  readonly granted: number
-  readonly revoked: number
-  readonly spent: number
-  /** Negative if spent credits were revoked. Expiry does not reset it. */
-  readonly remaining: number
-  readonly frozen: boolean
-  readonly starts_at: string | null
-  readonly expires_at: string | null
-}
-
 /** One change to one lot. */
 export interface CreditEntry {
   readonly entry_id: string
@@ -79,15 +63,6 @@ export function creditBalances(
 ): Promise<CreditBalance[]> {
   const text = `select credit, balance, frozen, upcoming, held from ${schema}credit_balances
     where subject = ${presentSubject(schema, '$1::text')} order by credit`
-  return jsonRows(q, text, subject)
-}
-
-/** The subject's lots, newest first. */
-export function creditLots(schema: string, q: Queryable, subject: string): Promise<CreditLot[]> {
-  const text = `select lot_id::text, credit, order_id, product, granted, revoked, spent, remaining, frozen,
-      ${iso('starts_at')}, ${iso('expires_at')}
-    from ${schema}credit_accounts join ${schema}credit_lots l using (account_id)
-    where subject = ${presentSubject(schema, '$1::text')} and granted > 0 order by l.lot_id desc`
   return jsonRows(q, text, subject)
 }
 
