@@ -120,13 +120,16 @@ export function ledgerBatch(
 export function deadBatch(
   dead: readonly { readonly outcome: Outcome; readonly attempts: number }[],
   actor: string,
+  ledger: Ledger,
 ): LedgerBatch {
   return {
     decided: dead.map(({ outcome, attempts }) => ({ outcome, attempts, recorded: true })),
     before: new Map(),
     after: new Map(),
     findings: dead.flatMap(findingsOf),
-    closedFindings: [],
+    closedFindings: dead.map(({ outcome: { event } }) =>
+      ledger.findingId('wait_overdue', sourceText(event), `event:${event.key}`),
+    ),
     actor,
   }
 }

@@ -294,7 +294,7 @@ async function failEvent(
       })
       if (verdict.dead) parts.push(notGathered(db.schema, [found.row.key.toString()]))
       const died = outcome === null ? [] : [{ outcome, attempts: found.row.attempts + 1 }]
-      await ledger.apply(tx, deadBatch(died, worker), parts)
+      await ledger.apply(tx, deadBatch(died, worker, ledger), parts)
       return settled
     },
     batch.claiming(own, worker, limits),

@@ -153,7 +153,7 @@ async function countLoneDeaths(
     outcome: deadOutcome(event, decisionId, reason),
     attempts,
   }))
-  await ctx.ledger.apply(tx, deadBatch(dead, ctx.worker), [
+  await ctx.ledger.apply(tx, deadBatch(dead, ctx.worker, ctx.ledger), [
     {
       name: 'died',
       sql: `gone_suspects as (delete from ${s}inbox_suspects where event_key = any (:1::bigint[]) returning event_key, received_on, attempts),

@@ -174,6 +174,27 @@ describe('a wait past its deadline', () => {
       { kind: 'wait_overdue', state: 'closed' },
     ])
   })
+
+  it('also ends with an event that dies because its commit keeps failing', async () => {
+    await bench.rows(`create table public.notes (id int unique deferrable initially deferred)`)
+    const apply = async ({ db, effect }) => {
+      if (effect.type === 'after') await db.query('insert into public.notes values (1), (1)')
+    }
+    const failing = bench.another({
+      workflows: [probeWorkflow({ apply })],
+      limits: { maxAttempts: 1 },
+    })
+    await bench.deliver(probe('after', { id: 'evt_a', order: 'x', needs: 'evt_n' }))
+    await bench.work()
+    await pastDeadline()
+    await expireDeferrals(sweep)
+    await bench.deliver(probe('note', { id: 'evt_n', order: 'x' }))
+    await workOff(failing)
+    expect(await bench.rows(`select kind, state from findings order by kind`)).toEqual([
+      { kind: 'dead_event', state: 'open' },
+      { kind: 'wait_overdue', state: 'closed' },
+    ])
+  })
 })
 
 describe('a redelivery of an event that waits', () => {
