@@ -120,7 +120,7 @@ export class Registration {
     const outbox = createOutboxPort((await installation()).id, config.destinations)
     for (const workflow of config.workflows) {
       const declared = workflow.shadowOf ?? workflow
-      warnings.push(...checkWorkflow(declared, sends, outbox).map((each) => each.message))
+      warnings.push(...checkWorkflow(declared, sends, outbox))
     }
     warnings.push(...(await this.#checkFeatures(false)))
     // Processes that start at once on a new schema conflict on rows that neither has seen yet.

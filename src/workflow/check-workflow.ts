@@ -11,28 +11,6 @@ import type { OutboxPort } from './outbox-port.ts'
 import type { PlayRun } from './play.ts'
 import { entitles, isBuiltIn, isReachable, type History, type Workflow } from './workflow.ts'
 
-/** What a warning is about. */
-export type WarningKind =
-  | 'no_handlers'
-  | 'unreachable_state'
-  | 'no_way_out'
-  | 'never_sent'
-  | 'opens_without_accepts'
-  | 'not_checked'
-  | 'not_confluent'
-  | 'history_idle'
-  | 'history_fails'
-  | 'effect_never_made'
-  | 'never_looked'
-  | 'gathered_unsaid'
-
-/** A probable mistake. */
-export interface Warning {
-  readonly workflow: string
-  readonly kind: WarningKind
-  readonly message: string
-}
-
 /** Event types that sources are known to send, by source name; undefined or absent: not known. */
 export type SentTypes = ReadonlyMap<string, readonly string[] | undefined>
 
@@ -40,50 +18,36 @@ export type SentTypes = ReadonlyMap<string, readonly string[] | undefined>
  * Checks one workflow; its histories are played, in every order where they are short. With the outbox of
  * a configuration, what they send must have a destination there.
  */
-export function checkWorkflow(
-  workflow: Workflow,
-  sends: SentTypes,
-  outbox?: OutboxPort,
-): Warning[] {
+export function checkWorkflow(workflow: Workflow, sends: SentTypes, outbox?: OutboxPort): string[] {
   if (isBuiltIn(workflow)) return []
   return [
     ...checkStates(workflow),
     ...checkTypes(workflow, sends),
     ...checkOpening(workflow),
     ...checkHistories(workflow, outbox),
-  ].map(([kind, text]) => ({
-    workflow: workflow.name,
-    kind,
-    message: `workflow "${workflow.name}": ${text}`,
-  }))
+  ].map((text) => `workflow "${workflow.name}": ${text}`)
 }
 
-type Found = readonly [WarningKind, string]
-
-function checkStates(workflow: Workflow): Found[] {
-  const found: Found[] = []
+function checkStates(workflow: Workflow): string[] {
+  const found: string[] = []
   // a mirror leads from any state into any other: transitions only describe
   if ([...workflow.handlers.values()].some(({ mirror }) => mirror !== undefined)) return found
   for (const state of workflow.states.keys()) {
     if (state !== workflow.initial && !isReachable(workflow, workflow.initial, state)) {
-      found.push([
-        'unreachable_state',
-        `no transitions lead from "${workflow.initial}" to state "${state}"`,
-      ])
+      found.push(`no transitions lead from "${workflow.initial}" to state "${state}"`)
     }
     const leaves = (workflow.transitions.get(state) ?? []).some((to) => to !== state)
     if (entitles(workflow, state) && !leaves) {
-      found.push([
-        'no_way_out',
+      found.push(
         `state "${state}" entitles but has no outgoing transition, so its access can never be revoked`,
-      ])
+      )
     }
   }
   return found
 }
 
-function checkTypes(workflow: Workflow, sends: SentTypes): Found[] {
-  if (workflow.handlers.size === 0) return [['no_handlers', 'it handles no events: add .on(…)']]
+function checkTypes(workflow: Workflow, sends: SentTypes): string[] {
+  if (workflow.handlers.size === 0) return ['it handles no events: add .on(…)']
   const known = new Set<string>()
   for (const source of workflow.sources) {
     const types = sends.get(source)
@@ -91,59 +55,56 @@ function checkTypes(workflow: Workflow, sends: SentTypes): Found[] {
     if (types === undefined) return []
     for (const type of types) known.add(type)
   }
-  const found: Found[] = []
+  const found: string[] = []
   for (const type of workflow.handlers.keys()) {
     if (known.has(type)) continue
-    found.push(['never_sent', `none of its sources sends "${type}"${suggestion(type, known)}`])
+    found.push(`none of its sources sends "${type}"${suggestion(type, known)}`)
   }
   return found
 }
 
-function checkOpening(workflow: Workflow): Found[] {
+function checkOpening(workflow: Workflow): string[] {
   if (workflow.opens !== 'event' || workflow.accepts !== undefined) return []
   // a mirror records no payment
   if ([...workflow.handlers.values()].every(({ mirror }) => mirror !== undefined)) return []
   return [
-    [
-      'opens_without_accepts',
-      'events open its orders and it has no accepts function, so any payment amount is accepted',
-    ],
+    'events open its orders and it has no accepts function, so any payment amount is accepted',
   ]
 }
 
-function checkHistories(workflow: Workflow, outbox: OutboxPort | undefined): Found[] {
+function checkHistories(workflow: Workflow, outbox: OutboxPort | undefined): string[] {
   const { histories = [] } = workflow
   if (histories.length === 0) {
-    return [['not_checked', 'not checked: it has no histories, so event ordering is untested']]
+    return ['not checked: it has no histories, so event ordering is untested']
   }
-  const found: Found[] = []
+  const found: string[] = []
   const made = new Set<string>()
   for (const history of histories) found.push(...playHistory(workflow, history, made, outbox))
   for (const effect of workflow.effects.keys()) {
     if (made.has(effect)) continue
-    found.push(['effect_never_made', `no history produces the declared effect "${effect}"`])
+    found.push(`no history produces the declared effect "${effect}"`)
   }
   for (const failure of checkConfluence(workflow, histories, { outbox }).failures) {
-    found.push([
-      'not_confluent',
+    found.push(
       `event order matters: history "${failure.history}" ends differently when its events arrive as ` +
         `${failure.order.join(', then ')}${lookText(failure.looks)}: ${failure.differs.join('; ')}`,
-    ])
+    )
   }
   found.push(...checkLooks(workflow, histories))
   return found
 }
 
 /** Mirrors of which no history has an event, and events for which something is gathered that is not said. */
-function checkLooks(workflow: Workflow, histories: readonly History[]): Found[] {
-  const found: Found[] = []
+function checkLooks(workflow: Workflow, histories: readonly History[]): string[] {
+  const found: string[] = []
   const types = new Set<string>()
   for (const history of histories) {
     for (const { eventId, eventType } of history.events.map((body) => factsOfBody(body))) {
       types.add(eventType)
       if (!isUnsaid(workflow.handlers.get(eventType), history, eventId)) continue
-      const text = `history "${history.name}" has no gather result for ${eventType} ${eventId}: add it to gathered`
-      found.push(['gathered_unsaid', text])
+      found.push(
+        `history "${history.name}" has no gather result for ${eventType} ${eventId}: add it to gathered`,
+      )
     }
   }
   const mirrors = new Map<unknown, string[]>()
@@ -151,7 +112,7 @@ function checkLooks(workflow: Workflow, histories: readonly History[]): Found[] 
     if (mirror !== undefined) mirrors.set(mirror, [...(mirrors.get(mirror) ?? []), type])
   for (const of of mirrors.values()) {
     if (of.some((type) => types.has(type))) continue
-    found.push(['never_looked', `no history has an event that its mirror of ${of[0]} handles`])
+    found.push(`no history has an event that its mirror of ${of[0]} handles`)
   }
   return found
 }
@@ -161,7 +122,7 @@ function playHistory(
   history: History,
   made: Set<string>,
   outbox: OutboxPort | undefined,
-): Found[] {
+): string[] {
   const run = new HistoryRun([workflow], history, outbox)
   const events = Array.from({ length: run.events }, (_, step) => [step])
   const played = run.play(run.opening === null ? events : [[run.opening], ...events])
@@ -171,22 +132,17 @@ function playHistory(
   return [...failuresOf(played, history), ...idleness(played, history)]
 }
 
-function failuresOf(played: PlayRun, history: History): Found[] {
-  return played.events.flatMap(({ event, state, outcome }): Found[] =>
+function failuresOf(played: PlayRun, history: History): string[] {
+  return played.events.flatMap(({ event, state, outcome }) =>
     state === 'dead'
-      ? [
-          [
-            'history_fails',
-            `in history "${history.name}", ${event.eventType} ends dead: ${outcome?.reason}`,
-          ],
-        ]
+      ? [`in history "${history.name}", ${event.eventType} ends dead: ${outcome?.reason}`]
       : [],
   )
 }
 
 /** A history of which nothing is handled proves nothing. */
-function idleness(played: PlayRun, history: History): Found[] {
+function idleness(played: PlayRun, history: History): string[] {
   if (played.events.some(({ state }) => state !== 'ignored')) return []
   const reason = played.events[0]?.outcome?.reason ?? 'it has no events'
-  return [['history_idle', `nothing in history "${history.name}" concerns it: ${reason}`]]
+  return [`nothing in history "${history.name}" concerns it: ${reason}`]
 }

@@ -40,7 +40,7 @@ const histories: readonly History[] = [{ name: 'refunded', events }]
 const sends = new Map([['pay', ['paid', 'refunded']]])
 
 function messages(workflow: Workflow, sent: Parameters<typeof checkWorkflow>[1] = sends): string[] {
-  return checkWorkflow(workflow, sent).map((each) => `${each.kind}: ${each.message}`)
+  return checkWorkflow(workflow, sent)
 }
 
 describe('checkWorkflow', () => {
@@ -51,7 +51,7 @@ describe('checkWorkflow', () => {
   test('names states that no transitions lead to', () => {
     const states = { pending: {}, paid: { entitles: true }, refunded: {}, island: {} }
     expect(messages(shop({ histories, states }))).toEqual([
-      'unreachable_state: workflow "shop": no transitions lead from "pending" to state "island"',
+      'workflow "shop": no transitions lead from "pending" to state "island"',
     ])
   })
 
@@ -60,9 +60,11 @@ describe('checkWorkflow', () => {
     (paid) => {
       const transitions = { pending: ['refunded', 'paid'], paid, refunded: ['paid'] }
       expect(
-        messages(shop({ histories, transitions })).filter((each) => each.startsWith('no_way_out')),
+        messages(shop({ histories, transitions })).filter((each) =>
+          each.includes('no outgoing transition'),
+        ),
       ).toEqual([
-        'no_way_out: workflow "shop": state "paid" entitles but has no outgoing transition, so its access can never be revoked',
+        'workflow "shop": state "paid" entitles but has no outgoing transition, so its access can never be revoked',
       ])
     },
   )
@@ -75,7 +77,7 @@ describe('checkWorkflow', () => {
   test('names a declared effect that no history makes', () => {
     const effects = { license: {}, refund: {}, dispute: {} }
     expect(messages(shop({ histories, effects }))).toEqual([
-      'effect_never_made: workflow "shop": no history produces the declared effect "dispute"',
+      'workflow "shop": no history produces the declared effect "dispute"',
     ])
   })
 
@@ -94,7 +96,7 @@ describe('checkWorkflow', () => {
   test('names handled types that no source sends, and the nearest that one does', () => {
     const sent = new Map([['pay', ['paid', 'refund', 'canceled']]])
     expect(messages(shop({ histories }), sent)).toEqual([
-      'never_sent: workflow "shop": none of its sources sends "refunded", did you mean "refund"?',
+      'workflow "shop": none of its sources sends "refunded", did you mean "refund"?',
     ])
   })
 
@@ -105,16 +107,14 @@ describe('checkWorkflow', () => {
 
   test("names a workflow that opens: 'event' without accepts", () => {
     expect(messages(shop({ histories, accepts: undefined }))).toEqual([
-      expect.stringContaining(
-        'opens_without_accepts: workflow "shop": events open its orders and it has no accepts',
-      ),
+      expect.stringContaining('workflow "shop": events open its orders and it has no accepts'),
     ])
     expect(messages(shop({ accepts: undefined, opens: 'app' })).join()).not.toContain('accepts')
   })
 
   test.each([[undefined], [[]]])('says "not checked" of a workflow with histories %j', (none) => {
     expect(messages(shop({ histories: none }))).toEqual([
-      expect.stringContaining('not_checked: workflow "shop": not checked'),
+      expect.stringContaining('workflow "shop": not checked'),
     ])
   })
 
@@ -126,16 +126,16 @@ describe('checkWorkflow', () => {
       transitions: {},
       effects: {},
     })
-    expect(checkWorkflow(idle, sends).map((each) => each.kind)).toEqual([
-      'no_handlers',
-      'not_checked',
+    expect(checkWorkflow(idle, sends)).toEqual([
+      'workflow "idle": it handles no events: add .on(…)',
+      expect.stringContaining('workflow "idle": not checked'),
     ])
   })
 
   test('names a history of which nothing is handled: it would prove nothing', () => {
     const other = [...histories, { name: 'strange', events: [pay('charge.failed')] }]
     expect(messages(shop({ histories: other }))).toEqual([
-      'history_idle: workflow "shop": nothing in history "strange" concerns it: nothing handles charge.failed',
+      'workflow "shop": nothing in history "strange" concerns it: nothing handles charge.failed',
     ])
   })
 
@@ -158,8 +158,7 @@ describe('checkWorkflow', () => {
       ],
     }
     const [warning] = checkWorkflow(played, new Map())
-    expect(warning).toMatchObject({ workflow: 'shop', kind: 'not_confluent' })
-    expect(warning?.message).toContain('"reopened"')
+    expect(warning).toContain('workflow "shop": event order matters: history "reopened"')
   })
 
   test('names a history that sends to what the configuration does not know', () => {
@@ -171,9 +170,7 @@ describe('checkWorkflow', () => {
     const destinations = { emails: { encode: () => new Uint8Array() } }
     const known = new Map([['pay', ['paid']]])
     const warned = (outbox: ReturnType<typeof playOutbox>): string[] =>
-      checkWorkflow(played, known, outbox).flatMap(({ kind, message }) =>
-        kind === 'history_fails' ? [message] : [],
-      )
+      checkWorkflow(played, known, outbox).filter((each) => each.includes('ends dead'))
     expect(warned(playOutbox(destinations))).toEqual([
       'workflow "scripted": in history "paid", paid ends dead: workflow scripted, paid: send of effect license: no destination is named "email", did you mean "emails"?',
     ])

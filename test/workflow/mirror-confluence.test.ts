@@ -164,43 +164,43 @@ describe('checkWorkflow over mirrors and gatherings', () => {
       fulfill({ effects: ['credits', 'refund', 'reminder'].map((type) => ({ type })) }),
   }
   const said = (options: Parameters<typeof planWorkflow>[0]): string[] =>
-    checkWorkflow(planWorkflow(options), sends).map((each) => `${each.kind}: ${each.message}`)
+    checkWorkflow(planWorkflow(options), sends)
   const effects = (lines: readonly string[]): string[] =>
     lines.filter(
-      (line) => !line.startsWith('effect_never_made') && !line.startsWith('opens_without'),
+      (line) => !line.includes('the declared effect') && !line.includes('no accepts function'),
     )
 
   test('has nothing to say of transitions that a mirror does not need, nor of accepts where nothing is paid', () => {
     expect(
-      said({ histories: [life] }).filter((line) => !line.startsWith('effect_never_made')),
+      said({ histories: [life] }).filter((line) => !line.includes('the declared effect')),
     ).toEqual([])
     expect(said({ histories: [only], on: paid })).toEqual([
-      expect.stringMatching(/^opens_without_accepts/),
+      expect.stringContaining('no accepts function'),
     ])
   })
 
   test('says that one without histories is not checked', () => {
-    expect(said({}).filter((line) => line.startsWith('not_checked'))).toHaveLength(1)
+    expect(said({}).filter((line) => line.includes('not checked'))).toHaveLength(1)
   })
 
   test('names a mirror of which no history has an event', () => {
     const histories = [{ name: 'paid', events: only.events.slice(-1) }]
     expect(effects(said({ histories, on: paid }))).toEqual([
-      'never_looked: workflow "plans": no history has an event that its mirror of plan.created handles',
+      'workflow "plans": no history has an event that its mirror of plan.created handles',
     ])
   })
 
   test('names what a history does not say of the objects', () => {
     const lines = said({ histories: [life], object: () => name('plan', 'other') })
     expect(lines).toContainEqual(
-      expect.stringMatching(/history_fails.*has no provider state for plan other/),
+      expect.stringMatching(/ends dead.*has no provider state for plan other/),
     )
   })
 
   test('names a gathering of which a history does not say what is found out', () => {
     const histories = [only]
     expect(effects(said({ histories, gathers: paid }))).toEqual([
-      'gathered_unsaid: workflow "plans": history "whole" has no gather result for invoice.paid in_1: add it to gathered',
+      'workflow "plans": history "whole" has no gather result for invoice.paid in_1: add it to gathered',
     ])
     const given = [{ ...only, gathered: { in_1: null } }]
     expect(effects(said({ histories: given, gathers: paid }))).toEqual([])
@@ -213,7 +213,9 @@ describe('checkWorkflow over mirrors and gatherings', () => {
         effects: current?.status === 'past_due' ? [{ type: 'reminder' }] : [],
       })
     expect(said({ histories: [life], decide: greedy })).toContainEqual(
-      expect.stringMatching(/not_confluent.*, and each fetch returns the object of the latest/),
+      expect.stringMatching(
+        /event order matters.*, and each fetch returns the object of the latest/,
+      ),
     )
   })
 })

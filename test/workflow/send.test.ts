@@ -459,13 +459,11 @@ describe('the receipts of a history', () => {
   ]
   const warned = (receipts?: Record<string, Record<string, unknown>>): string[] => {
     const histories = [{ name: 'taken', events, receipts }]
-    return checkWorkflow({ ...workflow, histories }, new Map()).map(
-      ({ kind, message }) => `${kind}: ${message}`,
-    )
+    return checkWorkflow({ ...workflow, histories }, new Map())
   }
 
   test('let what waits for an operation go on, in every order', () => {
-    expect(warned({ bank: { id: 'tr_1' } }).join()).not.toMatch(/"seat"|not_confluent/)
+    expect(warned({ bank: { id: 'tr_1' } }).join()).not.toMatch(/"seat"|event order matters/)
     expect(warned().join()).toMatch(/no history produces the declared effect "seat"/)
   })
 
