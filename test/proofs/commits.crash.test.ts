@@ -86,11 +86,12 @@ describe('a commit of a worker', () => {
   it('is resolved at every single one of them', async () => {
     const { shop, proxy, worker, load } = await proxied()
     let armed = true
+    let strikes = 0
     const modes: CommitFaultMode[] = ['drop-after', 'drop-before']
     const strike = async (): Promise<void> => {
-      for (let n = 0; armed; n++)
+      for (; armed; strikes++)
         await proxy.arm({
-          mode: modes[n % 2] as CommitFaultMode,
+          mode: modes[strikes % 2] as CommitFaultMode,
           match: /ledger_decisions/,
           nth: 2,
         }).struck
@@ -105,7 +106,7 @@ describe('a commit of a worker', () => {
     armed = false
     void striking
     await worker.stop()
-    expect(proxy.commits.filter(({ action }) => action !== 'passed').length).toBeGreaterThan(2)
+    expect(strikes).toBeGreaterThan(2)
     await expectAllIsWell(
       shop,
       load,

@@ -91,13 +91,12 @@ describe.each(Object.keys(ways))('createCommitProxy, at %s', (name) => {
   it('passes the commit when nothing is armed', async () => {
     await commit(await connected())
     expect(await items()).toEqual(['a'])
-    expect(proxy.commits.at(-1)).toMatchObject({ action: 'passed', committed: true })
   })
 
   it('cuts the connection before the server gets the commit', async () => {
     const armed = proxy.arm({ mode: 'drop-before', ...strike })
     await expect(commit(await connected())).rejects.toThrow()
-    expect(await armed.struck).toMatchObject({ action: 'drop-before', committed: false })
+    expect(await armed.struck).toMatchObject({ committed: false })
     expect(await items()).toEqual([])
     // The server has let go: the same row can be inserted without waiting for a lock.
     await ways['an autocommitted simple query']?.(await connected())
@@ -107,7 +106,7 @@ describe.each(Object.keys(ways))('createCommitProxy, at %s', (name) => {
   it('cuts the connection after the commit and before its answer', async () => {
     const armed = proxy.arm({ mode: 'drop-after', ...strike })
     await expect(commit(await connected())).rejects.toThrow()
-    expect(await armed.struck).toMatchObject({ action: 'drop-after', committed: true })
+    expect(await armed.struck).toMatchObject({ committed: true })
     expect(await items()).toEqual(['a'])
   })
 
@@ -120,7 +119,7 @@ describe.each(Object.keys(ways))('createCommitProxy, at %s', (name) => {
       () => 'answered',
       () => 'failed',
     )
-    expect(await armed.struck).toMatchObject({ action: 'black-hole', committed: true })
+    expect(await armed.struck).toMatchObject({ committed: true })
     expect(await items()).toEqual(['a'])
     // Another connection lives; this one hears nothing and is not told that it is dead.
     await (await connected()).query('select 1')
@@ -139,7 +138,7 @@ describe('createCommitProxy, choosing the commit', () => {
     await client.query("insert into item values ('b')")
     await client.query('select 1')
     await expect(client.query("insert into item values ('c')")).rejects.toThrow()
-    expect((await armed.struck).statements).toEqual(["insert into item values ('c')"])
+    await armed.struck
     expect(await items()).toEqual(['a', 'b'])
   })
 
@@ -147,7 +146,8 @@ describe('createCommitProxy, choosing the commit', () => {
     const armed = proxy.arm({ mode: 'drop-after', nth: 2 })
     await (await connected()).query("insert into item values ('a')")
     await expect((await connected()).query("insert into item values ('b')")).rejects.toThrow()
-    expect((await armed.struck).connection).toBe(2)
+    await armed.struck
+    expect(await items()).toEqual(['a', 'b'])
   })
 
   it('does not count what only reads, unless it is asked for by name', async () => {
@@ -168,7 +168,8 @@ describe('createCommitProxy, choosing the commit', () => {
     await expect(client.query('insert into nowhere values (1)')).rejects.toThrow()
     expect((await client.query('commit')).command).toBe('ROLLBACK')
     await expect(client.query("insert into item values ('a')")).rejects.toThrow()
-    expect((await armed.struck).statements).toEqual(["insert into item values ('a')"])
+    await armed.struck
+    expect(await items()).toEqual(['a'])
   })
 
   it.each<CommitFaultMode>(['drop-after', 'black-hole'])(
@@ -179,13 +180,8 @@ describe('createCommitProxy, choosing the commit', () => {
       await client.query('begin')
       await client.query("insert into child values ('missing')")
       await expect(client.query('commit')).rejects.toMatchObject({ code: '23503' })
-      expect(proxy.commits.at(-1)).toMatchObject({
-        action: 'passed',
-        committed: false,
-        answer: 'ERROR 23503',
-      })
       void client.query("insert into item values ('a')").catch(() => {})
-      expect((await armed.struck).answer).toBe('INSERT 0 1')
+      expect(await armed.struck).toEqual({ kind: 'implicit', committed: true })
     },
   )
 
@@ -206,12 +202,7 @@ describe('createCommitProxy, choosing the commit', () => {
       ...Array<string>(6).fill('fulfilled'),
       'rejected',
     ])
-    expect(proxy.commits.map((entry) => [entry.kind, entry.committed])).toEqual([
-      ['explicit', true],
-      ['implicit', true],
-      ['explicit', false],
-    ])
-    await armed.struck
+    expect(await armed.struck).toEqual({ kind: 'explicit', committed: false })
     expect(await items()).toEqual(['a', 'b'])
   })
 
@@ -224,7 +215,7 @@ describe('createCommitProxy, choosing the commit', () => {
     await expect.poll(async () => (await direct.query(inCommit)).rowCount).toBe(1)
     await direct.query(`select pg_terminate_backend(pid) from (${inCommit}) as found`)
     await refused
-    expect(await armed.struck).toMatchObject({ action: 'drop-after', committed: null })
+    expect(await armed.struck).toMatchObject({ committed: null })
     expect((await direct.query('select from slow')).rowCount).toBe(0)
   })
 })

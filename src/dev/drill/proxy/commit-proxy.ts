@@ -33,8 +33,6 @@ export interface ArmedFault {
 export interface CommitProxy {
   /** The target's URL through the proxy. */
   readonly url: string
-  /** Every commit seen, in order. */
-  readonly commits: readonly CommitRecord[]
   arm(fault: CommitFault): ArmedFault
   /** Milliseconds by which whatever clients send from now on is delayed. */
   setLatency(ms: number): void
@@ -48,17 +46,12 @@ export async function createCommitProxy(options: { target: string }): Promise<Co
   const target = new URL(options.target)
   const strikers = new Set<Striker>()
   const connections = new Set<ProxiedConnection>()
-  const commits: CommitRecord[] = []
   let latencyMs = 0
-  let opened = 0
   const server = createServer((client) => {
-    opened += 1
     const connection: ProxiedConnection = new ProxiedConnection(client, {
-      number: opened,
       target: { host: target.hostname, port: Number(target.port || 5432) },
       strikers: () => strikers,
       latencyMs: () => latencyMs,
-      record: (entry) => commits.push(entry),
       closed: () => connections.delete(connection),
     })
     connections.add(connection)
@@ -72,7 +65,6 @@ export async function createCommitProxy(options: { target: string }): Promise<Co
   }
   return {
     url: url.href,
-    commits,
     arm: (fault) => arm(fault, strikers),
     setLatency: (ms) => (latencyMs = ms),
     cutAll,

@@ -10,15 +10,9 @@ export type CommitFaultMode = 'drop-before' | 'drop-after' | 'black-hole'
 
 /** What happened to one commit. */
 export interface CommitRecord {
-  /** Number of the connection, in the order they were opened. */
-  readonly connection: number
   readonly kind: CommitPoint['kind']
-  readonly statements: readonly string[]
-  action: 'passed' | CommitFaultMode
   /** The server's word: true or false; null while it has not answered (or died before it did). */
   committed: boolean | null
-  /** The server's last command tag or error code for it, such as `COMMIT` or `ERROR 23505`. */
-  answer: string | null
 }
 
 /** A fault as connections see it: asked at each commit. */

@@ -14,11 +14,9 @@ import type { Frame } from './wire-frames.ts'
 
 /** What a connection needs of its proxy. */
 export interface ProxyContext {
-  readonly number: number
   readonly target: { readonly host: string; readonly port: number }
   strikers(): Iterable<Striker>
   latencyMs(): number
-  record(entry: CommitRecord): void
   closed(): void
 }
 
@@ -45,9 +43,8 @@ export class ProxiedConnection {
   #busy = true
   /** Commits that are with the server. */
   #pending: CommitRecord[] = []
-  /** What the server said in this unit so far. */
-  #error: string | null = null
-  #tag: string | null = null
+  /** Whether the server has reported an error in this unit. */
+  #hasFailed = false
   /** Set from the moment the struck commit is sent on until its outcome is known: answers are held. */
   #strike: Strike | null = null
   #isHole = false
@@ -137,23 +134,13 @@ export class ProxiedConnection {
   }
 
   #note(point: CommitPoint): Strike | null {
-    const record: CommitRecord = {
-      connection: this.#context.number,
-      kind: point.kind,
-      statements: point.statements,
-      action: 'passed',
-      committed: null,
-      answer: null,
-    }
+    const record: CommitRecord = { kind: point.kind, committed: null }
     this.#pending.push(record)
-    this.#context.record(record)
     // One strike at a time: what else this unit commits goes with it.
     if (this.#strike) return null
     for (const striker of this.#context.strikers()) {
       const mode = striker.wants(point)
-      if (mode === null) continue
-      record.action = mode
-      return { striker, mode, record, held: [] }
+      if (mode !== null) return { striker, mode, record, held: [] }
     }
     return null
   }
@@ -176,28 +163,25 @@ export class ProxiedConnection {
   }
 
   #follow(frame: Frame): void {
-    if (frame.type === 'E') this.#error = `ERROR ${sqlstate(frame.body)}`
+    if (frame.type === 'E') this.#hasFailed = true
     if (frame.type !== 'C') return
-    this.#tag = frame.body.toString('utf8').replace(/\0.*/s, '')
-    if (this.#tag !== 'COMMIT' && this.#tag !== 'ROLLBACK') return
+    const tag = frame.body.toString('utf8').replace(/\0.*/s, '')
+    if (tag !== 'COMMIT' && tag !== 'ROLLBACK') return
     // One message may roll a transaction back before the one that it commits.
     const record = this.#pending.find(
       (entry) => entry.kind === 'explicit' && entry.committed !== true,
     )
     if (!record) return
-    record.answer = this.#tag
     // A COMMIT of a failed block is answered ROLLBACK.
-    record.committed = this.#tag === 'COMMIT'
+    record.committed = tag === 'COMMIT'
   }
 
   #ready(status: string): void {
-    for (const record of this.#pending.filter((entry) => entry.answer === null)) {
-      record.answer = this.#error ?? this.#tag
-      record.committed = this.#error === null
+    for (const record of this.#pending.filter((entry) => entry.committed === null)) {
+      record.committed = !this.#hasFailed
     }
     this.#pending = []
-    this.#error = null
-    this.#tag = null
+    this.#hasFailed = false
     this.#busy = false
     this.#detector.serverReady(status)
     if (this.#strike) this.#finish(this.#strike)
@@ -206,7 +190,6 @@ export class ProxiedConnection {
   #finish(strike: Strike): void {
     this.#strike = null
     if (!strike.record.committed) {
-      strike.record.action = 'passed'
       strike.striker.missed()
       for (const bytes of strike.held) this.#client.write(bytes)
       return
@@ -225,13 +208,4 @@ function together(socket: Socket, write: () => void): void {
   } finally {
     socket.uncork()
   }
-}
-
-/** The field `C` of an ErrorResponse. */
-function sqlstate(body: Buffer): string {
-  const field = body
-    .toString('latin1')
-    .split('\0')
-    .find((text) => text.startsWith('C'))
-  return field?.slice(1) ?? 'unknown'
 }
