@@ -138,27 +138,21 @@ export function migrationSql(sql: string, schemaName: string): string {
 
 /**
  * What `migrate --print` shows: what has not run yet, each a transaction that records itself, so that
- * somebody may run it by hand. With `environment` the last one fixes that too.
+ * somebody may run it by hand.
  */
 export async function pendingMigrations(
   db: Database,
-  environment?: Environment,
 ): Promise<readonly { readonly name: string; readonly sql: string }[]> {
   const version = await schemaVersion(db)
   const { migrations } = await load(import('./migrations.generated.ts'))
   const pending = migrations.filter((migration) => migration.id > version)
-  return pending.map((migration, index) => ({
+  return pending.map((migration) => ({
     name: migration.name,
     sql: [
       'begin;',
       ...(migration.id === 1 ? baseSql(db.schema).map((statement) => `${statement};`) : []),
       migrationSql(migration.sql, db.schemaName).trim(),
       `${recordSql(db.schema, migration)};`,
-      ...(environment !== undefined && index === pending.length - 1
-        ? [
-            `insert into ${db.schema}installation (environment) values ('${environment}') on conflict (one_row) do nothing;`,
-          ]
-        : []),
       'commit;',
       '',
     ].join('\n'),

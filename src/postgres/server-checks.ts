@@ -21,7 +21,6 @@ const asked = [
   'log_statement',
   'log_min_duration_statement',
   'log_min_duration_sample',
-  'log_duration',
   'log_parameter_max_length',
   'log_parameter_max_length_on_error',
 ]

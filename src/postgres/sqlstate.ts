@@ -10,7 +10,8 @@
  */
 export type Failure = 'retry' | 'unknown' | 'fatal' | 'poison' | 'unavailable' | 'reconnect'
 
-const table: Readonly<Record<string, Failure>> = {
+/** By SQLSTATE, or by its first two characters for a whole class. */
+export const sqlstateTable: Readonly<Record<string, Failure>> = {
   '40001': 'retry',
   '40P01': 'retry',
   '55P03': 'retry',
@@ -46,10 +47,7 @@ const table: Readonly<Record<string, Failure>> = {
   '23514': 'poison',
   '23502': 'poison',
   '23503': 'poison',
-}
-
-/** Whole classes, for what the table does not name; anything else is tried again. */
-const classes: Readonly<Record<string, Failure>> = {
+  // Whole classes, for what is not named above; anything else is tried again.
   '08': 'unknown',
   '21': 'poison',
   '22': 'poison',
@@ -61,12 +59,6 @@ const classes: Readonly<Record<string, Failure>> = {
   '58': 'unavailable',
   XX: 'unavailable',
 }
-
-/** The table, for documentation and tests. */
-export const sqlstateTable: Readonly<Record<string, Failure>> = Object.freeze({
-  ...table,
-  ...classes,
-})
 
 /**
  * The SQLSTATE of a driver's error; undefined when the connection broke without one. Codes of the
@@ -90,7 +82,7 @@ export function sqlstateOf(error: unknown): string | undefined {
 export function classify(error: unknown): Failure {
   const state = sqlstateOf(error)
   if (state === undefined) return 'unknown'
-  return table[state] ?? classes[state.slice(0, 2)] ?? 'retry'
+  return sqlstateTable[state] ?? sqlstateTable[state.slice(0, 2)] ?? 'retry'
 }
 
 /**

@@ -253,11 +253,11 @@ describe('pendingMigrations', () => {
   it('is what somebody can run by hand, with the same result', async () => {
     const [printed, migrated] = [open('printed'), open('migrated')]
     const pool = database.pool()
-    const pending = await pendingMigrations(printed, 'live')
+    const pending = await pendingMigrations(printed)
     expect(pending.map((each) => each.name)).toEqual(names)
     for (const { sql } of pending) await pool.query(sql)
     await migrate(migrated, { environment: 'live', partitionsAheadDays: 8 })
-    expect(await pendingMigrations(printed, 'live')).toEqual([])
+    expect(await pendingMigrations(printed)).toEqual([])
     expect(await migrate(printed, { environment: 'live', partitionsAheadDays: 8 })).toMatchObject({
       applied: [],
     })

@@ -110,7 +110,7 @@ describe('makeRoles', () => {
     const schema = `${bench.schemaName}_p`
     try {
       const pool = other.pool()
-      for (const { sql } of await pendingMigrations(createDatabase(pool, schema), 'test'))
+      for (const { sql } of await pendingMigrations(createDatabase(pool, schema)))
         await pool.query(sql)
       await pool.query(rolesSql(schema))
       const ofDays = ({ name }: { name: string }) => /^payloads_\d/.test(name)

@@ -15,13 +15,12 @@ import { largest, least, sum } from './facts.ts'
 import type { Payments, ProviderPayment } from './payments.ts'
 import { capturedName as kind } from './routing.ts'
 
-/** A source that has records and no `payments.list`, such as Stripe, is reconciled through those records. */
+/** Only for `payments` that can list. A source without `payments.list`, such as Stripe, is reconciled through its own records. */
 export function withPaymentRecords(
   payments: Payments,
   given: Records | undefined,
   ownAccount?: string,
-): Records | undefined {
-  if (payments.list === undefined) return given
+): Records {
   const own = given ?? noRecords
   const other = (account: string): string | undefined =>
     account === (ownAccount ?? account) ? undefined : account
