@@ -137,15 +137,15 @@ export function emitReport(
   emitRetried(signals, retried)
 }
 
-/** Decides until nothing is ready or `until` (by `performance.now()`) has come. */
+/** Decides until nothing is ready or `until` (by `performance.now()`) has come. Returns how many events. */
 export async function decideUntil(
   { work, signals }: Pick<RunOnceParts, 'work' | 'signals'>,
   until: number,
-): Promise<{ readonly events: number; readonly idle: boolean }> {
+): Promise<number> {
   const scan = createScan(work)
   let events = 0
   for (let more = true; more;) {
-    if (performance.now() >= until) return { events, idle: false }
+    if (performance.now() >= until) return events
     const next = await scan.next()
     const suspect = next.more ? null : await runSuspect(work)
     for (const report of suspect === null ? [next.report] : [next.report, suspect]) {
@@ -154,7 +154,7 @@ export async function decideUntil(
     }
     more = next.more || (suspect !== null && suspect.settled.length > 0)
   }
-  return { events, idle: true }
+  return events
 }
 
 /** The same, and asks for what they wait for on the way. */
@@ -164,9 +164,9 @@ export async function decideGathering(
 ): Promise<number> {
   let events = 0
   for (let more = true; more;) {
-    events += (await decideUntil(parts, until)).events
-    const gathered = await parts.gatherer?.drain(until)
-    more = gathered !== undefined && gathered.requests > 0 && performance.now() < until
+    events += await decideUntil(parts, until)
+    const requests = (await parts.gatherer?.drain(until)) ?? 0
+    more = requests > 0 && performance.now() < until
   }
   return events
 }

@@ -20,7 +20,6 @@ const door: Door = {
   visitor: async () => ({
     identity: { actor: 'ada', roles: ['admin'] },
     csrf: 'token',
-    session: null,
   }),
   signOut: async () => new Headers(),
   sessions: null,

@@ -68,7 +68,7 @@ async function row(): Promise<Record<string, unknown>> {
 
 describe('a finding', () => {
   it('is opened with the owner of its kind and due as its class is', async () => {
-    expect(await find()).toEqual({ opened: 1, openedIds: [idOf()], seen: 0 })
+    expect(await find()).toBe(1)
     expect(await row()).toMatchObject({
       state: 'open',
       owner: 'finance',
@@ -79,7 +79,7 @@ describe('a finding', () => {
 
   it('is the same one when it is found again, with what it says now', async () => {
     await find()
-    expect(await find('failed')).toEqual({ opened: 0, openedIds: [], seen: 1 })
+    expect(await find('failed')).toBe(0)
     expect(await row()).toMatchObject({ state: 'open', times: 2, evidence: { there: 'failed' } })
   })
 
@@ -94,7 +94,7 @@ describe('a finding', () => {
       closed: true,
       closed_because: 'both sides agree',
     })
-    expect(await find()).toMatchObject({ opened: 1 })
+    expect(await find()).toBe(1)
     expect(await row()).toMatchObject({
       state: 'open',
       closed: false,
@@ -125,7 +125,7 @@ describe('a finding', () => {
     const write = (found: readonly Discrepancy[]) =>
       probe.db.transaction((tx) => wired.findings.found(tx, found))
     const counts = await Promise.all([write(all), write([...all].reverse()), write(all)])
-    expect(counts.reduce((sum, { opened }) => sum + opened, 0)).toBe(20)
+    expect(counts.reduce((sum, opened) => sum + opened, 0)).toBe(20)
     expect(await probe.rows(`select distinct times_seen::int as times from findings`)).toEqual([
       { times: 3 },
     ])
@@ -171,7 +171,7 @@ describe('dismissFinding', () => {
   it('covers what the finding says, until a day', async () => {
     await find()
     expect(await dismiss()).toMatchObject({ state: 'dismissed', kind: 'paid_here' })
-    expect(await find()).toMatchObject({ opened: 0 })
+    expect(await find()).toBe(0)
     expect(await row()).toMatchObject({ state: 'dismissed', dismissed: true, times: 2 })
     expect(await probe.rows(`select act, actor from operator_acts`)).toEqual([
       { act: 'findings dismiss', actor: 'ada' },
@@ -181,7 +181,7 @@ describe('dismissFinding', () => {
   it('ends when the finding says something else', async () => {
     await find()
     await dismiss()
-    expect(await find('failed')).toMatchObject({ opened: 1 })
+    expect(await find('failed')).toBe(1)
     expect(await row()).toMatchObject({ state: 'open', evidence: { there: 'failed' } })
   })
 

@@ -63,8 +63,6 @@ function parseFault(part: string): Fault {
 
 /** A plan that is installed. */
 export interface InstalledFaults {
-  /** How often each step was reached so far. */
-  reached(step: Step): number
   /** Takes the plan out; sockets that were paused stay so. */
   uninstall(): void
 }
@@ -123,7 +121,6 @@ export function installFaultPlan(
     return happen(fault, toDatabase)
   })
   return {
-    reached: (step) => counts.get(step) ?? 0,
     uninstall() {
       installFailpoints(null)
       own?.end()

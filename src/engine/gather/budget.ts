@@ -23,8 +23,6 @@ export interface BudgetRules {
   readonly breakerFailures: number
   readonly breakerMs: number
   readonly maxBreakerMs: number
-  /** A lone request is waited for so long. */
-  readonly leaseMs: number
 }
 
 /** How many requests there may be now, and when to ask again. */
@@ -32,8 +30,6 @@ export interface Allowance {
   readonly most: number
   /** Milliseconds until it is worth asking again; null where something may be asked. */
   readonly waitMs: number | null
-  readonly tokens: number
-  readonly isProbe: boolean
 }
 
 /** The rules of a source as a whole. */
@@ -62,11 +58,10 @@ export function allowanceOf(figures: BudgetFigures, rules: BudgetRules): Allowan
   const earned = (Math.max(0, sinceRefillMs) / 1000) * rules.ratePerSecond
   const tokens = Math.min(capacityOf(rules), Math.max(0, figures.tokens) + earned)
   const isProbe = failures >= rules.breakerFailures
-  if (closedForMs !== null && closedForMs > 0)
-    return { most: 0, waitMs: closedForMs, tokens, isProbe }
+  if (closedForMs !== null && closedForMs > 0) return { most: 0, waitMs: closedForMs }
   const most = isProbe ? Math.min(1, Math.floor(tokens)) : Math.floor(tokens)
   const waitMs = most > 0 ? null : Math.ceil(((1 - tokens) / rules.ratePerSecond) * 1000)
-  return { most, waitMs, tokens, isProbe }
+  return { most, waitMs }
 }
 
 /** How an outcome counts: whether the provider is there and lets itself be asked. */

@@ -50,7 +50,6 @@ export interface LeasedFetch extends LookedAt {
   /** The number of this very request: no other has it. */
   readonly number: bigint
   readonly workflow: string
-  readonly eventType: string
   readonly eventKey: string
   readonly source: SourceIdentity & { readonly name: string }
   readonly handler: AnyHandler

@@ -25,8 +25,11 @@ export interface Gatherer {
   start(): void
   /** Something may be due: it looks at once. */
   wake(): void
-  /** Works until nothing is due or `until` (by `performance.now()`) has come. Requests in hand are finished. */
-  drain(until: number): Promise<{ readonly requests: number; readonly idle: boolean }>
+  /**
+   * Works until nothing is due or `until` (by `performance.now()`) has come. Requests in hand are finished.
+   * Resolves with the number of requests that ended.
+   */
+  drain(until: number): Promise<number>
   /**
    * Asks at once for what these events wait for, whenever it is due, and waits for requests of others under way.
    * Resolves whether none of them waits any more.
@@ -69,7 +72,7 @@ export function createGatherer(ctx: GatherContext, poller?: Poller): Gatherer {
       {
         name: 'gather',
         condition,
-        turn: async (until) => (await rounds.drain(until)).requests > 0,
+        turn: async (until) => (await rounds.drain(until)) > 0,
       },
       {
         name: 'overdue fetches',
@@ -116,10 +119,10 @@ class Rounds {
     })
   }
 
-  async drain(until: number): Promise<{ readonly requests: number; readonly idle: boolean }> {
+  async drain(until: number): Promise<number> {
     const before = this.#ended
-    const idle = await this.loop.drain(until, soonMs)
-    return { requests: this.#ended - before, idle }
+    await this.loop.drain(until, soonMs)
+    return this.#ended - before
   }
 
   async serve(only: readonly bigint[], until: number): Promise<boolean> {

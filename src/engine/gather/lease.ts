@@ -104,7 +104,6 @@ function leasedOf(
     ...lookedAtOf(row),
     number: BigInt(row.number),
     workflow: row.workflow,
-    eventType: row.event_type,
     eventKey: row.event_key,
     source,
     handler,

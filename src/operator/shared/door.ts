@@ -10,8 +10,6 @@ export interface Visitor {
   readonly identity: Identity | null
   /** What an act of theirs must carry as `x-hookledger-csrf`; null where there is nobody. */
   readonly csrf: string | null
-  /** The id of their session, where there are any. */
-  readonly session: string | null
 }
 
 /** A session of somebody, without what would let another one use it. */

@@ -28,7 +28,6 @@ export type FetchRecord = (
 ) => Promise<ProviderRecord | null>
 
 export interface Judgement {
-  readonly reference: RecordReference
   readonly record: ProviderRecord | null
   /** `young` means that the record cannot be compared yet. */
   readonly verdict: 'agrees' | 'differs' | 'young'
@@ -169,7 +168,7 @@ export class Judge {
         error instanceof MalformedRecord ||
         (isRefused && reference.account !== this.#source.account)
       if (!isIsolated) throw error
-      return judgementOf(reference, null, 'young')
+      return judgementOf(null, 'young')
     }
     return judgeFetched(this.#deps, this.#source, reference, record, this.#settledBefore)
   }
@@ -208,16 +207,16 @@ export async function judgeFetched(
   const at = await accountSource(deps.db, source, reference.account)
   if (record !== null) {
     const [judged] = await judgeRecords(deps, at, [record], settledBefore)
-    if (judged === undefined || judged.isYoung) return judgementOf(reference, record, 'young')
-    return judgementOf(reference, record, judged.discrepancies)
+    if (judged === undefined || judged.isYoung) return judgementOf(record, 'young')
+    return judgementOf(record, judged.discrepancies)
   }
   // The mirror's next fetch applies the deletion.
-  if (await isMirrored(deps, at, reference)) return judgementOf(reference, null, 'young')
+  if (await isMirrored(deps, at, reference)) return judgementOf(null, 'young')
   const payments = await readPayments(deps.db.schema, deps.db, at.sourceId, [reference.id])
   const discrepancies = [...payments.values()]
     .filter(({ applied, amount }) => applied && amount > 0n)
     .map((payment) => withoutRecord(at, payment, reference))
-  return judgementOf(reference, null, discrepancies)
+  return judgementOf(null, discrepancies)
 }
 
 /** Whether a mirror follows the record and has not yet applied its deletion. */
@@ -237,11 +236,10 @@ async function isMirrored(
 }
 
 function judgementOf(
-  reference: RecordReference,
   record: ProviderRecord | null,
   discrepancies: readonly Discrepancy[] | 'young',
 ): Judgement {
-  if (discrepancies === 'young') return { reference, record, verdict: 'young', discrepancies: [] }
+  if (discrepancies === 'young') return { record, verdict: 'young', discrepancies: [] }
   const verdict = discrepancies.length > 0 ? 'differs' : 'agrees'
-  return { reference, record, verdict, discrepancies }
+  return { record, verdict, discrepancies }
 }

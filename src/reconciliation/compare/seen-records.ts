@@ -22,10 +22,6 @@ export class SeenRecords {
     return this.confirmed.has(account, paymentId)
   }
 
-  get suspects(): number {
-    return this.#suspects.size
-  }
-
   confirm(account: string, paymentId: string): void {
     this.confirmed.add(account, paymentId)
   }

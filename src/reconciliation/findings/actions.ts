@@ -10,12 +10,9 @@ export interface FindingActBy {
 }
 
 export interface FindingActReport {
-  readonly findingId: string
   readonly kind: string
   readonly state: string
   readonly owner: string
-  /** Until when it is dismissed. */
-  readonly until: Date | null
   /** Set if a repeat was skipped, so that nothing was changed or recorded. */
   readonly isUnchanged?: true
 }
@@ -52,7 +49,7 @@ export async function assignFinding(
   requireRecordable(by)
   return db.transaction(async (tx) => {
     const { kind, state, owner: from } = await lockFinding(db.schema, tx, findingId)
-    const report = { findingId, kind, state, owner: name, until: null }
+    const report = { kind, state, owner: name }
     if (skipRepeat && from === name) return { ...report, isUnchanged: true }
     await tx.query({
       text: `update ${db.schema}findings set owner = $2 where finding_id = $1::uuid`,
@@ -84,7 +81,7 @@ export async function dismissFinding(
       owner,
       dismissed_until: current,
     } = await lockFinding(db.schema, tx, findingId)
-    const report = { findingId, kind, state: 'dismissed', owner, until }
+    const report = { kind, state: 'dismissed', owner }
     if (skipRepeat && current !== null && new Date(current).getTime() === until.getTime())
       return { ...report, isUnchanged: true }
     const day = until.toISOString()

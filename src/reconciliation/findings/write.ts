@@ -52,7 +52,7 @@ export class FindingsWriter {
     let opened = 0
     let closed = 0
     for (const batch of inSlices(found, batchSize))
-      opened += (await commit((tx) => this.found(tx, batch))).opened
+      opened += await commit((tx) => this.found(tx, batch))
     for (const [because, ids] of byReason(resolved))
       for (const batch of inSlices(ids, batchSize))
         closed += await commit((tx) => this.close(tx, batch, because))
@@ -60,13 +60,10 @@ export class FindingsWriter {
     return { opened, closed }
   }
 
-  /** Writes findings in the caller's transaction. `seen` counts those that were not opened by it. */
-  async found(
-    tx: Executor,
-    found: readonly Discrepancy[],
-  ): Promise<{ opened: number; openedIds: readonly string[]; seen: number }> {
+  /** Writes findings in the caller's transaction. Returns how many it opened. */
+  async found(tx: Executor, found: readonly Discrepancy[]): Promise<number> {
     const part = this.#ledger.findingsPart(found)
-    if (part === null) return { opened: 0, openedIds: [], seen: 0 }
+    if (part === null) return 0
     const locked = await tx.query<{ finding_id: string; state: string }>({
       text: `select finding_id::text as finding_id, state from ${this.#db.schema}findings
       where finding_id = any ($1::uuid[]) order by finding_id for update`,
@@ -75,14 +72,11 @@ export class FindingsWriter {
     const statesBefore = new Map(locked.map((row) => [row.finding_id, row.state]))
     const written = await execute<{ finding_id: string; state: string; is_new: boolean }>(tx, part)
     // Another transaction may have inserted a row that did not exist to be locked. That one counts it.
-    const openedIds = written
-      .filter(({ finding_id: id, state, is_new: isNew }) => {
-        const before = statesBefore.get(id)
-        const wasOpen = before === undefined ? !isNew : ['open', 'repairing'].includes(before)
-        return state === 'open' && !wasOpen
-      })
-      .map((row) => row.finding_id)
-    return { opened: openedIds.length, openedIds, seen: written.length - openedIds.length }
+    return written.filter(({ finding_id: id, state, is_new: isNew }) => {
+      const before = statesBefore.get(id)
+      const wasOpen = before === undefined ? !isNew : ['open', 'repairing'].includes(before)
+      return state === 'open' && !wasOpen
+    }).length
   }
 
   /** Closes those that are open and marks their repairs as verified, in the caller's transaction. */

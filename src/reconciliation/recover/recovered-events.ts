@@ -97,7 +97,7 @@ export class RecoveredEvents {
           const draft = drafts.get(eventId)
           return draft ? [{ ...draft, eventKey }] : []
         })
-        opened = (await this.#deps.findings.found(tx, found)).opened
+        opened = await this.#deps.findings.found(tx, found)
       },
       committed: () => {
         this.#run.count({ opened })

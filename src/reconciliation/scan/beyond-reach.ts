@@ -26,10 +26,9 @@ export async function reportBeyondReach(
   const from = widen(beyond.from, earlier?.['from'], Math.min)
   const to = widen(beyond.to, earlier?.['to'], Math.max)
   const draft = finding('beyond_reach', kind, { account, record: kind, from, to })
-  const { opened } = await retryTransient(() =>
+  return retryTransient(() =>
     db.transaction((tx) => findings.found(tx, [discrepancy(draft, { source })])),
   )
-  return opened
 }
 
 function widen(time: Date, earlier: unknown, choose: (a: number, b: number) => number): string {

@@ -50,7 +50,7 @@ export class MalformedRecords {
       return {
         write: async (tx) => {
           await page.write(tx)
-          opened = (await this.#deps.findings.found(tx, found)).opened
+          opened = await this.#deps.findings.found(tx, found)
         },
         committed: () => {
           this.#run.count({ opened })

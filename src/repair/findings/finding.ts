@@ -16,7 +16,6 @@ export interface SourceRow {
 export interface FindingRow {
   readonly id: string
   readonly kind: string
-  readonly class: string
   readonly state: string
   readonly orderId: string | null
   readonly evidence: Readonly<Record<string, unknown>>
@@ -37,7 +36,6 @@ export interface EarlierRepair {
 interface Row {
   readonly finding_id: string
   readonly kind: string
-  readonly class: string
   readonly state: string
   readonly order_id: string | null
   readonly evidence: string
@@ -68,7 +66,7 @@ export async function readFinding(
     })
   }
   const [row] = await tx.query<Row>({
-    text: `select f.finding_id::text as finding_id, f.kind, f.class, f.state, f.order_id, f.evidence::text as evidence,
+    text: `select f.finding_id::text as finding_id, f.kind, f.state, f.order_id, f.evidence::text as evidence,
         f.reference::text as reference, f.closed_because, s.source_id, s.provider, s.provider_account, s.environment
       from ${schema}findings f
       left join ${schema}sources s on s.source_id = coalesce(f.source_id,
@@ -92,7 +90,6 @@ function findingOf(row: Row): FindingRow {
   return {
     id: row.finding_id,
     kind: row.kind,
-    class: row.class,
     state: row.state,
     orderId: row.order_id,
     evidence: isRecord(evidence) ? evidence : {},

@@ -22,13 +22,7 @@ import { readChoice, type RepairPlan } from './plan.ts'
 import type { RepairChoice, RepairContext } from './ports.ts'
 import { applyRules } from './rules.ts'
 import { endFinding, recordedRepair, type RecordedRepair, type RepairReason } from './record.ts'
-import {
-  reopenAfterRefund,
-  verifyAll,
-  verifyRepair,
-  type Verified,
-  type VerifyReport,
-} from './verify.ts'
+import { reopenAfterRefund, verifyAll, verifyRepair, type Verified } from './verify.ts'
 
 /** A plan that somebody has read and wants applied as it is: its id says all of it. */
 export interface GivenPlan {
@@ -75,8 +69,6 @@ export interface Repairs {
    * @throws HookledgerError as `plan`, and HKL_REPAIR_CHANGED when anything differs from the given plan
    */
   apply(findingId: string, by: RepairReason, options?: ApplyOptions): Promise<RepairReport>
-  /** Asks the provider again about whatever was repaired and not verified yet. */
-  verify(signal?: AbortSignal): Promise<VerifyReport>
   /** Repairs open findings of these kinds, with the rule as actor; answers how many. Then verifies. */
   automatic(kinds: readonly string[], signal?: AbortSignal): Promise<number>
 }
@@ -94,7 +86,6 @@ export function createRepairs(context: RepairContext): Repairs {
       return plan
     },
     apply: (findingId, by, options = {}) => apply(context, findingId, by, options),
-    verify: (signal) => verifyAll(context, signal),
     async automatic(kinds, signal) {
       const repaired = await applyRules(context.db, kinds, signal, (findingId, by) =>
         apply(context, findingId, by, {}),

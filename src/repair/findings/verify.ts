@@ -140,26 +140,13 @@ async function isGivenBack(
   return fact !== undefined && fact.refunded >= fact.amount
 }
 
-/** What verifying came to. */
-export interface VerifyReport {
-  readonly verified: number
-  readonly waiting: number
-}
-
 /** Repairs that one pass verifies at most. */
 const atOnce = 200
 
 /** Looks again at everything that was repaired and not verified. */
-export async function verifyAll(
-  context: RepairContext,
-  signal?: AbortSignal,
-): Promise<VerifyReport> {
-  let verified = 0
-  let tried = 0
+export async function verifyAll(context: RepairContext, signal?: AbortSignal): Promise<void> {
   for (const feature of context.features) await feature.beforeVerifying?.(context)
   await eachWhileAnswered(await unverifiedRepairs(context, atOnce), signal, async (repair) => {
-    tried++
-    if ((await verifyRepair(context, repair)) !== 'waiting') verified++
+    await verifyRepair(context, repair)
   })
-  return { verified, waiting: tried - verified }
 }

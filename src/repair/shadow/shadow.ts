@@ -22,9 +22,7 @@ import { invalid } from '../../config/config-problem.ts'
 
 /** What a comparison came to. */
 export interface ShadowComparison {
-  readonly workflows: readonly string[]
   readonly subjects: number
-  readonly differences: number
   /** Subjects whose orders changed a moment ago: left to the next comparison. */
   readonly tooYoung: number
 }
@@ -49,7 +47,7 @@ export async function compareShadow(
     throw invalid(
       "shadow mode needs the app's own entitlements to compare with: add appEntitlements",
     )
-  const counts = { subjects: 0, differences: 0, tooYoung: 0 }
+  const counts = { subjects: 0, tooYoung: 0 }
   let after = ''
   for (;;) {
     const page = await shadowSubjects(db, after, atOnce)
@@ -62,14 +60,13 @@ export async function compareShadow(
     await replaceDifferences(db, { after, until: last, judged: old }, found)
     counts.subjects += old.length
     counts.tooYoung += page.length - old.length
-    counts.differences += found.length
     onProgress(counts.subjects)
     after = last
   }
   // what is stored about subjects behind the last one is about nothing in shadow any more
   await replaceDifferences(db, { after, until: '\u{10ffff}', judged: [] }, [])
   await storeComparison(db, counts)
-  return { workflows, ...counts }
+  return counts
 }
 
 async function appAnswers(

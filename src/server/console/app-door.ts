@@ -28,7 +28,7 @@ export function appDoor({ authorize, publicUrl, secret, signals }: AppDoorOption
       if (identity === null) return unknownVisitor
       const mac = createHmac('sha256', await secret())
       const csrf = mac.update(`hookledger console csrf\n${identity.actor}`).digest('base64url')
-      return { identity, csrf, session: null }
+      return { identity, csrf }
     },
     signOut: () => Promise.resolve(new Headers()),
     sessions: null,

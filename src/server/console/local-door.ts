@@ -32,7 +32,7 @@ export function localDoor(secret: (() => Promise<Uint8Array>) | null): Door {
       const isOwn =
         ownNames.test(headers.get('host') ?? '') && !added.some((name) => headers.has(name))
       const isKnown = isOwn && (secret === null || hasKey(request, await secret()))
-      return isKnown ? { identity, csrf, session: null } : unknownVisitor
+      return isKnown ? { identity, csrf } : unknownVisitor
     },
     signOut: async () => (secret === null ? new Headers() : withoutKey(await secret())),
     sessions: null,

@@ -24,12 +24,12 @@ export interface Sessions extends DoorSessions {
 }
 
 interface Row {
-  readonly session_id: string
   readonly actor: string
   readonly roles: Role[]
 }
 
 interface ListRow extends Row {
+  readonly session_id: string
   readonly began_at: Date
   readonly last_seen_at: Date
   readonly expires_at: Date
@@ -41,7 +41,7 @@ const seenEveryMs = 30_000
 const keptDays = 90
 
 /** Whom nobody knows. */
-export const unknownVisitor: Visitor = Object.freeze({ identity: null, csrf: null, session: null })
+export const unknownVisitor: Visitor = Object.freeze({ identity: null, csrf: null })
 
 /** Creates the sessions of a schema. */
 export function createSessions(db: () => Database, limits: SessionLimits): Sessions {
@@ -63,7 +63,7 @@ export function createSessions(db: () => Database, limits: SessionLimits): Sessi
       const { schema: s } = db()
       const values = [hashText(token), limits.idleMs]
       const [row] = await db().query<Row & { readonly is_stale: boolean }>({
-        text: `select session_id, actor, roles, last_seen_at < now() - interval '${seenEveryMs} milliseconds' as is_stale
+        text: `select actor, roles, last_seen_at < now() - interval '${seenEveryMs} milliseconds' as is_stale
           from ${s}console_sessions where token_sha256 = $1::text::bytea and ${open}`,
         values,
       })
@@ -75,7 +75,7 @@ export function createSessions(db: () => Database, limits: SessionLimits): Sessi
         })
       }
       const { actor, roles } = row
-      return { identity: { actor, roles }, csrf: csrfOf(token), session: row.session_id }
+      return { identity: { actor, roles }, csrf: csrfOf(token) }
     },
     async endOf(token) {
       const { schema: s } = db()

@@ -72,7 +72,6 @@ describe('an installed plan', () => {
     expect(reach('W3')).toBeUndefined()
     expect(() => reach('W3')).toThrow()
     expect(reach('W3')).toBeUndefined()
-    expect(installed?.reached('W3')).toBe(3)
     expect(reach('W4')).toBeUndefined()
   })
 

@@ -15,7 +15,6 @@ const rules: BudgetRules = {
   breakerFailures: 3,
   breakerMs: 1000,
   maxBreakerMs: 60_000,
-  leaseMs: 30_000,
 }
 const full: BudgetFigures = { tokens: 5, sinceRefillMs: 0, failures: 0, closedForMs: null }
 const bad: BudgetResult = { counts: 'bad', restMs: null, isProbe: false }
@@ -51,7 +50,7 @@ describe('allowanceOf', () => {
   })
 
   it('takes no time back that a clock went backwards', () => {
-    expect(allowanceOf({ ...full, tokens: 1, sinceRefillMs: -5000 }, rules).tokens).toBe(1)
+    expect(allowanceOf({ ...full, tokens: 1, sinceRefillMs: -5000 }, rules).most).toBe(1)
   })
 })
 
@@ -67,8 +66,8 @@ describe('the breaker', () => {
     for (let probe = 0; probe < 9; probe++) {
       const open = { ...now, closedForMs: 0, tokens: 5 }
       const allowance = allowanceOf(open, rules)
-      expect(allowance).toMatchObject({ most: 1, isProbe: true })
-      const taken = { ...open, closedForMs: rules.leaseMs }
+      expect(allowance).toMatchObject({ most: 1 })
+      const taken = { ...open, closedForMs: 30_000 }
       expect(allowanceOf({ ...taken, tokens: 5 }, rules).most).toBe(0)
       now = after(taken, { ...bad, isProbe: true })
       pauses.push(now.closedForMs)

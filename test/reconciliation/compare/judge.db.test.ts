@@ -63,7 +63,7 @@ describe('judgeFetched', () => {
     const payment = made.pays('p1', { order: '1' })
     const judge = async (settledBefore: Date | null = null) =>
       judgeFetched(setup, source, p1, await fetch(p1, source), settledBefore)
-    expect(await judge()).toMatchObject({ verdict: 'agrees', discrepancies: [], reference: p1 })
+    expect(await judge()).toMatchObject({ verdict: 'agrees', discrepancies: [] })
     payment.standing = 'failed'
     expect(await judge()).toMatchObject({
       verdict: 'differs',

@@ -36,9 +36,10 @@ describe('SeenRecords', () => {
     for (let at = 0; at < 600; at++) seen.suspect(record(`p${at}`))
     seen.suspect(record('p1'))
     seen.suspect(record('p1', 'acct_2'))
-    expect(seen.suspects).toBe(601)
+    expect(seen.suspectsOf('acct_2')).toHaveLength(1)
     expect([...seen.accounts()].sort()).toEqual(['acct_1', 'acct_2'])
     const suspects = seen.suspectsOf('acct_1')
+    expect(suspects).toHaveLength(600)
     expect(suspects.filter((each) => each.record !== null).length).toBeLessThanOrEqual(500)
     expect(suspects.at(-1)).toEqual({
       reference: { kind: 'payment', id: 'p599', account: 'acct_1' },

@@ -4,7 +4,6 @@ import { checkedChoice, offersOf, type OfferContext } from '../../../src/repair/
 const finding = {
   id: '00000000-0000-5000-8000-000000000000',
   kind: 'paid_twice',
-  class: 'contradiction',
   state: 'open',
   orderId: '1001',
   evidence: {},

@@ -222,10 +222,11 @@ describe('a provider that does not answer', () => {
     expect(report.problem).toContain('timed out')
     expect(await bench.order('u2')).toEqual({ state: 'refunded', active: [] })
     expect(await bench.finding(id)).toMatchObject({ state: 'repairing', verified: 0 })
-    expect(await bench.repairs.verify()).toMatchObject({ verified: 0 })
+    await bench.repairs.automatic([])
+    expect(await bench.finding(id)).toMatchObject({ state: 'repairing', verified: 0 })
     bench.provider.answersLeft = null
     bench.provider.isDown = false
-    await bench.repairs.verify()
+    await bench.repairs.automatic([])
     expect(await bench.finding(id)).toMatchObject({ state: 'closed', verified: 1 })
     await expectOne('u2', id)
   })

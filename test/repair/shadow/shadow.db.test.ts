@@ -185,11 +185,8 @@ describe('the list of differences', () => {
     await pay('1001', 'ada@example.com')
     await shop.work()
     const { config } = partsOf(shop.hookledger)
-    expect(await compareShadow(shop.db, config)).toMatchObject({
-      subjects: 0,
-      tooYoung: 1,
-      differences: 0,
-    })
+    expect(await compareShadow(shop.db, config)).toEqual({ subjects: 0, tooYoung: 1 })
+    expect(await listShadowDifferences(shop.db, 100)).toEqual([])
   })
 
   it('goes through more subjects than one page', async () => {

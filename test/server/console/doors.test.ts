@@ -40,7 +40,7 @@ describe('the door of this machine', () => {
     '[::2]:4000',
     '2130706433',
   ])('knows nobody who asks for %s: the name of a stranger may lead here', async (host) => {
-    expect(await visitor(asked({ host }))).toEqual({ identity: null, csrf: null, session: null })
+    expect(await visitor(asked({ host }))).toEqual({ identity: null, csrf: null })
   })
 
   it.each(['x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'forwarded', 'via'])(
@@ -69,7 +69,6 @@ describe('the door of this machine', () => {
         expect(await door.visitor(asked({ host, ...headers }))).toEqual({
           identity: null,
           csrf: null,
-          session: null,
         })
     })
 
@@ -167,7 +166,7 @@ describe('the door of an app', () => {
     ['gives a role of every object', () => ({ actor: 'ada', roles: ['constructor'] })],
   ])('knows nobody where the app %s, and tells the log without a secret', async (_, authorize) => {
     const { visitor, told } = door(authorize)
-    expect(await visitor(asked())).toEqual({ identity: null, csrf: null, session: null })
+    expect(await visitor(asked())).toEqual({ identity: null, csrf: null })
     expect(told).toMatchObject([{ outcome: 'failed' }])
     expect(JSON.stringify(told)).not.toContain('canary')
   })
