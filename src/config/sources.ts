@@ -3,7 +3,7 @@
  * stored event belongs to. Receiver, worker and every later door use this one rule.
  */
 import { eventPriority } from '../billing/rules/event-priority.ts'
-import type { InboxSource, RawDelivery } from '../inbox/source.ts'
+import type { InboxSource, RawRequest } from '../inbox/source.ts'
 import type { Environment } from '../workflow/event.ts'
 import type { Source } from '../providers/provider.ts'
 import { HookledgerError } from '../core/errors.ts'
@@ -100,7 +100,7 @@ function accountGuard(
   }
 }
 
-function verifies({ source }: ConfiguredSource, signed: RawDelivery, nowMs: number): boolean {
+function verifies({ source }: ConfiguredSource, signed: RawRequest, nowMs: number): boolean {
   try {
     return source.verify(signed, nowMs).ok
   } catch {

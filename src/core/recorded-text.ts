@@ -3,6 +3,12 @@
  * names of one line, so that nobody can dress one up as another. Pure.
  */
 
+/** Why, and who: both are recorded. */
+export interface ActReason {
+  readonly reason: string
+  readonly actor: string
+}
+
 /** The longest reason, in UTF-16 units. */
 export const maxReason = 2000
 

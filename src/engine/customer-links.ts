@@ -3,11 +3,11 @@
  * the two cannot miss each other; what is read here is under the orders' locks, as everything decided from is.
  */
 import { isPseudonym } from '../core/recorded-text.ts'
-import type { Customer } from '../ledger/link-customer.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import { presentSubject } from '../postgres/present-subject.ts'
 import { keyText } from '../workflow/checked-text.ts'
 import type { LinkedCustomer } from '../workflow/gathering.ts'
+import type { Customer } from '../workflow/order.ts'
 import type { Outcome } from '../workflow/outcome.ts'
 import type { Claim } from '../workflow/resolve-event.ts'
 import { BatchOutdated, EventFailure } from './batch-failure.ts'

@@ -6,7 +6,7 @@
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
 import type { IncomingDelivery, IncomingEvent } from './intake-statement.ts'
-import type { InboxSource, NamedInboxEvent, RawDelivery } from './source.ts'
+import type { InboxSource, NamedEvent, RawRequest } from './source.ts'
 
 /** The longest id, type or account that is stored, in bytes of UTF-8. */
 export const longestNameBytes = 255
@@ -20,7 +20,7 @@ const lastMoment = Date.parse('9999-12-31T23:59:59.999Z')
 /** The delivery as it is stored. A delivery that names no event is one event of its own. */
 export function toIncoming(
   source: InboxSource,
-  delivery: RawDelivery,
+  delivery: RawRequest,
   accountFor?: (named: string) => string,
 ): IncomingDelivery {
   const { rawBody } = delivery
@@ -39,7 +39,7 @@ export function toIncoming(
 
 function nameAll(
   source: InboxSource,
-  delivery: RawDelivery,
+  delivery: RawRequest,
   bodySha256: Buffer,
 ): readonly IncomingEvent[] {
   let named: readonly IncomingEvent[] = []
@@ -51,9 +51,9 @@ function nameAll(
   return named.length > 0 ? named : [toRow(source, unnamed, bodySha256)]
 }
 
-const unnamed: NamedInboxEvent = { eventId: '', eventType: '' }
+const unnamed: NamedEvent = { eventId: '', eventType: '' }
 
-function toRow(source: InboxSource, event: NamedInboxEvent, bodySha256: Buffer): IncomingEvent {
+function toRow(source: InboxSource, event: NamedEvent, bodySha256: Buffer): IncomingEvent {
   const identity = (): string => `sha256:${bodySha256.toString('hex')}`
   const { providerAccount = source.account, environment = source.environment } = event
   return {

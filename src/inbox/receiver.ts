@@ -18,7 +18,7 @@ import { Intake } from './intake.ts'
 import type { HeadersInput } from './request-headers.ts'
 import { headerLookup } from './request-headers.ts'
 import { Rejections, unknownSource } from './rejections.ts'
-import { VerificationFailure, type InboxSource, type RawDelivery } from './source.ts'
+import { VerificationFailure, type InboxSource, type RawRequest } from './source.ts'
 
 /** One request as a route hands it in. */
 export interface IngestRequest {
@@ -188,7 +188,7 @@ export class Receiver {
   async #signer(
     configured: InboxSource,
     account: string | undefined,
-    delivery: RawDelivery,
+    delivery: RawRequest,
     nowMs: number,
   ): Promise<InboxSource | string> {
     const check = async (source: InboxSource | null): Promise<InboxSource | string> => {
@@ -289,7 +289,7 @@ export function unavailable(reason: NotStored): IngestRefusal {
 }
 
 /** The source if it verifies the delivery, or else the reason. */
-function verified(source: InboxSource, delivery: RawDelivery, nowMs: number): InboxSource | string {
+function verified(source: InboxSource, delivery: RawRequest, nowMs: number): InboxSource | string {
   const verdict = source.verify(delivery, nowMs)
   return verdict.ok ? source : verdict.reason
 }

@@ -7,19 +7,26 @@ import type { Database, Executor } from '../postgres/executor.ts'
 import type { Environment } from '../workflow/event.ts'
 
 /** One delivery as it came in: the exact bytes, and the headers by lower-case name. */
-export interface RawDelivery {
-  /** The value of a header; a repeated one joined, `a, b`. */
+export interface RawRequest {
+  /** The value of a header; a repeated one as Node joins it, `a, b`. */
   readonly headers: (name: string) => string | undefined
+  /** The body's bytes, undecoded. A parsed and re-serialized body does not verify. */
   readonly rawBody: Uint8Array
 }
 
-/** What an authentic delivery says about one event in it. */
-export interface NamedInboxEvent {
+/** What an authentic delivery says about one event in it. Texts are at most 255 bytes, without NUL. */
+export interface NamedEvent {
+  /** The provider's id, or `sha256:<hex of the body>` when the body has none that can be kept. */
   readonly eventId: string
+  /** The provider's type, or `unknown`. */
   readonly eventType: string
+  /** Set when the event belongs to another account than the source's own (Stripe Connect). */
   readonly providerAccount?: string
+  /** Set when the body says in which environment it happened. */
   readonly environment?: Environment
+  /** When it happened according to the provider (millisecond precision). */
   readonly occurredAt?: Date
+  /** The version of the provider's API that shaped the body. */
   readonly apiVersion?: string
 }
 
@@ -31,22 +38,22 @@ export interface InboxSource {
   readonly environment: Environment
   /** Judges signature and age on the bytes; `nowMs` is the receiver's clock, in milliseconds. */
   verify(
-    delivery: RawDelivery,
+    delivery: RawRequest,
     nowMs: number,
   ): { readonly ok: true } | { readonly ok: false; readonly reason: string }
-  readonly prepare?: ((delivery: RawDelivery, signal: AbortSignal) => Promise<void>) | undefined
+  readonly prepare?: ((delivery: RawRequest, signal: AbortSignal) => Promise<void>) | undefined
   readonly unpack?:
     | ((
-        delivery: RawDelivery,
+        delivery: RawRequest,
         signal: AbortSignal,
       ) => readonly Uint8Array[] | null | Promise<readonly Uint8Array[] | null>)
     | undefined
   readonly reply?: string | undefined
   readonly invalidSignatureStatus?: 400 | 401 | undefined
   /** Names the events of a verified delivery. */
-  name(delivery: RawDelivery): readonly NamedInboxEvent[]
+  name(delivery: RawRequest): readonly NamedEvent[]
   /** The account under which an event is stored if its delivery names another than `account`. Default: the named one. */
-  readonly accountFor?: ((named: string, signed: RawDelivery, nowMs: number) => string) | undefined
+  readonly accountFor?: ((named: string, signed: RawRequest, nowMs: number) => string) | undefined
   /** For a source with secrets per merchant: the merchant's own, or null. @throws VerificationFailure */
   readonly forAccount?:
     ((id: string | undefined, age: 'cached' | 'recent') => Promise<InboxSource | null>) | undefined

@@ -7,19 +7,13 @@ import { isPseudonym } from '../core/recorded-text.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import { runParts, type WritePart } from '../postgres/write-parts.ts'
-import type { SourceName } from '../workflow/order.ts'
+import type { Customer, SourceName } from '../workflow/order.ts'
 import type { CustomerLink, LinkAnswer } from '../workflow/subject-acts.ts'
 import { presentSubjects } from './merge-subjects.ts'
 import { insertActions } from './operator-actions.ts'
 
 /** The kind under which events wait for a customer to be linked. */
 export const customerKind = 'customer'
-
-/** A customer of a provider's account. */
-export interface Customer {
-  readonly sourceId: number
-  readonly id: string
-}
 
 /** What waits for a customer waits for this name. */
 export function customerName({ sourceId, id }: Customer): SourceName {

@@ -1,6 +1,6 @@
 /** Gives an order, with its entitlements, to another subject. */
+import type { ActReason } from '../core/recorded-text.ts'
 import type { Executor } from '../postgres/executor.ts'
-import type { SubjectActor } from '../workflow/subject-acts.ts'
 
 interface StatedRow {
   readonly subject: string
@@ -16,7 +16,7 @@ export async function moveOrder(
   tx: Executor,
   order: string,
   to: string,
-  { reason, actor }: SubjectActor,
+  { reason, actor }: ActReason,
 ): Promise<void> {
   const rows = await tx.query<StatedRow>({
     text: `select subject, entitlement, quantity, valid_until, active from ${s}entitlements

@@ -49,7 +49,7 @@ export function lockVersions(schema: string): string {
 }
 
 /** What registering found. */
-export interface Registration {
+export interface Registered {
   readonly warnings: readonly string[]
 }
 
@@ -65,7 +65,7 @@ export async function registerWorkflows(
   workflows: readonly Workflow[],
   rules: Readonly<Record<string, Combine>>,
   configuration: ConfigurationVersion,
-): Promise<Registration> {
+): Promise<Registered> {
   const warnings: string[] = []
   for (const workflow of [...workflows].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     await refuseRetired(db, tx, workflow)

@@ -11,6 +11,7 @@ import {
   registerStates,
   registerWorkflows,
   type ConfigurationVersion,
+  type Registered,
 } from '../ledger/register.ts'
 import { registerShadows } from '../ledger/shadow.ts'
 import { registerDestinations } from '../outbox/destination-row.ts'
@@ -46,11 +47,6 @@ export interface RegistrationParts {
   readonly installation: () => Promise<Installation>
   /** Receives the installation if a start has read it anyway. */
   readonly onInstallation: (installed: Installation) => void
-}
-
-/** What a start was warned of. */
-export interface Registered {
-  readonly warnings: readonly string[]
 }
 
 /** How often a new instance checks whether another has registered for it, before it queues for the lock. */

@@ -3,6 +3,7 @@
  * in the commit of what it changes; an operation in a dispatcher's hands is never touched.
  */
 import { HookledgerError } from '../core/errors.ts'
+import type { ActReason } from '../core/recorded-text.ts'
 import { recordAction } from '../ledger/operator-actions.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import { runParts } from '../postgres/write-parts.ts'
@@ -14,12 +15,6 @@ import { planOf } from './next-step.ts'
 import type { Destinations } from './outbox-port.ts'
 import { receiptJson } from './receipt-json.ts'
 import { unparkOrders } from './unpark.ts'
-
-/** Why, and who: both are recorded. */
-export interface ActReason {
-  readonly reason: string
-  readonly actor: string
-}
 
 /** What acts need. */
 export interface ActsContext extends FindingsContext {

@@ -1,5 +1,6 @@
 /** The outbox's dependencies, and the operator actions bound to them. */
 import type { Limits } from '../core/limits.ts'
+import type { ActReason } from '../core/recorded-text.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Tracing } from '../core/tracing.ts'
 import type { FindingPolicy } from '../ledger/findings.ts'
@@ -7,7 +8,6 @@ import {
   discardOperation,
   resolveOperation,
   retryOperation,
-  type ActReason,
   type ActReport,
   type Resolution,
   type RetryOptions,

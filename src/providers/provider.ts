@@ -9,15 +9,9 @@ import type { Payments } from '../orders/rules/payments.ts'
 import type { Environment, UntypedBody } from '../workflow/event.ts'
 import type { ProviderApi } from '../workflow/provider-api.ts'
 import type { Records } from '../workflow/records.ts'
-import type { InboxSource } from '../inbox/source.ts'
+import type { InboxSource, NamedEvent, RawRequest } from '../inbox/source.ts'
 
-/** One delivery as it came in: the exact bytes, and the headers by lower-case name. */
-export interface RawRequest {
-  /** The value of a header; a repeated one as Node joins it, `a, b`. */
-  readonly headers: (name: string) => string | undefined
-  /** The body's bytes, undecoded. A parsed and re-serialized body does not verify. */
-  readonly rawBody: Uint8Array
-}
+export type { NamedEvent, RawRequest }
 
 /**
  * Why a delivery is refused. Age is judged after the signature: `too_old` and `too_new` are said of
@@ -34,22 +28,6 @@ export interface SignedRequest {
 /** Whether a delivery is authentic, and by which of the source's secrets (index in the options). */
 export type Verdict =
   { readonly ok: true; readonly secret: number } | { readonly ok: false; readonly reason: Refusal }
-
-/** What an authentic delivery says about one event in it. Texts are at most 255 bytes, without NUL. */
-export interface NamedEvent {
-  /** The provider's id, or `sha256:<hex of the body>` when the body has none that can be kept. */
-  readonly eventId: string
-  /** The provider's type, or `unknown`. */
-  readonly eventType: string
-  /** Set when the event belongs to another account than the source's own (Stripe Connect). */
-  readonly providerAccount?: string
-  /** Set when the body says in which environment it happened. */
-  readonly environment?: Environment
-  /** When it happened according to the provider (millisecond precision). */
-  readonly occurredAt?: Date
-  /** The version of the provider's API that shaped the body. */
-  readonly apiVersion?: string
-}
 
 /**
  * A configured source. Made by a provider's function (`stripe(…)`, `standardWebhooks(…)`), which never

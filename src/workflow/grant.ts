@@ -3,7 +3,7 @@
  */
 import { warnUnknown } from '../core/unknown-options.ts'
 import { HookledgerError } from '../core/errors.ts'
-import { nameFlaw, reasonFlaw } from '../core/recorded-text.ts'
+import { nameFlaw, reasonFlaw, type ActReason } from '../core/recorded-text.ts'
 import { keyText, printable } from './checked-text.ts'
 import { isValidEnd } from './order.ts'
 
@@ -11,14 +11,8 @@ import { isValidEnd } from './order.ts'
 export type GrantedEntitlement =
   string | { readonly entitlement: string; readonly quantity?: number | undefined }
 
-/** Why, and who: both are recorded. */
-export interface GrantReason {
-  readonly reason: string
-  readonly actor: string
-}
-
 /** The argument of `hookledger.grant`. */
-export interface GrantRequest extends GrantReason {
+export interface GrantRequest extends ActReason {
   /** Who gets it: `user:42`. */
   readonly subject: string
   /** At least one. */
@@ -33,12 +27,12 @@ export interface GrantRequest extends GrantReason {
 }
 
 /** A grant to be ended. */
-export interface GrantEnd extends GrantReason {
+export interface GrantEnd extends ActReason {
   readonly id: string
 }
 
 /** A grant that can be written. */
-export interface CheckedGrant extends GrantReason {
+export interface CheckedGrant extends ActReason {
   readonly id: string
   readonly subject: string
   /** Sorted by name. */
@@ -84,7 +78,7 @@ export function checkedGrant(given: GrantRequest, newId: () => string): CheckedG
  *
  * @throws HookledgerError HKL_GRANT_INVALID where one of them is empty or too long, or the actor has control characters
  */
-export function checkedReason({ reason, actor }: GrantReason): GrantReason {
+export function checkedReason({ reason, actor }: ActReason): ActReason {
   return { reason: said(reason, 'reason'), actor: said(actor, 'actor') }
 }
 

@@ -9,6 +9,12 @@ export interface Name {
   readonly value: string
 }
 
+/** A customer of a provider's account. */
+export interface Customer {
+  readonly sourceId: number
+  readonly id: string
+}
+
 /** A payment recorded for an order. */
 export interface Payment {
   readonly id: string

@@ -9,7 +9,7 @@ import { freezeJson } from './any-event.ts'
 import type { InboxEvent, SourceIdentity } from './event.ts'
 import { gatheredEvent, type Answered, type LinkedCustomer } from './gathering.ts'
 import { lookedObject } from './looked-object.ts'
-import type { Name, OrderLedger } from './order.ts'
+import type { Customer, Name, OrderLedger } from './order.ts'
 import { isFinal, type Outcome } from './outcome.ts'
 import type { Claim } from './resolve-event.ts'
 
@@ -21,12 +21,6 @@ export interface PlayProvider {
   present(object: Name, source: SourceIdentity): unknown
   /** What `gather` would find out for the event. */
   gathered(event: InboxEvent): unknown
-}
-
-/** A customer of a provider's account. */
-export interface PlayCustomer {
-  readonly sourceId: number
-  readonly id: string
 }
 
 /** What is looked at for an order, and what came of it. */
@@ -120,12 +114,12 @@ export class PlayAnswers {
   }
 
   /** Links a customer with a subject. */
-  link(customer: PlayCustomer, subject: string): void {
+  link(customer: Customer, subject: string): void {
     this.#links.set(customerKey(customer), subject)
   }
 
   /** The subject that a customer is linked with; null: none. */
-  linked(customer: PlayCustomer): string | null {
+  linked(customer: Customer): string | null {
     return this.#links.get(customerKey(customer)) ?? null
   }
 
@@ -186,6 +180,6 @@ export function readBack(found: unknown): unknown {
 }
 
 /** What waits for a customer to be linked waits for this. */
-export function customerKey({ sourceId, id }: PlayCustomer): string {
+export function customerKey({ sourceId, id }: Customer): string {
   return `customer\n${sourceId}\n${id}`
 }

@@ -8,12 +8,12 @@ import { linkedOutcome } from './caused-by.ts'
 import type { Environment, InboxEvent } from './event.ts'
 import { finding } from './finding-kinds.ts'
 import { openLedger, unopenedOrder, type Opening, type OpeningAnswer } from './opening.ts'
-import { nameKey, type OrderLedger, type Name, type SourceName } from './order.ts'
+import { nameKey, type Customer, type Name, type OrderLedger, type SourceName } from './order.ts'
 import type { OperationDraft, OutboxPort } from './outbox-port.ts'
 import { deadOutcome, orderlessOutcome } from './orderless-outcome.ts'
 import { emptyOutcome, type FindingDraft, type Outcome } from './outcome.ts'
 import { foldBatch, idName, namesOf, settleAll, type BoundNames } from './plan-batch.ts'
-import { customerKey, PlayAnswers, type PlayCustomer, type PlayProvider } from './play-answers.ts'
+import { customerKey, PlayAnswers, type PlayProvider } from './play-answers.ts'
 import { PlayInbox, type HeldEvent, type PlayedEvent } from './play-inbox.ts'
 import { PlayOperations, type PlayedOperation } from './play-operations.ts'
 import type { Registry } from './registry.ts'
@@ -95,13 +95,13 @@ export class PlayRun {
   }
 
   /** Links a customer with a subject, and works off what waited for it. */
-  link(customer: PlayCustomer, subject: string, now: Date): void {
+  link(customer: Customer, subject: string, now: Date): void {
     this.#answers.link(customer, subject)
     this.#work(new Set(this.#inbox.wake([customerKey(customer)])), now)
   }
 
   /** The subject that a customer is linked with; null: none. */
-  linked(customer: PlayCustomer): string | null {
+  linked(customer: Customer): string | null {
     return this.#answers.linked(customer)
   }
 

@@ -3,17 +3,11 @@
  * what can be recorded before anything is written. Pure.
  */
 import { HookledgerError } from '../core/errors.ts'
-import { nameFlaw, reasonFlaw } from '../core/recorded-text.ts'
+import { nameFlaw, reasonFlaw, type ActReason } from '../core/recorded-text.ts'
 import { keyText, printable } from './checked-text.ts'
 
-/** Why, and who: both are recorded. */
-export interface SubjectActor {
-  readonly reason: string
-  readonly actor: string
-}
-
 /** The argument of `hookledger.linkCustomer`. */
-export interface CustomerLink extends SubjectActor {
+export interface CustomerLink extends ActReason {
   /** The source's name in the configuration. */
   readonly source: string
   /** The provider account that knows the customer; default: the source's own. */
@@ -30,7 +24,7 @@ export interface CustomerLink extends SubjectActor {
 export type LinkAnswer = 'linked' | 'existed'
 
 /** The argument of `hookledger.mergeSubjects`. */
-export interface SubjectMerge extends SubjectActor {
+export interface SubjectMerge extends ActReason {
   readonly from: string
   readonly into: string
 }
@@ -74,7 +68,7 @@ function given<T extends object>(value: T, what: string): T {
 }
 
 /** The reason and actor, checked. @throws HookledgerError HKL_SUBJECT_INVALID */
-export function checkedActor({ reason, actor }: SubjectActor): SubjectActor {
+export function checkedActor({ reason, actor }: ActReason): ActReason {
   return { reason: said(reason, 'reason'), actor: said(actor, 'actor') }
 }
 

@@ -1,7 +1,7 @@
 /** `hookledger credits take-back` and `billing move`. Both only preview unless `--apply` is given. */
 import type { CommandDef } from 'citty'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { move, takeBack } from '../../operator/customers/corrections.ts'
-import type { SubjectActor } from '../../workflow/subject-acts.ts'
 import { command, usageError, type CommandWorld } from '../command.ts'
 import { withDatabase } from '../project.ts'
 import { printable } from '../../observe/printable.ts'
@@ -19,7 +19,7 @@ const previewNote = '\nThis was a preview. Add --apply to make the change.'
 function appliedBy(
   args: Partial<Record<'reason' | 'actor', string | undefined> & { apply: boolean | undefined }>,
   world: CommandWorld,
-): SubjectActor | undefined {
+): ActReason | undefined {
   if (args.apply !== true) return undefined
   return requireBy(world, args, 'it is recorded with the change')
 }

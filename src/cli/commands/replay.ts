@@ -3,6 +3,7 @@
  * recorded; an event with a final decision answers with it.
  */
 import type { CommandDef } from 'citty'
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
   planReplay,
@@ -11,12 +12,7 @@ import {
   type ReplayReport,
 } from '../../repair/replay/replay-many.ts'
 import { requireSource, type ReplayFilter } from '../../repair/replay/replay-lookup.ts'
-import {
-  replayEvent,
-  type ReplayableState,
-  type ReplayAnswer,
-  type ReplayReason,
-} from '../../repair/replay/replay.ts'
+import { replayEvent, type ReplayableState, type ReplayAnswer } from '../../repair/replay/replay.ts'
 import { command, usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { warnUnknownTypes } from '../filter-warnings.ts'
@@ -182,7 +178,7 @@ async function replayOne(
   db: Database,
   out: Output,
   event: { readonly id: string; readonly source: string | undefined },
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<ExitCode> {
   const answer = await replayEvent(db, event, by)
   const results = await awaitResults(db, answer.outcome === 'replayed' ? [answer.event_key] : [])
@@ -216,7 +212,7 @@ async function replayFiltered(
   out: Output,
   states: ReplayRequest['states'],
   filter: ReplayFilter,
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<ExitCode> {
   const plan = await planReplay(db, filter, states)
   out.note(planText(plan))

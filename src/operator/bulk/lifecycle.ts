@@ -3,17 +3,12 @@
  * is taken once, under the row's lock, with its record; what was planned never changes on the way.
  */
 import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { mostTargets, type BulkWork } from './actions.ts'
 import { bulkTargets } from './targets.ts'
 import { readBulk, type BulkState, type BulkView } from './views.ts'
-
-/** Why, and who. */
-export interface BulkBy {
-  readonly reason: string
-  readonly actor: string
-}
 
 /** A plan is started within so many hours: later it is likely not what somebody would plan now. */
 const freshHours = 24
@@ -29,7 +24,7 @@ const planMs = 30_000
 export async function planBulk(
   db: Database,
   { bulkId, work, needsApproval }: BulkPlanRequest,
-  by: BulkBy,
+  by: ActReason,
 ): Promise<BulkView> {
   const targets = await bulkTargets(db, work)
   const s = db.schema
@@ -76,7 +71,12 @@ export interface BulkPlanRequest {
   readonly needsApproval: (targets: number) => boolean
 }
 
-async function planned(db: Database, tx: Executor, bulkId: string, by: BulkBy): Promise<BulkView> {
+async function planned(
+  db: Database,
+  tx: Executor,
+  bulkId: string,
+  by: ActReason,
+): Promise<BulkView> {
   const bulk = await readBulk(over(db, tx), bulkId)
   if (bulk.actor === by.actor && bulk.state === 'planned') return bulk
   throw new HookledgerError('HKL_BULK_STATE', 'another bulk action has this id: create a new plan')
@@ -103,7 +103,7 @@ function requireFitting(targets: number): void {
 export function startBulk(
   db: Database,
   bulkId: string,
-  { confirm, ...by }: BulkBy & { readonly confirm: string },
+  { confirm, ...by }: ActReason & { readonly confirm: string },
 ): Promise<BulkView> {
   return step(db, bulkId, async (tx, bulk) => {
     if (bulk.actor !== by.actor)
@@ -136,7 +136,7 @@ export function startBulk(
 export function approveBulk(
   db: Database,
   bulkId: string,
-  { confirm, ...by }: BulkBy & { readonly confirm: string },
+  { confirm, ...by }: ActReason & { readonly confirm: string },
 ): Promise<BulkView> {
   return step(db, bulkId, (_, bulk) => {
     if (bulk.actor === by.actor)
@@ -153,7 +153,7 @@ export function approveBulk(
 }
 
 /** Rejects what waits for a second person. @throws HookledgerError HKL_NOT_FOUND, HKL_BULK_STATE */
-export function rejectBulk(db: Database, bulkId: string, by: BulkBy): Promise<BulkView> {
+export function rejectBulk(db: Database, bulkId: string, by: ActReason): Promise<BulkView> {
   return step(db, bulkId, (_, bulk) => {
     if (bulk.state === 'rejected') return null
     requireState(bulk, ['waiting_approval'], 'rejected')
@@ -163,7 +163,7 @@ export function rejectBulk(db: Database, bulkId: string, by: BulkBy): Promise<Bu
 }
 
 /** Cancels: what is done stays done, what is left is not begun. @throws HookledgerError HKL_NOT_FOUND, HKL_BULK_STATE */
-export function cancelBulk(db: Database, bulkId: string, by: BulkBy): Promise<BulkView> {
+export function cancelBulk(db: Database, bulkId: string, by: ActReason): Promise<BulkView> {
   return step(db, bulkId, (_, bulk) => {
     if (bulk.state === 'canceled') return null
     requireState(bulk, ['planned', 'waiting_approval', 'running'], 'canceled')
@@ -178,7 +178,7 @@ export function cancelBulk(db: Database, bulkId: string, by: BulkBy): Promise<Bu
 interface Step {
   readonly name: string
   readonly sets: string
-  readonly by: BulkBy
+  readonly by: ActReason
 }
 
 /** Null: it was taken before. An item in hand ends first, since it holds the row as well. */

@@ -14,7 +14,7 @@ import { grantWarnings } from '../../app/subjects/suggestions.ts'
 import { subscriptionsOf } from '../../billing/rules/overview.ts'
 import { standings } from '../../billing/rules/subscription/decide.ts'
 import { requireKnown } from '../../config/config-problem.ts'
-import type { SubjectActor } from '../../workflow/subject-acts.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
 import { by, idText, orderParams, reasonText } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
@@ -42,7 +42,7 @@ const movedView = z.strictObject({
 export function takeBack(
   parts: BillingParts,
   terms: TakeBackTerms,
-  applied?: SubjectActor & { readonly key: string },
+  applied?: ActReason & { readonly key: string },
 ): Promise<TakeBack> {
   const rules = allowanceRules(billingOf(parts.config).catalogue)
   requireKnown('credit', terms.credit, rules.keys())
@@ -56,7 +56,7 @@ export function takeBack(
 export async function move(
   parts: BillingParts,
   terms: MoveTerms,
-  applied?: SubjectActor,
+  applied?: ActReason,
 ): Promise<View<typeof movedView>> {
   const unknown = await grantWarnings(parts.database(), checkedSubject(terms.to), [])
   const { order, credits, ...moved } = await (applied === undefined

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
-import type { ActReason } from '../../outbox/acts.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { RedecisionPlan } from '../../repair/redecide/redecide-plan.ts'
 import { createRedecider, type Redecider } from '../../repair/redecide/run.ts'
 import { stableText } from '../../workflow/difference.ts'

@@ -3,15 +3,13 @@ import { isActionDestination } from '../../billing/calls/action-destinations.ts'
 import { randomUUID } from 'node:crypto'
 import { requireKnown } from '../../config/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
-import type { ActReason } from '../../outbox/acts.ts'
 import { registerDestinations } from '../../outbox/destination-row.ts'
-import type { Destination } from '../../outbox/destination.ts'
+import type { Destinations } from '../../outbox/outbox-port.ts'
 import { outboxActs, type OutboxActs } from '../../outbox/outbox.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { AdminContext } from '../shared/config.ts'
-
-type Destinations = ReadonlyMap<string, Destination>
 
 /** @throws HookledgerError HKL_CONFIG_UNKNOWN_NAME unless the destination is configured or was ever used */
 export async function requireDestination(

@@ -1,7 +1,7 @@
 /** The parameters and body fields that several routes accept. */
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
-import type { ActReason } from '../../outbox/acts.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { ApiContext } from './route.ts'
 
 export const idText = z.string().min(1).max(512)

@@ -5,7 +5,7 @@
 import { formatMoney, type Money } from '../../core/money.ts'
 import type { Figures } from '../../workflow/decision.ts'
 import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
-import { reversedSuffix, type OrderLedger } from '../../workflow/order.ts'
+import { reversedSuffix, type OrderLedger, type Payment } from '../../workflow/order.ts'
 import type {
   DisputeFact,
   Fact,
@@ -18,12 +18,8 @@ import type { PreviewOutcome } from '../preview/preview.ts'
 import type { AccountSource } from '../provider/sources.ts'
 
 /** A payment as the ledger has it. */
-export interface RecordedPayment {
-  readonly id: string
+export interface RecordedPayment extends Payment {
   readonly orderId: string
-  readonly amount: bigint
-  readonly currency: string
-  readonly applied: boolean
 }
 
 /** A payment of a custom workflow. */

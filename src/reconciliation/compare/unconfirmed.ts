@@ -1,4 +1,5 @@
 /** Finds the ledger's payments and entitling orders that no listed record confirmed. */
+import type { PaymentKey } from '../../ledger/ledger.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import { formatMoney } from '../../core/money.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
@@ -8,12 +9,6 @@ import { entitlingIn, type CompareDeps } from './judge-records.ts'
 import { readByTime } from '../read-by-time.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import type { AccountSource } from '../provider/sources.ts'
-
-/** An applied payment. */
-export interface LocalPayment {
-  readonly sourceId: number
-  readonly id: string
-}
 
 /** An order that entitles without an applied payment. */
 export interface UnpaidOrder {
@@ -56,9 +51,9 @@ export async function unconfirmedPayments(
   db: Database,
   sourceIds: readonly number[],
   window: LocalWindow,
-  isConfirmed: (payment: LocalPayment, recordedMs: number) => boolean,
-): Promise<LocalPayment[]> {
-  const found: LocalPayment[] = []
+  isConfirmed: (payment: PaymentKey, recordedMs: number) => boolean,
+): Promise<PaymentKey[]> {
+  const found: PaymentKey[] = []
   await readRows<{ source_id: number; payment_id: string; recorded_ms: string }>(
     db,
     paymentsStatement(db.schema),

@@ -1,13 +1,8 @@
 /** Assigns and dismisses findings. The audit record commits with the change. */
 import { HookledgerError } from '../../core/errors.ts'
-import { nameFlaw, reasonFlaw } from '../../core/recorded-text.ts'
+import { nameFlaw, reasonFlaw, type ActReason } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
-
-export interface FindingActBy {
-  readonly reason: string
-  readonly actor: string
-}
 
 export interface FindingActReport {
   readonly kind: string
@@ -40,7 +35,7 @@ export async function assignFinding(
   db: Database,
   findingId: string,
   owner: string,
-  by: FindingActBy,
+  by: ActReason,
   { skipRepeat = false }: ActionOptions = {},
 ): Promise<FindingActReport> {
   const name = owner.trim()
@@ -70,7 +65,7 @@ export async function dismissFinding(
   db: Database,
   findingId: string,
   until: Date,
-  by: FindingActBy,
+  by: ActReason,
   { skipRepeat = false }: ActionOptions = {},
 ): Promise<FindingActReport> {
   requireRecordable(by)
@@ -116,7 +111,7 @@ export async function reopenDismissed(
 }
 
 /** @throws HookledgerError HKL_CLI_USAGE */
-function requireRecordable({ reason, actor }: FindingActBy): void {
+function requireRecordable({ reason, actor }: ActReason): void {
   const [ofReason, ofActor] = [reasonFlaw(reason), nameFlaw(actor)]
   if (ofReason !== null) throw new HookledgerError('HKL_CLI_USAGE', `the reason ${ofReason}`)
   if (ofActor !== null) throw new HookledgerError('HKL_CLI_USAGE', `the actor ${ofActor}`)

@@ -6,6 +6,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
 import { toJson } from '../../core/json.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { storeOwnEvent } from '../../inbox/own-event.ts'
 import { wakeParts } from '../../inbox/wake-parts.ts'
 import type { FoundDiscrepancy } from '../../ledger/findings.ts'
@@ -24,7 +25,7 @@ import { makeDraft } from './make-draft.ts'
 import type { RepairPlan } from './plan.ts'
 import type { Answers, RepairChoice, RepairContext } from './ports.ts'
 import { outcomeOf, stateOf, type RepairDecision } from './repair-decision.ts'
-import { recordedRepair, recordRepair, type RecordedRepair, type RepairReason } from './record.ts'
+import { recordedRepair, recordRepair, type RecordedRepair } from './record.ts'
 
 /** What a transaction came to. */
 export type Applied =
@@ -37,7 +38,7 @@ export interface ApplyInput {
   readonly plan: RepairPlan
   readonly asked: RepairChoice
   readonly answers: Answers
-  readonly by: RepairReason
+  readonly by: ActReason
 }
 
 /**

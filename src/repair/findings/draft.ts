@@ -1,9 +1,9 @@
 /** A plan with what carrying it out needs besides: the order before and after, and exact operations. */
-import type { LedgerEffect, OrderLedger, SourceName } from '../../workflow/order.ts'
+import type { Entitlement, LedgerEffect, OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { OperationDraft } from '../../workflow/outbox-port.ts'
 import type { FindingDraft, PaymentOutcome } from '../../workflow/outcome.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
-import type { PlannedEntitlement, RepairPlan } from './plan.ts'
+import type { RepairPlan } from './plan.ts'
 
 /** Kinds of decision that change an order. */
 export const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed'])
@@ -71,7 +71,7 @@ export interface RepairDraft {
 }
 
 /** The whole set after a change, where any of it differs from before; null: nothing does. */
-export function entitlementsAfter({ before, after }: OrderChange): PlannedEntitlement[] | null {
+export function entitlementsAfter({ before, after }: OrderChange): Entitlement[] | null {
   const text = (ledger: OrderLedger): string =>
     JSON.stringify(
       ledger.entitlements

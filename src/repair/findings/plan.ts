@@ -6,7 +6,7 @@
 import type { Money } from '../../core/money.ts'
 import { permanentId } from '../../postgres/permanent-id.ts'
 import { stableText } from '../../workflow/difference.ts'
-import type { LedgerEffect, Name } from '../../workflow/order.ts'
+import type { Entitlement, LedgerEffect, Name } from '../../workflow/order.ts'
 import type { RecordReference } from '../../workflow/records.ts'
 
 /** How a finding can be repaired. */
@@ -58,15 +58,6 @@ export interface PlannedPayment {
   readonly known: boolean
 }
 
-/** An entitlement as it is after the repair. */
-export interface PlannedEntitlement {
-  readonly subject: string
-  readonly entitlement: string
-  readonly quantity: number
-  readonly validUntil: Date | null
-  readonly active: boolean
-}
-
 /** A call to the outside that the repair records. */
 export interface PlannedOperation {
   readonly operationId: string
@@ -98,7 +89,7 @@ export interface RepairPlan {
   /** Missing ones only. */
   readonly effects: readonly LedgerEffect[]
   /** The whole set, where anything of it changes; null: entitlements stay as they are. */
-  readonly entitle: readonly PlannedEntitlement[] | null
+  readonly entitle: readonly Entitlement[] | null
   readonly granted: readonly string[]
   readonly revoked: readonly string[]
   readonly learned: readonly (Name & { readonly sourceId: number })[]

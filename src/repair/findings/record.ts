@@ -1,15 +1,10 @@
 /** The row of a repair, the act of whoever did it, and the finding that waits to be verified. */
 import { toJson } from '../../core/json.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { insertActions } from '../../ledger/operator-actions.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import type { RepairPlan } from './plan.ts'
-
-/** Why, and who: both are recorded. */
-export interface RepairReason {
-  readonly reason: string
-  readonly actor: string
-}
 
 /** A repair as it is recorded. */
 export interface RecordedRepair {
@@ -75,7 +70,7 @@ export async function recordedRepair(
 /** What is recorded of a repair. */
 export interface RepairRecord {
   readonly plan: RepairPlan
-  readonly by: RepairReason
+  readonly by: ActReason
   readonly decisionId: bigint
   readonly before: Readonly<Record<string, unknown>>
   readonly after: Readonly<Record<string, unknown>>

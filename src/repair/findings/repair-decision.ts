@@ -1,4 +1,5 @@
 /** The decision of a repair: its event of the source `hookledger`, what it says, and its evidence. */
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import { emptyOutcome, type Outcome } from '../../workflow/outcome.ts'
@@ -6,7 +7,6 @@ import { recordedEntitles } from '../../workflow/workflow.ts'
 import { pairOf, type OrderChange, type RepairDraft } from './draft.ts'
 import type { FindingRow } from './finding.ts'
 import type { RepairContext } from './ports.ts'
-import type { RepairReason } from './record.ts'
 
 /** What the decision of a repair is made from. */
 export interface RepairDecision {
@@ -14,7 +14,7 @@ export interface RepairDecision {
   readonly draft: RepairDraft
   readonly decisionId: bigint
   readonly eventKey: bigint
-  readonly by: RepairReason
+  readonly by: ActReason
 }
 
 /** The decision of a repair, as the ledger's statement takes it. */

@@ -4,7 +4,7 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
-import { nameFlaw, reasonFlaw } from '../../core/recorded-text.ts'
+import { nameFlaw, reasonFlaw, type ActReason } from '../../core/recorded-text.ts'
 import {
   applyInTransaction,
   changed,
@@ -21,7 +21,7 @@ import { patiently } from './patience.ts'
 import { readChoice, type RepairPlan } from './plan.ts'
 import type { RepairChoice, RepairContext } from './ports.ts'
 import { applyRules } from './rules.ts'
-import { endFinding, recordedRepair, type RecordedRepair, type RepairReason } from './record.ts'
+import { endFinding, recordedRepair, type RecordedRepair } from './record.ts'
 import { reopenAfterRefund, verifyAll, verifyRepair, type Verified } from './verify.ts'
 
 /** A plan that somebody has read and wants applied as it is: its id says all of it. */
@@ -68,7 +68,7 @@ export interface Repairs {
    *
    * @throws HookledgerError as `plan`, and HKL_REPAIR_CHANGED when anything differs from the given plan
    */
-  apply(findingId: string, by: RepairReason, options?: ApplyOptions): Promise<RepairReport>
+  apply(findingId: string, by: ActReason, options?: ApplyOptions): Promise<RepairReport>
   /** Repairs open findings of these kinds, with the rule as actor; answers how many. Then verifies. */
   automatic(kinds: readonly string[], signal?: AbortSignal): Promise<number>
 }
@@ -99,7 +99,7 @@ export function createRepairs(context: RepairContext): Repairs {
 async function apply(
   context: RepairContext,
   findingId: string,
-  by: RepairReason,
+  by: ActReason,
   options: ApplyOptions,
 ): Promise<RepairReport> {
   const { db } = context
@@ -217,7 +217,7 @@ function askedOf({ choice, to, given }: ApplyOptions): RepairChoice {
 }
 
 /** @throws HookledgerError HKL_CLI_USAGE: an act that nobody can explain later is none */
-function requireReason({ reason, actor }: RepairReason): void {
+function requireReason({ reason, actor }: ActReason): void {
   const [ofReason, ofActor] = [reasonFlaw(reason), nameFlaw(actor)]
   if (ofReason !== null) throw new HookledgerError('HKL_CLI_USAGE', `the reason ${ofReason}`)
   if (ofActor !== null) throw new HookledgerError('HKL_CLI_USAGE', `the actor ${ofActor}`)

@@ -1,7 +1,7 @@
 /** Repairs by rule: what the configuration says repairs itself, recorded with the rule as actor. */
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { eachWhileAnswered } from './patience.ts'
-import type { RepairReason } from './record.ts'
 
 /** Findings that one pass repairs at most. It picks them at random, or those that no rule can repair would block the rest. */
 const atOnce = 500
@@ -11,7 +11,7 @@ export async function applyRules(
   db: Database,
   kinds: readonly string[],
   signal: AbortSignal | undefined,
-  apply: (findingId: string, by: RepairReason) => Promise<{ readonly outcome: string }>,
+  apply: (findingId: string, by: ActReason) => Promise<{ readonly outcome: string }>,
 ): Promise<number> {
   if (kinds.length === 0) return 0
   const rows = await db.query<{ finding_id: string; kind: string }>({

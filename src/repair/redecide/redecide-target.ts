@@ -3,12 +3,12 @@
  * a decision that superseded that one. Only what changed nothing can be decided anew.
  */
 import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import { findReplayable, type RecordedDecision } from '../replay/replay-lookup.ts'
 import { eventOf, type EventReading, type StoredEvent } from '../../engine/read-claimed.ts'
 import { ownSource } from '../../inbox/own-event.ts'
-import type { ReplayReason } from '../replay/replay.ts'
 
 /** An event that can be decided anew. */
 export interface RedecisionTarget {
@@ -102,7 +102,7 @@ export async function readEventAgain(
   db: Database,
   eventKey: string,
   reading: EventReading,
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<{ readonly event: InboxEvent; readonly source: string }> {
   const s = db.schema
   const [row] = await db.query<EventAgain>({

@@ -5,6 +5,7 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import { operationParts } from '../../outbox/operations-part.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -35,7 +36,6 @@ import {
 } from './redecide-target.ts'
 import { underLock, Undone } from './redecide-lock.ts'
 import type { RecordedDecision } from '../replay/replay-lookup.ts'
-import type { ReplayReason } from '../replay/replay.ts'
 import { runEffectSql } from '../../engine/run-user-sql.ts'
 import type { WorkContext } from '../../engine/work-batch.ts'
 
@@ -68,7 +68,7 @@ export type AppliedRedecision =
 export async function planRedecision(
   ctx: RedecideContext,
   event: { readonly id: string; readonly source?: string | undefined },
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<PlannedRedecision | AlreadyRedecided> {
   const found = await findLastWord(ctx.db, event)
   if (found.kind === 'recorded') return found
@@ -121,7 +121,7 @@ async function withAnswer<T>(
 export async function applyRedecision(
   ctx: RedecideContext,
   planned: PlannedRedecision,
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<AppliedRedecision> {
   const { supersedes } = planned.target
   const known = await supersedingOf(ctx.db, supersedes.decision.decision_id)
@@ -141,7 +141,7 @@ async function write(
   ctx: WorkContext,
   tx: Executor,
   { target, plan }: PlannedRedecision,
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<AppliedRedecision | null> {
   const { db, environment } = ctx
   const eventId = redecisionId(target.supersedes.decision.decision_id)
@@ -212,7 +212,7 @@ async function apply(
     readonly decided: DecidedAnew
     readonly settled: Settled
     readonly ownKey: bigint
-    readonly by: ReplayReason
+    readonly by: ActReason
   },
 ): Promise<void> {
   const { ledger, db } = ctx

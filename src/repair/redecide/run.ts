@@ -1,4 +1,5 @@
 /** Deciding anew, wired: what is decided is told to whoever listens in this process. */
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { Signals } from '../../core/signals.ts'
 import type { GatherNow } from './ask-anew.ts'
 import {
@@ -8,7 +9,6 @@ import {
   type PlannedRedecision,
 } from './redecide.ts'
 import type { AlreadyRedecided } from './redecide-target.ts'
-import type { ReplayReason } from '../replay/replay.ts'
 import type { WorkContext } from '../../engine/work-batch.ts'
 import { emitOutcomes } from '../../engine/outcome-signals.ts'
 
@@ -16,9 +16,9 @@ import { emitOutcomes } from '../../engine/outcome-signals.ts'
 export interface Redecider {
   plan(
     event: { readonly id: string; readonly source?: string | undefined },
-    by: ReplayReason,
+    by: ActReason,
   ): Promise<PlannedRedecision | AlreadyRedecided>
-  apply(planned: PlannedRedecision, by: ReplayReason): Promise<AppliedRedecision>
+  apply(planned: PlannedRedecision, by: ActReason): Promise<AppliedRedecision>
 }
 
 /** Wires it. */

@@ -2,9 +2,10 @@
  * Replay of many: the number that matches comes first, then chunks, each a transaction of its own, so
  * that workers go on beside it and an interruption leaves nothing half done.
  */
+import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { countFinal, countIn, nextKeys, type ReplayFilter } from './replay-lookup.ts'
-import { replayableTables, replayKeys, type ReplayableState, type ReplayReason } from './replay.ts'
+import { replayableTables, replayKeys, type ReplayableState } from './replay.ts'
 
 /** How many events match, by where they are. */
 export interface ReplayPlan {
@@ -42,7 +43,7 @@ export async function replayMany(
   db: Database,
   filter: ReplayFilter,
   plan: ReplayPlan,
-  by: ReplayReason,
+  by: ActReason,
   control: {
     readonly signal?: AbortSignal
     readonly onProgress?: (report: ReplayReport, replayed: readonly string[]) => void

@@ -4,15 +4,10 @@
  * final decision answers with it and nothing changes. Every event put back is recorded as an act.
  */
 import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
 import { insertActions } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { findReplayable, type RecordedDecision } from './replay-lookup.ts'
-
-/** Why, and who: both are recorded. */
-export interface ReplayReason {
-  readonly reason: string
-  readonly actor: string
-}
 
 /** A state from which an event can be put back. */
 export type ReplayableState = 'dead' | 'ignored' | 'deferred' | 'delayed'
@@ -46,7 +41,7 @@ export const replayableTables: Readonly<Record<ReplayableState, string>> = {
 export async function replayEvent(
   db: Database,
   event: { readonly id: string; readonly source?: string | undefined },
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<ReplayAnswer> {
   const found = await findReplayable(db, event.id, event.source)
   if (found.decision !== null)
@@ -79,7 +74,7 @@ export async function replayKeys(
   db: Database,
   from: ReplayableState,
   keys: readonly string[],
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<ReplayedKeys> {
   return db.transaction(async (tx) => {
     const locked = await lockState(db, tx, from, keys)
@@ -122,7 +117,7 @@ async function moveToReady(
   tx: Executor,
   from: ReplayableState,
   keys: readonly string[],
-  by: ReplayReason,
+  by: ActReason,
 ): Promise<void> {
   const s = db.schema
   const kept = from === 'deferred' || from === 'delayed'

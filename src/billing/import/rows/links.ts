@@ -2,13 +2,13 @@
 import { billingOf, type BillingParts, type Seller } from '../../calls/sellers.ts'
 import { linkCustomer } from '../../../app/subjects/subjects.ts'
 import { sumEntitlements, type Catalogue } from '../../rules/catalogue.ts'
-import { isPseudonym } from '../../../core/recorded-text.ts'
+import { isPseudonym, type ActReason } from '../../../core/recorded-text.ts'
 import { writeGrant } from '../../../ledger/grant.ts'
 import { presentSubjects } from '../../../ledger/merge-subjects.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
 import { inSlices } from '../../../reconciliation/in-slices.ts'
-import { checkedGrant, type GrantReason } from '../../../workflow/grant.ts'
+import { checkedGrant } from '../../../workflow/grant.ts'
 import type { AppProduct, AppRows, AppSubject } from './app-rows.ts'
 
 /** What the rows have and the database lacks. */
@@ -93,7 +93,7 @@ export async function applyLinks(
   parts: BillingParts,
   seller: Seller,
   { links, firsts, grants }: LinkPlan,
-  by: GrantReason,
+  by: ActReason,
   onProgress: (linked: number) => void,
 ): Promise<void> {
   const { config } = parts
