@@ -151,20 +151,29 @@ on conflict (provider, provider_account, environment) do nothing`,
   })
 }
 
+/** Returns the id of a namespace, or undefined if it is not registered. */
+export async function findSourceId(
+  tx: Pick<Executor, 'query'>,
+  schema: string,
+  { provider, account, environment }: SourceNamespace,
+): Promise<number | undefined> {
+  const [row] = await tx.query<{ source_id: number }>({
+    text: `select source_id from ${schema}sources where provider = $1 and provider_account = $2 and environment = $3`,
+    values: [provider, account, environment],
+  })
+  return row?.source_id
+}
+
 /** Returns the id of a namespace, registering it if needed. */
 export async function ensureSource(
   tx: Pick<Executor, 'query'>,
   schema: string,
   namespace: SourceNamespace,
 ): Promise<number> {
-  const statement = {
-    text: `select source_id from ${schema}sources where provider = $1 and provider_account = $2 and environment = $3`,
-    values: [namespace.provider, namespace.account, namespace.environment],
-  }
-  const [known] = await tx.query<{ source_id: number }>(statement)
-  if (known !== undefined) return known.source_id
+  const known = await findSourceId(tx, schema, namespace)
+  if (known !== undefined) return known
   await registerSources(tx, schema, [namespace])
-  const [row] = await tx.query<{ source_id: number }>(statement)
-  if (row === undefined) throw new Error('the source disappeared after it was registered: retry')
-  return row.source_id
+  const id = await findSourceId(tx, schema, namespace)
+  if (id === undefined) throw new Error('the source disappeared after it was registered: retry')
+  return id
 }

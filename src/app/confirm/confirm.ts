@@ -8,7 +8,6 @@ import { priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
 import { routeEvents } from '../../engine/decide.ts'
 import { bytesOf } from '../../inbox/inject.ts'
-import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { within, withTimeout } from '../../runtime/timeout.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
@@ -29,7 +28,7 @@ import {
 import { withLooks } from './confirm-looks.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
 import type { WorkContext } from '../../engine/work-batch.ts'
-import type { SourceNamespace } from '../../inbox/source.ts'
+import { findSourceId, type SourceNamespace } from '../../inbox/source.ts'
 
 /** What is asked, with every default filled in. */
 export interface ConfirmQuestion {
@@ -134,7 +133,8 @@ async function aboutOrder(
     tell(ctx.signals, 'the record could not be converted to events', error)
     return null
   }
-  const sourceId = await sourceIdOf(db, namespace)
+  // Zero where nothing of this namespace ever came: then no name of it is known either.
+  const sourceId = (await findSourceId(db, db.schema, namespace)) ?? 0
   const events = made.map((each) => asInboxEvent(ctx, namespace, sourceId, each))
   const context = { ledger, registry, environment: namespace.environment }
   const [{ resolved }] = await routeEvents(context, db, [events])
@@ -166,18 +166,6 @@ function asInboxEvent(
     synthetic: true,
     content: reading.parse(bytesOf(made)),
   }
-}
-
-/** Zero where nothing of this namespace ever came: then no name of it is known either. */
-async function sourceIdOf(
-  db: Database,
-  { provider, account, environment }: SourceNamespace,
-): Promise<number> {
-  const [row] = await db.query<{ source_id: number }>({
-    text: `select source_id from ${db.schema}sources where provider = $1 and provider_account = $2 and environment = $3`,
-    values: [provider, account, environment],
-  })
-  return row?.source_id ?? 0
 }
 
 /** Null where somebody who stores the same was waited for in vain. */

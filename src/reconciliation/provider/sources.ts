@@ -1,5 +1,5 @@
 /** Configured sources, and the rows of their accounts in the `sources` table. */
-import { registerSources } from '../../inbox/source.ts'
+import { findSourceId, registerSources } from '../../inbox/source.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Environment } from '../../workflow/event.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
@@ -64,12 +64,7 @@ export async function readSourceId(
   { source, environment }: ConfiguredSourceLike,
   account: string,
 ): Promise<number> {
-  const [row] = await tx.query<{ source_id: number }>({
-    text: `select source_id from ${schema}sources
-      where provider = $1 and provider_account = $2 and environment = $3`,
-    values: [source.provider, account, environment],
-  })
-  return row?.source_id ?? -1
+  return (await findSourceId(tx, schema, { provider: source.provider, account, environment })) ?? -1
 }
 
 /** Maps accounts to source ids, and inserts the rows that are missing. */
