@@ -6,13 +6,17 @@
 import { subscriptionsOf } from '../billing/rules/overview.ts'
 import { standings } from '../billing/rules/subscription/decide.ts'
 import { HookledgerError } from '../core/errors.ts'
-import { nameFlaw, reasonFlaw } from '../core/recorded-text.ts'
 import { checkAction } from '../core/unknown-options.ts'
 import { callErasure } from '../maintenance/erasures.ts'
 import type { Database } from '../postgres/executor.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
-import { keyText, printable } from '../workflow/checked-text.ts'
+import { argumentChecks } from '../workflow/checked-text.ts'
 import { similarSubject } from './subjects/suggestions.ts'
+
+const { invalid, key, said } = argumentChecks(
+  'HKL_ERASE_INVALID',
+  (what) => `${what} is missing: it is recorded`,
+)
 
 /** Whom it is about. */
 export interface ErasureTarget {
@@ -220,24 +224,4 @@ function checkedTarget({ subject, also = [] }: ErasureTarget): {
   const name = key(subject, 'subject')
   if (name.startsWith('erased:')) throw invalid('this subject was erased already')
   return { subject: name, also: texts }
-}
-
-function said(value: string, what: 'reason' | 'actor'): string {
-  if (typeof value !== 'string' || value.trim() === '')
-    throw invalid(`${what === 'actor' ? 'an actor' : 'a reason'} is missing: it is recorded`)
-  const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
-  if (flaw !== null) throw invalid(`the ${what} ${flaw}`)
-  return printable(value)
-}
-
-function key(value: string, what: string): string {
-  try {
-    return keyText(value, what)
-  } catch (error) {
-    throw invalid(error instanceof Error ? error.message : `the ${what} is not valid`)
-  }
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_ERASE_INVALID', message)
 }

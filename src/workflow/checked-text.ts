@@ -1,8 +1,10 @@
 /**
  * Texts that become keys, and names that must be declared. What fails here can never be decided, so
  * it is a PermanentError: the event ends dead with a reason that names the culprit.
+ * `argumentChecks` is for the arguments of a call, and throws a HookledgerError instead.
  */
-import { PermanentError } from '../core/errors.ts'
+import { HookledgerError, PermanentError, type ErrorCode } from '../core/errors.ts'
+import { nameFlaw, reasonFlaw } from '../core/recorded-text.ts'
 import { suggestion } from '../core/unknown-options.ts'
 
 /** The longest order id or name, in UTF-8 bytes: index keys stay far below PostgreSQL's limit. */
@@ -57,4 +59,38 @@ export function declared(
 export function printable(value: string): string {
   const text = String(value).toWellFormed()
   return text.includes('\u0000') ? text.replaceAll('\u0000', '\ufffd') : text
+}
+
+/** Checks of a call's arguments, which fail with one error code. */
+export interface ArgumentChecks {
+  readonly invalid: (message: string) => HookledgerError
+  /** The text, if it can be a key. */
+  readonly key: (value: unknown, what: string) => string
+  /** The reason or actor, as it is recorded. */
+  readonly said: (value: unknown, what: 'reason' | 'actor') => string
+}
+
+/** `missing` words the message for a call without a reason or an actor. */
+export function argumentChecks(
+  code: ErrorCode,
+  missing: (what: 'a reason' | 'an actor') => string,
+): ArgumentChecks {
+  const invalid = (message: string): HookledgerError => new HookledgerError(code, message)
+  return {
+    invalid,
+    key(value, what) {
+      try {
+        return keyText(value, what)
+      } catch (error) {
+        throw invalid(error instanceof Error ? error.message : `the ${what} is not valid`)
+      }
+    },
+    said(value, what) {
+      if (typeof value !== 'string' || value.trim() === '')
+        throw invalid(missing(what === 'actor' ? 'an actor' : 'a reason'))
+      const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
+      if (flaw !== null) throw invalid(`the ${what} ${flaw}`)
+      return printable(value)
+    },
+  }
 }

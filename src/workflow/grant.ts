@@ -2,10 +2,14 @@
  * What is given away, held to what an entitlement can be, before anything is written. Pure.
  */
 import { warnUnknown } from '../core/unknown-options.ts'
-import { HookledgerError } from '../core/errors.ts'
-import { nameFlaw, reasonFlaw, type ActReason } from '../core/recorded-text.ts'
-import { keyText, printable } from './checked-text.ts'
+import type { ActReason } from '../core/recorded-text.ts'
+import { argumentChecks, printable } from './checked-text.ts'
 import { isValidEnd } from './order.ts'
+
+const { invalid, key, said } = argumentChecks(
+  'HKL_GRANT_INVALID',
+  (what) => `a grant needs ${what}: the audit log requires it`,
+)
 
 /** One thing that is given away: its name, or its name with a quantity. */
 export type GrantedEntitlement =
@@ -80,27 +84,4 @@ export function checkedGrant(given: GrantRequest, newId: () => string): CheckedG
  */
 export function checkedReason({ reason, actor }: ActReason): ActReason {
   return { reason: said(reason, 'reason'), actor: said(actor, 'actor') }
-}
-
-function said(value: unknown, what: 'reason' | 'actor'): string {
-  if (typeof value === 'string' && value.trim() !== '') {
-    const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
-    if (flaw !== null) throw invalid(`the ${what} ${flaw}`)
-    return printable(value)
-  }
-  throw invalid(
-    `a grant needs ${what === 'actor' ? 'an actor' : 'a reason'}: the audit log requires it`,
-  )
-}
-
-function key(value: unknown, what: string): string {
-  try {
-    return keyText(value, what)
-  } catch (error) {
-    throw invalid(error instanceof Error ? error.message : `the ${what} is not valid`)
-  }
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_GRANT_INVALID', message)
 }

@@ -2,9 +2,13 @@
  * What is said about subjects: which one a provider's customer is, and which of them became one. Held to
  * what can be recorded before anything is written. Pure.
  */
-import { HookledgerError } from '../core/errors.ts'
-import { nameFlaw, reasonFlaw, type ActReason } from '../core/recorded-text.ts'
-import { keyText, printable } from './checked-text.ts'
+import type { ActReason } from '../core/recorded-text.ts'
+import { argumentChecks, printable } from './checked-text.ts'
+
+const { invalid, key, said } = argumentChecks(
+  'HKL_SUBJECT_INVALID',
+  (what) => `${what} is missing: the audit log requires it`,
+)
 
 /** The argument of `hookledger.linkCustomer`. */
 export interface CustomerLink extends ActReason {
@@ -70,26 +74,4 @@ function given<T extends object>(value: T, what: string): T {
 /** The reason and actor, checked. @throws HookledgerError HKL_SUBJECT_INVALID */
 export function checkedActor({ reason, actor }: ActReason): ActReason {
   return { reason: said(reason, 'reason'), actor: said(actor, 'actor') }
-}
-
-function said(value: unknown, what: 'reason' | 'actor'): string {
-  if (typeof value !== 'string' || value.trim() === '')
-    throw invalid(
-      `${what === 'actor' ? 'an actor' : 'a reason'} is missing: the audit log requires it`,
-    )
-  const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
-  if (flaw !== null) throw invalid(`the ${what} ${flaw}`)
-  return printable(value)
-}
-
-function key(value: unknown, what: string): string {
-  try {
-    return keyText(value, what)
-  } catch (error) {
-    throw invalid(error instanceof Error ? error.message : `the ${what} is not valid`)
-  }
-}
-
-function invalid(message: string): HookledgerError {
-  return new HookledgerError('HKL_SUBJECT_INVALID', message)
 }

@@ -9,12 +9,11 @@ import type {
   RefusalCode,
 } from '../rules/actions.ts'
 import { lossesField, lossesIn } from '../rules/commands/losses.ts'
-import { checkedName } from '../rules/credits/input.ts'
+import { checkedName, checkedNote } from '../rules/credits/input.ts'
 import { joinedTransaction } from '../rules/joined-transaction.ts'
 import { mergedSubjectsSql } from '../rules/overview.ts'
 import { billingOrderId } from '../rules/routing.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { nameFlaw, reasonFlaw } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import { registerDestinations } from '../../outbox/destination-row.ts'
 import type { Destination } from '../../outbox/destination.ts'
@@ -25,7 +24,6 @@ import type { Executor } from '../../postgres/executor.ts'
 import { permanentId } from '../../postgres/permanent-id.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { within } from '../../runtime/timeout.ts'
-import { printable } from '../../workflow/checked-text.ts'
 import { createConfirm } from '../../app/confirm/create-confirm.ts'
 import { actionDestination, allDestinations } from './action-destinations.ts'
 import { finishRefetch } from './refetch.ts'
@@ -200,12 +198,7 @@ async function inTurn<T>(
 
 /** The checked reason or actor. */
 export function note(by: Intent['by'], what: 'reason' | 'actor'): string {
-  const value = by[what]
-  if (typeof value !== 'string' || value.trim() === '')
-    throw invalid(`the ${what} is missing: pass one for the audit log`)
-  const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
-  if (flaw !== null) throw invalid(`the ${what} ${flaw}`)
-  return printable(value)
+  return checkedNote(by[what], what, 'HKL_BILLING_INVALID')
 }
 
 /** Logs a failure that only delays an action. */

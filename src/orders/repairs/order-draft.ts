@@ -1,6 +1,5 @@
 /** Plans a repair of one of the app's orders. It is decided like an event, so the app's hooks run in its commit. */
 import type { ResolvedOrders } from '../../config/orders.ts'
-import { HookledgerError } from '../../core/errors.ts'
 import { commandEvent, fetchedEvent, type Command } from '../rules/events.ts'
 import { numbered, OrderFacts } from '../rules/facts.ts'
 import { inspectOrders } from '../rules/inspect.ts'
@@ -12,7 +11,7 @@ import type { Executor } from '../../postgres/executor.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { orderAsItIs, providerChange, type ProviderChange } from '../../repair/findings/change.ts'
 import { checkedChoice, noChoice } from '../../repair/findings/choices.ts'
-import { NothingToDo, type OrderChange } from '../../repair/findings/draft.ts'
+import { impossible, NothingToDo, type OrderChange } from '../../repair/findings/draft.ts'
 import type { FindingRow } from '../../repair/findings/finding.ts'
 import type { ChoiceOffer } from '../../repair/findings/plan.ts'
 import type { PlannedFrom } from '../../repair/findings/planned-draft.ts'
@@ -250,8 +249,4 @@ async function command(
 function fold(repair: Repair, events: readonly MadeEvent[]): Promise<ProviderChange> {
   const answers = { ...repair.answers, events }
   return providerChange(repair.context, repair.tx, { ...repair, answers, lenient: false })
-}
-
-function impossible(message: string): HookledgerError {
-  return new HookledgerError('HKL_REPAIR_IMPOSSIBLE', message)
 }

@@ -1,6 +1,6 @@
 /** Connects the repairs of the app's orders to the generic steps: fetching, planning and verifying. */
-import { HookledgerError } from '../../core/errors.ts'
 import { factText } from '../../repair/findings/ask.ts'
+import { impossible } from '../../repair/findings/draft.ts'
 import { standingOf } from '../../repair/findings/make-draft.ts'
 import { plannedDraft } from '../../repair/findings/planned-draft.ts'
 import type { FeatureRepairs } from '../../repair/findings/ports.ts'
@@ -47,8 +47,7 @@ export const orderRepairs: FeatureRepairs = {
     const holds = stillHolds(kind, inspected)
     const isAccepted = kind !== 'row_differs' && inspected?.facts.all('acceptance').length
     if (holds === false && isAccepted && inspected?.difference)
-      throw new HookledgerError(
-        'HKL_REPAIR_IMPOSSIBLE',
+      throw impossible(
         `the payment is accepted, but your hooks have not finished the order: ${inspected.difference}`,
       )
     return holds === null ? null : !holds

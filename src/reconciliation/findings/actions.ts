@@ -111,7 +111,7 @@ export async function reopenDismissed(
 }
 
 /** @throws HookledgerError HKL_CLI_USAGE */
-function requireRecordable({ reason, actor }: ActReason): void {
+export function requireRecordable({ reason, actor }: ActReason): void {
   const [ofReason, ofActor] = [reasonFlaw(reason), nameFlaw(actor)]
   if (ofReason !== null) throw new HookledgerError('HKL_CLI_USAGE', `the reason ${ofReason}`)
   if (ofActor !== null) throw new HookledgerError('HKL_CLI_USAGE', `the actor ${ofActor}`)

@@ -1,11 +1,10 @@
 /** The change of an order that each choice means. Each is made under the order's lock, and writes nothing. */
-import { HookledgerError } from '../../core/errors.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import { grants, type Workflow } from '../../workflow/workflow.ts'
-import { changing, unchanged, type DraftPayment, type OrderChange } from './draft.ts'
+import { changing, impossible, unchanged, type DraftPayment, type OrderChange } from './draft.ts'
 import type { FindingRow } from './finding.ts'
 import type { DraftInput, Folded, FoldedOrder, RepairContext } from './ports.ts'
 
@@ -66,8 +65,7 @@ function theOrder(finding: FindingRow, folded: Folded): FoldedOrder | null {
     return folded.orders.find(({ id }) => id === finding.orderId) ?? null
   const [only, ...others] = folded.orders
   if (others.length === 0) return only ?? null
-  throw new HookledgerError(
-    'HKL_REPAIR_IMPOSSIBLE',
+  throw impossible(
     `the provider's records lead to ${folded.orders.length} orders (${folded.orders.map(({ id }) => id).join(', ')}): repair each through its own finding`,
   )
 }
@@ -160,8 +158,7 @@ export async function orderAsItIs(
   if (ledger === undefined) return null
   const workflow = context.workflows.get(ledger.workflow)
   if (workflow !== undefined) return unchanged(workflow, ledger)
-  throw new HookledgerError(
-    'HKL_REPAIR_IMPOSSIBLE',
+  throw impossible(
     `order ${orderId} belongs to workflow ${ledger.workflow}, which this configuration does not have`,
   )
 }
@@ -194,10 +191,7 @@ export function compensation(
     (row) => row.type === effect.type && row.reference === effect.reference,
   )
   if (exists) {
-    throw new HookledgerError(
-      'HKL_REPAIR_IMPOSSIBLE',
-      `effect ${type} is already recorded for this finding and cannot be repeated`,
-    )
+    throw impossible(`effect ${type} is already recorded for this finding and cannot be repeated`)
   }
   const after = { ...held.before, effects: [...held.before.effects, effect] }
   return { ...held, after, effects: [effect] }

@@ -2,6 +2,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import { nearest } from '../../core/nearest.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
+import { impossible } from './draft.ts'
 import type { FindingRow } from './finding.ts'
 import { readChoice, type ChoiceName, type ChoiceOffer } from './plan.ts'
 import type { RepairLimits } from './ports.ts'
@@ -113,10 +114,7 @@ const elsewhere: Readonly<Record<string, string>> = {
 export function choicesOf(kind: string): KindChoices {
   const hint = elsewhere[kind]
   if (hint === undefined) return byKind[kind] ?? otherwise
-  throw new HookledgerError(
-    'HKL_REPAIR_IMPOSSIBLE',
-    `a finding of kind ${kind} has no repair: ${hint}`,
-  )
+  throw impossible(`a finding of kind ${kind} has no repair: ${hint}`)
 }
 
 /** What offers are made of. */

@@ -1,4 +1,5 @@
 /** A plan with what carrying it out needs besides: the order before and after, and exact operations. */
+import { HookledgerError } from '../../core/errors.ts'
 import type { Entitlement, LedgerEffect, OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { OperationDraft } from '../../workflow/outbox-port.ts'
 import type { FindingDraft, PaymentOutcome } from '../../workflow/outcome.ts'
@@ -133,4 +134,9 @@ export class NothingToDo extends Error {
     this.isRecorded = isRecorded
     this.otherwise = otherwise
   }
+}
+
+/** The error for a repair that cannot be made. */
+export function impossible(message: string): HookledgerError {
+  return new HookledgerError('HKL_REPAIR_IMPOSSIBLE', message)
 }

@@ -8,7 +8,7 @@ import type { OrderLedger } from '../../workflow/order.ts'
 import type { PaymentFact } from '../../workflow/records.ts'
 import { compensation, orderAsItIs, providerChange } from './change.ts'
 import { checkedChoice, choicesOf, noChoice, offersOf } from './choices.ts'
-import { NothingToDo, type OrderChange, type RepairDraft } from './draft.ts'
+import { impossible, NothingToDo, type OrderChange, type RepairDraft } from './draft.ts'
 import type { FindingRow } from './finding.ts'
 import { plannedDraft, type PlannedFrom } from './planned-draft.ts'
 import type { ChoiceName, ChoiceOffer } from './plan.ts'
@@ -121,8 +121,7 @@ function requireTold(
   if (choicesOf(kind).plain === 'restore' && name !== 'keep') return
   // that the row is right is as good an answer as its state by name
   if (kind === 'tampered' && change.workflow.states.has(state)) return
-  throw new HookledgerError(
-    'HKL_REPAIR_IMPOSSIBLE',
+  throw impossible(
     `order ${id} is ${state}, and its decisions lead to ${decided}: its row was changed outside Hookledger; repair that first (its finding is of kind tampered)${isBilling(change.workflow) ? '' : ', or name the state with --to'}`,
   )
 }
@@ -198,8 +197,7 @@ async function fromProvider(all: Choosing, name: 'provider' | 'accept'): Promise
 
 function requireOrder(held: OrderChange | null, finding: FindingRow): OrderChange {
   if (held !== null) return held
-  throw new HookledgerError(
-    'HKL_REPAIR_IMPOSSIBLE',
+  throw impossible(
     finding.orderId === null
       ? 'this finding has no order'
       : `order ${finding.orderId} does not exist`,

@@ -2,13 +2,12 @@
  * Giving a payment back: by an operation of the outbox, once for ever, whichever finding asked for it. What
  * was given back already is the provider's to say.
  */
-import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { appOperationId } from '../../postgres/permanent-id.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Fact, PaymentFact } from '../../workflow/records.ts'
-import type { RefundCall } from './draft.ts'
+import { impossible, type RefundCall } from './draft.ts'
 import { paymentsNamed, type FindingRow } from './finding.ts'
 import type { PlannedRefund } from './plan.ts'
 import type { Answers, AskedSource, RepairContext } from './ports.ts'
@@ -101,8 +100,4 @@ export async function makeRefund(
     planned: { payment, account, amount, currency },
     call: { to, key, operationId, body },
   }
-}
-
-function impossible(message: string): HookledgerError {
-  return new HookledgerError('HKL_REPAIR_IMPOSSIBLE', message)
 }

@@ -4,7 +4,8 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
-import { nameFlaw, reasonFlaw, type ActReason } from '../../core/recorded-text.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
+import { requireRecordable } from '../../reconciliation/findings/actions.ts'
 import {
   applyInTransaction,
   changed,
@@ -218,9 +219,7 @@ function askedOf({ choice, to, given }: ApplyOptions): RepairChoice {
 
 /** @throws HookledgerError HKL_CLI_USAGE: an act that nobody can explain later is none */
 function requireReason({ reason, actor }: ActReason): void {
-  const [ofReason, ofActor] = [reasonFlaw(reason), nameFlaw(actor)]
-  if (ofReason !== null) throw new HookledgerError('HKL_CLI_USAGE', `the reason ${ofReason}`)
-  if (ofActor !== null) throw new HookledgerError('HKL_CLI_USAGE', `the actor ${ofActor}`)
+  requireRecordable({ reason, actor })
   if (reason.trim() !== '' && actor.trim() !== '') return
   throw new HookledgerError(
     'HKL_CLI_USAGE',

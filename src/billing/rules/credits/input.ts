@@ -37,11 +37,15 @@ export function checkedHoldMs(ms: number = 15 * 60_000): string {
 }
 
 /** A reason or actor for the audit log. */
-export function checkedNote(value: unknown, what: 'reason' | 'actor'): string {
+export function checkedNote(
+  value: unknown,
+  what: 'reason' | 'actor',
+  code: ErrorCode = 'HKL_CREDIT_INVALID',
+): string {
   if (typeof value !== 'string' || value.trim() === '')
-    throw invalidCredit(`the ${what} is missing: pass one for the audit log`)
+    throw new HookledgerError(code, `the ${what} is missing: pass one for the audit log`)
   const flaw = what === 'reason' ? reasonFlaw(value) : nameFlaw(value)
-  if (flaw !== null) throw invalidCredit(`the ${what} ${flaw}`)
+  if (flaw !== null) throw new HookledgerError(code, `the ${what} ${flaw}`)
   return printable(value)
 }
 
