@@ -361,7 +361,8 @@ it('has() sees active entitlements, also through merges', async () => {
 /** A subject's lots, newest first. */
 function lotsOf(subject) {
   return db.query({
-    text: `select granted::int, revoked::int, spent::int, starts_at, expires_at
+    text: `select granted::int, revoked::int, spent::int,
+        nullif(starts_at, '-infinity') as starts_at, nullif(expires_at, 'infinity') as expires_at
       from ${db.schema}credit_accounts join ${db.schema}credit_lots using (account_id)
       where subject = $1 and granted > 0 order by lot_id desc`,
     values: [subject],

@@ -2,6 +2,7 @@
  * What Stripe's objects allow: which calls make an object that carries metadata, in which list it can
  * be found again, and whether its absence from that list proves that it was never made.
  */
+import type { CustomOptions } from '../../../outbox/destinations/custom.ts'
 
 /** How the object of a call is found again. */
 export interface StripeFinding {
@@ -62,12 +63,12 @@ const findings: Readonly<Record<string, StripeFinding>> = {
 }
 
 /** Stripe removes keys once they are at least 24 hours old, and repeats a stored failure like a success. */
-export const stripeContract = {
+export const stripeContract: CustomOptions['contract'] = {
   idempotency: 'key',
   retentionMs: 24 * 3_600_000,
   marginMs: 2 * 3_600_000,
   replaysFailures: true,
-} as const
+}
 
 /** The metadata key under which the object of an operation carries its id. */
 export const operationMetadata = 'hookledger_operation'

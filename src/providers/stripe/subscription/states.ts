@@ -110,7 +110,7 @@ export const pausedCollections: readonly string[] = ['keep_as_draft', 'mark_unco
 export type SubscriptionEventType = (typeof subscriptionEventTypes)[number]
 
 /** The same, as a list. */
-export const subscriptionEventTypes = Object.freeze([
+export const subscriptionEventTypes = [
   'customer.subscription.created',
   'customer.subscription.updated',
   'customer.subscription.deleted',
@@ -118,4 +118,5 @@ export const subscriptionEventTypes = Object.freeze([
   'customer.subscription.resumed',
   'customer.subscription.pending_update_applied',
   'customer.subscription.pending_update_expired',
-] as const)
+] as const
+Object.freeze(subscriptionEventTypes)
