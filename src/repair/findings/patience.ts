@@ -3,6 +3,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
 import { classify, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { retry } from '../../runtime/retry.ts'
+import { MalformedRecord, RecordsError } from '../../workflow/records.ts'
 
 /** Milliseconds after which it gives up. */
 const patienceMs = 5000
@@ -58,7 +59,13 @@ export async function eachWhileAnswered<T>(
       unanswered = 0
     } catch (error) {
       if (!(error instanceof HookledgerError)) throw error
-      unanswered = error.code === 'HKL_RECONCILE_UNAVAILABLE' ? unanswered + 1 : 0
+      unanswered = isUnanswered(error) ? unanswered + 1 : 0
     }
   }
+}
+
+/** A refusal or a malformed record is an answer. Otherwise one disconnected account would block all the others. */
+function isUnanswered({ code, cause }: HookledgerError): boolean {
+  const isRefused = cause instanceof RecordsError && cause.trouble === 'refused'
+  return code === 'HKL_RECONCILE_UNAVAILABLE' && !isRefused && !(cause instanceof MalformedRecord)
 }

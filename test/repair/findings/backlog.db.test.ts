@@ -1,7 +1,9 @@
 /** A pass takes a limited number of findings. Those that stay as they are must not keep the others waiting. */
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { fetchRecord } from '../../../src/repair/findings/ask.ts'
 import { applyRules } from '../../../src/repair/findings/rules.ts'
 import { unverifiedRepairs } from '../../../src/repair/findings/verify.ts'
+import { MalformedRecord, RecordsError } from '../../../src/workflow/records.ts'
 import { createRepairBench } from '../../support/repair-bench.ts'
 
 let bench
@@ -20,6 +22,17 @@ it('tries other findings in the next pass if the rules repair none', async () =>
   for (const _ of [1, 2]) await applyRules(bench.db, ['order_stuck'], undefined, apply)
   expect(tried).toHaveLength(1000)
   expect(new Set(tried).size).toBeGreaterThan(500)
+})
+
+it.each([
+  ['refuses', 500, new RecordsError('refused', 'access was revoked')],
+  ['returns a malformed record', 500, new MalformedRecord('payment', 'pi_1', 'no amount')],
+  ['is down', 3, new RecordsError('unavailable', 'timed out')],
+])('if the provider %s, a pass tries %i findings', async (_, tries, error) => {
+  const fetch = vi.fn().mockRejectedValue(error)
+  const apply = () => fetchRecord({ callMs: 1000 }, { records: { fetch } }, {})
+  await applyRules(bench.db, ['order_stuck'], undefined, apply)
+  expect(fetch).toHaveBeenCalledTimes(tries)
 })
 
 it('verifies other repairs in the next pass if all keep waiting', async () => {
