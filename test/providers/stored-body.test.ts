@@ -70,6 +70,7 @@ describe('readStoredBody', () => {
       [deep(5000), 'too_deep'],
       [`{"a":${'['.repeat(64)}${']'.repeat(64)}}`, 'too_deep'],
       ['['.repeat(1e6), 'too_deep'],
+      [`{${'"a":1,'.repeat(20_000)}`, 'too_many_keys'],
       [`{"n":"${'\\'.repeat(1e6)}`, 'not_json'],
       [`{"n":${'-'.repeat(1e6)}}`, 'not_json'],
       [']}'.repeat(5e5), 'not_json'],
