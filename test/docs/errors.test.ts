@@ -17,9 +17,8 @@ const code = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' 
 
 /** Whether something raises or tells a code: a mere list of codes does not. */
 function isRaised(name: string): boolean {
-  return new RegExp(`(?:HookledgerError\\(\\s*|code: |[?:] |return |\\()['"\`]?${name}\\b`).test(
-    code,
-  )
+  const before = String.raw`(?:HookledgerError|argumentChecks)\(\s*|code: |[?:] |return |\(`
+  return new RegExp(`(?:${before})['"\`]?${name}\\b`).test(code)
 }
 
 describe('docs/reference/errors.md', () => {
