@@ -137,8 +137,8 @@ export function migrationSql(sql: string, schemaName: string): string {
 }
 
 /**
- * What `migrate --print` shows: what has not run yet, each a transaction that records itself, so that
- * somebody may run it by hand.
+ * The migrations that have not run yet, as `migrate --print` shows them. Each is a transaction that
+ * records itself, so an operator can run it manually.
  */
 export async function pendingMigrations(
   db: Database,

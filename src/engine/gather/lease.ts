@@ -68,7 +68,7 @@ function rotated(due: readonly DueAccount[], after: number | undefined): readonl
 interface TakenRow extends LockedRow, Omit<StoredEvent, 'source_id'> {
   /** Another process has used up a budget since it was read. The other columns are null if nothing was leased. */
   readonly is_short: boolean
-  /** Whether somebody had it, and let its lease run out. */
+  /** Whether an earlier lease on this fetch expired without a result. */
   readonly has_expired: boolean
   readonly probes_source: boolean
   readonly probes_account: boolean

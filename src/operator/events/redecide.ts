@@ -133,7 +133,7 @@ export const redecideRoutes: readonly ApiRoute[] = [
       try {
         return await redecide(redecider, event, why, body)
       } catch (error) {
-        // What differs may be what somebody else has just done by the very same plan: then that is the answer.
+        // Another request may have just applied the same plan. If so, return its result instead of the error.
         const code = error instanceof HookledgerError ? error.code : null
         if (code !== 'HKL_REPAIR_CHANGED' && code !== 'HKL_REPAIR_IMPOSSIBLE') throw error
         const again = await redecider.plan(event, why).catch(() => null)

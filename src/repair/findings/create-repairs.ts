@@ -101,8 +101,8 @@ function sourceOf({ sources }: ResolvedConfig): RepairContext['source'] {
 }
 
 /**
- * Whether a finding would still be found: both sides are compared again by the very comparison that finds, the
- * provider asked anew. What it compares by is made when it is first asked.
+ * Checks whether a finding still applies, by fetching from the provider and repeating reconciliation's
+ * comparison. The comparison is set up on the first call.
  */
 function repairHolds(parts: ReconcileParts): RepairContext['holds'] {
   let setup: ReconcileSetup | undefined

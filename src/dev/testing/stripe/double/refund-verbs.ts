@@ -201,7 +201,7 @@ function pendingRefund(tx: Transaction, id: string): Stripe.Refund {
   return found
 }
 
-/** It stores the refund anew, because a change of fields could not take `pending_reason` away. */
+/** Ends a refund. It replaces the whole object, because an update cannot remove `pending_reason`. */
 function endRefund(
   tx: Transaction,
   before: Stripe.Refund,
