@@ -70,6 +70,8 @@ const exhaustive = [
   'test/billing/{actions,action-roles,invoices,paid-twice,priority,renewals}.db.test.ts',
   'test/billing/{bulk-reads,foreign-pages,policy}.db.test.ts',
   'test/billing/credits/{groups,holds,holds-model,model}.db.test.ts',
+  'test/billing/{purchases,top-up/buy,usage/counting}.db.test.ts',
+  'test/{engine/operations,providers/seller/sellers,roles-killed}.db.test.ts',
   'test/cli/init.test.ts',
   'test/dev/{drill/given-database,rehearsal/guards}.db.test.ts',
   'test/dev/testing/{crash-at,stripe/advance,stripe/sdk-types}.db.test.ts',
