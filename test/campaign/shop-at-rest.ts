@@ -1,6 +1,5 @@
 /** The demo shop in this process, lived through for a few seconds and come to rest: what a judge finds nothing wrong with. */
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Healed } from '../../campaign/after-healing.ts'
@@ -10,6 +9,7 @@ import { createHookledger, partsOf } from '../../src/hookledger.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
 import { openCarts } from '../../src/dev/demo/simulation/ticket-lives.ts'
 import { runSimulation } from '../../src/dev/demo/simulation/run-simulation.ts'
+import { freePort } from '../support/free-port.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
 /** A shop at rest. */
@@ -124,12 +124,4 @@ export async function liveToRest(): Promise<ShopAtRest> {
       rmSync(directory, { recursive: true, force: true })
     },
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
 }

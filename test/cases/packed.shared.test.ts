@@ -4,10 +4,11 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { setup } from '../../examples/demo/hookledger.config.ts'
 import { isQuiet } from '../../src/dev/drill/oracle/judge.ts'
+import { freePort } from '../support/free-port.ts'
 import { installPacked, pinned, userEnvironment, type Project } from '../support/packed.ts'
 import { sampled } from '../support/size.ts'
 import { createTestDatabase } from '../support/test-database.ts'
-import { listen, startCaseStripe } from './case-stripe.ts'
+import { startCaseStripe } from './case-stripe.ts'
 import { playCase, readCases, signingSecret } from './play-case.ts'
 import { backdateSql, deliveries, livesBilling, livesLinks, playLives } from './play-lives.ts'
 
@@ -24,17 +25,18 @@ afterAll(() => project.remove())
 async function start({ reconciles = false, createTables = undefined } = {}) {
   const database = await createTestDatabase()
   const stripe = await startCaseStripe()
-  const free = await listen(() => {})
+  const port = await freePort()
+  const url = `http://127.0.0.1:${port}`
   const env = {
     DATABASE_URL: database.url,
     STRIPE_API_BASE: stripe.url,
     STRIPE_API_KEY: 'sk_test_cases',
     STRIPE_WEBHOOK_SECRET: signingSecret,
     HOST: '127.0.0.1',
-    PORT: new URL(free.url).port,
+    PORT: String(port),
     LOG_LEVEL: 'error',
   }
-  await project.run([cli, 'migrate'], env).finally(free[Symbol.asyncDispose])
+  await project.run([cli, 'migrate'], env)
   const pool = database.pool()
   await createTables?.(pool)
   const server = spawn(process.execPath, [cli, 'start'], {
@@ -49,10 +51,10 @@ async function start({ reconciles = false, createTables = undefined } = {}) {
     await database.drop()
   }
   await vi
-    .waitFor(async () => expect((await fetch(`${free.url}/readyz`)).status).toBe(200), 60_000)
+    .waitFor(async () => expect((await fetch(`${url}/readyz`)).status).toBe(200), 60_000)
     .catch((error) => stop().then(() => Promise.reject(error)))
   return {
-    webhookUrl: `${free.url}/webhooks/stripe`,
+    webhookUrl: `${url}/webhooks/stripe`,
     pool,
     stripe,
     settle: () => vi.waitUntil(() => isQuiet(pool, 'hookledger'), 60_000),

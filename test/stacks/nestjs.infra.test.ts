@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { blocks, page } from '../docs/pages.ts'
-import { freePort } from '../infrastructure/support/cluster.ts'
+import { freePort } from '../support/free-port.ts'
 import { createProject, packedTarball, userEnvironment } from '../support/packed.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 

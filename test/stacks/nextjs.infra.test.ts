@@ -11,8 +11,8 @@ import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { SharedClock } from '../../src/dev/testing/stripe/shared-clock.ts'
 import { createDatabase } from '../../src/postgres/pool.ts'
-import { freePort } from '../infrastructure/support/cluster.ts'
 import { launchBrowser } from '../support/browser.ts'
+import { freePort } from '../support/free-port.ts'
 import {
   createProject,
   packedTarball,

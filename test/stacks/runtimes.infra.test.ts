@@ -7,10 +7,10 @@ import { afterAll, beforeAll, describe, expect, it, onTestFailed, onTestFinished
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
-import { freePort } from '../infrastructure/support/cluster.ts'
 import { program } from '../infrastructure/support/packages.ts'
 import { answers, startServer } from '../outbox/destinations/scripted-server.ts'
 import { testCertificate } from '../outbox/destinations/test-certificate.ts'
+import { freePort } from '../support/free-port.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, pinned, type Project } from '../support/packed.ts'
 

@@ -7,6 +7,7 @@ import { processesOf } from '../../../src/dev/postgres/orphan.ts'
 import { startEmbeddedPostgres } from '../../../src/dev/postgres/start.ts'
 import type { EmbeddedPostgres, EmbeddedPostgresOptions } from '../../../src/dev/postgres/start.ts'
 import { copyDataDir, makeTestDir, removeDataDir } from '../../support/data-dirs.ts'
+import { freePort } from '../../support/free-port.ts'
 import { queryOnce } from '../../support/once-query.ts'
 
 const root = makeTestDir()
@@ -214,11 +215,3 @@ describe('EmbeddedPostgres.stop', () => {
     await start()
   })
 })
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await new Promise((resolve) => server.once('listening', resolve))
-  const address = server.address()
-  await new Promise((resolve) => server.close(resolve))
-  return typeof address === 'object' && address ? address.port : 0
-}

@@ -4,7 +4,8 @@ import { chownSync, chmodSync, writeFileSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePort, makeClusterDir, serverAccount } from './cluster.ts'
+import { freePort } from '../../support/free-port.ts'
+import { makeClusterDir, serverAccount } from './cluster.ts'
 import { program } from './packages.ts'
 
 export interface Pooler {
