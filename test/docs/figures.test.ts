@@ -46,7 +46,7 @@ it('repeats the reconciliation interval, and adds the lag for a lost webhook', (
 it("rounds the benchmark's rate of a handler in the README", () => {
   const [handler] = row('docs/benchmarks.md', 'End to end', 'Local database')
   expect(stated(/processes about ([\d,]+) events a second/g).map(number)).toEqual([
-    Math.round(handler / 100) * 100,
+    Math.round(handler / 10) * 10,
   ])
 })
 
