@@ -12,7 +12,9 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/billing\/(losses|checks\/planted-faults|top-up\/(interrupted|rules)|usage\/kills)\./,
     /^test\/cases\/polar-lives\./,
   ],
-  releases: [/^test\/compatibility\/(reads|harmed-customers|(actions|billing|usage)-upgrade)\./],
+  releases: [
+    /^test\/compatibility\/(reads|harmed-customers|(actions|billing|requests|usage)-upgrade)\./,
+  ],
   default: [
     // These guard money and access.
     /^test\/(billing|providers)\/(?!seller\/conformance)/,

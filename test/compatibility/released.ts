@@ -16,6 +16,7 @@ export const releases = {
   '0.3.0': '5a176c1',
   '0.4.0': 'a4dffc5',
   '0.5.0': '7705db48',
+  '0.6.0': '26620501',
 }
 
 /** The compiled checkout, in which `hookledger` means the current source. */

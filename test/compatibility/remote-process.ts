@@ -11,6 +11,12 @@ const methods = {
   runOnce: () => hookledger.runOnce({ budgetMs: 60_000, checks: false }),
   dispatch: async () => (await partsOf(hookledger).dispatcher()).drain(performance.now() + 60_000),
   linkCustomer: (link) => hookledger.linkCustomer(pool, link),
+  async request(kind, request) {
+    const tx = await pool.connect()
+    await tx.query('begin')
+    await hookledger.orders[kind](tx, request)
+    await tx.query('commit').finally(() => tx.release())
+  },
   async receive(events) {
     for (const event of events) {
       const { status } = await hookledger.ingest(stripeDelivery(event, { secret }))
