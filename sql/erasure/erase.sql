@@ -50,7 +50,10 @@ begin
   where n.decision_id = d.decision_id and (d.reason, d.evidence) is distinct from (n.reason, n.evidence);
   update /* schema */fulfillment_effects f set data = n.data
   from (
-    select o.order_id, o.effect_type, o.effect_reference, /* schema */erased_json(o.data, names, pseudonyms, subjects, null) as data
+    select o.order_id, o.effect_type, o.effect_reference,
+      case (select r.workflow from /* schema */orders r where r.order_id = o.order_id)
+        when 'app-orders' then /* schema */erased_order_fact(o.data, names, pseudonyms, subjects)
+        else /* schema */erased_json(o.data, names, pseudonyms, subjects, null) end as data
     from /* schema */fulfillment_effects o where o.data::text like any (patterns)) n
   where n.order_id = f.order_id and n.effect_type = f.effect_type and n.effect_reference = f.effect_reference
     and f.data is distinct from n.data;
@@ -89,7 +92,9 @@ begin
   where n.finding_id = f.finding_id and (f.evidence, f.dismissed_evidence, f.closed_because) is distinct from (n.evidence, n.dismissed_evidence, n.closed_because);
   update /* schema */outbox_operations p set receipt = n.receipt, last_error = n.last_error
   from (
-    select o.operation_id, /* schema */erased_json(o.receipt, names, pseudonyms, subjects, null) as receipt,
+    -- The receipt of an order's request is the provider's id of the refund or capture.
+    select o.operation_id, case when starts_with(o.destination, 'orders:') then o.receipt
+        else /* schema */erased_json(o.receipt, names, pseudonyms, subjects, null) end as receipt,
       /* schema */erased_text(o.last_error, names, pseudonyms, subjects, false) as last_error
     from /* schema */outbox_operations o where o.receipt::text like any (patterns) or o.last_error like any (patterns)) n
   where n.operation_id = p.operation_id and (p.receipt, p.last_error) is distinct from (n.receipt, n.last_error);

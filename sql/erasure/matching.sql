@@ -132,6 +132,21 @@ begin
   return value;
 end $$;
 
+-- A fact of the `orders` option. Only its free texts can hold personal data. Its ids, accounts and statuses route money,
+-- and stay even if one equals the subject, as merchant `7` equals buyer `7`.
+create or replace function /* schema */erased_order_fact(fact jsonb, names text[], pseudonyms text[], subjects integer) returns jsonb
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  path text;
+begin
+  foreach path in array array['{reason}', '{refused}', '{standing,reason}'] loop
+    if jsonb_typeof(fact #> path::text[]) = 'string' then
+      fact := jsonb_set(fact, path::text[], to_jsonb(/* schema */erased_text(fact #>> path::text[], names, pseudonyms, subjects, false)));
+    end if;
+  end loop;
+  return fact;
+end $$;
+
 -- Searches every text, JSON and byte column of the schema.
 create or replace function /* schema */erasure_scan(names text[]) returns table (place text, matches bigint, spellings text[])
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

@@ -8,6 +8,8 @@ import { readAppOrder } from '../../src/operator/explain/app-order.ts'
 import { search } from '../../src/operator/explain/search.ts'
 import { connectProblems } from '../../src/operator/status/connect-endpoints.ts'
 import { sourceNeeds } from '../../src/operator/status/source-needs.ts'
+import { migrationSql } from '../../src/postgres/migrate.ts'
+import { migrations } from '../../src/postgres/migrations.generated.ts'
 import { rowsQuery, shopOrders } from '../orders/own-shop.ts'
 import { mollieAccount } from '../providers/payments/mollie-account.ts'
 import { paypalAccount } from '../providers/payments/paypal-account.ts'
@@ -122,6 +124,27 @@ it.each(ways)("captures and refunds on the payment's account: %s", async (way) =
   await shop.hookledger.orders.refund(shop.pool, { id: 1, key: 'returned' })
   await expect.poll(state).toBe('refunded')
   expect(shop.verbs(shop.a).all('refund')).toMatchObject([{ payment_intent: id }])
+})
+
+it("keeps an order's facts when an erased subject equals its merchant's id, and restores damaged ones", async () => {
+  const shop = await market('keys', { autoCapture: true })
+  const facts = () =>
+    shop.column('select data::text from fulfillment_effects order by effect_type, effect_reference')
+  await shop.rows('update shop.carts set buyer = account')
+  await shop.pay(shop.a, { captureMethod: 'manual' })
+  await expect.poll(async () => (await shop.simulated.settle(), shop.summary())).toMatch(/^paid/)
+  await shop.simulated.settle()
+  const before = await facts()
+  const erased = await shop.hookledger.erase({ subject: shop.a, reason: 'asked', actor: 'app' })
+  expect([erased.status, await facts()]).toEqual(['done', before])
+
+  await shop.pool.query(`begin; set local session_replication_role = replica;
+    update fulfillment_effects set data = erased_json(data, '{${shop.a}}', '{erased:1}', 1, null); commit`)
+  expect(await facts()).not.toEqual(before)
+  const { sql } = migrations.find(({ name }) => name.endsWith('order_erasure'))
+  await shop.pool.query(migrationSql(sql.slice(sql.lastIndexOf('do $$')), 'hookledger'))
+  expect(await facts()).toEqual(before)
+  await expect(shop.rows('delete from fulfillment_effects')).rejects.toThrow('append-only')
 })
 
 it("lists an order under the account that paid it, although a stranger's refund came first", async () => {
