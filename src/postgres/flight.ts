@@ -13,6 +13,16 @@ export interface Landing {
   readonly failure?: { readonly error: unknown }
 }
 
+/** Something between Hookledger and pg sent a copy of the flight, which carries none of its statements. */
+export class NotSubmitted extends Error {
+  constructor() {
+    super(
+      'a wrapper of pg replaced a group of statements, so the transaction was rolled back. ' +
+        'This pool now sends statements one by one',
+    )
+  }
+}
+
 type Message = { readonly name?: string | undefined; readonly text?: string; readonly type?: 'S' }
 
 /** The parts of pg's connection that cursors use too. */
@@ -109,7 +119,9 @@ const noStream = {}
 
 /** A Submittable of pg. */
 class Flight {
-  /** Instrumentation of pg shows this. The app's statement is always the last. */
+  /** OpenTelemetry replaces a query that has no name by a copy, to add its SQL comment. */
+  readonly name = ''
+  /** Instrumentation shows this, and a copy would send it alone, so it is never the commit. */
   readonly text: string | undefined
   readonly query_timeout: number | undefined
   /** pg and its instrumentation wrap this, to learn of the end. */
@@ -121,6 +133,7 @@ class Flight {
   #parsing: (string | undefined)[] = []
   #connection: Connection | undefined
   #at = 0
+  #hasReachedPg = false
   #failure: Landing['failure']
   #unsent: Landing['failure']
 
@@ -129,9 +142,12 @@ class Flight {
     configs: readonly QueryConfig[],
     land: (landing: Landing) => void,
   ) {
-    this.text = configs.at(-1)?.text
+    this.text = configs.findLast(({ text }) => text !== 'commit')?.text
     this.query_timeout = Math.max(...configs.map((each) => each.query_timeout ?? 0)) || undefined
     this.callback = (error) => {
+      // pg's timeout can also end a flight that still waits, but its error has no SQLSTATE.
+      if (!this.#hasReachedPg && (!error || sqlstateOf(error) !== undefined))
+        this.#failure = { error: new NotSubmitted() }
       const failure = this.#failure ?? (error ? { error } : this.#unsent)
       land({ results: [...this.#results], ...(failure && { failure }) })
     }
@@ -154,6 +170,7 @@ class Flight {
   }
 
   submit(connection: Connection): void {
+    this.#hasReachedPg = true
     const wire = new Wire(connection)
     const flushed = this.#configs.findLastIndex(({ onResult }) => onResult)
     connection.stream.cork?.()
@@ -204,6 +221,7 @@ class Flight {
   handleCopyData(): void {}
 
   handleError(error: unknown): void {
+    this.#hasReachedPg = true
     // After pg's own timeout, the server still works on the messages.
     if (sqlstateOf(error) === undefined) return this.callback(error)
     const prepared = this.#connection?.parsedStatements ?? {}

@@ -4,7 +4,7 @@
  */
 import type pg from 'pg'
 import type { Executor, Result, Statement } from './executor.ts'
-import { canFly, fly, type Landing } from './flight.ts'
+import { canFly, fly, NotSubmitted, type Landing } from './flight.ts'
 import { withLiterals } from './literal.ts'
 import { submit } from './older-pg.ts'
 import { RepeatedSql } from './repeated-sql.ts'
@@ -18,6 +18,9 @@ interface Entry {
   readonly reject?: (error: unknown) => void
 }
 
+/** Pools whose instrumentation has replaced a flight by a copy. */
+const copyingPools = new WeakSet<object>()
+
 /** The statements of one checked-out connection. */
 export class Pipeline implements Executor {
   /** The error of a write that nobody waited for. The transaction is lost, and this is the reason. */
@@ -25,7 +28,7 @@ export class Pipeline implements Executor {
   readonly #client: pg.PoolClient
   readonly #answerWithinMs: number | undefined
   readonly #pool: object
-  readonly #canFly: boolean
+  readonly canFly: boolean
   readonly #repeated: RepeatedSql
   #queue: Entry[] = []
   #isAwaited = false
@@ -36,7 +39,7 @@ export class Pipeline implements Executor {
     this.#client = client
     this.#answerWithinMs = answerWithinMs
     this.#pool = pool
-    this.#canFly = canFly(client)
+    this.canFly = canFly(client) && !copyingPools.has(pool)
     this.#repeated = new RepeatedSql(pool)
   }
 
@@ -80,6 +83,10 @@ export class Pipeline implements Executor {
       for (const [index, result] of results.entries())
         group[index]?.resolve?.(resultOf(group[index].statement, result))
       if (failure === undefined || results.length === group.length) continue
+      if (failure.error instanceof NotSubmitted) {
+        copyingPools.add(this.#pool)
+        this.failure ??= failure
+      }
       const failed = group.slice(results.length)
       this.#repeated.failed(failed[0]?.statement, failure.error)
       const error = failureOf(failed[0]?.statement, failure.error, this.#pool)
@@ -96,7 +103,7 @@ export class Pipeline implements Executor {
   /** The next statements that can share a round trip. */
   #takeGroup(): Entry[] {
     const fits = ({ statement: { text, values = [], extended, isPublic } }: Entry): boolean =>
-      this.#canFly
+      this.canFly
         ? extended === true || values.length > 0 || !text.includes(';')
         : extended !== true && (isPublic ?? (values.length === 0 && !/;|^commit$/.test(text)))
     const misfit = this.#queue.findIndex((entry) => !fits(entry))
@@ -108,14 +115,14 @@ export class Pipeline implements Executor {
     try {
       const configs = statements.map((each) => {
         const config = configOf(each, this.#answerWithinMs, this.#pool)
-        if (this.#canFly) this.#repeated.name(each, config)
+        if (this.canFly) this.#repeated.name(each, config)
         return config
       })
       for (const each of statements) each.onSend?.()
       const [first = { text: '' }] = configs
-      if (configs.length === 1 && !(this.#canFly && first.name !== undefined))
+      if (configs.length === 1 && !(this.canFly && first.name !== undefined))
         return { results: [await submit(client, first)] }
-      if (this.#canFly) {
+      if (this.canFly) {
         // The app's statement is read with the parsers of the app's client.
         for (const config of configs) config.types ??= client
         return await fly(client, configs)
