@@ -28,6 +28,20 @@ module.exports = {
   forbidden: [
     ...rules,
     {
+      name: 'stages-below-runners',
+      comment: 'a stage of the engine does not know what runs it, or what sweeps after it',
+      severity: 'error',
+      from: { path: '^src/engine/(claim|decide|run|write|fetch)/' },
+      to: { path: '^src/engine/(upkeep/|(worker|run-once)\\.ts$)' },
+    },
+    {
+      name: 'postgres-parts-apart',
+      comment: 'connections and the schema share only the files directly in src/postgres',
+      severity: 'error',
+      from: { path: '^src/postgres/([^/]+)' },
+      to: { path: '^src/postgres/(connection|schema)/', pathNot: '^src/postgres/$1/' },
+    },
+    {
       name: 'oracle-apart',
       comment: 'what judges the engine in a drill shares no code with it',
       severity: 'error',

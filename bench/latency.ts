@@ -3,8 +3,8 @@
  * receiver and worker in one process, against the usual handler, which does everything in the request.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createDatabase } from '../src/postgres/pool.ts'
-import { migrate } from '../src/postgres/migrate.ts'
+import { createDatabase } from '../src/postgres/connection/pool.ts'
+import { migrate } from '../src/postgres/schema/migrate.ts'
 import { partsOf } from '../src/hookledger.ts'
 import { createHookledgerServer } from '../src/server/server.ts'
 import { migrateHandler, startHandler } from './accept-servers.ts'

@@ -8,7 +8,7 @@ import {
   stripe,
   type Hookledger,
 } from '../src/index.ts'
-import type { PoolLike } from '../src/postgres/pool.ts'
+import type { PoolLike } from '../src/postgres/connection/pool.ts'
 import type { ApplyInput, Workflow } from '../src/workflow/workflow.ts'
 
 /** What deliveries are signed with. */

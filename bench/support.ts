@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { applyErasure } from '../src/app/erase.ts'
 import { indexCustomers } from '../src/maintenance/customer-index.ts'
-import { createDatabase } from '../src/postgres/pool.ts'
+import { createDatabase } from '../src/postgres/connection/pool.ts'
 
 import { checkoutEvent } from './checkout-events.ts'
 import { migrateInbox } from './contestants/inbox.ts'

@@ -3,8 +3,8 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startEmbeddedPostgres } from '../src/dev/postgres/start.ts'
-import { migrate } from '../src/postgres/migrate.ts'
-import { createDatabase, createPool } from '../src/postgres/pool.ts'
+import { migrate } from '../src/postgres/schema/migrate.ts'
+import { createDatabase, createPool } from '../src/postgres/connection/pool.ts'
 
 const target = join(import.meta.dirname, '../sql/tables.md')
 

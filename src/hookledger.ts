@@ -17,7 +17,7 @@ import type {
 import { createOrders, type Orders } from './orders/calls/orders-api.ts'
 import { endGiven, giveAway } from './app/subjects/doors.ts'
 import { linkCustomer, mergeSubjects } from './app/subjects/subjects.ts'
-import { onEntitlementsChanged } from './engine/entitlement-changes.ts'
+import { onEntitlementsChanged } from './engine/upkeep/entitlement-changes.ts'
 import type { EntitlementListener } from './config/entitlement-changes-option.ts'
 import type { EraseRequest } from './app/erase.ts'
 import { createConfirm, type ConfirmRequest } from './app/confirm/create-confirm.ts'

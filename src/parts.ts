@@ -3,18 +3,18 @@
  */
 import { createSignals, type Signals } from './core/signals.ts'
 import type { Tracing } from './core/tracing.ts'
-import type { GatherContext } from './engine/gather/gather-context.ts'
-import type { Gatherer } from './engine/gather/gatherer.ts'
-import { runBatch } from './engine/run-batch.ts'
+import type { GatherContext } from './engine/fetch/context.ts'
+import type { Gatherer } from './engine/fetch/fetch.ts'
+import { runBatch } from './engine/recover-batch.ts'
 import { Receiver } from './inbox/receiver.ts'
-import type { WorkContext } from './engine/work-batch.ts'
+import type { WorkContext } from './engine/batch.ts'
 import type { Registered } from './ledger/register.ts'
 import { openTelemetry } from './observe/traces.ts'
 import { operationAdder } from './outbox/add.ts'
 import { createDispatcher, type Dispatcher } from './outbox/dispatcher.ts'
 import type { Database, Executor } from './postgres/executor.ts'
 import type { Repairs } from './repair/findings/repairs.ts'
-import { installation, type Installation } from './postgres/migrate.ts'
+import { installation, type Installation } from './postgres/schema/migrate.ts'
 import { describeDatabaseError } from './postgres/sqlstate.ts'
 import type { AppOperation } from './workflow/outbox-port.ts'
 import { connect, type Connected } from './config/connect.ts'
@@ -22,13 +22,13 @@ import { readingOf, workContexts, type WorkContexts } from './engine/create-cont
 import { requireFenceFile } from './maintenance/fence-file.ts'
 import type { Fence } from './maintenance/fence.ts'
 import { fenceOf } from './maintenance/create-fence.ts'
-import { asksProviders, gatherContextOf } from './engine/gather/create-context.ts'
+import { asksProviders, gatherContextOf } from './engine/fetch/create-context.ts'
 import { userFunctionsOf } from './runtime/user-functions.ts'
 import { hearingUntilStopped } from './runtime/hearing.ts'
 import { createHeartbeat, type Heartbeat } from './maintenance/heartbeat.ts'
 import type { HookledgerOptions, ResolvedConfig } from './config/options.ts'
 import { resolveOptions } from './config/options.ts'
-import { tellEntitlementChanges } from './engine/entitlement-changes.ts'
+import { tellEntitlementChanges } from './engine/upkeep/entitlement-changes.ts'
 import { outboxActs, type OutboxActs, type OutboxParts } from './outbox/outbox.ts'
 import { Registration, requireUsable } from './maintenance/registration.ts'
 import type { Reconciler, ReconcilerOptions } from './reconciliation/reconciler.ts'
@@ -37,7 +37,7 @@ import { backgroundJobs } from './app/background-jobs.ts'
 import { inboxSources } from './config/sources.ts'
 import { runUpkeep, upkeepOnArrival } from './maintenance/upkeep.ts'
 import { createWorker, type Worker, type WorkerOptions } from './engine/worker.ts'
-import { HandOver } from './postgres/hand-over.ts'
+import { HandOver } from './postgres/connection/hand-over.ts'
 import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
 import { Invocations } from './app/invocations.ts'
@@ -300,7 +300,7 @@ export class HookledgerParts {
   /** The gather role of this process: no provider is asked before it is started. */
   async gatherer(): Promise<Gatherer> {
     await this.registration.ensure()
-    const { createGatherer } = await load(import('./engine/gather/gatherer.ts'))
+    const { createGatherer } = await load(import('./engine/fetch/fetch.ts'))
     const gatherer = createGatherer(await this.gatherContext(), this.#poller())
     return hearingUntilStopped(
       gatherer,
@@ -311,7 +311,7 @@ export class HookledgerParts {
   /** One that is not started: it does what it is asked to. Null where no workflow asks. */
   async #gathererIfAsked(): Promise<Gatherer | null> {
     if (!this.asksProviders) return null
-    const { createGatherer } = await load(import('./engine/gather/gatherer.ts'))
+    const { createGatherer } = await load(import('./engine/fetch/fetch.ts'))
     return createGatherer(await this.gatherContext())
   }
 

@@ -1,6 +1,6 @@
 /** An inbox with events in it, stored through the library's own door. */
-import { createDatabase } from '../../src/postgres/pool.ts'
-import { migrate } from '../../src/postgres/migrate.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { partsOf, type Hookledger } from '../../src/hookledger.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import type { CheckoutEvent } from '../checkout-events.ts'

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { simulateStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { migrate } from '../../src/postgres/migrate.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { openPooler } from '../../test/infrastructure/support/pooler.ts'
 import { startDelayProxy } from '../end-to-end/delay-proxy.ts'
 import { median, rounded } from '../figures.ts'

@@ -4,7 +4,7 @@
  */
 import { arrayLiteral } from '../postgres/array-literal.ts'
 import type { Row, Value } from '../postgres/executor.ts'
-import { resultParsers } from '../postgres/result-parsers.ts'
+import { resultParsers } from '../postgres/connection/result-parsers.ts'
 
 interface Prisma8Transaction {
   readonly raw: {

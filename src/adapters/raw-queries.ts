@@ -1,7 +1,7 @@
 /** Raw SQL through libraries that expose no pg client, with rows in the form that pg returns. */
 import { arrayLiteral } from '../postgres/array-literal.ts'
 import type { Row, Value } from '../postgres/executor.ts'
-import { resultParsers } from '../postgres/result-parsers.ts'
+import { resultParsers } from '../postgres/connection/result-parsers.ts'
 
 interface Rows {
   readonly rows: Row[]

@@ -1,7 +1,7 @@
 /** `hookledger/typeorm`: TypeORM 0.3 and 1 inside the event's transaction. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { HookledgerError } from '../core/errors.ts'
-import { onTransactionEnd } from '../postgres/guarded-client.ts'
+import { onTransactionEnd } from '../postgres/connection/guarded-client.ts'
 import type { TransactionClient } from '../workflow/transaction-client.ts'
 
 /** The part of TypeORM's `DataSource` that is used. */

@@ -3,9 +3,9 @@
  * due. Events, fetches, dispatch and reconciliation have loops of their own, and declare their conditions there.
  */
 import type { WorkContexts } from '../engine/create-contexts.ts'
-import { releaseUnasked, rescueGathers } from '../engine/gather-net.ts'
-import { rescueWaits, sweepOnce } from '../engine/sweep.ts'
-import type { WorkContext } from '../engine/work-batch.ts'
+import { releaseUnasked, rescueGathers } from '../engine/fetch/stranded-events.ts'
+import { rescueWaits, sweepOnce } from '../engine/upkeep/sweep.ts'
+import type { WorkContext } from '../engine/batch.ts'
 import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
 import { notifyChanges, type NotifyContext } from '../maintenance/notifications/notify.ts'
 import type { Registration } from '../maintenance/registration.ts'

@@ -1,10 +1,10 @@
 /** The database of a configuration: the app's own pool, or one of ours that ends with us. */
 import type { Database } from '../postgres/executor.ts'
-import { createDatabase, createPool, type PoolLike } from '../postgres/pool.ts'
+import { createDatabase, createPool, type PoolLike } from '../postgres/connection/pool.ts'
 import { invalid } from './config-problem.ts'
 import { environmentVariable, isInNextJs } from './environment.ts'
 import type { ResolvedConfig } from './options.ts'
-import { watchSharedPool } from '../postgres/shared-pool-warning.ts'
+import { watchSharedPool } from '../postgres/connection/shared-pool-warning.ts'
 import { processWide } from '../runtime/process-wide.ts'
 import { isWorkerd } from '../runtime/workerd.ts'
 

@@ -5,9 +5,9 @@
  */
 import { reach } from '../core/failpoints.ts'
 import type { Database } from '../postgres/executor.ts'
-import type { HandOver } from '../postgres/hand-over.ts'
+import type { HandOver } from '../postgres/connection/hand-over.ts'
 import type { BodyBuffers } from './intake-buffer.ts'
-import { isPreparedElsewhere } from '../postgres/prepared.ts'
+import { isPreparedElsewhere } from '../postgres/connection/prepared.ts'
 import { classify, sqlstateOf } from '../postgres/sqlstate.ts'
 import type { IncomingDelivery, IncomingEvent, IntakeEntry, IntakeRow } from './intake-statement.ts'
 import { intakeStatement, readIntakeRow } from './intake-statement.ts'

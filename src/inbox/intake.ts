@@ -7,7 +7,7 @@
 import type { Limits } from '../core/limits.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Database } from '../postgres/executor.ts'
-import type { HandOver } from '../postgres/hand-over.ts'
+import type { HandOver } from '../postgres/connection/hand-over.ts'
 import { withTimeout } from '../runtime/timeout.ts'
 import { BodyBuffers } from './intake-buffer.ts'
 import type { Awaited } from './intake-deadlines.ts'

@@ -3,7 +3,7 @@
  */
 import { createHmac } from 'node:crypto'
 import type { Database, Executor } from '../postgres/executor.ts'
-import type { Installation } from '../postgres/migrate.ts'
+import type { Installation } from '../postgres/schema/migrate.ts'
 import type { WritePart } from '../postgres/write-parts.ts'
 import type { OrderLedger, SourceName } from '../workflow/order.ts'
 import type { BoundNames, Payers } from '../workflow/plan-batch.ts'

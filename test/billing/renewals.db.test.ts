@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { findLostPayment } from '../../src/billing/jobs/lost-payments.ts'
-import { createGatherer } from '../../src/engine/gather/gatherer.ts'
+import { createGatherer } from '../../src/engine/fetch/fetch.ts'
 import { decideUntil } from '../../src/engine/run-once.ts'
 import { dryRun } from '../../src/repair/dry-run/dry-run.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'

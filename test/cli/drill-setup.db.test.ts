@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { readSetup } from '../../src/cli/commands/drill-setup.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
 const dump = (body) => `--

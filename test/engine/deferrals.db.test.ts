@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { expireDeferrals, rescueWaits, type SweepContext } from '../../src/engine/sweep.ts'
+import { expireDeferrals, rescueWaits, type SweepContext } from '../../src/engine/upkeep/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { Hookledger } from 'hookledger'
 import {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type pg from 'pg'
 import { lockedStatement } from '../../src/ledger/lock-orders.ts'
 import { lookupNames } from '../../src/ledger/names.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import type { TestDatabase } from '../support/test-database.ts'
 

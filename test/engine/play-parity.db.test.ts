@@ -14,7 +14,7 @@ import {
 } from 'hookledger'
 import { play } from 'hookledger/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { runBatch } from '../../src/engine/run-batch.ts'
+import { runBatch } from '../../src/engine/recover-batch.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { signStandardWebhook } from '../../src/dev/testing/sign.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import type pg from 'pg'
 import { installFailpoints } from '../../src/core/failpoints.ts'
-import { rescueWaits } from '../../src/engine/sweep.ts'
+import { rescueWaits } from '../../src/engine/upkeep/sweep.ts'
 import { explain } from '../../src/operator/explain/explain.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
 import { appTransaction } from '../support/app-transaction.ts'

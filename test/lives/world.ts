@@ -4,8 +4,8 @@
  */
 import pg from 'pg'
 import { keyedPlans } from '../../src/postgres/keyed-plans.ts'
-import { migrate } from '../../src/postgres/migrate.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 
 export interface World {
   readonly pool: pg.Pool

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { custom, type Hookledger, type HookledgerOptions } from 'hookledger'
-import { runDueJobs } from '../../src/engine/due-jobs.ts'
+import { runDueJobs } from '../../src/engine/upkeep/due-jobs.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { runningOf } from '../../src/maintenance/registration.ts'
 import { describeRollback } from '../../src/maintenance/rollbacks.ts'

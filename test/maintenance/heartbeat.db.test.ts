@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHeartbeat } from '../../src/maintenance/heartbeat.ts'
 import { createSignals } from '../../src/core/signals.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
 import { status } from '../../src/operator/status/status.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'

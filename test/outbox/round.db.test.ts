@@ -4,7 +4,7 @@ import { lockDue } from '../../src/outbox/candidates.ts'
 import { runRound, isAnythingDue } from '../../src/outbox/round.ts'
 import { createExplainingPool, type CapturedPlan } from '../support/captured-plans.ts'
 import { keyedPlans } from '../../src/postgres/keyed-plans.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { createOutboxBench, type OutboxBench } from '../support/dispatch-bench.ts'
 import { done, scripted, unknown } from '../support/scripted-destination.ts'
 

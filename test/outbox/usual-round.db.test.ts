@@ -3,7 +3,7 @@ import type { DispatchContext, FinishedAttempt } from '../../src/outbox/dispatch
 import { runRound } from '../../src/outbox/round.ts'
 import type { RoundReport, RoundRequest } from '../../src/outbox/round-report.ts'
 import { runUsualRound } from '../../src/outbox/usual-round.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { createOutboxBench, type OutboxBench } from '../support/dispatch-bench.ts'
 import { done, scripted, unknown } from '../support/scripted-destination.ts'
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import type { Database } from '../../src/postgres/executor.ts'
 import { createTestDatabase, type TestDatabase } from '../support/test-database.ts'
 

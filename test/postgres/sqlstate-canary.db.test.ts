@@ -8,8 +8,8 @@ import { toJson } from '../../src/core/json.ts'
 import { createLog } from '../../src/observe/create-log.ts'
 import { logSignals } from '../../src/observe/log.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { migrate } from '../../src/postgres/migrate.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import {
   checkoutSessionCompleted,

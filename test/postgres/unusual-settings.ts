@@ -3,9 +3,9 @@ import { defineWorkflow } from 'hookledger'
 import pg from 'pg'
 import { expect, onTestFinished } from 'vitest'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
-import { diagnose } from '../../src/postgres/doctor.ts'
-import { migrate } from '../../src/postgres/migrate.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { diagnose } from '../../src/postgres/schema/doctor.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { Store } from '../billing/store.ts'
 
 const settings = {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { createHookledger, stripe, type Hookledger } from 'hookledger'
-import { createDatabase } from '../../src/postgres/pool.ts'
-import { migrate } from '../../src/postgres/migrate.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import {
   createProbe,

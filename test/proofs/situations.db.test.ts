@@ -10,7 +10,7 @@ import {
   refundFailed,
 } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { paymentIntentId } from '../../src/dev/testing/stripe/stripe-ids.ts'
-import { expireDeferrals } from '../../src/engine/sweep.ts'
+import { expireDeferrals } from '../../src/engine/upkeep/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { emptyTables } from '../support/probe.ts'
 import { createShop, type Shop } from '../support/shop.ts'

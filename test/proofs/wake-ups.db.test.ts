@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
-import { expireDeferrals, rescueWaits } from '../../src/engine/sweep.ts'
+import { expireDeferrals, rescueWaits } from '../../src/engine/upkeep/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { defer, type Decision } from '../../src/workflow/decision.ts'
 import type { Workflow } from '../../src/workflow/workflow.ts'

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { handle, http } from 'hookledger'
 import { license } from '../../examples/shop/license.ts'
-import { migrate } from '../../src/postgres/migrate.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { stripeApiVersion } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { useStripeScene } from '../support/stripe-scene.ts'
 

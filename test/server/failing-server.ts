@@ -6,7 +6,7 @@ import { defaultLimits } from '../../src/core/limits.ts'
 import { installFailpoints } from '../../src/core/failpoints.ts'
 import { createSignals } from '../../src/core/signals.ts'
 import { Receiver } from '../../src/inbox/receiver.ts'
-import { createDatabase, createPool } from '../../src/postgres/pool.ts'
+import { createDatabase, createPool } from '../../src/postgres/connection/pool.ts'
 import { createHookledgerServer } from '../../src/server/server.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
 

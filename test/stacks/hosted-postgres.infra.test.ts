@@ -2,7 +2,7 @@
 import { createHookledger } from 'hookledger'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { createDatabase, createPool } from '../../src/postgres/pool.ts'
+import { createDatabase, createPool } from '../../src/postgres/connection/pool.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { createCluster } from '../infrastructure/support/cluster.ts'
 import { behind, openPooler } from '../infrastructure/support/pooler.ts'

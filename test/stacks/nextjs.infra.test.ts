@@ -10,7 +10,7 @@ import { stockCatalogue } from '../../src/dev/testing/stripe/catalogue-prices.ts
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { SharedClock } from '../../src/dev/testing/stripe/shared-clock.ts'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { launchBrowser } from '../support/browser.ts'
 import { freePort } from '../support/free-port.ts'
 import {

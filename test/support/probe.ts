@@ -10,7 +10,7 @@ import {
   type Hookledger,
   type HookledgerOptions,
 } from 'hookledger'
-import { createDatabase } from '../../src/postgres/pool.ts'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import type { Database } from '../../src/postgres/executor.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'

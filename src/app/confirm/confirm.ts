@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
-import { routeEvents } from '../../engine/decide.ts'
+import { routeEvents } from '../../engine/decide/decide.ts'
 import { bytesOf } from '../../inbox/inject.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { within, withTimeout } from '../../runtime/timeout.ts'
@@ -27,7 +27,7 @@ import {
 } from './confirm-reads.ts'
 import { withLooks } from './confirm-looks.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
-import type { WorkContext } from '../../engine/work-batch.ts'
+import type { WorkContext } from '../../engine/batch.ts'
 import { findSourceId, type SourceNamespace } from '../../inbox/source.ts'
 
 /** What is asked, with every default filled in. */

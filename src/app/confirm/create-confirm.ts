@@ -5,7 +5,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import type { Signals } from '../../core/signals.ts'
 import { confirmOrder, type Confirmation, type ConfirmQuestion } from './confirm.ts'
-import type { WorkContext } from '../../engine/work-batch.ts'
+import type { WorkContext } from '../../engine/batch.ts'
 import { checkAction, suggestion } from '../../core/unknown-options.ts'
 import { keyText } from '../../workflow/checked-text.ts'
 import type { RecordReference, Records } from '../../workflow/records.ts'

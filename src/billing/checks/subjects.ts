@@ -1,5 +1,5 @@
 /** Reports each paid sale or running subscription that still has no subject five minutes after its payment. */
-import { waitFinding } from '../../engine/wait-finding.ts'
+import { waitFinding } from '../../engine/upkeep/wait-finding.ts'
 import { coveredEvents, readSubjectWaits } from './subject-waits.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import {

@@ -8,7 +8,7 @@ import type { Signals } from '../../core/signals.ts'
 import { injectEvents } from '../../inbox/inject.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { hasBilling } from '../../workflow/registry.ts'
-import { failureOf } from '../../engine/gather/call.ts'
+import { failureOf } from '../../engine/fetch/call.ts'
 
 /** What {@link findLostPayment} needs. */
 export interface LostPaymentContext {

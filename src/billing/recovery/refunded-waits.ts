@@ -2,7 +2,7 @@
 import type { SaleFacts } from '../rules/facts.ts'
 import { findOpening } from '../rules/openings.ts'
 import { priority } from '../../core/priority.ts'
-import { waitFinding } from '../../engine/wait-finding.ts'
+import { waitFinding } from '../../engine/upkeep/wait-finding.ts'
 import { readSubjectWaits, type SubjectWait } from '../checks/subject-waits.ts'
 import { RecordsError } from '../../workflow/records.ts'
 import { BudgetSpent } from '../../reconciliation/provider/client.ts'

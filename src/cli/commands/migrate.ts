@@ -12,9 +12,9 @@ import {
   pendingMigrations,
   schemaEnvironment,
   schemaVersion,
-} from '../../postgres/migrate.ts'
-import { adviseRoles } from '../../postgres/role-advice.ts'
-import { makeRoles, renewRights, rolesExist, rolesSql } from '../../postgres/roles.ts'
+} from '../../postgres/schema/migrate.ts'
+import { adviseRoles } from '../../postgres/schema/role-advice.ts'
+import { makeRoles, renewRights, rolesExist, rolesSql } from '../../postgres/schema/roles.ts'
 import { describeSchema } from '../../postgres/schema-name.ts'
 import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'

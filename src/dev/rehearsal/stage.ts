@@ -2,7 +2,7 @@
 import type Stripe from 'stripe'
 import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
 import { audit } from '../../operator/audit/audit.ts'
-import { migrate } from '../../postgres/migrate.ts'
+import { migrate } from '../../postgres/schema/migrate.ts'
 import { stripe } from '../../providers/stripe/stripe.ts'
 import { checkMoney } from '../../billing/checks/money/money.ts'
 import { createSetup } from '../../reconciliation/setup.ts'

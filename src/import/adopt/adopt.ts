@@ -11,7 +11,7 @@ import type { SourceNamespace } from '../../inbox/source.ts'
 import { Ledger } from '../../ledger/ledger.ts'
 import { registerStates } from '../../ledger/register.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { installation } from '../../postgres/migrate.ts'
+import { installation } from '../../postgres/schema/migrate.ts'
 import {
   LineError,
   readAdoptLine,

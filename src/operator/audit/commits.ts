@@ -1,5 +1,5 @@
 /** P2: no effect happens twice. P3: what belongs together was committed together. */
-import { promisedIndexes } from '../../postgres/schema-checks.ts'
+import { promisedIndexes } from '../../postgres/schema/schema-checks.ts'
 import type { AuditCheck } from './check.ts'
 
 function twice(

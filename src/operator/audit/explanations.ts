@@ -1,5 +1,5 @@
 /** P8: every change has a recorded reason, and records are only ever added. */
-import { appendOnlyTables } from '../../postgres/schema-checks.ts'
+import { appendOnlyTables } from '../../postgres/schema/schema-checks.ts'
 import type { AuditCheck } from './check.ts'
 
 /**

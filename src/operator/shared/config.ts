@@ -6,7 +6,7 @@ import type { Signals } from '../../core/signals.ts'
 import { requestDestination } from '../../orders/rules/requests/operations.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import type { Database } from '../../postgres/executor.ts'
-import type { Installation } from '../../postgres/migrate.ts'
+import type { Installation } from '../../postgres/schema/migrate.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { newestMigration } from '../../postgres/migrate.ts'
+import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { gatheringStatus, type GatheringStatus } from '../events/looks.ts'
 import { wentBackProblems } from './went-back.ts'
 import { reconciliationStatus, type ReconciliationStatus } from '../findings/reconciliation.ts'

@@ -8,7 +8,7 @@ import type { Discrepancy, Resolution } from '../findings/discrepancy.ts'
 import { openFindings, type OpenFinding } from '../findings/read.ts'
 import type { FindingsWriter } from '../findings/write.ts'
 import type { ConfiguredSourceLike } from '../provider/sources.ts'
-import type { CoveredWaits } from '../../engine/wait-finding.ts'
+import type { CoveredWaits } from '../../engine/upkeep/wait-finding.ts'
 
 export interface CheckDeps {
   readonly db: Database

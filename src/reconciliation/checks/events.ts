@@ -2,7 +2,7 @@
 import { toldAgainSql } from '../../inbox/mended-event.ts'
 import { discrepancy } from '../findings/discrepancy.ts'
 import { coveredWaitsOf, type CheckDeps, type CheckResult } from './check.ts'
-import { waitFinding } from '../../engine/wait-finding.ts'
+import { waitFinding } from '../../engine/upkeep/wait-finding.ts'
 
 const batchSize = 500
 

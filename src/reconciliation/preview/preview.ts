@@ -2,13 +2,13 @@
  * Shows what events would do if they were decided now. It uses the worker's routing and fold on copies of
  * the orders, in a read-only transaction.
  */
-import { isBeyond } from '../../engine/batch-judgements.ts'
+import { isBeyond } from '../../engine/decide/batch-judgements.ts'
 import {
   foldClaims,
   routeEvents,
   type DecideContext,
   type LoadedBatch,
-} from '../../engine/decide.ts'
+} from '../../engine/decide/decide.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { freezeJson } from '../../workflow/any-event.ts'

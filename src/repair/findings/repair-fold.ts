@@ -3,7 +3,12 @@
  * fold as a worker's, and under the same locks where a repair is carried out. Nothing is written but the key
  * of an order that is opened.
  */
-import { foldClaims, lockClaimed, routeEvents, type DecideContext } from '../../engine/decide.ts'
+import {
+  foldClaims,
+  lockClaimed,
+  routeEvents,
+  type DecideContext,
+} from '../../engine/decide/decide.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Folded, FoldInput } from './ports.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
@@ -16,7 +21,7 @@ import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { createRegistry, type Registry } from '../../workflow/registry.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
-import { customersFor } from '../../engine/customers-for.ts'
+import { customersFor } from '../../engine/decide/customers-for.ts'
 import type { ConfiguredSource } from '../../config/options.ts'
 import { sourceLookup } from '../../config/sources.ts'
 

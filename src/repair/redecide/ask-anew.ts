@@ -14,9 +14,9 @@ import {
   withCustomers,
   type Look,
   type LookedAt,
-} from '../../engine/answers.ts'
+} from '../../engine/decide/evidence.ts'
 import { EventFailure } from '../../engine/batch-failure.ts'
-import type { WorkContext } from '../../engine/work-batch.ts'
+import type { WorkContext } from '../../engine/batch.ts'
 
 /** Asks at once for what these events wait for; resolves whether none of them waits any more. */
 export type GatherNow = (keys: readonly bigint[], budgetMs: number) => Promise<boolean>

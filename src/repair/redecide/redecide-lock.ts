@@ -8,8 +8,8 @@ import type { Executor } from '../../postgres/executor.ts'
 import { setLocal } from '../../postgres/keyed-plans.ts'
 import { isLockConflict } from '../../postgres/lock-retry.ts'
 import { BatchOutdated, EventFailure } from '../../engine/batch-failure.ts'
-import { claimSettings } from '../../engine/claim.ts'
-import type { WorkContext } from '../../engine/work-batch.ts'
+import { claimSettings } from '../../engine/claim/claim.ts'
+import type { WorkContext } from '../../engine/batch.ts'
 import { retry } from '../../runtime/retry.ts'
 
 /** Rolls a transaction back that was only to look. */

@@ -3,7 +3,7 @@
  * What would do something twice, or nothing at all, is refused.
  */
 import { HookledgerError, PermanentError } from '../../core/errors.ts'
-import { foldClaims, lockClaimed, routeEvents } from '../../engine/decide.ts'
+import { foldClaims, lockClaimed, routeEvents } from '../../engine/decide/decide.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { printable } from '../../workflow/checked-text.ts'
@@ -12,13 +12,13 @@ import type { InboxEvent } from '../../workflow/event.ts'
 import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
 import type { Outcome, PaymentOutcome } from '../../workflow/outcome.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
-import type { Look } from '../../engine/answers.ts'
+import type { Look } from '../../engine/decide/evidence.ts'
 import { looks } from '../../workflow/resolve-event.ts'
 import { askAnew, OutdatedResponse, withInputs } from './ask-anew.ts'
-import { isBeyond } from '../../engine/batch-judgements.ts'
+import { isBeyond } from '../../engine/decide/batch-judgements.ts'
 import type { BoundNames } from '../../workflow/plan-batch.ts'
 import type { RedecisionTarget } from './redecide-target.ts'
-import type { WorkContext } from '../../engine/work-batch.ts'
+import type { WorkContext } from '../../engine/batch.ts'
 
 /** What deciding anew would change; the keys are what `--json` prints, and what is stored. */
 export interface RedecisionPlan {

@@ -12,11 +12,11 @@ import type { Executor } from '../../postgres/executor.ts'
 import { stableText } from '../../workflow/difference.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
 import { answered, forgetAsking, OutdatedResponse, type GatherNow } from './ask-anew.ts'
-import { mostTries } from '../../engine/answers.ts'
-import { askParts } from '../../engine/ask-parts.ts'
+import { mostTries } from '../../engine/decide/evidence.ts'
+import { askParts } from '../../engine/fetch/fetch-parts.ts'
 import { BatchOutdated } from '../../engine/batch-failure.ts'
-import { newNames, wakesOf, type DecidedBatch } from '../../engine/decided-batch.ts'
-import type { Settled } from '../../engine/outcome-parts.ts'
+import { newNames, wakesOf, type DecidedBatch } from '../../engine/decide/decided-batch.ts'
+import type { Settled } from '../../engine/write/outcome-parts.ts'
 import { wakeParts } from '../../inbox/wake-parts.ts'
 import { storeOwnEvent } from '../../inbox/own-event.ts'
 import {
@@ -36,8 +36,8 @@ import {
 } from './redecide-target.ts'
 import { underLock, Undone } from './redecide-lock.ts'
 import type { RecordedDecision } from '../replay/replay-lookup.ts'
-import { runEffectSql } from '../../engine/run-user-sql.ts'
-import type { WorkContext } from '../../engine/work-batch.ts'
+import { runEffectSql } from '../../engine/run/user-functions.ts'
+import type { WorkContext } from '../../engine/batch.ts'
 
 /** What would be decided, to be applied as it is. */
 export interface PlannedRedecision {

@@ -9,8 +9,8 @@ import {
   type PlannedRedecision,
 } from './redecide.ts'
 import type { AlreadyRedecided } from './redecide-target.ts'
-import type { WorkContext } from '../../engine/work-batch.ts'
-import { emitOutcomes } from '../../engine/outcome-signals.ts'
+import type { WorkContext } from '../../engine/batch.ts'
+import { emitOutcomes } from '../../engine/write/outcome-signals.ts'
 
 /** Decides anew what was skipped or contradicted. */
 export interface Redecider {

@@ -3,7 +3,7 @@
  * answer comes from a function of the configuration, run in a read-only transaction.
  */
 import { HookledgerError } from '../../core/errors.ts'
-import { userExecutor } from '../../engine/user-executor.ts'
+import { userExecutor } from '../../engine/run/user-executor.ts'
 import {
   closeShadow,
   endShadowBatch,

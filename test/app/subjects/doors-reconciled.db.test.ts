@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Adoption } from '../../../src/import/adopt/adopt.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { createDatabase } from '../../../src/postgres/pool.ts'
+import { createDatabase } from '../../../src/postgres/connection/pool.ts'
 import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   createStripeDouble,

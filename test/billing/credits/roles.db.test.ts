@@ -8,13 +8,13 @@ import {
   creditBalances,
   creditHistory,
 } from '../../../src/billing/rules/credits/reads.ts'
-import { createDatabase } from '../../../src/postgres/pool.ts'
+import { createDatabase } from '../../../src/postgres/connection/pool.ts'
 import {
   createRoleBench,
   refusal,
   type LoginRole,
   type RoleBench,
-} from '../../postgres/role-logins.ts'
+} from '../../postgres/schema/role-logins.ts'
 import { account, auditViolations, by, lot } from './store.ts'
 
 let bench: RoleBench

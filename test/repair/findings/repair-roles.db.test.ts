@@ -7,7 +7,7 @@ import {
   stripeBody,
 } from '../../../src/dev/testing/stripe/stripe-events.ts'
 import { signStripe } from '../../../src/dev/testing/sign.ts'
-import { createRoleBench, type RoleBench } from '../../postgres/role-logins.ts'
+import { createRoleBench, type RoleBench } from '../../postgres/schema/role-logins.ts'
 import { PaymentProvider, repairOptions } from '../../support/repair-bench.ts'
 import { shopSecret } from '../../support/shop.ts'
 

@@ -1,0 +1,195 @@
+/** Turns the rows that `open_batch` locked and returned into events. */
+import type { Database, Executor, Row } from '../../postgres/executor.ts'
+import { operationOfKey } from '../../workflow/caused-by.ts'
+import type { EventContent, InboxEvent } from '../../workflow/event.ts'
+import type { SourceNamespace } from '../../inbox/source.ts'
+import type { ClaimedRow } from './claim.ts'
+import type { SourceLookup, KnownSource } from '../../config/sources.ts'
+
+/** A claimed event, re-read under its lock. */
+export interface ClaimedEvent {
+  readonly row: ClaimedRow
+  readonly event: InboxEvent
+  /** True when a final decision exists: the ready row is dropped without another one. */
+  readonly finished: boolean
+  readonly decisionId: bigint
+}
+
+/** What reading events needs besides the database. */
+export interface EventReading {
+  readonly sources: SourceLookup
+  /** Parses stored bytes; never throws. */
+  readonly parse: (bytes: Uint8Array) => EventContent
+}
+
+/** A row of `open_batch`. The event's columns are null if its record no longer exists. */
+interface EventRow extends StoredEvent {
+  readonly event_key: string
+  readonly received_on: string
+  readonly attempts: string
+  readonly deadline_ms: string | null
+  readonly waits_for: string | null
+  readonly overdue: string
+  readonly finished: string | null
+  readonly decision_id: string
+  readonly body: string | null
+  /** The source's namespace as JSON, if {@link claimedColumns} selected it. */
+  readonly namespace?: string | null
+}
+
+/** A claimed ready row and what is stored of its event. */
+export interface LockedEvent {
+  readonly row: ClaimedRow
+  readonly stored: Omit<EventRow, 'body'>
+  readonly body: Uint8Array | null
+}
+
+/** Parses a row of `open_batch`. */
+export function lockedEvent(given: Row): LockedEvent {
+  const stored = given as unknown as EventRow
+  const row = {
+    key: BigInt(stored.event_key),
+    receivedOn: stored.received_on,
+    attempts: Number(stored.attempts),
+    deadlineAt: stored.deadline_ms === null ? null : new Date(Number(stored.deadline_ms)),
+    waitsFor: stored.waits_for,
+    overdue: stored.overdue === 'true',
+  }
+  const body = stored.body === null ? null : Buffer.from(stored.body, 'hex')
+  given['body'] = null // twice the size of the bytes, and the row lives as long as its batch
+  return { row, stored, body }
+}
+
+/** The events in the same order, with their bodies and an id for each one's decision. */
+export async function readClaimed(
+  db: Database,
+  tx: Executor,
+  locked: readonly LockedEvent[],
+  reading: EventReading,
+): Promise<ClaimedEvent[]> {
+  const found = locked.filter(({ stored }) => stored.finished !== null)
+  const sources = await knownSources(db, tx, found, reading.sources)
+  const bodies = await otherBodies(db, tx, found)
+  const claimed: ClaimedEvent[] = []
+  for (const { row, stored, body: small } of found) {
+    const source = sources.get(Number(stored.source_id))
+    if (source === undefined) continue
+    const body = small ?? bodies.get(stored.event_key)
+    claimed.push({
+      row,
+      event: eventOf(row.key, stored, source, body === undefined ? expired : reading.parse(body)),
+      finished: stored.finished === 'true',
+      decisionId: BigInt(stored.decision_id),
+    })
+  }
+  return claimed
+}
+
+const expired: EventContent = Object.freeze({ readable: false, reason: 'payload expired' })
+
+const sourceRows = new WeakMap<SourceLookup, Map<number, KnownSource>>()
+
+/** What to select from `open_batch() b`. The first batch also reads its sources, which saves a round trip. */
+export function claimedColumns(schema: string, { sources }: EventReading): string {
+  if (sourceRows.has(sources)) return 'b.*'
+  return `b.*, (select json_build_object('provider', provider, 'account', provider_account, 'environment', environment)::text
+    from ${schema}sources where source_id = b.source_id::integer) as namespace`
+}
+
+/** Source rows never change and never go: each is read once for a configuration. */
+async function knownSources(
+  db: Database,
+  tx: Executor,
+  events: readonly LockedEvent[],
+  lookup: SourceLookup,
+): Promise<ReadonlyMap<number, KnownSource>> {
+  const known = sourceRows.get(lookup) ?? new Map<number, KnownSource>()
+  sourceRows.set(lookup, known)
+  const missing = new Set<number>()
+  for (const { stored } of events) {
+    const id = Number(stored.source_id)
+    if (known.has(id)) continue
+    if (stored.namespace == null) missing.add(id)
+    else known.set(id, lookup.identify(JSON.parse(stored.namespace) as SourceNamespace))
+  }
+  if (missing.size === 0) return known
+  const rows = await tx.query<SourceColumns & { source_id: number }>({
+    text: `select source_id, provider, provider_account, environment from ${db.schema}sources
+      where source_id = any ($1::integer[])`,
+    values: [[...missing]],
+  })
+  for (const row of rows) known.set(row.source_id, identifyRow(lookup, row))
+  return known
+}
+
+/** The columns of `sources` that name a source. */
+export interface SourceColumns {
+  readonly provider: string
+  readonly provider_account: string
+  readonly environment: string
+}
+
+/** What the source in a row is to the configuration. */
+export function identifyRow(lookup: SourceLookup, row: SourceColumns): KnownSource {
+  const { provider, provider_account: account, environment } = row
+  return lookup.identify({ provider, account, environment })
+}
+
+interface BodyRow {
+  readonly event_key: string
+  readonly body: Uint8Array | null
+}
+
+/** Bodies that are large, or held beyond their retention. */
+async function otherBodies(
+  db: Database,
+  tx: Executor,
+  events: readonly LockedEvent[],
+): Promise<ReadonlyMap<string, Uint8Array>> {
+  const bodies = new Map<string, Uint8Array>()
+  const missing = events.filter(({ body, stored }) => body === null && stored.finished === 'false')
+  if (missing.length === 0) return bodies
+  for (const { event_key: key, body } of await tx.query<BodyRow>({
+    text: `select event_key::text as event_key, body from ${db.schema}claimed_payloads($1::bigint[])`,
+    values: [missing.map(({ stored }) => stored.event_key)],
+  })) {
+    if (body !== null) bodies.set(key, body)
+  }
+  return bodies
+}
+
+/** An event's row, whoever reads it: times in milliseconds since 1970, as text. */
+export interface StoredEvent {
+  readonly source_id: number | string
+  readonly event_id: string
+  readonly event_type: string
+  readonly via: string
+  readonly received_ms: string
+  readonly occurred_ms: string | null
+}
+
+/** The event of a row as deciding takes it: the one place that says what is synthetic and what caused it. */
+export function eventOf(
+  key: bigint,
+  row: StoredEvent,
+  { identity, accountAllowed, requestKey, unusable }: KnownSource,
+  content: EventContent,
+): InboxEvent {
+  const reason = content.readable ? unusable?.(row.event_type) : undefined
+  return {
+    key,
+    sourceId: Number(row.source_id),
+    source: identity,
+    accountAllowed,
+    eventId: row.event_id,
+    eventType: row.event_type,
+    receivedAt: new Date(Number(row.received_ms)),
+    occurredAt: row.occurred_ms === null ? null : new Date(Number(row.occurred_ms)),
+    synthetic: row.via !== 'webhook' && row.via !== 'app',
+    causedBy:
+      requestKey !== undefined && content.readable
+        ? operationOfKey(requestKey(content.value))
+        : null,
+    content: reason === undefined ? content : { readable: false, reason },
+  }
+}

@@ -1,0 +1,197 @@
+/**
+ * The way one process goes round the ready list. A scan starts after the last key it looked at and
+ * wraps at the end, at least once a second: events left behind are looked at again soon, and never
+ * stand in the way of those after them. The position doubles as a low-water hint, so that a pinned
+ * horizon's dead rows are not read again and again.
+ *
+ * With billing, a backlog is claimed by priority instead, and the scan takes what that leaves.
+ */
+import { firstPriority, priority, type Priority } from '../../core/priority.ts'
+import { keyedSettings, setConfig } from '../../postgres/keyed-plans.ts'
+import { hasBilling } from '../../workflow/registry.ts'
+import type { WorkContext } from '../batch.ts'
+import { runBatch, runCooled, type RunReport } from '../recover-batch.ts'
+import { OrderQueue, type Turn } from './arrival-order.ts'
+import { Pacing } from './batch-size.ts'
+
+/** How long an event that had to wait for somebody is not tried again, in milliseconds: at first, and at most. */
+const firstCoolingMs = 250
+const maxCoolingMs = 4000
+const wrapMs = 1000
+/** Urgent events run in small batches, so that each is committed soon. */
+const urgentBatch = 50
+
+interface Cooling {
+  readonly delayMs: number
+  untilMs: number
+}
+
+/** A scan over the ready list, shared by the claim loops of a process. */
+export interface Scan {
+  /** Claims and runs the next batch. `more` says whether to go on at once. */
+  next(): Promise<{ readonly more: boolean; readonly report: RunReport }>
+  /** The same for urgent events only. */
+  nextUrgent(): ReturnType<Scan['next']>
+  /** Starts over at the oldest event: something older may have become ready. */
+  rewind(): void
+  readonly pacing: Pacing
+}
+
+/**
+ * Creates a scan at the beginning of the list. `onFull` is told while a batch runs that took as many
+ * events as it may: there may be work for another loop.
+ * `startSmall` keeps batches small until the cost of user functions is known.
+ * `hasUrgentLoop` means that another loop calls `nextUrgent`.
+ */
+export function createScan(
+  ctx: WorkContext,
+  onFull: () => void = () => {},
+  startSmall = false,
+  hasUrgentLoop = false,
+): Scan {
+  return new ReadyScan(ctx, onFull, new Pacing(ctx.limits, startSmall), hasUrgentLoop)
+}
+
+class ReadyScan implements Scan {
+  readonly #ctx: WorkContext
+  readonly #onFull: () => void
+  readonly pacing: Pacing
+  readonly #queue = new OrderQueue()
+  readonly #cooling = new Map<bigint, Cooling>()
+  readonly #highest: Priority
+  /** When the next claim may go by priority, by `performance.now()`. */
+  #rankedFrom: number
+  #owesScan = false
+  #rankedTurns = 0
+  #after = -1n
+  #wrappedAt = performance.now()
+
+  constructor(ctx: WorkContext, onFull: () => void, pacing: Pacing, hasUrgentLoop: boolean) {
+    this.#highest = hasUrgentLoop ? priority.change : priority.interactive
+    this.#rankedFrom = hasBilling(ctx.registry) ? 0 : Infinity
+    this.#ctx = { ...ctx, pacing }
+    this.#onFull = onFull
+    this.pacing = pacing
+  }
+
+  rewind(): void {
+    this.#after = -1n
+    this.#wrappedAt = performance.now()
+  }
+
+  async next(): ReturnType<Scan['next']> {
+    const cooled = await this.#retryCooled()
+    const turn = await this.#queue.begin()
+    const { more, report, isEmpty } = await this.#run(turn).finally(() => turn.end())
+    for (const key of report.cooling) this.#cool(key, firstCoolingMs)
+    if (cooled !== null) {
+      report.settled.push(...cooled.settled)
+      report.retried.push(...cooled.retried)
+      report.asked.push(...cooled.asked)
+    }
+    // A decision can make other events ready.
+    const mayHaveWoken = report.settled.length > 0 && isEmpty !== true
+    return { more: more || mayHaveWoken || this.#queue.hasRunnable(), report }
+  }
+
+  async nextUrgent(): ReturnType<Scan['next']> {
+    const turn = await this.#queue.begin()
+    const range = { from: priority.interactive, to: priority.access }
+    const limit = Math.min(urgentBatch, this.pacing.size)
+    const report = await this.#runRanked(turn, { ...range, limit }).finally(() => turn.end())
+    for (const key of report.cooling) this.#cool(key, firstCoolingMs)
+    return { more: report.settled.length + report.asked.length > 0, report }
+  }
+
+  async #runRanked(
+    turn: Turn,
+    range: { readonly from: Priority; readonly to: Priority; readonly limit: number },
+  ): Promise<RunReport> {
+    const except = [...this.#cooling.keys(), ...this.#queue.keys]
+    return runBatch({ ...this.#ctx, turn }, { kind: 'ranked', ...range, except }, (claimed) => {
+      turn.claimed()
+      if (claimed.length >= range.limit) this.#onFull()
+    })
+  }
+
+  /** The scan gets the next turn once the classes run dry, and a fixed share for events without a class. */
+  async #runByPriority(turn: Turn, limit: number): ReturnType<Scan['next']> {
+    const first = firstPriority(this.#rankedTurns++)
+    const from = first > this.#highest ? first : this.#highest
+    const report = await this.#runRanked(turn, { from, to: priority.background, limit })
+    const isDry = from === this.#highest && report.claimed.length < limit
+    if (isDry || this.#rankedTurns % 20 === 0) this.#owesScan = true
+    // Events that cannot run here would head every claim. The scan passes over them.
+    if (report.left.length > limit / 2) this.#rankedFrom = performance.now() + wrapMs
+    return { more: true, report }
+  }
+
+  /** Runs queued events if any can run, otherwise the next ones on the list. */
+  async #run(turn: Turn): Promise<Awaited<ReturnType<Scan['next']>> & { isEmpty?: boolean }> {
+    const ctx = { ...this.#ctx, turn }
+    const limit = this.pacing.size
+    if (performance.now() - this.#wrappedAt > wrapMs) this.rewind()
+    const keys = turn.take(limit, this.#after !== -1n)
+    if (keys.length > 0) {
+      this.#onFull()
+      const report = await runBatch(ctx, { kind: 'these', keys }, () => turn.claimed())
+      return { more: true, report }
+    }
+    if (!this.#owesScan && performance.now() >= this.#rankedFrom)
+      return this.#runByPriority(turn, limit)
+    const after = this.#after
+    const except = [...this.#cooling.keys(), ...this.#queue.keys].filter((key) => key > after)
+    let full = false
+    let isLone = false
+    let isEmpty = false
+    // Reading the list with a lone event's commit saves the empty claim that would follow.
+    const thenRead: WorkContext['thenRead'] = () => {
+      isEmpty = false
+      if (!isLone || full || after !== -1n) return undefined
+      return {
+        before: [setConfig(keyedSettings)],
+        text: `select event_key from ${ctx.db.schema}inbox_ready order by event_key limit 1`,
+        repeated: true,
+        onRows: (rows) => void (isEmpty = rows.length === 0),
+      }
+    }
+    const selection = { kind: 'next', after, limit, except } as const
+    const report = await runBatch({ thenRead, ...ctx }, selection, (claimed) => {
+      isLone = claimed.length === 1
+      full ||= claimed.length >= limit
+      // other loops of this process go on after what this one has claimed, or start over at the end
+      const last = claimed.at(-1) ?? -1n
+      if (!full) this.rewind()
+      else if (last > this.#after) this.#after = last
+      turn.claimed()
+      if (full) this.#onFull()
+    })
+    if (!full) this.rewind()
+    // An idle worker goes on scanning, which finds every class in one claim.
+    if (full) this.#owesScan = false
+    // the part before the start of this claim has not been looked at in this round
+    return { more: full || after !== -1n, report, isEmpty }
+  }
+
+  #cool(key: bigint, delayMs: number): void {
+    const untilMs = performance.now() + delayMs * (1 + Math.random() / 2)
+    this.#cooling.set(key, { delayMs, untilMs })
+  }
+
+  /** One event that had to wait is tried alone: in a batch it would make all of it wait. */
+  async #retryCooled(): Promise<RunReport | null> {
+    const now = performance.now()
+    const [key, state] = [...this.#cooling].find(([, each]) => each.untilMs <= now) ?? []
+    if (key === undefined || state === undefined) return null
+    state.untilMs = Number.POSITIVE_INFINITY // no other loop takes it meanwhile
+    try {
+      const report = await runCooled(this.#ctx, key)
+      if (report.cooling.length > 0) this.#cool(key, Math.min(maxCoolingMs, state.delayMs * 2))
+      else this.#cooling.clear() // the lock is free, so the other events may be too
+      return report
+    } catch (error) {
+      this.#cool(key, state.delayMs)
+      throw error
+    }
+  }
+}

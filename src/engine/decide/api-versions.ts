@@ -1,0 +1,67 @@
+/**
+ * Set-up mistakes that events reveal: another API release, thin payloads, and live events on a test schema.
+ * A process reports each once, in the commit of the first such event.
+ */
+import type { FoundDiscrepancy } from '../../ledger/findings.ts'
+import { finding } from '../../workflow/finding-kinds.ts'
+import type { FindingDraft, Outcome } from '../../workflow/outcome.ts'
+import type { Settled } from '../write/outcome-parts.ts'
+import type { VersionedSource } from '../../config/sources.ts'
+
+/** More versions than any provider has; past it nothing more is told. */
+const mostVersions = 200
+
+/** Remembers which versions were told of. */
+export class ApiVersions {
+  readonly #sources: ReadonlyMap<string, VersionedSource>
+  readonly #told = new Map<string, Set<string>>()
+
+  constructor(sources: ReadonlyMap<string, VersionedSource>) {
+    this.#sources = sources
+  }
+
+  /** What a batch has to tell: of versions that this process told nothing of. */
+  found(settled: readonly Settled[]): readonly FoundDiscrepancy[] {
+    const found = new Map<string, FoundDiscrepancy>()
+    for (const { outcome } of settled) {
+      const source = this.#sources.get(outcome.event.source.name ?? '')
+      const draft = source === undefined ? null : mistakeOf(outcome, source)
+      if (source === undefined || draft === null) continue
+      const told = this.#told.get(source.text)
+      if (told !== undefined && (told.has(draft.about) || told.size >= mostVersions)) continue
+      const key = `${source.text} ${draft.about}`
+      if (found.has(key)) continue
+      found.set(key, { draft, source: source.text, orderId: null, eventKey: outcome.event.key })
+    }
+    return [...found.values()]
+  }
+
+  /** They are stored: nothing tells of them again. */
+  told(found: readonly FoundDiscrepancy[]): void {
+    for (const { source, draft } of found) {
+      const told = this.#told.get(source) ?? new Set<string>()
+      this.#told.set(source, told.add(draft.about))
+    }
+  }
+}
+
+function mistakeOf({ event, kind }: Outcome, expects: VersionedSource): FindingDraft | null {
+  const { name: source, environment } = event.source
+  if (kind !== 'ignored') {
+    const differs = event.content.readable
+      ? expects.otherVersion(event.content.value, event.eventType)
+      : null
+    if (differs === null) return null
+    return finding('api_version_differs', `version:${differs.version}`, { source, ...differs })
+  }
+  // The reverse is normal: a live Connect endpoint also receives test events.
+  if (environment === 'live' && expects.environment === 'test') {
+    const day = (event.occurredAt ?? event.receivedAt).toISOString().slice(0, 10)
+    const fix = `live events are ignored because this schema holds test data: set environment: 'live', a live API key and a new HOOKLEDGER_SCHEMA, run "hookledger migrate", then serve these customers with "hookledger reconcile --from ${day}"`
+    return finding('environment_differs', `live:${day}`, { source, fix })
+  }
+  if (!expects.isThin(event.eventType)) return null
+  const fix =
+    'the endpoint receives thin events, which carry no object: create an event destination with the snapshot payload style and use its signing secret'
+  return finding('thin_events', 'thin', { source, fix })
+}

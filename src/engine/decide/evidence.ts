@@ -1,0 +1,275 @@
+/**
+ * What events are given beside their order: the provider's newest answer about what they look at, read under
+ * the locks of the order and of what is looked at. An answer is good for an event only where its request
+ * was numbered after the event had asked, and only while it is young.
+ */
+import { PermanentError } from '../../core/errors.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { freezeJson } from '../../workflow/any-event.ts'
+import type { FoldFailure } from '../../workflow/fold.ts'
+import { gatheredEvent, type Answered, type ClaimInputs } from '../../workflow/gathering.ts'
+import { lookedObject } from '../../workflow/looked-object.ts'
+import type { Claim } from '../../workflow/resolve-event.ts'
+import type { LookupPurpose } from '../../workflow/built-in.ts'
+import { withLookups } from './built-in-sql.ts'
+import { readCustomerLinks } from './customer-links.ts'
+import type { EventReading } from '../claim/read-claimed.ts'
+import { looks } from '../../workflow/resolve-event.ts'
+
+/** What is looked at: an object of an order, or an event (kind `event`) for whose order something is gathered. */
+export interface LookedAt {
+  readonly orderId: string
+  readonly sourceId: number
+  readonly kind: string
+  readonly objectId: string
+}
+
+/** Where the look of one event stands, read under the locks. */
+export interface Look extends LookedAt {
+  /** Whether it is known already that this is looked at. */
+  readonly known: boolean
+  /** The number of the last request that was (or is being) made. */
+  readonly sent: bigint
+  /** The number of the newest answer. */
+  readonly answered: bigint
+  /** The newest number that a decision was made from. */
+  readonly applied: bigint
+  /** What the event waited for; null where it has not asked, or was decided or deferred since. */
+  readonly asked: { readonly wanted: bigint; readonly tries: number } | null
+}
+
+/** The claims of a batch with what was read for them. */
+export interface ReadAnswers {
+  readonly claims: readonly Claim[]
+  readonly failures: readonly FoldFailure[]
+  /** By the event's key: those that mirror or gather. */
+  readonly looks: ReadonlyMap<bigint, Look>
+}
+
+/** How often an event asks anew because its answer grew old, before an older one is taken. */
+export const mostTries = 3
+
+/** What the event of a claim looks at. Runs the workflow's `object`, whose errors it passes on. */
+export function lookedAtBy({ event, body, candidate, orderId }: Claim): LookedAt {
+  const { mirror } = candidate.handler
+  if (mirror === undefined) {
+    return {
+      orderId,
+      sourceId: event.sourceId,
+      kind: gatheredEvent,
+      objectId: event.key.toString(),
+    }
+  }
+  const { kind, value } = lookedObject(mirror.object({ event: body }))
+  return { orderId, sourceId: event.sourceId, kind, objectId: value }
+}
+
+/** One text for each thing that is looked at. */
+export function lookKey({ orderId, sourceId, kind, objectId }: LookedAt): string {
+  return JSON.stringify([orderId, sourceId, kind, objectId])
+}
+
+/** What is looked at as four columns of values. */
+export function keyValues(looked: readonly LookedAt[]): (string | number)[][] {
+  return [
+    looked.map((each) => each.orderId),
+    looked.map((each) => each.sourceId),
+    looked.map((each) => each.kind),
+    looked.map((each) => each.objectId),
+  ]
+}
+
+/** What is looked at, as a locked row names it. */
+export interface LockedRow {
+  readonly order_id: string
+  readonly source_id: number
+  readonly kind: string
+  readonly object_id: string
+}
+
+/** What a locked row is about. */
+export function lookedAtOf(row: LockedRow): LookedAt {
+  return {
+    orderId: row.order_id,
+    sourceId: row.source_id,
+    kind: row.kind,
+    objectId: row.object_id,
+  }
+}
+
+/**
+ * Locks what the claims look at and reads the answers. The orders must be locked already, and nothing that
+ * is missing is written: whoever asks writes it.
+ */
+export async function readAnswers(
+  db: Database,
+  tx: Executor,
+  claims: readonly Claim[],
+  reading: Pick<EventReading, 'parse'>,
+  evidenceMs: number,
+): Promise<ReadAnswers> {
+  const failures: FoldFailure[] = []
+  const wanted = new Map<Claim, LookedAt>()
+  for (const claim of claims) {
+    if (!looks(claim)) continue
+    try {
+      wanted.set(claim, lookedAtBy(claim))
+    } catch (error) {
+      failures.push({ claim, error })
+    }
+  }
+  const states = await lockLookedAt(db, tx, wanted, evidenceMs)
+  const seen = new Map<string, Content>()
+  const looked = new Map<bigint, Look>()
+  const failed = new Set(failures.map((each) => each.claim))
+  const given: Claim[] = []
+  for (const claim of claims) {
+    const at = wanted.get(claim)
+    if (at === undefined) {
+      if (!failed.has(claim)) given.push(claim)
+      continue
+    }
+    const state = states.get(lookKey(at))
+    const look = { ...at, ...numbersOf(state, claim.event.key) }
+    looked.set(claim.event.key, look)
+    const row = state?.number == null ? undefined : (state as EvidenceRow)
+    if (row === undefined || !isGood(look, row, claim)) {
+      given.push(claim)
+      continue
+    }
+    const content = seen.get(row.evidence_id) ?? contentOf(row, reading)
+    seen.set(row.evidence_id, content)
+    if ('reason' in content) {
+      const error = new PermanentError(`the provider's response is ${content.reason}`)
+      failures.push({ claim, error })
+    } else given.push({ ...claim, inputs: inputsOf(claim, look, row, content.value) })
+  }
+  return { claims: given, failures, looks: looked }
+}
+
+/** The claims with the linked customers that their handlers name, and with their lookups. */
+export async function withCustomers(
+  db: Database,
+  tx: Executor,
+  claims: readonly Claim[],
+  purpose: LookupPurpose = 'preview',
+): Promise<readonly Claim[]> {
+  if (claims.every(({ candidate: { handler } }) => !(handler.customer ?? handler.lookup)))
+    return claims
+  const customers = await readCustomerLinks(db, tx, claims)
+  const linked = claims.map((claim) => {
+    const customer = customers.get(claim)
+    return customer === undefined ? claim : { ...claim, inputs: { ...claim.inputs, customer } }
+  })
+  return withLookups(db.schema, tx, linked, purpose)
+}
+
+/** Whether this answer may be decided from: asked for after the event came, kept, and young enough. */
+function isGood({ asked, answered, applied }: Look, row: EvidenceRow, claim: Claim): boolean {
+  if (asked === null || answered < asked.wanted || (row.is_found && row.body === null)) return false
+  if (row.is_fresh) return true
+  // a mirror's older answer is better than none for ever, and one that was decided from says nothing new anyway
+  return (
+    claim.candidate.handler.mirror !== undefined &&
+    (answered <= applied || asked.tries >= mostTries)
+  )
+}
+
+type Content = { readonly value: unknown } | { readonly reason: string }
+
+function contentOf(row: EvidenceRow, { parse }: Pick<EventReading, 'parse'>): Content {
+  if (!row.is_found || row.body === null) return { value: null }
+  const content = parse(row.body)
+  return content.readable ? { value: freezeJson(content.value['value']) } : content
+}
+
+function inputsOf(claim: Claim, look: Look, row: EvidenceRow, value: unknown): ClaimInputs {
+  const answered: Answered = {
+    evidenceId: BigInt(row.evidence_id),
+    number: BigInt(row.number),
+    fetchedAt: row.fetched_at,
+    sha256: Buffer.from(row.body_sha256).toString('hex'),
+  }
+  if (claim.candidate.handler.mirror === undefined) {
+    const orderVersion = row.order_version === null ? null : BigInt(row.order_version)
+    return { ...claim.inputs, gather: { ...answered, evidence: value, orderVersion } }
+  }
+  const object = { kind: look.kind, value: look.objectId }
+  return {
+    ...claim.inputs,
+    mirror: { ...answered, object, current: value ?? null, applied: look.applied },
+  }
+}
+
+/** The columns of the evidence are null unless an event has asked for this object and there is a response. */
+interface LookRow extends LockedRow, Omit<EvidenceRow, 'number'> {
+  sent: string
+  answered: string
+  applied: string
+  /** By event key. */
+  asked: Record<string, [wanted: string, tries: number]> | null
+  number: string | null
+}
+
+function numbersOf(row: LookRow | undefined, key: bigint): Omit<Look, keyof LookedAt> {
+  const asked = row?.asked?.[key.toString()]
+  return {
+    known: row !== undefined,
+    sent: BigInt(row?.sent ?? 0),
+    answered: BigInt(row?.answered ?? 0),
+    applied: BigInt(row?.applied ?? 0),
+    asked: asked === undefined ? null : { wanted: BigInt(asked[0]), tries: asked[1] },
+  }
+}
+
+/**
+ * A response may commit while this waits for a lock. The locked row then shows it, and so does
+ * `newest_answers`, which is volatile and therefore takes a new snapshot. Only the batch that holds an
+ * event changes what the event has asked for.
+ */
+function lookedAtStatement(schema: string): string {
+  return `with locked as materialized (
+      select l.order_id, l.source_id, l.kind, l.object_id, l.sent, l.answered, l.applied, l.evidence_id as newest, k.events
+      from unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[]) as k(order_id, source_id, kind, object_id, events)
+      join ${schema}looked_at l on l.order_id = k.order_id and l.source_id = k.source_id and l.kind = k.kind and l.object_id = k.object_id
+      order by l.order_id, l.source_id, l.kind, l.object_id for update of l)
+    select l.*, g.asked, e.* from locked l
+    cross join lateral (select jsonb_object_agg(event_key, jsonb_build_array(wanted::text, tries)) as asked
+      from ${schema}inbox_gathers where event_key = any (l.events::bigint[])) g
+    left join lateral (select * from ${schema}newest_answers(array[l.newest], $6::bigint) where g.asked is not null offset 0) e on true`
+}
+
+async function lockLookedAt(
+  db: Database,
+  tx: Executor,
+  wanted: ReadonlyMap<Claim, LookedAt>,
+  evidenceMs: number,
+): Promise<Map<string, LookRow>> {
+  const objects = new Map<string, LookedAt & { readonly events: bigint[] }>()
+  for (const [{ event }, at] of wanted) {
+    const key = lookKey(at)
+    const object = objects.get(key) ?? { ...at, events: [] }
+    object.events.push(event.key)
+    objects.set(key, object)
+  }
+  const distinct = [...objects.values()]
+  if (distinct.length === 0) return new Map()
+  const rows = await tx.query<LookRow>({
+    text: lookedAtStatement(db.schema),
+    repeated: true,
+    values: [...keyValues(distinct), distinct.map((each) => `{${each.events.join()}}`), evidenceMs],
+  })
+  return new Map(rows.map((row) => [lookKey(lookedAtOf(row)), row]))
+}
+
+interface EvidenceRow {
+  evidence_id: string
+  number: string
+  order_version: string | null
+  is_found: boolean
+  is_fresh: boolean
+  fetched_at: Date
+  body_sha256: Uint8Array
+  /** Null once its retention is over. */
+  body: Uint8Array | null
+}

@@ -1,0 +1,106 @@
+/** Locks the orders of a batch, and reads what else its decisions need. */
+import { reach } from '../../core/failpoints.ts'
+import type { Limits } from '../../core/limits.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { classify } from '../../postgres/sqlstate.ts'
+import { settleAll } from '../../workflow/plan-batch.ts'
+import { looks, type Claim, type Resolved } from '../../workflow/resolve-event.ts'
+import { readAnswers, withCustomers, type Look, type ReadAnswers } from './evidence.ts'
+import { BatchOutdated } from '../batch-failure.ts'
+import { isBeyond } from './batch-judgements.ts'
+import { lockClaimed, type DecideContext } from './decide.ts'
+import type { LockedClaims, UnopenedEvent } from './decided-batch.ts'
+import type { Turn } from '../claim/arrival-order.ts'
+import type { EventReading } from '../claim/read-claimed.ts'
+
+/** What loading needs of the worker. */
+export interface LoadContext extends DecideContext {
+  readonly db: Database
+  readonly limits: Limits
+  readonly reading: EventReading
+  /** Orders this batch among the others of its process, and takes the events that it postpones. */
+  readonly turn?: Pick<Turn, 'admit' | 'postpone'>
+}
+
+type Loaded = Omit<LockedClaims, 'ready'> & ReadAnswers
+
+/** The reads of one batch. */
+export class ClaimLoader {
+  readonly #ctx: LoadContext
+  readonly #tx: Executor
+  readonly #openNew: boolean
+  #early: { readonly guess: Claim; readonly loading: Promise<Loaded> } | undefined
+
+  constructor(ctx: LoadContext, tx: Executor, openNew: boolean) {
+    this.#ctx = ctx
+    this.#tx = tx
+    this.#openNew = openNew
+  }
+
+  /** Starts to load a lone event's order in the round trip that reads its names, if they are unlikely to lead elsewhere. */
+  guess(resolved: readonly Resolved[]): void {
+    const [guess] = settleAll(resolved, new Map()).resolved
+    if (guess?.kind !== 'claim' || looks(guess) || !guess.event.accountAllowed) return
+    const { opens, builtIn } = guess.candidate.workflow
+    // An order that the app opens can need a second statement to lock it, which the other reads would overtake.
+    if (opens !== 'event' || (resolved[0] !== guess && builtIn?.feature !== 'orders')) return
+    const loading = this.#admit([guess]).then(async (claims) => {
+      const [locked, answers] = await Promise.all([this.#lock(claims), this.#answers(claims)])
+      return { ...locked, ...answers, ...(locked.ready.length === 0 && { claims: [] }) }
+    })
+    loading.catch(() => {})
+    this.#early = { guess, loading }
+  }
+
+  /** Claims whose order or row is locked by another transaction are left out. @throws BatchOutdated if the guess was wrong */
+  async load(claims: readonly Claim[]): Promise<Loaded> {
+    if (this.#early === undefined) {
+      const locked = await this.#lock(await this.#admit(claims))
+      return { ...locked, ...(await this.#answers(locked.ready)) }
+    }
+    const { guess, loading } = this.#early
+    const loaded = await loading.catch((error: unknown) => {
+      // A lookup may try a value under a savepoint, and its error then also fails the reads behind it.
+      throw classify(error) === 'poison' ? new BatchOutdated() : error
+    })
+    const [claim] = claims
+    if (claim?.orderId !== guess.orderId || claim.candidate !== guess.candidate)
+      throw new BatchOutdated()
+    return { ...loaded, claims: loaded.claims.map(({ inputs }) => ({ ...claim, inputs })) }
+  }
+
+  async #admit(claims: readonly Claim[]): Promise<readonly Claim[]> {
+    return (await this.#ctx.turn?.admit(claims)) ?? claims
+  }
+
+  /** Locks the batch's orders; events whose order another transaction has locked leave the batch. */
+  async #lock(claims: readonly Claim[]): Promise<LockedClaims> {
+    // One that only the app opens is held by its key too: whoever opens it meanwhile waits for this
+    // batch, and sees then what waits for the order. It is discarded in the same commit.
+    const { ledgers, held } = await lockClaimed(
+      this.#ctx.ledger,
+      this.#tx,
+      claims,
+      () => this.#openNew,
+    )
+    const unopened: UnopenedEvent[] = []
+    const ready = claims.filter(({ orderId, candidate, event }) => {
+      if (held.has(orderId) || isBeyond(candidate.workflow, ledgers.get(orderId))) return false
+      // an order that is missing would be inserted, or a placeholder for it
+      if (this.#openNew || ledgers.has(orderId)) return true
+      unopened.push({ key: event.key, group: orderId })
+      return false
+    })
+    return { before: ledgers, ready, unopened }
+  }
+
+  /** What the provider answered, for those that are decided from it: nothing at all for other batches. */
+  async #answers(claims: readonly Claim[]): Promise<ReadAnswers> {
+    const { db, reading, limits } = this.#ctx
+    const answers = claims.some(looks)
+      ? await readAnswers(db, this.#tx, claims, reading, limits.evidenceMs)
+      : { claims, failures: [], looks: new Map<bigint, Look>() }
+    if (answers.looks.size > 0) await reach('G6')
+    return { ...answers, claims: await withCustomers(db, this.#tx, answers.claims, 'batch') }
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * The executor of a transaction. Statements of one tick share a round trip, in their order. A write that
+ * checks itself is not waited for, and travels with the next statement or the commit.
+ */
+import type pg from 'pg'
+import type { Executor, Result, Statement } from '../executor.ts'
+import { canFly, fly, NotSubmitted, type Landing } from './flight.ts'
+import { withLiterals } from '../literal.ts'
+import { submit } from './older-pg.ts'
+import { RepeatedSql } from './repeated-sql.ts'
+import { configOf, failureOf, resultOf } from './run-statement.ts'
+import { uncached } from './uncached.ts'
+
+interface Entry {
+  readonly statement: Statement
+  /** Absent for a statement that only precedes another. */
+  readonly resolve?: (result: Result<never>) => void
+  readonly reject?: (error: unknown) => void
+}
+
+/** Pools whose instrumentation has replaced a flight by a copy. */
+const copyingPools = new WeakSet<object>()
+
+/** The statements of one checked-out connection. */
+export class Pipeline implements Executor {
+  /** The error of a write that nobody waited for. The transaction is lost, and this is the reason. */
+  failure: { readonly error: unknown } | undefined
+  readonly #client: pg.PoolClient
+  readonly #answerWithinMs: number | undefined
+  readonly #pool: object
+  readonly canFly: boolean
+  readonly #repeated: RepeatedSql
+  #queue: Entry[] = []
+  #isAwaited = false
+  #isSending = false
+  #isClosed = false
+
+  constructor(client: pg.PoolClient, answerWithinMs: number | undefined, pool: object) {
+    this.#client = client
+    this.#answerWithinMs = answerWithinMs
+    this.#pool = pool
+    this.canFly = canFly(client) && !copyingPools.has(pool)
+    this.#repeated = new RepeatedSql(pool)
+  }
+
+  readonly query = async <R extends object>(statement: Statement): Promise<R[]> =>
+    (await this.execute<R>(statement)).rows
+
+  readonly execute = <R extends object>(statement: Statement): Promise<Result<R>> =>
+    new Promise((resolve, reject) => {
+      if (this.failure !== undefined) throw this.failure.error
+      if (this.#isClosed) throw new Error('a statement was sent after its transaction had ended')
+      for (const each of statement.before ?? [])
+        this.#queue.push({ statement: typeof each === 'string' ? { text: each } : each })
+      const { later } = statement
+      if (later !== undefined) {
+        const fail = (error: unknown): void => void (this.failure ??= { error: later(error) })
+        this.#queue.push({ statement, reject: fail })
+        return resolve({ rows: [], rowCount: 0 })
+      }
+      this.#queue.push({ statement, resolve, reject })
+      const isScheduled = this.#isAwaited
+      this.#isAwaited = true
+      // The app's statements come one at a time. The engine's may be a few microtasks apart.
+      if (statement.extended === true) void this.#send()
+      else if (!isScheduled) queueMicrotask(() => process.nextTick(() => void this.#send()))
+    })
+
+  /** Refuses further statements, and drops those that were not sent. */
+  close(): void {
+    this.#isClosed = true
+    for (const { resolve, reject } of this.#queue.splice(0))
+      if (resolve !== undefined) reject?.(new Error('its transaction has ended'))
+  }
+
+  async #send(): Promise<void> {
+    if (this.#isSending) return
+    this.#isSending = true
+    while (this.#isAwaited && this.#queue.length > 0) {
+      const group = this.#takeGroup()
+      this.#isAwaited = this.#queue.some(({ resolve }) => resolve !== undefined)
+      const { results, failure } = await this.#run(group.map(({ statement }) => statement))
+      for (const [index, result] of results.entries())
+        group[index]?.resolve?.(resultOf(group[index].statement, result))
+      if (failure === undefined || results.length === group.length) continue
+      if (failure.error instanceof NotSubmitted) {
+        copyingPools.add(this.#pool)
+        this.failure ??= failure
+      }
+      const failed = group.slice(results.length)
+      this.#repeated.failed(failed[0]?.statement, failure.error)
+      const error = failureOf(failed[0]?.statement, failure.error, this.#pool)
+      // What only precedes a statement fails that statement, also if the two were not sent together.
+      while (failed.at(-1)?.reject === undefined && this.#queue.length > 0)
+        failed.push(this.#queue.shift() as Entry)
+      for (const { reject } of failed) reject?.(this.failure?.error ?? error)
+      if (this.failure !== undefined)
+        for (const { reject } of this.#queue.splice(0)) reject?.(this.failure.error)
+    }
+    this.#isSending = this.#isAwaited = false
+  }
+
+  /** The next statements that can share a round trip. */
+  #takeGroup(): Entry[] {
+    const fits = ({ statement: { text, values = [], extended, isPublic } }: Entry): boolean =>
+      this.canFly
+        ? extended === true || values.length > 0 || !text.includes(';')
+        : extended !== true && (isPublic ?? (values.length === 0 && !/;|^commit$/.test(text)))
+    const misfit = this.#queue.findIndex((entry) => !fits(entry))
+    return this.#queue.splice(0, misfit === -1 ? Infinity : Math.max(1, misfit))
+  }
+
+  async #run(statements: readonly Statement[]): Promise<Landing> {
+    const client = this.#client
+    try {
+      const configs = statements.map((each) => {
+        const config = configOf(each, this.#answerWithinMs, this.#pool)
+        if (this.canFly) this.#repeated.name(each, config)
+        return config
+      })
+      for (const each of statements) each.onSend?.()
+      const [first = { text: '' }] = configs
+      if (configs.length === 1 && !(this.canFly && first.name !== undefined))
+        return { results: [await submit(client, first)] }
+      if (this.canFly) {
+        // The app's statement is read with the parsers of the app's client.
+        for (const config of configs) config.types ??= client
+        return await fly(client, configs)
+      }
+      const texts = statements.map(({ text, values = [] }) =>
+        uncached(withLiterals(text, values as never)),
+      )
+      const { types, query_timeout } = first
+      const results: unknown = await submit(client, {
+        text: texts.join('; '),
+        types,
+        query_timeout,
+      })
+      return { results: results as pg.QueryResult[] }
+    } catch (error) {
+      return { results: [], failure: { error } }
+    }
+  }
+}

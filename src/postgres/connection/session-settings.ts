@@ -1,0 +1,61 @@
+/**
+ * Session state and connection poolers. A pooler rejects timeouts in the startup message and shares
+ * each server session between clients. So a direct connection gets its timeout once, a pooled one
+ * gets it per transaction, and only direct connections use named prepared statements.
+ */
+import type pg from 'pg'
+import { isOutside } from './connection-guard.ts'
+import type { Settings } from '../executor.ts'
+import { forgetPrepared } from './prepared.ts'
+import { send } from './run-statement.ts'
+import { processWide } from '../../runtime/process-wide.ts'
+
+const timeouts = processWide('pool-timeouts', () => new WeakMap<object, number>())
+const configured = new WeakSet<object>()
+const behindPooler = new WeakSet<object>()
+const unusual = new WeakSet<object>()
+
+/** Linux assigns no higher process id. Poolers announce a random 32-bit number instead. */
+const highestPid = 2 ** 22
+
+/** Sets the statement timeout of a pool that Hookledger owns. */
+export function setStatementTimeout(pool: object, ms: number): void {
+  timeouts.set(pool, Math.trunc(ms))
+}
+
+/** Hookledger's SQL and parsers assume these. They are never set on a session, which may be the app's too. */
+const isUsualSql = `current_setting('DateStyle') like 'ISO%' and current_setting('standard_conforming_strings') = 'on'
+  and current_setting('default_transaction_isolation') = 'read committed'`
+
+/** Detects a pooler and unusual settings, and applies the pool's timeout. Sends one statement per connection. */
+export async function configureSession(pool: object, client: pg.PoolClient): Promise<void> {
+  if (configured.has(client) || !isOutside(client)) return
+  const pid = Number((client as { processID?: number | null }).processID ?? 0)
+  const timeout = timeouts.get(pool)
+  const mayBeDirect = pid >= 0 && pid <= highestPid && !behindPooler.has(pool)
+  const setsTimeout = mayBeDirect && timeout !== undefined
+  const applied = setsTimeout
+    ? `case when pg_backend_pid() = ${pid} then set_config('statement_timeout', '${timeout}', false) end`
+    : 'null'
+  const text = `select (${isUsualSql})::text as is_usual, ${applied} as timeout`
+  const [row] = (await send(client, text, undefined)).rows as Record<string, string | null>[]
+  configured.add(client)
+  if (row?.['is_usual'] === 'false') unusual.add(pool)
+  if (setsTimeout ? row?.['timeout'] != null : mayBeDirect) return
+  behindPooler.add(pool)
+  forgetPrepared(pool)
+}
+
+/** Whether even a single statement needs a transaction, to override the session's settings. */
+export function needsTransaction(pool: object): boolean {
+  return unusual.has(pool)
+}
+
+/** What a transaction must set, because it could not be set on the session. */
+export function localSettings(pool: object): Settings {
+  const timeout = behindPooler.has(pool) ? timeouts.get(pool) : undefined
+  return {
+    ...(timeout !== undefined && { statement_timeout: timeout }),
+    ...(unusual.has(pool) && { DateStyle: 'ISO', standard_conforming_strings: 'on' }),
+  }
+}
