@@ -23,11 +23,11 @@ export class NotSubmitted extends Error {
   }
 }
 
-type Message = { readonly name?: string | undefined; readonly text?: string; readonly type?: 'S' }
+type Message = { readonly name?: string | undefined; readonly text?: string }
 
 /** The parts of pg's connection that cursors use too. */
 type Connection = EventEmitter &
-  Record<'parse' | 'bind' | 'describe' | 'execute' | 'close', (message: Message) => void> & {
+  Record<'parse' | 'bind' | 'describe' | 'execute', (message: Message) => void> & {
     readonly stream: { cork?(): void; uncork?(): void }
     readonly parsedStatements: Record<string, string | undefined>
     flush(): void
@@ -86,12 +86,6 @@ class Wire {
   constructor(connection: Connection) {
     this.#connection = connection
     this.parsedStatements = connection.parsedStatements
-  }
-
-  /** It is no error if the server has no such statement. */
-  drop(name: string): void {
-    this.parsedStatements[name] = undefined
-    this.#connection.close({ type: 'S', name })
   }
 
   parse(message: Message): void {
@@ -176,8 +170,6 @@ class Flight {
     connection.stream.cork?.()
     try {
       for (const [index, query] of this.#queries.entries()) {
-        const { name = '', replaces } = this.#configs[index] as QueryConfig
-        if (replaces === true) wire.drop(name)
         // A value that cannot be serialized is reported through the callback.
         const refusal = query.submit(wire)
         this.#unsent = refusal ? { error: refusal } : this.#failure

@@ -16,8 +16,6 @@ export interface QueryConfig extends pg.QueryConfig<unknown[]> {
   binary?: boolean
   /** Only a flight reads this. */
   onResult?: (rows: never[]) => void
-  /** A flight first drops the prepared statement of this name. */
-  replaces?: boolean
 }
 
 /** @throws HookledgerError HKL_CONFIG_INVALID if pg is older than 8.11 */

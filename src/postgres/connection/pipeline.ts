@@ -7,7 +7,6 @@ import type { Executor, Result, Statement } from '../executor.ts'
 import { canFly, fly, NotSubmitted, type Landing } from './flight.ts'
 import { withLiterals } from '../literal.ts'
 import { submit } from './older-pg.ts'
-import { RepeatedSql } from './repeated-sql.ts'
 import { configOf, failureOf, resultOf } from './run-statement.ts'
 import { uncached } from './uncached.ts'
 
@@ -29,7 +28,6 @@ export class Pipeline implements Executor {
   readonly #answerWithinMs: number | undefined
   readonly #pool: object
   readonly canFly: boolean
-  readonly #repeated: RepeatedSql
   #queue: Entry[] = []
   #isAwaited = false
   #isSending = false
@@ -40,7 +38,6 @@ export class Pipeline implements Executor {
     this.#answerWithinMs = answerWithinMs
     this.#pool = pool
     this.canFly = canFly(client) && !copyingPools.has(pool)
-    this.#repeated = new RepeatedSql(pool)
   }
 
   readonly query = async <R extends object>(statement: Statement): Promise<R[]> =>
@@ -88,7 +85,6 @@ export class Pipeline implements Executor {
         this.failure ??= failure
       }
       const failed = group.slice(results.length)
-      this.#repeated.failed(failed[0]?.statement, failure.error)
       const error = failureOf(failed[0]?.statement, failure.error, this.#pool)
       // What only precedes a statement fails that statement, also if the two were not sent together.
       while (failed.at(-1)?.reject === undefined && this.#queue.length > 0)
@@ -113,11 +109,7 @@ export class Pipeline implements Executor {
   async #run(statements: readonly Statement[]): Promise<Landing> {
     const client = this.#client
     try {
-      const configs = statements.map((each) => {
-        const config = configOf(each, this.#answerWithinMs, this.#pool)
-        if (this.canFly) this.#repeated.name(each, config)
-        return config
-      })
+      const configs = statements.map((each) => configOf(each, this.#answerWithinMs, this.#pool))
       for (const each of statements) each.onSend?.()
       const [first = { text: '' }] = configs
       if (configs.length === 1 && !(this.canFly && first.name !== undefined))

@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { createDatabase } from '../../../src/postgres/connection/pool.ts'
-import { forgetPrepared } from '../../../src/postgres/connection/prepared.ts'
 import { createHookledgerDatabase } from '../../support/hookledger-database.ts'
 
 let database
@@ -37,37 +36,16 @@ async function thrice(send, text = insert, value = precise) {
   return send(text, value)
 }
 
-async function preparedRuns() {
-  const { rows } =
-    await pool.query(`select coalesce(sum(generic_plans + custom_plans), 0)::integer as runs
-    from pg_prepared_statements where name like 'hookledger_app%'`)
-  return rows[0].runs
-}
-
-it('prepares a statement from its second use in a transaction', async () => {
-  await asApp((send) => send(insert, 1))
-  await asApp((send) => send(insert, 1))
-  expect(await preparedRuns()).toBe(0)
-  expect(await asApp((send) => thrice(send, insert, 2))).toEqual([{ value: 2 }])
-  expect(await preparedRuns()).toBe(2)
-})
-
-it('prepares nothing behind a pooler', async () => {
-  forgetPrepared(pool)
-  await asApp((send) => thrice(send))
-  expect(await preparedRuns()).toBe(0)
-})
-
-it('gives each of many texts its own result, in every transaction', async () => {
-  for (const first of [0, 100]) {
-    const numbers = Array.from({ length: 40 }, (_, index) => first + index)
-    const results = await asApp(async (send) => {
-      const found = []
-      for (const n of numbers) found.push(...(await thrice(send, `select ${n} + $1 as sum`, 1)))
-      return found
-    })
-    expect(results).toEqual(numbers.map((n) => ({ sum: n + 1 })))
-  }
+it('repeats an upsert that matches a partial index only with its values', async () => {
+  await other.query(`create table carts (owner text, status text, items integer default 1);
+    create unique index on carts (owner) where status = 'open'`)
+  const upsert = `insert into carts values ($1, $2) on conflict (owner) where status = $3
+    do update set items = carts.items + 1 returning items`
+  await asApp(async (send) => {
+    for (let items = 1; items <= 12; items++)
+      expect(await send(upsert, 'ada', 'open', 'open')).toEqual([{ items }])
+  })
+  expect((await pool.query('select from pg_prepared_statements')).rowCount).toBe(0)
 })
 
 const changes = {
@@ -102,33 +80,20 @@ const across = (switching, text = insert) =>
     return send('select distinct value from tenant.kept')
   })
 
-it.each([
-  `select set_config('search_path', $1, true)`,
-  'select enter($1)',
-  'select * from hookledger."enter" ($1)',
-  'select 1 where not (enter/* tenant */($1) is null)',
-  'insert into visits(name)values(enter($1))',
-])('rounds no value after %s has switched the search path', async (switching) => {
-  const rows = await across(switching, 'insert into kept values ($1)')
-  expect(rows).toEqual([{ value: precise }])
-})
+it.each([`select set_config('search_path', $1, true)`, 'select enter($1)'])(
+  'rounds no value after %s has switched the search path',
+  async (switching) => {
+    const rows = await across(switching, 'insert into kept values ($1)')
+    expect(rows).toEqual([{ value: precise }])
+  },
+)
 
-it('stops preparing if a trigger has switched to a table of another shape', async () => {
+it('follows a trigger that has switched to a table of another shape', async () => {
   await other.query(`create table switches (name text);
     create function switch() returns trigger language plpgsql as 'begin perform enter(new.name); return new; end';
     create trigger switch after insert on switches for each row execute function switch()`)
   const switching = 'insert into switches values ($1)'
-  await expect(across(switching)).rejects.toMatchObject({ code: '0A000' })
   expect(await across(switching)).toEqual([{ value: precise }])
-})
-
-it.each([
-  'insert into "hookledger"."kept" ("value") values ($1) on conflict do nothing',
-  'update kept set value = coalesce(value, 0) + $1 where (value in (1, 2) or not (value > 0))',
-  'select count(*) from kept where value = any(array[$1::real])',
-])('prepares %s', async (text) => {
-  await asApp((send) => thrice(send, text))
-  expect(await preparedRuns()).toBe(2)
 })
 
 it('keeps working after a value that cannot be sent or stored', async () => {
