@@ -2,7 +2,7 @@
  * The background jobs of the work role. A worker gives each a loop, and `runOnce` runs those that are
  * due. Events, fetches, dispatch and reconciliation have loops of their own, and declare their conditions there.
  */
-import type { WorkContexts } from '../engine/create-contexts.ts'
+import type { WorkContexts } from './engine-contexts.ts'
 import { releaseUnasked, rescueGathers } from '../engine/fetch/stranded-events.ts'
 import { rescueWaits, sweepOnce } from '../engine/upkeep/sweep.ts'
 import type { WorkContext } from '../engine/batch.ts'

@@ -1,4 +1,5 @@
 /** How providers are asked: the option `gather`, checked and resolved once. */
+import type { GatherSettings } from '../workflow/gathering.ts'
 import { invalid, requireKnown } from './config-problem.ts'
 
 /** The defaults: a few calls in a second, since the provider's limits are the app's too. */
@@ -39,29 +40,4 @@ export function resolveGatherOptions(given: Partial<GatherSettings> = {}): Gathe
       'gather.leaseMs must be at least twice gather.callMs, so that a lease outlasts its request',
     )
   return Object.freeze(settings)
-}
-
-/** How providers are asked. All of it can be configured. */
-export interface GatherSettings {
-  /** Requests to one source in a second, over all its accounts and all gatherers. */
-  readonly callsPerSecond: number
-  /** The same for one account of it. */
-  readonly callsPerSecondPerAccount: number
-  /** Requests of one process beside each other. */
-  readonly concurrency: number
-  /** The longest time that one request may take. */
-  readonly callMs: number
-  /** How long a request is its gatherer's own; longer than a request may take. */
-  readonly leaseMs: number
-  /** The first pause after a failure; it doubles from one to the next. */
-  readonly firstRetryMs: number
-  /** The longest of these pauses. */
-  readonly maxRetryMs: number
-  /** Failures of one account in a row after which it is left alone for a while; of a source, twice as many. */
-  readonly breakerFailures: number
-  /** The first such while; it doubles each time that a lone request fails, up to `maxBreakerMs`. */
-  readonly breakerMs: number
-  readonly maxBreakerMs: number
-  /** How long a request may remain unanswered before a person is told. */
-  readonly overdueMs: number
 }

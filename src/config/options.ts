@@ -11,7 +11,7 @@ import { defaultLimits, type Limits } from '../core/limits.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import type { Combine } from '../ledger/register.ts'
 import type { FindingPolicy } from '../ledger/findings.ts'
-import type { GatherSettings } from './gather-options.ts'
+import type { GatherSettings } from '../workflow/gathering.ts'
 import type { LogTarget } from '../observe/log-target.ts'
 import { contractProblem } from '../outbox/promise.ts'
 import type { Destination } from '../outbox/destination.ts'
@@ -157,7 +157,8 @@ export interface FindingOptions {
   readonly owners?: Readonly<Record<string, string>> | undefined
   /** Hours until a finding is due. Defaults: lag 24, contradiction 72. */
   readonly dueHours?:
-    { readonly lag?: number | undefined; readonly contradiction?: number | undefined } | undefined
+    | { readonly lag?: number | undefined; readonly contradiction?: number | undefined }
+    | undefined
   /** Sends an operation to this destination when a finding has been overdue for so many hours. Default `[0, 24]`. */
   readonly escalate?: EscalateOption | undefined
 }

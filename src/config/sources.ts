@@ -2,6 +2,7 @@
  * Configured sources as the other parts see them: for receiving, and for knowing which of them a
  * stored event belongs to. Receiver, worker and every later door use this one rule.
  */
+import type { SourceLookup, VersionedSource } from '../providers/known-source.ts'
 import { eventPriority } from '../billing/rules/event-priority.ts'
 import type { InboxSource, RawRequest } from '../inbox/source.ts'
 import type { Environment } from '../workflow/event.ts'
@@ -12,7 +13,6 @@ import { hasBilling, lookedForTypes } from '../workflow/registry.ts'
 import type { Registry } from '../workflow/registry.ts'
 import { isBilling, isBuiltIn } from '../workflow/workflow.ts'
 import { readUnadmitted, unadmittedAccount } from '../workflow/unadmitted.ts'
-import type { SourceIdentity } from '../workflow/event.ts'
 
 /** A configured source with everything decided. */
 export interface ConfiguredSource {
@@ -208,35 +208,4 @@ export function requireApis(
       )
     }
   }
-}
-
-/** A configured source, as far as the versions of its events are concerned. */
-export interface VersionedSource {
-  /** Under which its findings are kept: one for all of its accounts. */
-  readonly text: string
-  readonly environment: Environment
-  readonly isThin: (eventType: string) => boolean
-  /** Null where the body is of the expected version, or of none. Never throws. */
-  readonly otherVersion: (
-    body: Readonly<Record<string, unknown>>,
-    type: string,
-  ) => ReturnType<NonNullable<Source['otherVersion']>>
-}
-
-/** Reads a source row; names the configured source that it belongs to. */
-export interface SourceLookup {
-  identify(row: {
-    readonly provider: string
-    readonly account: string
-    readonly environment: string
-  }): KnownSource
-}
-
-/** What a source row is to the configuration. */
-export interface KnownSource {
-  readonly identity: SourceIdentity
-  readonly accountAllowed: boolean
-  readonly unusable?: ConfiguredSource['source']['unusable']
-  /** The key of the request that caused an event, where the provider says so. Never throws. */
-  readonly requestKey?: ((body: Readonly<Record<string, unknown>>) => string | null) | undefined
 }

@@ -29,7 +29,12 @@ export class BatchOutdated extends Error {
 
 /** What to do with a batch that failed. */
 export type BatchRemedy =
-  'without_event' | 'decide_again' | 'without_new_orders' | 'run_again' | 'split' | 'give_up'
+  | 'without_event'
+  | 'decide_again'
+  | 'without_new_orders'
+  | 'run_again'
+  | 'split'
+  | 'give_up'
 
 /** Judges the failure of a batch. */
 export function remedyOf(error: unknown): BatchRemedy {
@@ -144,4 +149,16 @@ function clean(text: string): string {
     .replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]+/g, ' ')
     .trim()
   return flat === '' ? 'an error without a message' : flat.slice(0, 500)
+}
+
+/** A lookup has failed and needs a fix. Its events wait, and the rest of the batch runs again. */
+export class LookupFailure extends Error {
+  readonly keys: readonly bigint[]
+  readonly wait: NotYet
+
+  constructor(keys: readonly bigint[], wait: NotYet) {
+    super(wait.message)
+    this.keys = keys
+    this.wait = wait
+  }
 }

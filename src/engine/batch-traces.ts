@@ -2,9 +2,7 @@
 import type { BatchTrace, TraceContext, Tracing } from '../core/tracing.ts'
 import type { Executor } from '../postgres/executor.ts'
 import type { InboxEvent } from '../workflow/event.ts'
-import type { WorkedBatch } from './decide/decided-batch.ts'
-import type { Settled } from './write/outcome-parts.ts'
-import type { ClaimedEvent } from './claim/read-claimed.ts'
+import type { ClaimedEvent, Settled, WorkedBatch } from './shared/batch-data.ts'
 
 /** What is known of a batch while it runs. */
 export class BatchTracer {

@@ -4,7 +4,7 @@
  */
 import type { ConfiguredSource, ResolvedConfig } from '../config/options.ts'
 import type { Signals } from '../core/signals.ts'
-import { contentOf } from '../engine/claim/content.ts'
+import { contentOf } from '../engine/shared/stored-events.ts'
 import { Ledger } from '../ledger/ledger.ts'
 import { operationAdder } from '../outbox/add.ts'
 import { createOutboxPort } from '../outbox/outbox-port.ts'

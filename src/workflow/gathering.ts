@@ -86,3 +86,28 @@ export interface ClaimInputs {
 
 /** The kind of the object of a gathering: the event itself, by its key. No mirror may use it. */
 export const gatheredEvent = 'event'
+
+/** How providers are asked. All of it can be configured. */
+export interface GatherSettings {
+  /** Requests to one source in a second, over all its accounts and all gatherers. */
+  readonly callsPerSecond: number
+  /** The same for one account of it. */
+  readonly callsPerSecondPerAccount: number
+  /** Requests of one process beside each other. */
+  readonly concurrency: number
+  /** The longest time that one request may take. */
+  readonly callMs: number
+  /** How long a request is its gatherer's own; longer than a request may take. */
+  readonly leaseMs: number
+  /** The first pause after a failure; it doubles from one to the next. */
+  readonly firstRetryMs: number
+  /** The longest of these pauses. */
+  readonly maxRetryMs: number
+  /** Failures of one account in a row after which it is left alone for a while; of a source, twice as many. */
+  readonly breakerFailures: number
+  /** The first such while; it doubles each time that a lone request fails, up to `maxBreakerMs`. */
+  readonly breakerMs: number
+  readonly maxBreakerMs: number
+  /** How long a request may remain unanswered before a person is told. */
+  readonly overdueMs: number
+}

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
-import { routeEvents } from '../../engine/decide/decide.ts'
+import { routeEvents } from '../../engine/decide/route-and-fold.ts'
 import { bytesOf } from '../../inbox/inject.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { within, withTimeout } from '../../runtime/timeout.ts'

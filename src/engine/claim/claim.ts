@@ -7,17 +7,6 @@ import type { Priority } from '../../core/priority.ts'
 import type { Settings, Statement } from '../../postgres/executor.ts'
 import { keyedSettings } from '../../postgres/keyed-plans.ts'
 
-/** A claimed ready row. */
-export interface ClaimedRow {
-  readonly key: bigint
-  readonly receivedOn: string
-  /** Failures so far. */
-  readonly attempts: number
-  readonly deadlineAt: Date | null
-  readonly waitsFor: string | null
-  readonly overdue: boolean
-}
-
 /** What to claim: the next ones after a key, the most urgent in a range of classes, exactly these, or a suspect (the one longest due, or this). */
 export type Selection =
   | {
@@ -51,10 +40,6 @@ export function claimSettings(limits: {
     ...keyedSettings,
   }
 }
-
-/** Puts the planner's settings back before users' own SQL runs in the same transaction. */
-export const userPlannerSetup: string =
-  'set local enable_seqscan = on; set local enable_bitmapscan = on; set local enable_hashjoin = on; set local enable_mergejoin = on; set local max_parallel_workers_per_gather to default'
 
 /** Locks the selection and returns its keys. Exported so that its plan can be asserted. */
 export function claimStatement(schema: string, selection: Selection): Statement {

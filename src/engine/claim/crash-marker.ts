@@ -10,9 +10,10 @@ import { randomUUID } from 'node:crypto'
 import type { Limits } from '../../core/limits.ts'
 import type { Database, TransactionOptions } from '../../postgres/executor.ts'
 import { hasBilling } from '../../workflow/registry.ts'
-import { claimSettings, claimStatement, type Selection } from './claim.ts'
 import type { LoadContext } from '../decide/lock-orders.ts'
-import { claimedColumns, lockedEvent, type EventReading, type LockedEvent } from './read-claimed.ts'
+import type { EventReading } from '../shared/stored-events.ts'
+import { claimSettings, claimStatement, type Selection } from './claim.ts'
+import { claimedColumns, lockedEvent, type LockedEvent } from './read-claimed.ts'
 
 const genericPlans = { plan_cache_mode: 'force_generic_plan' }
 

@@ -1,26 +1,11 @@
 /** Turns the rows that `open_batch` locked and returned into events. */
-import type { Database, Executor, Row } from '../../postgres/executor.ts'
-import { operationOfKey } from '../../workflow/caused-by.ts'
-import type { EventContent, InboxEvent } from '../../workflow/event.ts'
 import type { SourceNamespace } from '../../inbox/source.ts'
-import type { ClaimedRow } from './claim.ts'
-import type { SourceLookup, KnownSource } from '../../config/sources.ts'
-
-/** A claimed event, re-read under its lock. */
-export interface ClaimedEvent {
-  readonly row: ClaimedRow
-  readonly event: InboxEvent
-  /** True when a final decision exists: the ready row is dropped without another one. */
-  readonly finished: boolean
-  readonly decisionId: bigint
-}
-
-/** What reading events needs besides the database. */
-export interface EventReading {
-  readonly sources: SourceLookup
-  /** Parses stored bytes; never throws. */
-  readonly parse: (bytes: Uint8Array) => EventContent
-}
+import type { Database, Executor, Row } from '../../postgres/executor.ts'
+import type { KnownSource, SourceLookup } from '../../providers/known-source.ts'
+import type { EventContent } from '../../workflow/event.ts'
+import type { ClaimedEvent, ClaimedRow } from '../shared/batch-data.ts'
+import { eventOf, identifyRow } from '../shared/stored-events.ts'
+import type { EventReading, SourceColumns, StoredEvent } from '../shared/stored-events.ts'
 
 /** A row of `open_batch`. The event's columns are null if its record no longer exists. */
 interface EventRow extends StoredEvent {
@@ -122,19 +107,6 @@ async function knownSources(
   return known
 }
 
-/** The columns of `sources` that name a source. */
-export interface SourceColumns {
-  readonly provider: string
-  readonly provider_account: string
-  readonly environment: string
-}
-
-/** What the source in a row is to the configuration. */
-export function identifyRow(lookup: SourceLookup, row: SourceColumns): KnownSource {
-  const { provider, provider_account: account, environment } = row
-  return lookup.identify({ provider, account, environment })
-}
-
 interface BodyRow {
   readonly event_key: string
   readonly body: Uint8Array | null
@@ -156,40 +128,4 @@ async function otherBodies(
     if (body !== null) bodies.set(key, body)
   }
   return bodies
-}
-
-/** An event's row, whoever reads it: times in milliseconds since 1970, as text. */
-export interface StoredEvent {
-  readonly source_id: number | string
-  readonly event_id: string
-  readonly event_type: string
-  readonly via: string
-  readonly received_ms: string
-  readonly occurred_ms: string | null
-}
-
-/** The event of a row as deciding takes it: the one place that says what is synthetic and what caused it. */
-export function eventOf(
-  key: bigint,
-  row: StoredEvent,
-  { identity, accountAllowed, requestKey, unusable }: KnownSource,
-  content: EventContent,
-): InboxEvent {
-  const reason = content.readable ? unusable?.(row.event_type) : undefined
-  return {
-    key,
-    sourceId: Number(row.source_id),
-    source: identity,
-    accountAllowed,
-    eventId: row.event_id,
-    eventType: row.event_type,
-    receivedAt: new Date(Number(row.received_ms)),
-    occurredAt: row.occurred_ms === null ? null : new Date(Number(row.occurred_ms)),
-    synthetic: row.via !== 'webhook' && row.via !== 'app',
-    causedBy:
-      requestKey !== undefined && content.readable
-        ? operationOfKey(requestKey(content.value))
-        : null,
-    content: reason === undefined ? content : { readable: false, reason },
-  }
 }

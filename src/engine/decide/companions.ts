@@ -5,7 +5,7 @@
 import type { Executor } from '../../postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { Companion, Resolved } from '../../workflow/resolve-event.ts'
-import type { Settled } from '../write/outcome-parts.ts'
+import type { Settled } from '../shared/batch-data.ts'
 
 /** The companions of these events that have not run. */
 export async function dueCompanions(

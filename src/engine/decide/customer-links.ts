@@ -5,12 +5,16 @@
 import { isPseudonym } from '../../core/recorded-text.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
+import type { LookupPurpose } from '../../workflow/built-in.ts'
 import { keyText } from '../../workflow/checked-text.ts'
+import type { FoldFailure } from '../../workflow/fold.ts'
 import type { LinkedCustomer } from '../../workflow/gathering.ts'
 import type { Customer } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
 import { BatchOutdated, EventFailure } from '../batch-failure.ts'
+import { waitedCustomers } from '../shared/batch-data.ts'
+import { withLookups } from './lookups.ts'
 
 /**
  * The customer that a claim's handler names; null: none, or it needs an answer that is not there yet.
@@ -23,11 +27,6 @@ export function customerOf({ event, body, candidate, inputs }: Claim): Customer 
   const id = customer({ event: body, current: inputs?.mirror?.current })
   if (id === null || id === undefined) return null
   return { sourceId: event.sourceId, id: keyText(id, 'id of the customer') }
-}
-
-/** The customers that a deferred event waits for. */
-export function waitedCustomers({ event, wait }: Outcome): Customer[] {
-  return (wait?.customers ?? []).map((id) => ({ sourceId: event.sourceId, id }))
 }
 
 /**
@@ -116,4 +115,42 @@ function distinctOf(customers: readonly Customer[]): Customer[] {
 
 function keyOf({ sourceId, id }: Customer): string {
   return `${sourceId}\u0000${id}`
+}
+
+/** The claims with the linked customers that their handlers name, and with their lookups. */
+export async function withCustomers(
+  db: Database,
+  tx: Executor,
+  claims: readonly Claim[],
+  purpose: LookupPurpose = 'preview',
+): Promise<readonly Claim[]> {
+  if (claims.every(({ candidate: { handler } }) => !(handler.customer ?? handler.lookup)))
+    return claims
+  const customers = await readCustomerLinks(db, tx, claims)
+  const linked = claims.map((claim) => {
+    const customer = customers.get(claim)
+    return customer === undefined ? claim : { ...claim, inputs: { ...claim.inputs, customer } }
+  })
+  return withLookups(db.schema, tx, linked, purpose)
+}
+
+/** The claims with what their handlers' `customer` names; those whose `customer` threw apart. */
+export async function customersFor(
+  db: Database,
+  tx: Executor,
+  claims: readonly Claim[],
+  purpose?: LookupPurpose,
+): Promise<{ readonly claims: readonly Claim[]; readonly failures: readonly FoldFailure[] }> {
+  const failures: FoldFailure[] = []
+  for (let left = claims; ;) {
+    try {
+      return { claims: await withCustomers(db, tx, left, purpose), failures }
+    } catch (error) {
+      if (!(error instanceof EventFailure)) throw error
+      const failed = left.find((each) => each.event.key === error.key)
+      if (failed === undefined) throw error
+      failures.push({ claim: failed, error: error.cause })
+      left = left.filter((each) => each !== failed)
+    }
+  }
 }

@@ -1,113 +1,82 @@
-/**
- * The decision pipeline: route events to their orders, load the orders, fold the events over them.
- * The worker, dry run, redecide, repair and preview differ in how they load orders (locked,
- * read-only or historical). The rules are in `workflow/plan-batch`, which `play` runs in memory.
- */
-import type { Ledger, PaymentKey } from '../../ledger/ledger.ts'
-import type { LockedOrders } from '../../ledger/lock-orders.ts'
-import type { Executor } from '../../postgres/executor.ts'
-import type { Environment, InboxEvent } from '../../workflow/event.ts'
-import type { OutboxPort } from '../../workflow/outbox-port.ts'
-import { foldBatch, namesOf, settleAll } from '../../workflow/plan-batch.ts'
-import type { BoundNames, FoldBatchInput, FoldedBatch, Payers } from '../../workflow/plan-batch.ts'
+/** Decides the events of a batch. */
+import { backoffMs } from '../../core/backoff.ts'
+import type { Limits } from '../../core/limits.ts'
+import type { InboxEvent } from '../../workflow/event.ts'
+import { nameKey, type SourceName } from '../../workflow/order.ts'
+import type { Outcome } from '../../workflow/outcome.ts'
+import { namesOf, type BoundNames } from '../../workflow/plan-batch.ts'
 import type { Registry } from '../../workflow/registry.ts'
-import { resolveEvent, type Claim, type Resolved } from '../../workflow/resolve-event.ts'
+import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
+import type { Asking, ClaimedRow, Retried, UnopenedEvent } from '../shared/batch-data.ts'
+import { mostTries, type Look } from '../shared/fetch-targets.ts'
 
-/** Dependencies of the pipeline. */
-export interface DecideContext {
-  readonly ledger: Ledger
-  readonly registry: Registry
-  readonly environment: Environment
-  readonly outbox: OutboxPort
+/** Whether an event would write a name that is not there yet: its own, or the one that it waits for. */
+export function unboundOf(resolved: Resolved, bound: BoundNames): readonly UnopenedEvent[] {
+  const { event } = resolved
+  const names = namesOf([resolved])
+    .map(nameKey)
+    .filter((each) => !bound.has(each))
+  const [first] = names
+  if (first === undefined) return []
+  return [{ key: event.key, group: resolved.kind === 'claim' ? resolved.orderId : first }]
 }
 
-/** Events matched to their orders. */
-export interface Routed {
-  /** One entry per event, in input order. */
-  readonly resolved: readonly Resolved[]
-  /** Names that were bound before this batch. */
-  readonly bound: BoundNames
-  /** `bound` plus the names that this batch would bind. */
-  readonly names: BoundNames
-}
-
-interface RouteOptions {
-  /** False leaves unknown sources and event types to a newer process. Default: true. */
-  readonly mayIgnore?: boolean
-  /** Names to treat as bound in addition to the stored ones. */
-  readonly assumed?: BoundNames
-  /** Called with the events while their names are being read, so that its reads share that round trip. */
-  readonly meanwhile?: ((resolved: readonly Resolved[]) => void) | undefined
-}
-
-/** One result per batch, so that `const [result] = await stage([batch])` is typed. */
-type PerBatch<Batches, Result> = { readonly [Index in keyof Batches]: Result }
-
-/** Finds each event's order, in one query. Batches do not see each other's new names. */
-export async function routeEvents<const Batches extends readonly (readonly InboxEvent[])[]>(
-  { ledger, registry, environment }: Omit<DecideContext, 'outbox'>,
-  tx: Pick<Executor, 'query'>,
-  batches: Batches,
-  { mayIgnore = true, assumed, meanwhile }: RouteOptions = {},
-): Promise<PerBatch<Batches, Routed>> {
-  const context = { registry, environment, mayIgnore }
-  const resolved = batches.map((events) => events.map((event) => resolveEvent(event, context)))
-  const reading = ledger.lookupNames(tx, resolved.flatMap(namesOf))
-  meanwhile?.(resolved.flat())
-  const stored = await reading
-  const bound = assumed === undefined ? stored : new Map([...assumed, ...stored])
-  return resolved.map((each) => ({ ...settleAll(each, bound), bound })) as PerBatch<Batches, Routed>
-}
-
-/** Locks the claims' orders. A missing order is inserted to hold its key if `mayInsert` allows. */
-export function lockClaimed(
-  ledger: Ledger,
-  tx: Executor,
-  claims: readonly Claim[],
-  mayInsert: (claim: Claim) => boolean,
-): Promise<LockedOrders> {
-  const ids = claims.map((claim) => claim.orderId)
-  const openable = claims
-    .filter((claim) => claim.event.accountAllowed && mayInsert(claim))
-    .map(({ orderId: id, candidate: { workflow } }) => ({
-      id,
-      workflow: workflow.name,
-      initial: workflow.initial,
-      isExpected: workflow.opens === 'app',
-    }))
-  return ledger.lockOrders(tx, ids, openable)
-}
-
-/** Claims with the orders loaded for them. */
-export type LoadedBatch = Omit<FoldBatchInput, 'payers' | 'derive' | 'outbox'>
-
-/**
- * Decides each batch on its own copies of the orders. Only a fold reveals which payments the events
- * record, so their owners are read afterwards, and the fold is repeated if any has an owner.
- *
- * @param readPayers - Default: the ledger. `null` folds once without a query. That is the worker's
- * fast path: its write detects another order's payment, and the batch is retried with the check.
- */
-export async function foldClaims<const Batches extends readonly LoadedBatch[]>(
-  { ledger, outbox }: Pick<DecideContext, 'ledger' | 'outbox'>,
-  tx: Executor,
-  batches: Batches,
-  readPayers?: ((payments: readonly PaymentKey[]) => Promise<Payers>) | null,
-): Promise<PerBatch<Batches, FoldedBatch>> {
-  const derive = ledger.derive.bind(ledger)
-  const fold = (payers: Payers): FoldedBatch[] =>
-    batches.map((batch) => foldBatch({ ...batch, payers, derive, outbox }))
-  let folded = fold(new Map())
-  if (readPayers !== null) {
-    const payments = folded.flatMap(paymentsOf)
-    const payers = await (readPayers?.(payments) ?? ledger.payers(tx, payments))
-    if (payers.size > 0) folded = fold(payers)
-  }
-  return folded as PerBatch<Batches, FoldedBatch>
-}
-
-function paymentsOf({ outcomes }: FoldedBatch): PaymentKey[] {
-  return outcomes.flatMap(({ event, payment }) =>
-    payment === null ? [] : [{ sourceId: event.sourceId, id: payment.id }],
+/** Whether this process has something to say about an event of its environment. */
+export function isKnown(
+  { source, accountAllowed, eventType }: InboxEvent,
+  registry: Registry,
+): boolean {
+  return (
+    accountAllowed && source.name !== null && registry.candidates(source.name, eventType) !== null
   )
+}
+
+/** Whether one of the names that an event waits for is such a one. */
+export function waitsFor({ event, wait }: Outcome, isSuch: (name: SourceName) => boolean): boolean {
+  return (wait?.names ?? []).some((name) =>
+    isSuch({ sourceId: event.sourceId, kind: name.kind, value: name.value }),
+  )
+}
+
+/** The event as failed with `error`, if there is one. */
+export function failedIf(resolved: Resolved, error: Error | undefined): Resolved {
+  return error === undefined ? resolved : { kind: 'failed', event: resolved.event, error }
+}
+
+/** Everything that wakes a deferred event: its names that are not bound yet, and every change of its order. */
+export function waitedNames(
+  outcome: Outcome,
+  isBound: (name: SourceName) => boolean,
+): SourceName[] {
+  const { wait, event } = outcome
+  if (wait === null) return []
+  const names: SourceName[] = wait.names
+    .map((name) => ({ sourceId: event.sourceId, kind: name.kind, value: name.value }))
+    .filter((name) => !isBound(name))
+  if (wait.orderId !== null) names.push({ sourceId: 0, kind: 'order', value: wait.orderId })
+  return names
+}
+
+/** Asks of a fold, parted: most ask again, and a gathering whose order moves again and again backs off. */
+export function partAsks(
+  asks: readonly Claim[],
+  rowOf: (claim: Claim) => ClaimedRow | undefined,
+  looked: ReadonlyMap<bigint, Look>,
+  limits: Pick<Limits, 'firstRetryMs' | 'maxRetryMs'>,
+): { readonly asking: readonly Asking[]; readonly retried: readonly Retried[] } {
+  const asking: Asking[] = []
+  const retried: Retried[] = []
+  for (const claim of asks) {
+    const row = rowOf(claim)
+    const look = looked.get(claim.event.key)
+    if (row === undefined || look === undefined) continue
+    const isMirror = claim.candidate.handler.mirror !== undefined
+    if (isMirror || (look.asked?.tries ?? 0) < mostTries) asking.push({ row, claim, look })
+    else {
+      const error = `the fetched data became stale ${mostTries + 1} times: order ${claim.orderId} changes faster than the provider responds`
+      const options = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
+      retried.push({ row, delayMs: backoffMs(row.attempts + 1, Math.random(), options), error })
+    }
+  }
+  return { asking, retried }
 }

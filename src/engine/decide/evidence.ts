@@ -9,34 +9,10 @@ import { freezeJson } from '../../workflow/any-event.ts'
 import type { FoldFailure } from '../../workflow/fold.ts'
 import { gatheredEvent, type Answered, type ClaimInputs } from '../../workflow/gathering.ts'
 import { lookedObject } from '../../workflow/looked-object.ts'
-import type { Claim } from '../../workflow/resolve-event.ts'
-import type { LookupPurpose } from '../../workflow/built-in.ts'
-import { withLookups } from './built-in-sql.ts'
-import { readCustomerLinks } from './customer-links.ts'
-import type { EventReading } from '../claim/read-claimed.ts'
-import { looks } from '../../workflow/resolve-event.ts'
-
-/** What is looked at: an object of an order, or an event (kind `event`) for whose order something is gathered. */
-export interface LookedAt {
-  readonly orderId: string
-  readonly sourceId: number
-  readonly kind: string
-  readonly objectId: string
-}
-
-/** Where the look of one event stands, read under the locks. */
-export interface Look extends LookedAt {
-  /** Whether it is known already that this is looked at. */
-  readonly known: boolean
-  /** The number of the last request that was (or is being) made. */
-  readonly sent: bigint
-  /** The number of the newest answer. */
-  readonly answered: bigint
-  /** The newest number that a decision was made from. */
-  readonly applied: bigint
-  /** What the event waited for; null where it has not asked, or was decided or deferred since. */
-  readonly asked: { readonly wanted: bigint; readonly tries: number } | null
-}
+import { looks, type Claim } from '../../workflow/resolve-event.ts'
+import { keyValues, lookedAtOf, lookKey, mostTries } from '../shared/fetch-targets.ts'
+import type { LockedRow, Look, LookedAt } from '../shared/fetch-targets.ts'
+import type { EventReading } from '../shared/stored-events.ts'
 
 /** The claims of a batch with what was read for them. */
 export interface ReadAnswers {
@@ -45,9 +21,6 @@ export interface ReadAnswers {
   /** By the event's key: those that mirror or gather. */
   readonly looks: ReadonlyMap<bigint, Look>
 }
-
-/** How often an event asks anew because its answer grew old, before an older one is taken. */
-export const mostTries = 3
 
 /** What the event of a claim looks at. Runs the workflow's `object`, whose errors it passes on. */
 export function lookedAtBy({ event, body, candidate, orderId }: Claim): LookedAt {
@@ -62,39 +35,6 @@ export function lookedAtBy({ event, body, candidate, orderId }: Claim): LookedAt
   }
   const { kind, value } = lookedObject(mirror.object({ event: body }))
   return { orderId, sourceId: event.sourceId, kind, objectId: value }
-}
-
-/** One text for each thing that is looked at. */
-export function lookKey({ orderId, sourceId, kind, objectId }: LookedAt): string {
-  return JSON.stringify([orderId, sourceId, kind, objectId])
-}
-
-/** What is looked at as four columns of values. */
-export function keyValues(looked: readonly LookedAt[]): (string | number)[][] {
-  return [
-    looked.map((each) => each.orderId),
-    looked.map((each) => each.sourceId),
-    looked.map((each) => each.kind),
-    looked.map((each) => each.objectId),
-  ]
-}
-
-/** What is looked at, as a locked row names it. */
-export interface LockedRow {
-  readonly order_id: string
-  readonly source_id: number
-  readonly kind: string
-  readonly object_id: string
-}
-
-/** What a locked row is about. */
-export function lookedAtOf(row: LockedRow): LookedAt {
-  return {
-    orderId: row.order_id,
-    sourceId: row.source_id,
-    kind: row.kind,
-    objectId: row.object_id,
-  }
 }
 
 /**
@@ -145,23 +85,6 @@ export async function readAnswers(
     } else given.push({ ...claim, inputs: inputsOf(claim, look, row, content.value) })
   }
   return { claims: given, failures, looks: looked }
-}
-
-/** The claims with the linked customers that their handlers name, and with their lookups. */
-export async function withCustomers(
-  db: Database,
-  tx: Executor,
-  claims: readonly Claim[],
-  purpose: LookupPurpose = 'preview',
-): Promise<readonly Claim[]> {
-  if (claims.every(({ candidate: { handler } }) => !(handler.customer ?? handler.lookup)))
-    return claims
-  const customers = await readCustomerLinks(db, tx, claims)
-  const linked = claims.map((claim) => {
-    const customer = customers.get(claim)
-    return customer === undefined ? claim : { ...claim, inputs: { ...claim.inputs, customer } }
-  })
-  return withLookups(db.schema, tx, linked, purpose)
 }
 
 /** Whether this answer may be decided from: asked for after the event came, kept, and young enough. */

@@ -3,15 +3,17 @@ import { reach } from '../../core/failpoints.ts'
 import type { Limits } from '../../core/limits.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { classify } from '../../postgres/sqlstate.ts'
+import type { OrderLedger } from '../../workflow/order.ts'
 import { settleAll } from '../../workflow/plan-batch.ts'
 import { looks, type Claim, type Resolved } from '../../workflow/resolve-event.ts'
-import { readAnswers, withCustomers, type Look, type ReadAnswers } from './evidence.ts'
 import { BatchOutdated } from '../batch-failure.ts'
-import { isBeyond } from './batch-judgements.ts'
-import { lockClaimed, type DecideContext } from './decide.ts'
-import type { LockedClaims, UnopenedEvent } from './decided-batch.ts'
-import type { Turn } from '../claim/arrival-order.ts'
-import type { EventReading } from '../claim/read-claimed.ts'
+import type { Turn } from '../schedule/arrival-order.ts'
+import type { UnopenedEvent } from '../shared/batch-data.ts'
+import type { Look } from '../shared/fetch-targets.ts'
+import type { EventReading } from '../shared/stored-events.ts'
+import { withCustomers } from './customer-links.ts'
+import { readAnswers, type ReadAnswers } from './evidence.ts'
+import { isBeyond, lockClaimed, type DecideContext } from './route-and-fold.ts'
 
 /** What loading needs of the worker. */
 export interface LoadContext extends DecideContext {
@@ -103,4 +105,11 @@ export class ClaimLoader {
     if (answers.looks.size > 0) await reach('G6')
     return { ...answers, claims: await withCustomers(db, this.#tx, answers.claims, 'batch') }
   }
+}
+
+/** The claims of a batch whose orders it holds. */
+export interface LockedClaims {
+  readonly before: ReadonlyMap<string, OrderLedger>
+  readonly ready: readonly Claim[]
+  readonly unopened: readonly UnopenedEvent[]
 }

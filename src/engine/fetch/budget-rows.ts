@@ -1,14 +1,9 @@
 /** The rows of budgets, locked in the order of their names: they are everybody's first lock. */
 import type { Executor } from '../../postgres/executor.ts'
 import { storable } from '../../postgres/storable-text.ts'
-import {
-  accountRules,
-  capacityOf,
-  sourceRules,
-  type BudgetFigures,
-  type BudgetRules,
-} from './budget.ts'
-import type { GatherSettings } from '../../config/gather-options.ts'
+import type { GatherSettings } from '../../workflow/gathering.ts'
+import { accountRules, capacityOf, sourceRules } from './budget.ts'
+import type { BudgetFigures, BudgetRules } from './budget.ts'
 
 /** The budget of a source as a whole. */
 export function sourceBudget(name: string): string {

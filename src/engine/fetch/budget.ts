@@ -2,8 +2,8 @@
  * How much a source, and each account of it, may be asked now: rate and breaker, over all gatherers. Pure; the
  * figures are read and written under the rows' locks.
  */
+import type { GatherSettings } from '../../workflow/gathering.ts'
 import type { FetchOutcome } from './context.ts'
-import type { GatherSettings } from '../../config/gather-options.ts'
 
 /** A budget's row, by the database's clock. */
 export interface BudgetFigures {

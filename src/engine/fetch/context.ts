@@ -4,12 +4,12 @@ import type { Signals } from '../../core/signals.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
+import type { GatherSettings } from '../../workflow/gathering.ts'
 import type { Order } from '../../workflow/order.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import type { AnyEvent, AnyHandler, Workflow } from '../../workflow/workflow.ts'
-import type { LookedAt } from '../decide/evidence.ts'
-import type { EventReading } from '../claim/read-claimed.ts'
-import type { GatherSettings } from '../../config/gather-options.ts'
+import type { LookedAt } from '../shared/fetch-targets.ts'
+import type { EventReading } from '../shared/stored-events.ts'
 
 /** Findings about requests, as the root wires them. */
 export interface FetchFindings {

@@ -1,24 +1,23 @@
 /** Wires the gatherer to the findings of the ledger, the sources' APIs, and the inbox's reading. */
 import type { Limits } from '../../core/limits.ts'
 import type { Signals } from '../../core/signals.ts'
-import type { LookedAt } from '../decide/evidence.ts'
-import type { FetchFindings, GatherContext } from './context.ts'
-import { lookedForTypes } from '../../workflow/registry.ts'
-import type { GatherSettings } from '../../config/gather-options.ts'
-import type { EventReading } from '../claim/read-claimed.ts'
 import { closedPart, findingId, findingsPart, type FindingPolicy } from '../../ledger/findings.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
+import type { Source } from '../../providers/provider.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { Registry } from '../../workflow/registry.ts'
-import type { ConfiguredSource } from '../../config/options.ts'
+import type { GatherSettings } from '../../workflow/gathering.ts'
+import { lookedForTypes, type Registry } from '../../workflow/registry.ts'
+import type { LookedAt } from '../shared/fetch-targets.ts'
+import type { EventReading } from '../shared/stored-events.ts'
+import type { FetchFindings, GatherContext } from './context.ts'
 
 /** What the gatherer of one configuration is made of. */
 export interface GathererParts {
   readonly db: Database
   readonly installationId: string
   readonly registry: Registry
-  readonly sources: ReadonlyMap<string, ConfiguredSource>
+  readonly sources: ReadonlyMap<string, { readonly source: Source }>
   readonly reading: EventReading
   readonly settings: GatherSettings
   readonly policy: FindingPolicy

@@ -5,18 +5,12 @@
 import { priorities, type Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
-import { identifyRow, type SourceColumns } from '../claim/read-claimed.ts'
+import type { GatherSettings } from '../../workflow/gathering.ts'
+import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
+import { accountBudget, budgetsStatement, figuresOf, rulesOf, sourceBudget } from './budget-rows.ts'
+import type { BudgetRow } from './budget-rows.ts'
 import { allowanceOf, type BudgetFigures } from './budget.ts'
-import {
-  accountBudget,
-  budgetsStatement,
-  figuresOf,
-  rulesOf,
-  sourceBudget,
-  type BudgetRow,
-} from './budget-rows.ts'
 import type { GatherContext } from './context.ts'
-import type { GatherSettings } from '../../config/gather-options.ts'
 
 /** An account of a configured source with something to ask. */
 export interface DueAccount {

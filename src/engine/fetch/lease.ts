@@ -7,10 +7,10 @@ import type { Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { anyEvent, freezeJson } from '../../workflow/any-event.ts'
 import type { Order } from '../../workflow/order.ts'
-import { lookedAtOf, type LockedRow } from '../decide/evidence.ts'
-import { eventOf, type StoredEvent } from '../claim/read-claimed.ts'
-import { dealShares, readDue, type DueAccount, type FetchSelection } from './due.ts'
+import { lookedAtOf, type LockedRow } from '../shared/fetch-targets.ts'
+import { eventOf, type StoredEvent } from '../shared/stored-events.ts'
 import type { GatherContext, LeasedFetch } from './context.ts'
+import { dealShares, readDue, type DueAccount, type FetchSelection } from './due.ts'
 import { leaseStatement } from './lease-statement.ts'
 
 /** What to take. */

@@ -1,7 +1,7 @@
 /** Requests that nobody has answered for too long: a person is told, once for each of them. */
 import { runParts } from '../../postgres/write-parts.ts'
-import { keyValues, lookedAtOf, type LockedRow } from '../decide/evidence.ts'
-import { identifyRow, type SourceColumns } from '../claim/read-claimed.ts'
+import { keyValues, lookedAtOf, type LockedRow } from '../shared/fetch-targets.ts'
+import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
 import type { GatherContext } from './context.ts'
 import { gatherSetup } from './lease.ts'
 

@@ -9,18 +9,12 @@ import type { Executor } from '../../postgres/executor.ts'
 import { withLiterals } from '../../postgres/literal.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { runParts, type WritePart } from '../../postgres/write-parts.ts'
-import { keyValues, lookedAtOf, lookKey, type LockedRow } from '../decide/evidence.ts'
+import type { GatherSettings } from '../../workflow/gathering.ts'
+import { keyValues, lookedAtOf, lookKey, type LockedRow } from '../shared/fetch-targets.ts'
+import { accountBudget, lockBudgets, rulesOf, sourceBudget, writeBudgets } from './budget-rows.ts'
+import type { BudgetChange } from './budget-rows.ts'
 import { accountResult, afterResult, sourceResult, type BudgetFigures } from './budget.ts'
-import {
-  accountBudget,
-  lockBudgets,
-  rulesOf,
-  sourceBudget,
-  writeBudgets,
-  type BudgetChange,
-} from './budget-rows.ts'
 import type { FinishedFetch, GatherContext, LeasedFetch } from './context.ts'
-import type { GatherSettings } from '../../config/gather-options.ts'
 import { sameObject } from './due.ts'
 import { gatherSetup } from './lease.ts'
 

@@ -2,11 +2,11 @@
  * The net under asking: an event that waits for a request which is not there becomes ready and asks again, and
  * what is left of an event that went another way is dropped. Nothing should ever be caught.
  */
-import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { runParts } from '../../postgres/write-parts.ts'
-import { lookedAtOf, type LockedRow } from '../decide/evidence.ts'
 import type { WorkContext } from '../batch.ts'
+import { lookedAtOf, type LockedRow } from '../shared/fetch-targets.ts'
 
 /** Makes ready what waits in vain; resolves with how many events that were. */
 export async function rescueGathers(db: Database): Promise<number> {

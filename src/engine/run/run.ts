@@ -8,22 +8,21 @@ import type { Limits } from '../../core/limits.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { blockedNote, DecideAgain } from '../../workflow/built-in.ts'
 import { linkedOutcome } from '../../workflow/caused-by.ts'
+import { hasEffectSql } from '../../workflow/effect-functions.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
-import type { OrderLedger } from '../../workflow/order.ts'
 import { deadOutcome } from '../../workflow/orderless-outcome.ts'
 import { emptyOutcome, type Outcome } from '../../workflow/outcome.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { EventFailure, judgeEventFailure, remedyOf } from '../batch-failure.ts'
-import type { ClaimedRow } from '../claim/claim.ts'
-import type { WorkedBatch } from '../decide/decided-batch.ts'
-import { addNote } from '../decide/event-notes.ts'
-import type { Postponed } from '../claim/arrival-order.ts'
-import type { Retried, Settled } from '../write/outcome-parts.ts'
-import { maxFunctions, type Pacing } from '../claim/batch-size.ts'
-import { applyEffects, hasEffectSql, runPlainHandler, runClosers } from './user-functions.ts'
-import type { Closer, FunctionContext, Plain } from './user-functions.ts'
+import { maxFunctions, type Pacing } from '../schedule/batch-size.ts'
+import { rowsOf } from '../shared/batch-data.ts'
+import type { ClaimedRow, PlannedBatch, WorkedBatch } from '../shared/batch-data.ts'
+import type { Postponed, Retried, Settled } from '../shared/batch-data.ts'
+import { addNote } from '../shared/event-notes.ts'
+import { applyEffects, runClosers, type Closer } from './effects.ts'
 import { Savepoints, type Step } from './savepoints.ts'
 import { StepWrites, type Write, type WriteContext } from './step-writes.ts'
+import { runPlainHandler, type FunctionContext } from './user-functions.ts'
 
 /** What steps need of the worker. */
 export interface StepContext extends WriteContext, FunctionContext {
@@ -37,13 +36,6 @@ interface StepEvent {
   readonly decisionId: bigint
   /** The decision that is lost if the step fails. */
   readonly outcome?: Outcome
-}
-
-/** A decided batch whose user functions have not run. */
-export interface PlannedBatch extends WorkedBatch {
-  readonly plain: readonly { readonly claimed: StepEvent; readonly plain: Plain }[]
-  /** The order right after an event with a function, if the batch has several events for it. */
-  readonly checkpoints: ReadonlyMap<InboxEvent, OrderLedger>
 }
 
 /** The steps of one batch. Call `runHandlers`, `runEffects` and `finish` in that order. */
@@ -80,7 +72,7 @@ export class BatchSteps {
       const { row, event, decisionId } = claimed
       await this.#step(claimed, async ({ user }, listeners) => {
         const ignored = await this.#timed(() =>
-          runPlainHandler({ ctx, tx: user, listeners, closing: [] }, plain),
+          runPlainHandler({ ctx, tx: user, listeners }, plain),
         )
         const kind = ignored === null ? 'handled' : 'ignored'
         const reason = ignored ?? `handled ${event.eventType}`
@@ -249,9 +241,4 @@ export class BatchSteps {
   #settle(row: ClaimedRow, outcome: Outcome, poison = false): void {
     this.results.settled.push({ row, outcome: linkedOutcome(outcome), waits: [], poison })
   }
-}
-
-/** The ready rows that writing a part removes. */
-export function rowsOf({ settled, retried, asking }: WorkedBatch): ClaimedRow[] {
-  return [...settled, ...retried, ...asking].map((each) => each.row)
 }

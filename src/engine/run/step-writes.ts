@@ -12,9 +12,7 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Registry } from '../../workflow/registry.ts'
 import { BatchOutdated } from '../batch-failure.ts'
-import type { ClaimedRow } from '../claim/claim.ts'
-import type { WorkedBatch } from '../decide/decided-batch.ts'
-import type { Settled } from '../write/outcome-parts.ts'
+import type { ClaimedRow, Settled, WorkedBatch } from '../shared/batch-data.ts'
 import type { Savepoints, Step } from './savepoints.ts'
 
 /** What only a batch's last write handles. */

@@ -2,23 +2,22 @@
  * The upkeep of what is not finished. Every sweep is a few statements that any number of workers may
  * run at once: rows are taken with SKIP LOCKED, and deleting a row is the token.
  */
-import { storedPriority } from '../../inbox/wake-parts.ts'
 import type { Limits } from '../../core/limits.ts'
+import { storedPriority, wakeParts } from '../../inbox/wake-parts.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { customerKind } from '../../ledger/link-customer.ts'
 import type { Database, Executor, Row, Statement } from '../../postgres/executor.ts'
-import type { InboxEvent } from '../../workflow/event.ts'
-import { emptyOutcome } from '../../workflow/outcome.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { waitFinding, type CoveredWaits } from './wait-finding.ts'
-import { notGathered } from '../fetch/fetch-parts.ts'
-import { deadBatch, sourceText } from '../decide/decided-batch.ts'
-import { identifyRow, type SourceColumns } from '../claim/read-claimed.ts'
-import type { SourceLookup } from '../../config/sources.ts'
-import type { SourceName } from '../../workflow/order.ts'
-import { wakeParts } from '../../inbox/wake-parts.ts'
 import { runParts } from '../../postgres/write-parts.ts'
+import type { SourceLookup } from '../../providers/known-source.ts'
+import type { InboxEvent } from '../../workflow/event.ts'
+import type { SourceName } from '../../workflow/order.ts'
 import { deadOutcome } from '../../workflow/orderless-outcome.ts'
+import { emptyOutcome } from '../../workflow/outcome.ts'
+import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
+import { notGathered } from '../write/fetch-parts.ts'
+import { deadBatch, sourceText } from '../write/ledger-parts.ts'
+import { waitFinding, type CoveredWaits } from './wait-finding.ts'
 
 /** What sweeping needs. */
 export interface SweepContext {

@@ -1,6 +1,6 @@
 /** Tells what became of each event, after the commit that made it so. */
 import type { Signals } from '../../core/signals.ts'
-import type { Settled } from './outcome-parts.ts'
+import type { Settled } from '../shared/batch-data.ts'
 
 /** Emits one signal an event, if anybody listens, and one for the operations that were recorded. */
 export function emitOutcomes(signals: Signals, settled: readonly Settled[]): void {

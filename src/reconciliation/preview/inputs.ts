@@ -2,7 +2,7 @@
  * Supplies what previewed events would otherwise fetch or read. A mirror gets the listed record in place
  * of a response. That is only a hint: the real decision uses a fetch of its own.
  */
-import { customersFor } from '../../engine/decide/customers-for.ts'
+import { customersFor } from '../../engine/decide/customer-links.ts'
 import type { Executor, Database } from '../../postgres/executor.ts'
 import {
   lookEvent,

@@ -2,13 +2,8 @@
  * Shows what events would do if they were decided now. It uses the worker's routing and fold on copies of
  * the orders, in a read-only transaction.
  */
-import { isBeyond } from '../../engine/decide/batch-judgements.ts'
-import {
-  foldClaims,
-  routeEvents,
-  type DecideContext,
-  type LoadedBatch,
-} from '../../engine/decide/decide.ts'
+import { foldClaims, isBeyond, routeEvents } from '../../engine/decide/route-and-fold.ts'
+import type { DecideContext, LoadedBatch } from '../../engine/decide/route-and-fold.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { freezeJson } from '../../workflow/any-event.ts'

@@ -7,11 +7,12 @@ import { freezeJson } from '../../workflow/any-event.ts'
 import type { Answered, ClaimInputs } from '../../workflow/gathering.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
-import { lookedAtBy, withCustomers } from '../../engine/decide/evidence.ts'
+import { lookedAtBy } from '../../engine/decide/evidence.ts'
+import { withCustomers } from '../../engine/decide/customer-links.ts'
 import { looks } from '../../workflow/resolve-event.ts'
 import { EventFailure } from '../../engine/batch-failure.ts'
 import type { RecordedStep } from './dry-run-compare.ts'
-import type { EventReading } from '../../engine/claim/read-claimed.ts'
+import type { EventReading } from '../../engine/shared/stored-events.ts'
 
 /** An answer as it is kept. */
 export interface KeptAnswer extends Answered {

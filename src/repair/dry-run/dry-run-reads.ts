@@ -5,7 +5,7 @@
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import { ownSource } from '../../inbox/own-event.ts'
-import { eventOf, type EventReading, type StoredEvent } from '../../engine/claim/read-claimed.ts'
+import { eventOf, type EventReading, type StoredEvent } from '../../engine/shared/stored-events.ts'
 
 /** The decisions that were made since a moment, as they stood when the dry run began. */
 export interface HistoryWindow {

@@ -2,19 +2,19 @@
  * Which order each event of history belongs to under the present code, and what deciding it there comes
  * to. Names that only the present code teaches are remembered from slice to slice.
  */
-import { foldClaims, routeEvents, type DecideContext } from '../../engine/decide/decide.ts'
+import { foldClaims, isBeyond, routeEvents } from '../../engine/decide/route-and-fold.ts'
+import type { DecideContext } from '../../engine/decide/route-and-fold.ts'
 import type { PaymentKey } from '../../ledger/ledger.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { printable } from '../../workflow/checked-text.ts'
 import { isFinal } from '../../workflow/outcome.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
-import { isBeyond } from '../../engine/decide/batch-judgements.ts'
 import { AppliedAnswers, withCustomer } from './dry-run-answers.ts'
 import type { OrderFacts } from './dry-run-facts.ts'
 import type { Fold } from './dry-run-order.ts'
 import { payersOf, type HistoricEvent } from './dry-run-reads.ts'
 import type { BoundNames, Payers } from '../../workflow/plan-batch.ts'
-import type { EventReading } from '../../engine/claim/read-claimed.ts'
+import type { EventReading } from '../../engine/shared/stored-events.ts'
 
 /** What a dry run needs of the other parts. Nothing of it writes. */
 export interface DryRunContext extends DecideContext {

@@ -4,7 +4,7 @@ import { Ledger } from '../../ledger/ledger.ts'
 import { createOutboxPort } from '../../outbox/outbox-port.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/schema/migrate.ts'
-import { contentOf } from '../../engine/claim/content.ts'
+import { contentOf } from '../../engine/shared/stored-events.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { sourceLookup } from '../../config/sources.ts'
 

@@ -8,7 +8,7 @@ import {
   lockClaimed,
   routeEvents,
   type DecideContext,
-} from '../../engine/decide/decide.ts'
+} from '../../engine/decide/route-and-fold.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Folded, FoldInput } from './ports.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
@@ -21,7 +21,7 @@ import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { createRegistry, type Registry } from '../../workflow/registry.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
-import { customersFor } from '../../engine/decide/customers-for.ts'
+import { customersFor } from '../../engine/decide/customer-links.ts'
 import type { ConfiguredSource } from '../../config/options.ts'
 import { sourceLookup } from '../../config/sources.ts'
 

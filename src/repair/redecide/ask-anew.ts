@@ -8,13 +8,9 @@ import type { Executor } from '../../postgres/executor.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
-import {
-  lookedAtBy,
-  readAnswers,
-  withCustomers,
-  type Look,
-  type LookedAt,
-} from '../../engine/decide/evidence.ts'
+import { lookedAtBy, readAnswers } from '../../engine/decide/evidence.ts'
+import { withCustomers } from '../../engine/decide/customer-links.ts'
+import type { Look, LookedAt } from '../../engine/shared/fetch-targets.ts'
 import { EventFailure } from '../../engine/batch-failure.ts'
 import type { WorkContext } from '../../engine/batch.ts'
 

@@ -7,7 +7,7 @@ import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import { findReplayable, type RecordedDecision } from '../replay/replay-lookup.ts'
-import { eventOf, type EventReading, type StoredEvent } from '../../engine/claim/read-claimed.ts'
+import { eventOf, type EventReading, type StoredEvent } from '../../engine/shared/stored-events.ts'
 import { ownSource } from '../../inbox/own-event.ts'
 
 /** An event that can be decided anew. */

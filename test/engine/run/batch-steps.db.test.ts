@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { handle, PermanentError } from 'hookledger'
-import { Pacing } from '../../../src/engine/claim/batch-size.ts'
+import { Pacing } from '../../../src/engine/schedule/batch-size.ts'
 import { runBatch } from '../../../src/engine/recover-batch.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { defer } from '../../../src/workflow/decision.ts'

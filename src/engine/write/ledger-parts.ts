@@ -6,56 +6,11 @@ import type { LedgerBatch } from '../../ledger/batch.ts'
 import type { FoundDiscrepancy } from '../../ledger/findings.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
-import { nameKey, type OrderLedger, type SourceName } from '../../workflow/order.ts'
+import type { FindingKind } from '../../workflow/finding-kinds.ts'
+import { nameKey, type SourceName } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
-import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
-import type { Look } from './evidence.ts'
-import type { Asking } from '../fetch/fetch-parts.ts'
-import { resolvedKinds } from './batch-judgements.ts'
-import type { Retried, Settled } from '../write/outcome-parts.ts'
-import { namesOf, type BoundNames } from '../../workflow/plan-batch.ts'
-
-/** An event that would write a new order or name; those of one group wait for the same. */
-export interface UnopenedEvent {
-  readonly key: bigint
-  readonly group: string
-}
-
-/** Whether an event would write a name that is not there yet: its own, or the one that it waits for. */
-export function unboundOf(resolved: Resolved, bound: BoundNames): readonly UnopenedEvent[] {
-  const { event } = resolved
-  const names = namesOf([resolved])
-    .map(nameKey)
-    .filter((each) => !bound.has(each))
-  const [first] = names
-  if (first === undefined) return []
-  return [{ key: event.key, group: resolved.kind === 'claim' ? resolved.orderId : first }]
-}
-
-/** The claims of a batch whose orders it holds. */
-export interface LockedClaims {
-  readonly before: ReadonlyMap<string, OrderLedger>
-  readonly ready: readonly Claim[]
-  readonly unopened: readonly UnopenedEvent[]
-}
-
-/** What a batch decided, before any of it is written. */
-export interface DecidedBatch {
-  readonly settled: readonly Settled[]
-  readonly retried: readonly Retried[]
-  readonly before: ReadonlyMap<string, OrderLedger>
-  readonly after: ReadonlyMap<string, OrderLedger>
-  readonly unopened: readonly UnopenedEvent[]
-  readonly bound: BoundNames
-}
-
-/** The same, where some of its events look at their provider. */
-export interface WorkedBatch extends DecidedBatch {
-  /** What waits for an answer from now on. */
-  readonly asking: readonly Asking[]
-  /** What was looked at, by the event's key. */
-  readonly looks: ReadonlyMap<bigint, Look>
-}
+import type { DecidedBatch, Settled } from '../shared/batch-data.ts'
+import { staysOverdue } from './inbox-parts.ts'
 
 /** A name, and the order that it is of. */
 export interface LearnedName extends SourceName {
@@ -154,4 +109,12 @@ function endedFindings(each: Settled, ledger: Ledger): string[] {
       ledger.findingId(kind, outcome.settlesUnder ?? source, `order:${outcome.orderId}`),
     ),
   ]
+}
+
+/** Which findings about an event end with its new outcome: whatever it is now, it is no longer that. */
+export function resolvedKinds(each: Settled): readonly FindingKind[] {
+  if (!each.row.overdue) return []
+  if (each.outcome.kind === 'dead') return ['wait_overdue']
+  if (each.outcome.kind === 'deferred' && staysOverdue(each)) return []
+  return ['wait_overdue', 'dead_event']
 }

@@ -1,23 +1,10 @@
 /** Runs the lookups and projections of built-in workflows, each once for all its events. */
-import type { Executor, Statement } from '../../postgres/executor.ts'
-import { NotYet, type BuiltInSql, type LookupPurpose } from '../../workflow/built-in.ts'
-import type { OrderLedger } from '../../workflow/order.ts'
-import type { Outcome } from '../../workflow/outcome.ts'
-import type { Registry } from '../../workflow/registry.ts'
+import type { Executor } from '../../postgres/executor.ts'
+import { NotYet, type LookupPurpose } from '../../workflow/built-in.ts'
 import { looks, type Claim } from '../../workflow/resolve-event.ts'
-import { notesOf } from './event-notes.ts'
-
-/** A lookup has failed and needs a fix. Its events wait, and the rest of the batch runs again. */
-export class LookupFailure extends Error {
-  readonly keys: readonly bigint[]
-  readonly wait: NotYet
-
-  constructor(keys: readonly bigint[], wait: NotYet) {
-    super(wait.message)
-    this.keys = keys
-    this.wait = wait
-  }
-}
+import { LookupFailure } from '../batch-failure.ts'
+import { sqlOf } from '../shared/batch-data.ts'
+import { notesOf } from '../shared/event-notes.ts'
 
 /** Adds each lookup's result to its claim, and drops the claims that are left to another worker. */
 export async function withLookups(
@@ -59,28 +46,4 @@ export async function withLookups(
 function isReady(claim: Claim): boolean {
   if (!looks(claim) || (claim.inputs?.mirror ?? claim.inputs?.gather) !== undefined) return true
   return claim.candidate.handler.shortcut?.applies(claim.body) === true
-}
-
-/** Runs after the ledger's write. Workflows in shadow mode project nothing. */
-export async function runProjections(
-  tx: Executor,
-  settled: readonly { readonly outcome: Outcome }[],
-  registry: Registry,
-  orders: ReadonlyMap<string, OrderLedger>,
-): Promise<void> {
-  for (const { name, builtIn, shadowOf } of registry.workflows.values()) {
-    const projection = builtIn?.projection
-    if (projection === undefined || shadowOf !== undefined) continue
-    const decided = settled.flatMap(({ outcome }) => {
-      const order = orders.get(outcome.orderId ?? '')
-      return order?.workflow === name ? { outcome, order } : []
-    })
-    const changes = decided.filter(({ outcome }) => outcome.effects.length > 0)
-    if (changes.length > 0) await projection.project(sqlOf(projection.schema, tx), changes)
-    if (decided.length > 0) await projection.projectEvery?.(sqlOf(projection.schema, tx), decided)
-  }
-}
-
-function sqlOf(schema: string, tx: Executor): BuiltInSql {
-  return { schema, query: (statement) => tx.query(statement as Statement) }
 }

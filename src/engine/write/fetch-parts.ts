@@ -3,25 +3,14 @@
  * and waits for a request that is numbered from now on; what was decided from an answer says so. Numbers
  * are compared under the locks of what is looked at, so that no request under way counts as one to come.
  */
-import { backoffMs } from '../../core/backoff.ts'
-import type { Limits } from '../../core/limits.ts'
 import { priority } from '../../core/priority.ts'
 import { storedPriority } from '../../inbox/wake-parts.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { isFinal } from '../../workflow/outcome.ts'
-import type { Claim } from '../../workflow/resolve-event.ts'
-import { keyValues, lookKey, mostTries, type Look } from '../decide/evidence.ts'
-import type { ClaimedRow } from '../claim/claim.ts'
-import type { Retried, Settled } from '../write/outcome-parts.ts'
-
-/** An event that waits for an answer from now on. */
-export interface Asking {
-  readonly row: ClaimedRow
-  readonly claim: Claim
-  readonly look: Look
-}
+import type { Asking, Retried, Settled } from '../shared/batch-data.ts'
+import { keyValues, lookKey, mostTries, type Look } from '../shared/fetch-targets.ts'
 
 /** What events of a batch wait for, and what was looked at for those that were decided. */
 export interface AskWrites {
@@ -32,30 +21,6 @@ export interface AskWrites {
   readonly looks: ReadonlyMap<bigint, Look>
   /** The orders as the batch found them. */
   readonly before?: ReadonlyMap<string, OrderLedger>
-}
-
-/** Asks of a fold, parted: most ask again, and a gathering whose order moves again and again backs off. */
-export function partAsks(
-  asks: readonly Claim[],
-  rowOf: (claim: Claim) => ClaimedRow | undefined,
-  looked: ReadonlyMap<bigint, Look>,
-  limits: Pick<Limits, 'firstRetryMs' | 'maxRetryMs'>,
-): { readonly asking: readonly Asking[]; readonly retried: readonly Retried[] } {
-  const asking: Asking[] = []
-  const retried: Retried[] = []
-  for (const claim of asks) {
-    const row = rowOf(claim)
-    const look = looked.get(claim.event.key)
-    if (row === undefined || look === undefined) continue
-    const isMirror = claim.candidate.handler.mirror !== undefined
-    if (isMirror || (look.asked?.tries ?? 0) < mostTries) asking.push({ row, claim, look })
-    else {
-      const error = `the fetched data became stale ${mostTries + 1} times: order ${claim.orderId} changes faster than the provider responds`
-      const options = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
-      retried.push({ row, delayMs: backoffMs(row.attempts + 1, Math.random(), options), error })
-    }
-  }
-  return { asking, retried }
 }
 
 /** The parts; none where nothing was looked at. */

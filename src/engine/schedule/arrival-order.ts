@@ -3,16 +3,7 @@
  * scheduling only: queued events stay on the ready list, and row locks decide who runs them.
  */
 import type { Claim } from '../../workflow/resolve-event.ts'
-
-/** An event that a batch leaves for a later one without using an attempt. */
-export interface Postponed {
-  readonly key: bigint
-  readonly orderId: string | null
-  /** Its function is slow, so it needs a batch of its own. */
-  readonly alone?: boolean
-  /** It gave way in a lock conflict, and would wait for the same lock if it ran again at once. */
-  readonly contended?: boolean
-}
+import type { Postponed } from '../shared/batch-data.ts'
 
 /** One batch's place in the queue. */
 export interface Turn {

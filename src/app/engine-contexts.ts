@@ -11,12 +11,11 @@ import { createOutboxPort } from '../outbox/outbox-port.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import type { Installation } from '../postgres/schema/migrate.ts'
 import { userFunctionsOf } from '../runtime/user-functions.ts'
-import { ApiVersions } from './decide/api-versions.ts'
-import { contentOf } from './claim/content.ts'
-import { unaskedFindings } from './fetch/create-context.ts'
-import type { EventReading } from './claim/read-claimed.ts'
-import type { SweepContext } from './upkeep/sweep.ts'
-import type { WorkContext } from './batch.ts'
+import { ApiVersions } from '../engine/write/api-versions.ts'
+import { contentOf, type EventReading } from '../engine/shared/stored-events.ts'
+import { unaskedFindings } from '../engine/fetch/create-context.ts'
+import type { SweepContext } from '../engine/upkeep/sweep.ts'
+import type { WorkContext } from '../engine/batch.ts'
 
 /** The contexts of a worker. */
 export interface WorkContexts {

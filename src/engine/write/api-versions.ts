@@ -3,10 +3,10 @@
  * A process reports each once, in the commit of the first such event.
  */
 import type { FoundDiscrepancy } from '../../ledger/findings.ts'
+import type { VersionedSource } from '../../providers/known-source.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import type { FindingDraft, Outcome } from '../../workflow/outcome.ts'
-import type { Settled } from '../write/outcome-parts.ts'
-import type { VersionedSource } from '../../config/sources.ts'
+import type { Settled } from '../shared/batch-data.ts'
 
 /** More versions than any provider has; past it nothing more is told. */
 const mostVersions = 200

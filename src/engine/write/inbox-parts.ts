@@ -2,40 +2,12 @@
  * The inbox's part of a batch's one statement: ready rows go, and what is not finished gets the row
  * that says why. What waits for an order or a name that this batch changed becomes ready.
  */
-import type { TraceContext } from '../../core/tracing.ts'
+import { wakeParts } from '../../inbox/wake-parts.ts'
 import { customerName } from '../../ledger/link-customer.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
-import type { Outcome } from '../../workflow/outcome.ts'
-import type { Companion } from '../../workflow/resolve-event.ts'
-import type { ClaimedRow } from '../claim/claim.ts'
-import { waitedCustomers } from '../decide/customer-links.ts'
 import type { SourceName } from '../../workflow/order.ts'
-import { wakeParts } from '../../inbox/wake-parts.ts'
-
-/** An event with its outcome and the ready row it came from. */
-export interface Settled {
-  readonly row: ClaimedRow
-  readonly outcome: Outcome
-  /** What wakes it, where it is deferred. */
-  readonly waits: readonly SourceName[]
-  /** It is deferred for a name that is already bound, so the same commit wakes it. */
-  readonly isOutdated?: boolean
-  /** A handler to run with this decision. */
-  readonly companion?: Companion
-  /** It is dead, and a redelivery would fail in the same way. */
-  readonly poison?: boolean
-  /** Of the span that decided it; absent where traces are off. */
-  readonly trace?: TraceContext | null
-}
-
-/** An event to be tried again. */
-export interface Retried {
-  readonly row: ClaimedRow
-  readonly delayMs: number
-  readonly error: string
-  /** Nothing failed, so no attempt is counted. */
-  readonly isWait?: true
-}
+import { waitedCustomers } from '../shared/batch-data.ts'
+import type { ClaimedRow, Retried, Settled } from '../shared/batch-data.ts'
 
 /** What the inbox writes for one batch. */
 export interface InboxWrites {
@@ -132,20 +104,6 @@ function waitsPart(s: string, settled: readonly Settled[]): WritePart | null {
       rows.map((row) => row.key),
     ],
   }
-}
-
-/** Everything that wakes a deferred event: its names that are not bound yet, and every change of its order. */
-export function waitedNames(
-  outcome: Outcome,
-  isBound: (name: SourceName) => boolean,
-): SourceName[] {
-  const { wait, event } = outcome
-  if (wait === null) return []
-  const names: SourceName[] = wait.names
-    .map((name) => ({ sourceId: event.sourceId, kind: name.kind, value: name.value }))
-    .filter((name) => !isBound(name))
-  if (wait.orderId !== null) names.push({ sourceId: 0, kind: 'order', value: wait.orderId })
-  return names
 }
 
 function ignoredPart(s: string, settled: readonly Settled[]): WritePart | null {

@@ -1,0 +1,121 @@
+/** Runs the functions of a decision: each new effect's `apply` or `reverse`, and then the workflow's `changed`. */
+import { conditionalFindings, type FoundDiscrepancy } from '../../ledger/findings.ts'
+import { executorFrom, type Executor, type Statement } from '../../postgres/executor.ts'
+import { functionOf, hasEffectSql, stateFunction } from '../../workflow/effect-functions.ts'
+import { operationsOf, viewEffects } from '../../workflow/fold-context.ts'
+import { reversedSuffix, type LedgerEffect, type OrderLedger } from '../../workflow/order.ts'
+import type { Outcome } from '../../workflow/outcome.ts'
+import type { EndListener } from '../../workflow/transaction-client.ts'
+import type { ApplyInput } from '../../workflow/workflow.ts'
+import { runProjections } from '../write/write.ts'
+import { runOne, type FunctionContext, type FunctionScope } from './user-functions.ts'
+
+/** A statement, or a finding with the SQL condition under which it opens. */
+export type Closer =
+  | { readonly text: string; readonly orderId: string }
+  | (FoundDiscrepancy & { readonly condition: string })
+
+/** Runs `apply` once for each effect that this batch newly inserted, in the order of the decisions. */
+export async function applyEffects(
+  scope: FunctionScope & { readonly closing: Closer[] },
+  outcome: Outcome,
+  ledger: OrderLedger | undefined,
+): Promise<void> {
+  const { registry, addOperation } = scope.ctx
+  const ahead: (string | Statement)[] = []
+  const tx = executorFrom((statement) =>
+    scope.tx.execute(ahead.length === 0 ? statement : { ...statement, before: ahead.splice(0) }),
+  )
+  const state = ledger?.state ?? ''
+  const order = { id: outcome.orderId ?? '', subject: ledger?.subject ?? null, state }
+  for (const effect of outcome.effects) {
+    const run = functionOf(registry, outcome.workflow, effect)
+    if (run === undefined) continue
+    await runOne({ ...scope, tx }, outcome.event.key, async (db) => {
+      await run({
+        db: db.client,
+        onCommit: db.onCommit,
+        ledger,
+        event: outcome.event,
+        beforeCommit: (text) => void scope.closing.push({ text, orderId: order.id }),
+        flagIf: (condition, draft) =>
+          void scope.closing.push({
+            condition,
+            draft,
+            source: '',
+            orderId: order.id,
+            eventKey: outcome.event.key,
+          }),
+        order: { ...order },
+        effect: viewOf(effect, ledger),
+        state,
+        send: (operation, whileStates) =>
+          db.guarded((on) => addOperation(on, operation, whileStates)),
+        ahead: (statement) => void ahead.push(statement as string | Statement),
+      })
+      if (ahead.length > 0) await db.client.query('select')
+    })
+  }
+  const changed = stateFunction(registry, outcome)
+  if (changed === undefined) return
+  await runOne(scope, outcome.event.key, async (db) =>
+    changed({ db: db.client, onCommit: db.onCommit, order, from: outcome.from ?? '' }),
+  )
+}
+
+/** Call it after the last function and the last write of the ledger. They travel with the commit. */
+export async function runClosers(
+  { ledger }: FunctionContext,
+  tx: Executor,
+  closers: readonly Closer[],
+): Promise<void> {
+  const later = (error: unknown): unknown => error
+  const statements = closers.filter((each) => 'text' in each)
+  for (const text of new Set(statements.map((each) => each.text))) {
+    const ids = statements.flatMap((each) => (each.text === text ? each.orderId : []))
+    await tx.query({ text, values: [[...new Set(ids)]], repeated: true, later })
+  }
+  const flags = closers.filter((each) => 'condition' in each)
+  for (const condition of new Set(flags.map((each) => each.condition))) {
+    const part = ledger.findingsPart(flags.filter((each) => each.condition === condition))
+    if (part !== null) await tx.query({ ...conditionalFindings(part, condition), later })
+  }
+}
+
+/** Runs the projections and functions of a decision outside a batch. A failure must end the transaction. */
+export async function runEffectSql(
+  ctx: FunctionContext,
+  tx: Executor,
+  outcome: Outcome,
+  orders: ReadonlyMap<string, OrderLedger>,
+): Promise<void> {
+  await runProjections(tx, [{ outcome }], ctx.registry, orders)
+  if (!hasEffectSql(ctx.registry, outcome)) return
+  await tx.query({ text: userPlannerSetup })
+  const listeners: EndListener[] = []
+  tx.onEnd?.((ending) => ctx.functions.notify(outcome.event.key, listeners, ending))
+  const closing: Closer[] = []
+  await applyEffects({ ctx, tx, listeners, closing }, outcome, orders.get(outcome.orderId ?? ''))
+  await runClosers(ctx, tx, closing)
+}
+
+/** The effect as `apply` sees it; a reversal is shown as the effect that it reverses. */
+function viewOf(effect: LedgerEffect, order: OrderLedger | undefined): ApplyInput['effect'] {
+  const operations = order?.operations ?? []
+  if (!effect.type.endsWith(reversedSuffix)) {
+    return Object.freeze({
+      ...effect,
+      reversed: false,
+      operations: operationsOf(effect, operations),
+    })
+  }
+  const type = effect.type.slice(0, -reversedSuffix.length)
+  const original = viewEffects(order?.effects ?? [], operations).find(
+    (each) => each.type === type && each.reference === effect.reference,
+  )
+  return original ?? Object.freeze({ ...effect, type, reversed: true, operations: [] })
+}
+
+/** Puts the planner's settings back before users' own SQL runs in the same transaction. */
+const userPlannerSetup =
+  'set local enable_seqscan = on; set local enable_bitmapscan = on; set local enable_hashjoin = on; set local enable_mergejoin = on; set local max_parallel_workers_per_gather to default'

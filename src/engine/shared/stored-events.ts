@@ -1,0 +1,79 @@
+/** Stored bodies as deciding sees them: readable, or with the reason why not. */
+import type { KnownSource, SourceLookup } from '../../providers/known-source.ts'
+import { readStoredBody } from '../../providers/stored-body.ts'
+import { operationOfKey } from '../../workflow/caused-by.ts'
+import type { EventContent, InboxEvent } from '../../workflow/event.ts'
+
+const unreadable = {
+  not_utf8: 'unreadable: the body is not UTF-8',
+  not_json: 'unreadable: the body is not JSON',
+  not_object: 'unreadable: the body is not a JSON object',
+  too_deep: 'unreadable: the body is nested too deep',
+  too_many_keys: 'unreadable: the body has too many keys',
+} as const
+
+/** Reads a stored body within the limits of nesting and of keys. */
+export function contentOf(
+  bytes: Uint8Array,
+  limits: { readonly jsonDepth: number; readonly jsonKeys: number },
+): EventContent {
+  const read = readStoredBody(bytes, { depth: limits.jsonDepth, keys: limits.jsonKeys })
+  if (!read.ok) return { readable: false, reason: unreadable[read.reason] }
+  return { readable: true, value: read.value }
+}
+
+/** What reading events needs besides the database. */
+export interface EventReading {
+  readonly sources: SourceLookup
+  /** Parses stored bytes; never throws. */
+  readonly parse: (bytes: Uint8Array) => EventContent
+}
+
+/** The columns of `sources` that name a source. */
+export interface SourceColumns {
+  readonly provider: string
+  readonly provider_account: string
+  readonly environment: string
+}
+
+/** What the source in a row is to the configuration. */
+export function identifyRow(lookup: SourceLookup, row: SourceColumns): KnownSource {
+  const { provider, provider_account: account, environment } = row
+  return lookup.identify({ provider, account, environment })
+}
+
+/** An event's row, whoever reads it: times in milliseconds since 1970, as text. */
+export interface StoredEvent {
+  readonly source_id: number | string
+  readonly event_id: string
+  readonly event_type: string
+  readonly via: string
+  readonly received_ms: string
+  readonly occurred_ms: string | null
+}
+
+/** The event of a row as deciding takes it: the one place that says what is synthetic and what caused it. */
+export function eventOf(
+  key: bigint,
+  row: StoredEvent,
+  { identity, accountAllowed, requestKey, unusable }: KnownSource,
+  content: EventContent,
+): InboxEvent {
+  const reason = content.readable ? unusable?.(row.event_type) : undefined
+  return {
+    key,
+    sourceId: Number(row.source_id),
+    source: identity,
+    accountAllowed,
+    eventId: row.event_id,
+    eventType: row.event_type,
+    receivedAt: new Date(Number(row.received_ms)),
+    occurredAt: row.occurred_ms === null ? null : new Date(Number(row.occurred_ms)),
+    synthetic: row.via !== 'webhook' && row.via !== 'app',
+    causedBy:
+      requestKey !== undefined && content.readable
+        ? operationOfKey(requestKey(content.value))
+        : null,
+    content: reason === undefined ? content : { readable: false, reason },
+  }
+}
