@@ -66,7 +66,7 @@ export function backgroundJobs(
 }
 
 /** Rescues events that nothing would wake, and runs retention. */
-async function upkeep(work: WorkContext): Promise<boolean> {
+async function upkeep(work: WorkContexts['work']): Promise<boolean> {
   const { db, signals, limits } = work
   // Stored first, so that a run that outlasts an invocation is not started by every later one.
   await db.query({ text: `update ${db.schema}retention set ran_at = now()` })

@@ -1,4 +1,5 @@
 /** Builds what batches and sweeps work with from one configuration. */
+import type { ReleaseContext } from '../engine/fetch/stranded-events.ts'
 import type { ResolvedConfig } from '../config/options.ts'
 import { sourceLookup, versionedSources } from '../config/sources.ts'
 import type { Signals } from '../core/signals.ts'
@@ -19,7 +20,7 @@ import type { WorkContext } from '../engine/batch.ts'
 
 /** The contexts of a worker. */
 export interface WorkContexts {
-  readonly work: WorkContext
+  readonly work: WorkContext & ReleaseContext
   readonly sweep: SweepContext
 }
 

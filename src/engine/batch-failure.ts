@@ -1,6 +1,4 @@
-/**
- * Why a batch was rolled back, and what that means for its events.
- */
+/** Classifies the errors of a batch and of its events. */
 import { isMarkedAsBusy } from '../postgres/busy-lock.ts'
 import { HookledgerError, isPermanent, RetryAfter } from '../core/errors.ts'
 import { backoffMs } from '../core/backoff.ts'
@@ -8,7 +6,7 @@ import type { Limits } from '../core/limits.ts'
 import { classify, describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
 import { NotYet } from '../workflow/built-in.ts'
 
-/** The SQL or the function of one known event failed: the others can go on without it. */
+/** The SQL or function of one known event failed, so the others can continue without it. */
 export class EventFailure extends Error {
   readonly key: bigint
 
@@ -19,7 +17,7 @@ export class EventFailure extends Error {
   }
 }
 
-/** Something was written meanwhile that decides differently: the batch is read and decided again. */
+/** A concurrent write has changed what the batch read, so it must decide again. */
 export class BatchOutdated extends Error {
   constructor() {
     super('the ledger changed under the batch')
@@ -62,7 +60,7 @@ export function remedyOf(error: unknown): BatchRemedy {
 
 /** What becomes of an event whose own function or SQL failed. */
 export type EventVerdict =
-  /** `poison`: only an operator may try it again; a redelivery brings the same input. */
+  /** `poison`: only an operator may retry it, because a redelivery brings the same input. */
   | { readonly dead: true; readonly reason: string; readonly poison?: true }
   | {
       readonly dead: false
@@ -95,12 +93,12 @@ export function judgeEventFailure(
   return {
     dead: false,
     delayMs:
-      askedDelay(error, limits.maxRetryMs) ?? backoffMs(failures + 1, Math.random(), options),
+      requestedDelay(error, limits.maxRetryMs) ?? backoffMs(failures + 1, Math.random(), options),
     error: message,
   }
 }
 
-/** Anything can be thrown, also what throws when it is looked at: that must not fail the batch around it. */
+/** Even reading a thrown value can throw, and that must not fail the batch. */
 function readable(thrown: unknown): { readonly error: unknown; readonly message: string } {
   try {
     isPermanent(thrown)
@@ -110,16 +108,13 @@ function readable(thrown: unknown): { readonly error: unknown; readonly message:
   }
 }
 
-/** The delay that the user's code asked for; null where it asked for none, or for something else than a number. */
-function askedDelay(error: unknown, mostMs: number): number | null {
+/** The delay of a valid `RetryAfter`, or null. */
+function requestedDelay(error: unknown, maxMs: number): number | null {
   if (!(error instanceof RetryAfter) || !Number.isFinite(error.delayMs)) return null
-  return Math.min(Math.max(error.delayMs, 0), mostMs)
+  return Math.min(Math.max(error.delayMs, 0), maxMs)
 }
 
-/**
- * Whether the same input can never be written. A key that is taken, or not there yet, is not: another
- * transaction may free it or bring it.
- */
+/** Whether the same input can never be written. Another transaction may still resolve a key conflict. */
 function isHopeless(error: unknown): boolean {
   return (
     isSql(error) &&
@@ -132,10 +127,7 @@ function isSql(error: unknown): boolean {
   return sqlstateOf(error) !== undefined
 }
 
-/**
- * What may be stored of an error: a database error without its details, a message of ours or of the
- * user's cut short. Users are told not to put bodies into messages.
- */
+/** The text to store. It omits a database error's details, which may quote values. */
 function describe(error: unknown): string {
   if (isSql(error)) return describeDatabaseError(error)
   if (error instanceof Error)
@@ -161,4 +153,16 @@ export class LookupFailure extends Error {
     this.keys = keys
     this.wait = wait
   }
+}
+
+/** A lock timeout, too many connections and a starting server are never the fault of an event. */
+const crowded: ReadonlySet<string> = new Set(['55P03', '53300', '57P03'])
+
+/** Whether an error that outlasts all reruns may come from one event, such as a trigger that fails at COMMIT. */
+export function mayBeOneEvent(error: unknown): boolean {
+  const state = sqlstateOf(error)
+  const isRefusal = state !== undefined && !crowded.has(state) && classify(error) === 'retry'
+  // These come from a bug, never from a connection.
+  const isFault = error instanceof TypeError || error instanceof RangeError
+  return isRefusal || isFault
 }

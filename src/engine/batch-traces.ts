@@ -1,10 +1,10 @@
-/** What a batch tells of itself where traces are on: read and made beside the work, and never in its way. */
+/** The spans of a batch, if tracing is on. */
 import type { BatchTrace, TraceContext, Tracing } from '../core/tracing.ts'
 import type { Executor } from '../postgres/executor.ts'
 import type { InboxEvent } from '../workflow/event.ts'
-import type { ClaimedEvent, Settled, WorkedBatch } from './shared/batch-data.ts'
+import type { ClaimedEvent, Settled, DecidedBatch } from './shared/batch-data.ts'
 
-/** What is known of a batch while it runs. */
+/** The tracer of one transaction. */
 export class BatchTracer {
   readonly #undone = new Set<bigint>()
   readonly #tracing: Tracing
@@ -18,8 +18,9 @@ export class BatchTracer {
     this.#tracing = tracing
   }
 
-  /** Its events were read: the contexts that were stored with them. */
+  /** Reads the trace contexts that were stored with the events. The spans end with `tx`. */
   async read(schema: string, tx: Executor, open: readonly ClaimedEvent[]): Promise<void> {
+    tx.onEnd?.((end) => this.#spans?.end(end === 'committed' ? null : 'rolled_back', this.#undone))
     this.#events = new Map(open.map(({ event }) => [event.key, event]))
     const rows = await tx.query<{ key: string; trace: string }>({
       text: `select e.event_key::text as key, e.trace from unnest($1::bigint[]) as k(event_key)
@@ -33,8 +34,8 @@ export class BatchTracer {
     this.#readAt = Date.now()
   }
 
-  /** What was decided, before it is written. */
-  decided({ settled, retried, asking }: WorkedBatch): void {
+  /** Starts the spans. Call it before the write, which stores their contexts with the operations. */
+  decided({ settled, retried, fetching }: DecidedBatch): void {
     const traced = (
       key: bigint,
       outcome: string,
@@ -53,32 +54,26 @@ export class BatchTracer {
           traced(row.key, kind, orderId, kind === 'dead' ? 'dead' : null),
         ),
         ...retried.flatMap(({ row }) => traced(row.key, 'retried', null, 'retried')),
-        ...asking.flatMap(({ row }) => traced(row.key, 'asked', null, null)),
+        ...fetching.flatMap(({ row }) => traced(row.key, 'asked', null, null)),
       ],
       { claimedAt: this.#claimedAt, readAt: this.#readAt, decidedAt: Date.now() },
     )
   }
 
   /** Marks the planned events that none of the written parts contains as rolled back. */
-  written(plan: WorkedBatch, parts: readonly WorkedBatch[]): void {
-    const kept = new Set(parts.flatMap((part) => [...part.settled, ...part.asking]))
-    for (const each of [...plan.settled, ...plan.asking])
+  written(plan: DecidedBatch, parts: readonly DecidedBatch[]): void {
+    const kept = new Set(parts.flatMap((part) => [...part.settled, ...part.fetching]))
+    for (const each of [...plan.settled, ...plan.fetching])
       if (!kept.has(each)) this.#undone.add(each.row.key)
   }
 
-  /** Of the span that decided an event. */
+  /** The context of the span that decided an event. */
   contextOf(key: bigint): TraceContext | null {
     return this.#spans?.contextOf(key) ?? null
   }
 
-  /** What was settled, with the spans that decided it: for the log. */
-  traced(settled: readonly Settled[]): readonly Settled[] {
+  /** Adds each event's trace context, for the log. */
+  traced(settled: readonly Settled[]): Settled[] {
     return settled.map((each) => ({ ...each, trace: this.contextOf(each.row.key) }))
-  }
-
-  /** The batch is committed, or rolled back. */
-  end(error: 'rolled_back' | null): void {
-    this.#spans?.end(error, this.#undone)
-    this.#spans = null
   }
 }

@@ -1,253 +1,214 @@
 /**
- * Runs a batch to its end: what made it fail is taken out, and the rest goes on. A failing batch is
- * split until the bad event is alone; a lock that somebody else holds is yielded to at once.
+ * Runs a batch again after its whole transaction has rolled back, without the cause. If the cause is unknown,
+ * the batch is halved until the failing event is alone. A function that throws or hangs rolls back only its own
+ * savepoint (`run/steps.ts`), and `upkeep/crashed-batches.ts` handles one that ends the process.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { classify, sqlstateOf } from '../postgres/sqlstate.ts'
-import { linkedOutcome } from '../workflow/caused-by.ts'
-import { deadOutcome } from '../workflow/orderless-outcome.ts'
-import { judgeEventFailure, LookupFailure, remedyOf, type EventFailure } from './batch-failure.ts'
-import { workBatch, type BatchMode, type BatchReport, type WorkContext } from './batch.ts'
-import type { Selection } from './claim/claim.ts'
-import { BatchRow } from './claim/crash-marker.ts'
-import { readClaimed } from './claim/read-claimed.ts'
-import type { UnopenedEvent } from './shared/batch-data.ts'
-import { notGathered } from './write/fetch-parts.ts'
-import { inboxParts } from './write/inbox-parts.ts'
-import { deadBatch } from './write/ledger-parts.ts'
+import type { Database } from '../postgres/executor.ts'
+import { LookupFailure, mayBeOneEvent, remedyOf, type EventFailure } from './batch-failure.ts'
+import type { BatchReport, RunReport } from './batch-report.ts'
+import { workBatch, type WorkContext } from './batch.ts'
+import { withClaimed } from './claim/claim.ts'
+import type { BatchMode } from './decide/decide.ts'
+import type { Selection, UnopenedEvent } from './shared/batch-data.ts'
+import { writeFailure } from './write/write.ts'
 
-/** The most times one batch is run again for the same keys before the loop backs off. */
+/** How often the same events are run again before the loop backs off. */
 const maxReruns = 6
+/** How long part of a batch waits for a lock on which the whole has timed out, in milliseconds. */
+const shortLockTimeoutMs = 50
+const firstMode: BatchMode = { openNew: true, checkPayers: false }
 
-/** Collects what the parts of one claim came to. */
-export interface RunReport {
-  readonly settled: BatchReport['settled'][number][]
-  /** Keys that were looked at, so that the scan can go on after them. */
-  readonly claimed: bigint[]
-  /** Keys that wait for an answer of the provider from now on. */
-  readonly asked: bigint[]
-  /** Keys that stay on the ready list, and why they should not be claimed again at once. */
-  readonly left: bigint[]
-  readonly cooling: bigint[]
-  /** The error of each event that failed and will be retried. */
-  readonly retried: string[]
+/** One run of a selection. All attempts of a claim add to the same report. */
+interface Attempt {
+  readonly ctx: WorkContext
+  readonly report: RunReport
+  readonly selection: Selection
+  readonly mode: BatchMode
+  readonly reruns: number
 }
 
-/**
- * Claims and runs one selection; throws only what no other run can mend now. `onClaimed` is told the
- * keys as soon as they are locked.
- */
+/** Processes a selection, and throws only if another run would not help. `onClaimed` receives the locked keys. */
 export async function runBatch(
   ctx: WorkContext,
   selection: Selection,
   onClaimed: (keys: readonly bigint[]) => void = () => {},
 ): Promise<RunReport> {
-  const report = emptyReport()
   // Without a scan to hand them to, postponed events run here.
   const postponed: bigint[] = []
   const turn: WorkContext['turn'] = ctx.turn ?? {
     admit: (claims) => Promise.resolve(claims),
     postpone: ({ key }) => void postponed.push(key),
   }
-  await runSelection({ ...ctx, turn, onClaimed }, selection, wholeMode, report, 0)
-  while (postponed.length > 0) {
-    const keys = postponed.splice(0)
-    await runSelection({ ...ctx, turn }, { kind: 'these', keys }, wholeMode, report, 0)
-  }
-  return report
+  const first = firstAttempt({ ...ctx, turn, onClaimed }, selection)
+  await run(first)
+  while (postponed.length > 0)
+    await run({ ...first, ctx: { ...ctx, turn }, selection: these(postponed.splice(0)) })
+  return first.report
 }
 
-/** Runs the suspect that is longest due, alone. One that cannot run now makes room for the next. */
+/** Runs the suspect that has been due longest, alone. If it cannot run now, it makes room for the next. */
 export async function runSuspect(ctx: WorkContext): Promise<RunReport> {
-  const report = emptyReport()
-  const seen: bigint[] = []
+  const claimed: bigint[] = []
+  const first = firstAttempt(recordingClaims(ctx, claimed), { kind: 'suspect' })
   try {
-    await runSelection(withWatch(ctx, seen), { kind: 'suspect' }, wholeMode, report, 0)
-    await putOff(ctx, report.left)
+    await run(first)
+    await delaySuspects(ctx.db, first.report.left)
   } catch (error) {
-    await putOff(ctx, seen).catch(() => {})
+    await delaySuspects(ctx.db, claimed).catch(() => {})
     throw error
   }
-  return report
+  return first.report
 }
 
-/** Tries one event again that had to wait for somebody; patience is short, since nothing else goes on meanwhile. */
+/** Retries an event that has timed out on a lock, and waits only briefly this time. */
 export async function runCooled(ctx: WorkContext, key: bigint): Promise<RunReport> {
-  const report = emptyReport()
-  await runGroups(ctx, [[key]], report)
-  return report
+  const first = firstAttempt(ctx, these([key]))
+  await runGroups(first, [[key]])
+  return first.report
 }
 
-const wholeMode: BatchMode = { openNew: true, checkPayers: false }
-
-/** How long a part of a batch waits for a lock that made the whole of it wait in vain, in milliseconds. */
-const partLockTimeoutMs = 50
-
-function emptyReport(): RunReport {
-  return { settled: [], claimed: [], asked: [], left: [], cooling: [], retried: [] }
+function firstAttempt(ctx: WorkContext, selection: Selection): Attempt {
+  const report = { settled: [], claimed: [], asked: [], left: [], cooling: [], retried: [] }
+  return { ctx, report, selection, mode: firstMode, reruns: 0 }
 }
 
-async function putOff(ctx: WorkContext, keys: readonly bigint[]): Promise<void> {
-  if (keys.length === 0) return
-  await ctx.db.query({
-    text: `update ${ctx.db.schema}inbox_suspects set due_at = now() + interval '2 seconds' where event_key = any ($1::bigint[])`,
-    values: [keys.map(String)],
-  })
-}
-
-async function runSelection(
-  ctx: WorkContext,
-  selection: Selection,
-  mode: BatchMode,
-  report: RunReport,
-  reruns: number,
-): Promise<void> {
-  const seen: bigint[] = []
+async function run(attempt: Attempt): Promise<void> {
+  const { ctx, selection, mode } = attempt
+  const claimed: bigint[] = []
   try {
-    const done = await workBatch(withWatch(ctx, seen), selection, mode)
-    report.settled.push(...done.settled)
-    report.retried.push(...done.retried.map(({ error }) => error))
-    report.asked.push(...done.asked)
-    report.claimed.push(...done.claimed)
-    report.left.push(...done.left)
-    if (selection.kind !== 'suspect') await runGroups(ctx, grouped(done.unopened), report)
+    const done = await workBatch(recordingClaims(ctx, claimed), selection, mode)
+    if (done === null) return
+    collect(attempt, done)
+    attempt.report.claimed.push(...done.claimed)
+    if (selection.kind !== 'suspect') await runGroups(attempt, grouped(done.unopened))
   } catch (error) {
-    const failed = keysOf(selection, seen)
-    if (reruns < maxReruns) await remedy(ctx, error, failed, mode, report, reruns)
-    else if (mayBeOneEvent(error)) await split(ctx, error, failed, mode, report, reruns)
+    const failed = { ...attempt, selection: narrowed(selection, claimed) }
+    if (attempt.reruns < maxReruns) await recover(failed, error)
+    else if (mayBeOneEvent(error)) await split(failed, error)
     else throw error
   }
 }
 
-/** The keys that a failed run had claimed; its selection may have been "the next ones". */
-function keysOf(selection: Selection, seen: readonly bigint[]): Selection {
-  const [first] = seen
-  if (first === undefined) return selection
-  return selection.kind === 'suspect'
-    ? { kind: 'suspect', key: first }
-    : { kind: 'these', keys: [...seen] }
-}
-
-async function remedy(
-  ctx: WorkContext,
-  error: unknown,
-  selection: Selection,
-  mode: BatchMode,
-  report: RunReport,
-  reruns: number,
-): Promise<void> {
-  const again = (next: Selection, nextMode: BatchMode = mode): Promise<void> =>
-    runSelection(ctx, next, nextMode, report, reruns + 1)
+async function recover(failed: Attempt, error: unknown): Promise<void> {
+  const { ctx, selection, mode, reruns } = failed
+  const keys = keysOf(selection)
+  const again = (changes: Partial<BatchMode>, next = selection): Promise<void> =>
+    run({ ...failed, selection: next, mode: { ...mode, ...changes }, reruns: reruns + 1 })
   if (error instanceof LookupFailure) {
     ctx.signals.emit('worker.loop.failed', { loop: 'lookup', message: error.message })
     ctx.onLookupFailed?.(error.message)
     const waits = error.keys.map((key) => [key, error.wait] as const)
-    return again(selection, { ...mode, broken: new Map([...(mode.broken ?? []), ...waits]) })
+    return again({ broken: new Map([...(mode.broken ?? []), ...waits]) })
   }
   switch (remedyOf(error)) {
     case 'without_event': {
       const { key, cause } = error as EventFailure
-      await failEvent(ctx, selection, key, cause, report)
-      if (selection.kind !== 'these') return
-      const others = selection.keys.filter((each) => each !== key)
-      if (others.length === 0) return
-      // a batch full of failing events would otherwise be run as often as it has events
-      if (reruns < 3) return again({ kind: 'these', keys: others })
-      for (const other of others) await runGroups(ctx, [[other]], report)
+      await failEvent(failed, key, cause)
+      const others = keys.filter((each) => each !== key)
+      if (others.length > 0 && reruns < 3) return again({}, these(others))
+      // A batch full of failing events would otherwise run once for each of them.
+      for (const other of others) await runGroups(failed, [[other]])
       return
     }
     case 'decide_again':
-      return again(selection, { ...mode, checkPayers: true })
-    case 'without_new_orders':
-      if (mode.openNew) return again(selection, { ...mode, openNew: false })
-      // not an order that would be opened: a name, or the row of an order that the app is opening
-      if (selection.kind === 'these')
-        return runGroups(
-          ctx,
-          selection.keys.map((key) => [key]),
-          report,
-        )
-      report.left.push(
-        ...(selection.kind === 'suspect' && selection.key !== undefined ? [selection.key] : []),
-      )
-      return
+      return again({ checkPayers: true })
+    case 'without_new_orders': {
+      if (mode.openNew) return again({ openNew: false })
+      if (selection.kind === 'suspect') return void failed.report.left.push(...keys)
+      // The lock is not that of a new order, so any event may be the one that waits.
+      const singles = keys.map((key) => [key])
+      return runGroups(failed, singles)
+    }
     case 'run_again':
       await sleep(10 * 2 ** reruns * (0.5 + Math.random()))
-      return again(selection)
+      return again({})
     case 'split':
-      return split(ctx, error, selection, mode, report, reruns)
+      return split(failed, error)
     default:
       throw error
   }
 }
 
-/** Somebody else's lock, no free connection, a server that starts: no event is to blame. */
-const crowded: ReadonlySet<string> = new Set(['55P03', '53300', '57P03'])
-
-/**
- * What failed as often as it may, and always as something that another run can mend: it may be one of
- * the events after all (a trigger of the app's that refuses at COMMIT), and the others need not wait for
- * it. Where nothing answers, there is nothing to part.
- */
-function mayBeOneEvent(error: unknown): boolean {
-  const state = sqlstateOf(error)
-  const isRefusal = state !== undefined && !crowded.has(state) && classify(error) === 'retry'
-  // a fault of code: of what it was given, no connection throws these
-  const isFault = error instanceof TypeError || error instanceof RangeError
-  return isRefusal || isFault
+async function split(failed: Attempt, error: unknown): Promise<void> {
+  const keys = keysOf(failed.selection)
+  if (keys[0] === undefined) throw error
+  if (keys.length === 1) return failEvent(failed, keys[0], error)
+  // Halving does not count as a rerun, so it can go as deep as it must.
+  for (const half of halves(keys))
+    await run({ ...failed, selection: these(half), reruns: Math.min(failed.reruns, 1) })
 }
 
-async function split(
-  ctx: WorkContext,
-  error: unknown,
-  selection: Selection,
-  mode: BatchMode,
-  report: RunReport,
-  reruns: number,
-): Promise<void> {
-  if (selection.kind === 'suspect' && selection.key !== undefined)
-    return failEvent(ctx, selection, selection.key, error, report)
-  if (selection.kind !== 'these') throw error
-  const { keys } = selection
-  const [only] = keys
-  if (keys.length === 1 && only !== undefined) return failEvent(ctx, selection, only, error, report)
-  const middle = Math.ceil(keys.length / 2)
-  for (const half of [keys.slice(0, middle), keys.slice(middle)]) {
-    // halving is not repeating: it may go as deep as it must
-    await runSelection(ctx, { kind: 'these', keys: half }, mode, report, Math.min(reruns, 1))
-  }
-}
-
-/**
- * Runs groups of events in as few batches as can be. Where one has to wait for somebody, the others are
- * parted from it by halves; the group that is left alone with its wait cools down.
- */
-async function runGroups(
-  ctx: WorkContext,
-  groups: readonly (readonly bigint[])[],
-  report: RunReport,
-): Promise<void> {
+/** Runs the groups together, and halves them at a lock timeout. A group that times out alone cools down. */
+async function runGroups(from: Attempt, groups: readonly (readonly bigint[])[]): Promise<void> {
   if (groups.length === 0) return
-  const { limits } = ctx
-  const hasty = {
-    ...ctx,
-    limits: { ...limits, lockTimeoutMs: Math.min(limits.lockTimeoutMs, partLockTimeoutMs) },
-  }
-  const selection: Selection = { kind: 'these', keys: groups.flat() }
+  const { ctx, report } = from
+  const lockTimeoutMs = Math.min(ctx.limits.lockTimeoutMs, shortLockTimeoutMs)
+  const limits = { ...ctx.limits, lockTimeoutMs }
+  const selection = these(groups.flat())
   try {
-    const done = await workBatch(hasty, selection, wholeMode)
-    report.settled.push(...done.settled)
-    report.retried.push(...done.retried.map(({ error }) => error))
-    report.asked.push(...done.asked)
-    report.left.push(...done.left)
+    const done = await workBatch({ ...ctx, limits }, selection, firstMode)
+    if (done !== null) collect(from, done)
   } catch (error) {
     if (remedyOf(error) !== 'without_new_orders')
-      return remedy(ctx, error, selection, wholeMode, report, 0)
-    if (groups.length === 1) return void report.cooling.push(...selection.keys)
-    const middle = Math.ceil(groups.length / 2)
-    await runGroups(ctx, groups.slice(0, middle), report)
-    await runGroups(ctx, groups.slice(middle), report)
+      return recover({ ctx, report, selection, mode: firstMode, reruns: 0 }, error)
+    if (groups.length === 1) report.cooling.push(...groups.flat())
+    else for (const half of halves(groups)) await runGroups(from, half)
   }
+}
+
+/** Records the failure in a new transaction, unless another worker has taken or finished the event. */
+async function failEvent(failed: Attempt, key: bigint, error: unknown): Promise<void> {
+  const { ctx, report } = failed
+  const selection = narrowed(failed.selection, [key])
+  const done = await withClaimed(ctx, selection, {}, async (tx, { open: [event] }) =>
+    event === undefined ? null : writeFailure(ctx, tx, selection, event, error),
+  )
+  if (done === null) return
+  report.settled.push(...done.settled)
+  report.retried.push(...done.retried.map((each) => each.error))
+}
+
+function collect({ ctx, report }: Attempt, done: BatchReport): void {
+  for (const event of done.postponed) ctx.turn?.postpone(event)
+  report.settled.push(...done.settled)
+  report.retried.push(...done.retried)
+  report.asked.push(...done.asked)
+  report.left.push(...done.left)
+}
+
+async function delaySuspects(db: Database, keys: readonly bigint[]): Promise<void> {
+  if (keys.length === 0) return
+  await db.query({
+    text: `update ${db.schema}inbox_suspects set due_at = now() + interval '2 seconds' where event_key = any ($1::bigint[])`,
+    values: [keys.map(String)],
+  })
+}
+
+function recordingClaims(ctx: WorkContext, claimed: bigint[]): WorkContext {
+  const onClaimed = (keys: readonly bigint[]): void => {
+    claimed.push(...keys)
+    ctx.onClaimed?.(keys)
+  }
+  return { ...ctx, onClaimed }
+}
+
+const these = (keys: readonly bigint[]): Selection => ({ kind: 'these', keys })
+
+/** Selects exactly these keys from the same table. Without keys, the selection stays as it is. */
+function narrowed(selection: Selection, keys: readonly bigint[]): Selection {
+  if (keys[0] === undefined) return selection
+  return selection.kind === 'suspect' ? { kind: 'suspect', key: keys[0] } : these(keys)
+}
+
+function keysOf(selection: Selection): readonly bigint[] {
+  if (selection.kind === 'these') return selection.keys
+  return selection.kind === 'suspect' && selection.key !== undefined ? [selection.key] : []
+}
+
+function halves<T>(items: readonly T[]): T[][] {
+  const middle = Math.ceil(items.length / 2)
+  return [items.slice(0, middle), items.slice(middle)]
 }
 
 /** Events of one order or name wait for the same transaction: they stay together. */
@@ -255,65 +216,4 @@ function grouped(events: readonly UnopenedEvent[]): bigint[][] {
   const groups = new Map<string, bigint[]>()
   for (const { key, group } of events) groups.set(group, [...(groups.get(group) ?? []), key])
   return [...groups.values()]
-}
-
-/** Records the failure of one event in a transaction of its own: tried again later, or dead. */
-async function failEvent(
-  ctx: WorkContext,
-  selection: Selection,
-  key: bigint,
-  error: unknown,
-  report: RunReport,
-): Promise<void> {
-  const { db, ledger, limits, worker, reading } = ctx
-  const own: Selection =
-    selection.kind === 'suspect' ? { kind: 'suspect', key } : { kind: 'these', keys: [key] }
-  let retried: string[] = []
-  const batch = new BatchRow(ctx)
-  const recording = db.transaction(
-    async (tx) => {
-      const [found] = await readClaimed(db, tx, batch.claimed, reading)
-      // another worker has it, or has finished it
-      if (found === undefined || found.finished) return []
-      const verdict = judgeEventFailure(error, found.row.attempts, limits)
-      const outcome = verdict.dead
-        ? linkedOutcome(deadOutcome(found.event, found.decisionId, verdict.reason))
-        : null
-      const settled = outcome === null ? [] : [{ row: found.row, outcome, waits: [] }]
-      retried = verdict.dead ? [] : [verdict.error]
-      const parts = inboxParts(db.schema, {
-        from: own.kind === 'suspect' ? 'inbox_suspects' : 'inbox_ready',
-        taken: [found.row],
-        settled,
-        retried: verdict.dead
-          ? []
-          : [{ row: found.row, delayMs: verdict.delayMs, error: verdict.error }],
-        defaultDeferralMs: limits.deferralMs,
-        operatorOnly: new Set(verdict.dead && verdict.poison === true ? [found.row.key] : []),
-        wakes: [],
-      })
-      if (verdict.dead) parts.push(notGathered(db.schema, [found.row.key.toString()]))
-      const died = outcome === null ? [] : [{ outcome, attempts: found.row.attempts + 1 }]
-      await ledger.apply(tx, deadBatch(died, worker, ledger), parts)
-      return settled
-    },
-    batch.claiming(own, worker, limits),
-  )
-  const dead = await recording.catch(async (failure: unknown) => {
-    await batch.unregister()
-    throw failure
-  })
-  report.settled.push(...dead)
-  report.retried.push(...retried)
-}
-
-/** Remembers which keys a run claimed, for the run after it, should it fail. */
-function withWatch(ctx: WorkContext, seen: bigint[]): WorkContext {
-  return {
-    ...ctx,
-    onClaimed: (keys) => {
-      seen.push(...keys)
-      ctx.onClaimed?.(keys)
-    },
-  }
 }

@@ -1,13 +1,14 @@
 /** Work within a budget, for hosts with no long-lived worker: decides, sends, and looks after retention. */
 import type { Signals } from '../core/signals.ts'
 import { conditionsQuery } from '../postgres/conditions.ts'
-import type { Database } from '../postgres/executor.ts'
+import { withOptions, type Database, type TransactionOptions } from '../postgres/executor.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import type { Job } from '../runtime/jobs.ts'
 import { suspectCondition } from './claim/claim.ts'
 import { runDueJobs } from './upkeep/due-jobs.ts'
 import type { Gatherer } from './fetch/fetch.ts'
-import { runBatch, runSuspect, type RunReport } from './recover-batch.ts'
+import { runBatch, runSuspect } from './recover-batch.ts'
+import type { RunReport } from './batch-report.ts'
 import { createScan } from './schedule/scan.ts'
 import type { WorkContext } from './batch.ts'
 import type { Dispatcher } from '../outbox/dispatcher.ts'
@@ -65,11 +66,11 @@ export async function drainReceived(
     known = undefined
     return taken
   }
-  const thenRead: WorkContext['thenRead'] = () => {
+  const thenRead: TransactionOptions['thenRead'] = () => {
     known = undefined
     return { ...query.statement, onRows: (rows) => void (known = query.read(rows)) }
   }
-  const work = { ...parts.work, thenRead }
+  const work = { ...parts.work, db: withOptions(parts.work.db, { thenRead }) }
   const jobs = invocationJobs({ ...parts, work }).jobs.filter((job) => job.phase === undefined)
   const query = conditionsQuery(jobs.map(({ condition }) => condition))
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { priority } from '../core/priority.ts'
 import { dueConditions } from '../postgres/conditions.ts'
 import type { HandOver } from '../postgres/connection/hand-over.ts'
+import { withOptions } from '../postgres/executor.ts'
 import type { Poller } from '../postgres/poller.ts'
 import { createGate, type Gate } from '../runtime/gate.ts'
 import type { Job } from '../runtime/jobs.ts'
@@ -12,9 +13,10 @@ import { createLoop, type Loop } from '../runtime/loop.ts'
 import { within } from '../runtime/timeout.ts'
 import { hasUserSql } from '../workflow/effect-functions.ts'
 import { hasBilling } from '../workflow/registry.ts'
+import type { RunReport } from './batch-report.ts'
 import type { WorkContext } from './batch.ts'
 import { suspectCondition } from './claim/claim.ts'
-import { runSuspect, type RunReport } from './recover-batch.ts'
+import { runSuspect } from './recover-batch.ts'
 import { Concurrency } from './schedule/concurrency.ts'
 import { createScan, type Scan } from './schedule/scan.ts'
 import { runPeriodic } from './upkeep/due-jobs.ts'
@@ -126,7 +128,7 @@ class SharedWork {
     onFull: () => void,
   ) {
     this.parts = parts
-    const work = { ...parts.work, handOver: parts.handOver }
+    const work = { ...parts.work, db: withOptions(parts.work.db, { handOver: parts.handOver }) }
     this.scan = createScan(work, onFull, hasUserSql(work.registry), options.hasUrgentLoop)
     this.#watch = options.watch
     const mayLimit = (): boolean => options.loops === undefined && this.scan.pacing.isNear

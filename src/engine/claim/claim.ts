@@ -1,44 +1,98 @@
 /**
- * Claims ready events by row locks that live as long as the transaction: no lease, no clock, no
- * zombie. A worker's scan goes round: each claim starts after the last key, so that events left behind
- * (their order is held by somebody else) do not stand in the way of those after them.
+ * Stage 1: locks ready events for one transaction.
+ *
+ * `for update skip locked` on an event's `inbox_ready` row is what keeps two workers from taking it. The lock
+ * ends with the transaction, so there is no lease to expire. A claim has two steps:
+ *
+ * - `claimStatement` selects the events, and their keys are committed to `inbox_batches` as a crash marker. The
+ *   marker reserves nothing: another worker may lock its events first, and then runs them instead.
+ * - The batch's transaction calls `open_batch` (sql/inbox.sql), which deletes the marker and takes the locks
+ *   that count. If the process dies, the marker reappears, and `upkeep/crashed-batches.ts` finds it.
  */
-import type { Priority } from '../../core/priority.ts'
+import type { Limits } from '../../core/limits.ts'
 import type { Settings, Statement } from '../../postgres/executor.ts'
+import type { Database, Executor, TransactionOptions } from '../../postgres/executor.ts'
 import { keyedSettings } from '../../postgres/keyed-plans.ts'
+import { hasBilling, type Registry } from '../../workflow/registry.ts'
+import type { ClaimedBatch, Selection } from '../shared/batch-data.ts'
+import type { EventReading } from '../shared/stored-events.ts'
+import { claimedColumns, lockedEvent, readClaimed, type LockedEvent } from './read-claimed.ts'
+import { randomUUID } from 'node:crypto'
 
-/** What to claim: the next ones after a key, the most urgent in a range of classes, exactly these, or a suspect (the one longest due, or this). */
-export type Selection =
-  | {
-      readonly kind: 'next'
-      readonly after: bigint
-      readonly limit: number
-      readonly except?: readonly bigint[]
-    }
-  | {
-      readonly kind: 'ranked'
-      readonly from: Priority
-      readonly to: Priority
-      readonly limit: number
-      readonly except: readonly bigint[]
-    }
-  | { readonly kind: 'these'; readonly keys: readonly bigint[] }
-  | { readonly kind: 'suspect'; readonly key?: bigint }
+/** What claiming needs. */
+export interface ClaimContext {
+  readonly db: Database
+  readonly reading: EventReading
+  readonly registry: Registry
+  readonly limits: Limits
+  /** Names this worker in crash markers. */
+  readonly worker: string
+}
 
-/**
- * Settings of a claiming transaction, sent together with BEGIN. The lock timeout is shorter than the
- * server's deadlock_timeout, so that a worker always yields; plans of keyed access stay what they are
- * whatever the statistics say.
- */
-export function claimSettings(limits: {
-  readonly lockTimeoutMs: number
-  readonly statementTimeoutMs: number
-}): Settings {
-  return {
-    lock_timeout: Math.trunc(limits.lockTimeoutMs),
-    statement_timeout: Math.trunc(limits.statementTimeoutMs),
-    ...keyedSettings,
+interface ClaimHooks extends Pick<TransactionOptions, 'beforeCommit' | 'afterCommit'> {
+  /** Receives the keys as soon as any are locked. */
+  readonly onClaimed?: ((keys: readonly bigint[]) => void) | undefined
+}
+
+/** Runs `work` in a transaction that has locked the selected events. Returns null if there are none. */
+export async function withClaimed<T>(
+  ctx: ClaimContext,
+  selection: Selection,
+  { onClaimed, ...hooks }: ClaimHooks,
+  work: (tx: Executor, claimed: ClaimedBatch) => Promise<T>,
+): Promise<T | null> {
+  const { db } = ctx
+  const marker = randomUUID()
+  const deleteMarker = `delete from ${db.schema}inbox_batches where batch_id =`
+  let locked: readonly LockedEvent[] = []
+  const readAndWork = async (tx: Executor): Promise<T | null> => {
+    if (locked.length === 0) return null
+    const rows = locked.map(({ row }) => row)
+    onClaimed?.(rows.map(({ key }) => key))
+    const open = await readClaimed(db, tx, locked, ctx.reading)
+    const openRows = new Set(open.map(({ row }) => row))
+    return work(tx, { selection, rows, open, finished: rows.filter((row) => !openRows.has(row)) })
   }
+  try {
+    return await db.transaction(readAndWork, {
+      ...hooks,
+      opening: markAndLock(ctx, selection, marker),
+      onSetup: (rows) => void (locked = rows.map(lockedEvent)),
+      // A rollback restores the marker, which would look like a crash.
+      afterRollback: `${deleteMarker} '${marker}'`,
+    })
+  } catch (error) {
+    // The connection may be lost. If this fails too, the events become suspects, which is slower but safe.
+    await db.query({ text: `${deleteMarker} $1`, values: [marker] }).catch(() => {})
+    throw error
+  }
+}
+
+const genericPlans = { plan_cache_mode: 'force_generic_plan' }
+
+/** The two steps. The marker needs no flush, because a server that loses it has also ended the batch. */
+function markAndLock(
+  { db: { schema }, reading, registry, limits, worker }: ClaimContext,
+  selection: Selection,
+  marker: string,
+): NonNullable<TransactionOptions['opening']> {
+  // The reads of `orders` take longer to plan than to run. Billing's large batches are worth their own plans.
+  const keepsPlans =
+    !hasBilling(registry) &&
+    [...registry.workflows.values()].some(({ builtIn }) => builtIn?.feature === 'orders')
+  const settings = { ...claimSettings(limits), ...(keepsPlans && genericPlans) }
+  const { text, values = [], repeated = false } = claimStatement(schema, selection)
+  const mark = `insert into ${schema}inbox_batches (batch_id, event_keys, alone, worker)
+    select $${values.length + 1}::uuid, array_agg(event_key), ${selection.kind === 'suspect'}, $${values.length + 2}::text
+    from (${text}) c having count(*) > 0`
+  const lock = `select ${claimedColumns(schema, reading)} from ${schema}open_batch($1::uuid) b`
+  return [
+    {
+      settings: { ...settings, ...genericPlans },
+      statement: { text: mark, values: [...values, marker, worker], repeated, isPublic: true },
+    },
+    { settings, statement: { text: lock, values: [marker], repeated: true, isPublic: true } },
+  ]
 }
 
 /** Locks the selection and returns its keys. Exported so that its plan can be asserted. */
@@ -70,6 +124,18 @@ export function claimStatement(schema: string, selection: Selection): Statement 
         ]
   const text = `select event_key from ${schema}inbox_ready where ${which as string} for update skip locked`
   return { text, values, repeated: true }
+}
+
+/** The lock timeout is shorter than `deadlock_timeout`, so that a worker yields before the app has to. */
+export function claimSettings(limits: {
+  readonly lockTimeoutMs: number
+  readonly statementTimeoutMs: number
+}): Settings {
+  return {
+    lock_timeout: Math.trunc(limits.lockTimeoutMs),
+    statement_timeout: Math.trunc(limits.statementTimeoutMs),
+    ...keyedSettings,
+  }
 }
 
 /** SQL for whether an event of a crashed batch is due to run alone. */

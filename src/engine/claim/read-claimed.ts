@@ -45,7 +45,7 @@ export function lockedEvent(given: Row): LockedEvent {
   return { row, stored, body }
 }
 
-/** The events in the same order, with their bodies and an id for each one's decision. */
+/** The unfinished events in the same order, with their bodies and an id for each one's decision. */
 export async function readClaimed(
   db: Database,
   tx: Executor,
@@ -58,12 +58,11 @@ export async function readClaimed(
   const claimed: ClaimedEvent[] = []
   for (const { row, stored, body: small } of found) {
     const source = sources.get(Number(stored.source_id))
-    if (source === undefined) continue
+    if (source === undefined || stored.finished === 'true') continue
     const body = small ?? bodies.get(stored.event_key)
     claimed.push({
       row,
       event: eventOf(row.key, stored, source, body === undefined ? expired : reading.parse(body)),
-      finished: stored.finished === 'true',
       decisionId: BigInt(stored.decision_id),
     })
   }

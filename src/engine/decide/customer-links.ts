@@ -2,7 +2,6 @@
  * Which subject a provider's customer is. A wait for a link and the link itself write the same row, so that
  * the two cannot miss each other; what is read here is under the orders' locks, as everything decided from is.
  */
-import { isPseudonym } from '../../core/recorded-text.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import type { LookupPurpose } from '../../workflow/built-in.ts'
@@ -10,10 +9,9 @@ import { keyText } from '../../workflow/checked-text.ts'
 import type { FoldFailure } from '../../workflow/fold.ts'
 import type { LinkedCustomer } from '../../workflow/gathering.ts'
 import type { Customer } from '../../workflow/order.ts'
-import type { Outcome } from '../../workflow/outcome.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
-import { BatchOutdated, EventFailure } from '../batch-failure.ts'
-import { waitedCustomers } from '../shared/batch-data.ts'
+import { EventFailure } from '../batch-failure.ts'
+import { customerKey, distinctCustomers } from '../shared/batch-data.ts'
 import { withLookups } from './lookups.ts'
 
 /**
@@ -27,32 +25,6 @@ export function customerOf({ event, body, candidate, inputs }: Claim): Customer 
   const id = customer({ event: body, current: inputs?.mirror?.current })
   if (id === null || id === undefined) return null
   return { sourceId: event.sourceId, id: keyText(id, 'id of the customer') }
-}
-
-/**
- * Writes the rows that a link will be written to, for events that wait for it. Whoever links one of them
- * meanwhile has committed before this returns, or waits for this transaction and sees the waits then.
- *
- * @throws BatchOutdated where one was linked since it was read: nothing would wake its event
- */
-export async function awaitCustomers(
-  db: Database,
-  tx: Executor,
-  outcomes: readonly Outcome[],
-): Promise<void> {
-  const customers = distinctOf(outcomes.flatMap(waitedCustomers))
-  if (customers.length === 0) return
-  // sorted by the full key, so that two batches do not meet crosswise; every row is locked, new or not
-  const rows = await tx.query<{ subject: string | null }>({
-    text: `insert into ${db.schema}customer_links as l (source_id, customer_id)
-      select * from unnest($1::integer[], $2::text[]) as w(source_id, customer_id)
-      order by source_id, customer_id collate "C"
-      on conflict (source_id, customer_id) do update set subject = l.subject
-      returning subject`,
-    values: [customers.map((each) => each.sourceId), customers.map((each) => each.id)],
-  })
-  if (rows.some(({ subject }) => subject !== null && !isPseudonym(subject)))
-    throw new BatchOutdated()
 }
 
 /**
@@ -75,7 +47,7 @@ export async function readCustomerLinks(
   const subjects = await subjectsOf(db, tx, [...wanted.values()])
   return new Map(
     [...wanted].map(([claim, customer]) => {
-      const subject = subjects.get(keyOf(customer)) ?? null
+      const subject = subjects.get(customerKey(customer)) ?? null
       return [claim, Object.freeze({ id: customer.id, subject })]
     }),
   )
@@ -86,7 +58,7 @@ async function subjectsOf(
   tx: Executor,
   customers: readonly Customer[],
 ): Promise<ReadonlyMap<string, string>> {
-  const distinct = distinctOf(customers)
+  const distinct = distinctCustomers(customers)
   const rows = await tx.query<{ source_id: number; customer_id: string; subject: string }>({
     text: `select l.source_id, l.customer_id, ${presentSubject(db.schema, 'l.subject')} as subject
       from unnest($1::integer[], $2::text[]) as k(source_id, customer_id)
@@ -97,7 +69,7 @@ async function subjectsOf(
     values: [distinct.map((each) => each.sourceId), distinct.map((each) => each.id)],
   })
   return new Map(
-    rows.map((row) => [keyOf({ sourceId: row.source_id, id: row.customer_id }), row.subject]),
+    rows.map((row) => [customerKey({ sourceId: row.source_id, id: row.customer_id }), row.subject]),
   )
 }
 
@@ -107,14 +79,6 @@ function named(claim: Claim): Customer | null {
   } catch (error) {
     throw new EventFailure(claim.event.key, error)
   }
-}
-
-function distinctOf(customers: readonly Customer[]): Customer[] {
-  return [...new Map(customers.map((each) => [keyOf(each), each])).values()]
-}
-
-function keyOf({ sourceId, id }: Customer): string {
-  return `${sourceId}\u0000${id}`
 }
 
 /** The claims with the linked customers that their handlers name, and with their lookups. */

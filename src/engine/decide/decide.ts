@@ -1,17 +1,123 @@
-/** Decides the events of a batch. */
-import { backoffMs } from '../../core/backoff.ts'
+/**
+ * Stage 2: routes the claimed events to their orders, locks those orders, and decides in memory.
+ *
+ * The orders stay locked until the commit, and the app's checkout may be waiting for one. Until then:
+ *
+ * - Call no provider. An event that needs a fetch leaves the batch, and other calls go through the outbox.
+ * - Use no second connection. It could wait for this one's locks, and PostgreSQL would see no deadlock.
+ * - Take locks only in the order of ARCHITECTURE.md, sorted by key, and never without the lock timeout.
+ * - Emit no signal about a decision, because it may still roll back.
+ */
+import { reach } from '../../core/failpoints.ts'
 import type { Limits } from '../../core/limits.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { hasEffectSql } from '../../workflow/effect-functions.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
-import { nameKey, type SourceName } from '../../workflow/order.ts'
-import type { Outcome } from '../../workflow/outcome.ts'
+import { nameKey } from '../../workflow/order.ts'
 import { namesOf, type BoundNames } from '../../workflow/plan-batch.ts'
 import type { Registry } from '../../workflow/registry.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
-import type { Asking, ClaimedRow, Retried, UnopenedEvent } from '../shared/batch-data.ts'
-import { mostTries, type Look } from '../shared/fetch-targets.ts'
+import type { ClaimedBatch, UnopenedEvent } from '../shared/batch-data.ts'
+import type { ClaimedEvent, DecidedBatch } from '../shared/batch-data.ts'
+import type { EventReading } from '../shared/stored-events.ts'
+import { dueCompanions, withCompanion } from './companions.ts'
+import { moveEarly } from './early-events.ts'
+import { OrderLoader } from './lock-orders.ts'
+import { sortResults, withWaits, type ClaimedOf } from './outcomes.ts'
+import { foldClaims, routeEvents, type DecideContext, type LoadedBatch } from './route-and-fold.ts'
 
-/** Whether an event would write a name that is not there yet: its own, or the one that it waits for. */
-export function unboundOf(resolved: Resolved, bound: BoundNames): readonly UnopenedEvent[] {
+/** What deciding needs. */
+export interface DecideBatchContext extends DecideContext {
+  readonly db: Database
+  readonly limits: Limits
+  readonly reading: EventReading
+  /** Whether this process has the newest configuration. The result holds until the transaction ends. */
+  readonly mayIgnore: (tx: Executor) => Promise<boolean>
+  /** Holds back events that are behind an earlier event of their order in another batch. */
+  readonly turn?: { admit(claims: readonly Claim[]): Promise<readonly Claim[]> }
+}
+
+/** What a batch does differently after a failure. */
+export interface BatchMode {
+  /** False after a lock timeout. Events that would insert an order or a name then stay ready. */
+  readonly openNew: boolean
+  /** True after a conflicting write. The owners of payments are then read first, and nothing is guessed. */
+  readonly checkPayers: boolean
+  /** Events that must wait, because their lookup has failed. */
+  readonly broken?: ReadonlyMap<bigint, Error>
+}
+
+/** An event that is missing from the result stays on the ready list. */
+export async function decideBatch(
+  ctx: DecideBatchContext,
+  tx: Executor,
+  claimed: ClaimedBatch,
+  { openNew, checkPayers, broken }: BatchMode,
+): Promise<DecidedBatch> {
+  await reach('W1')
+  const { db, registry, limits } = ctx
+  const byEvent = new Map(claimed.open.map((each) => [each.event, each]))
+  const claimedOf: ClaimedOf = (event) => byEvent.get(event) as ClaimedEvent
+  const isOptimistic = claimed.rows.length === 1 && openNew && !checkPayers && broken === undefined
+  const loader = new OrderLoader(ctx, tx, openNew)
+
+  // Find each event's order, and set aside the events that cannot run in this batch.
+  const events = [...byEvent.keys()]
+  const [{ resolved, names, bound }] = await routeEvents(ctx, tx, [events], {
+    mayIgnore: events.some((event) => !isKnown(event, registry)) && (await ctx.mayIgnore(tx)),
+    meanwhile: isOptimistic ? (early) => loader.guess(early) : undefined,
+  })
+  const moved = await moveEarly(db.schema, tx, claimed.selection, resolved)
+  const staying = resolved.filter(({ event }) => !moved.has(event.key))
+  const unbound = openNew ? [] : staying.flatMap((each) => unboundOf(each, bound))
+  const unboundKeys = new Set(unbound.map(({ key }) => key))
+  const present = staying
+    .filter(({ event }) => !unboundKeys.has(event.key))
+    .map((each) => failedIf(each, broken?.get(each.event.key)))
+
+  // Lock the orders, and apply their events.
+  const loaded = await loader.load(present.filter((each) => each.kind === 'claim'))
+  const companions = await dueCompanions(db.schema, tx, present)
+  const input: LoadedBatch = {
+    claims: loaded.claims,
+    ledgers: loaded.before,
+    names,
+    decisionId: (event) => claimedOf(event).decisionId,
+    needsCheckpoint: (outcome) => companions.has(outcome.event) || hasEffectSql(registry, outcome),
+  }
+  const [folded] = await foldClaims(ctx, tx, [input], checkPayers ? undefined : null)
+
+  const { outcomes, retried, fetching } = sortResults(present, loaded, folded, claimedOf, limits)
+  const settled = await withWaits(ctx, tx, outcomes, bound, claimedOf)
+  await reach('W2')
+  return {
+    claimed,
+    settled: settled.map((each) => withCompanion(each, companions.get(each.outcome.event))),
+    retried,
+    fetching,
+    plain: present
+      .filter((each) => each.kind === 'plain')
+      .map((plain) => ({ claimed: claimedOf(plain.event), plain })),
+    unopened: [...unbound, ...loaded.unopened],
+    moved,
+    before: loaded.before,
+    after: folded.after,
+    checkpoints: folded.checkpoints,
+    bound,
+    fetches: loaded.fetches,
+    isOptimistic,
+  }
+}
+
+/** Whether the configuration has a handler or workflow for the event. */
+function isKnown({ source, accountAllowed, eventType }: InboxEvent, registry: Registry): boolean {
+  return (
+    accountAllowed && source.name !== null && registry.candidates(source.name, eventType) !== null
+  )
+}
+
+/** The event, if it would insert a name: its own, or one that it waits for. */
+function unboundOf(resolved: Resolved, bound: BoundNames): readonly UnopenedEvent[] {
   const { event } = resolved
   const names = namesOf([resolved])
     .map(nameKey)
@@ -21,62 +127,6 @@ export function unboundOf(resolved: Resolved, bound: BoundNames): readonly Unope
   return [{ key: event.key, group: resolved.kind === 'claim' ? resolved.orderId : first }]
 }
 
-/** Whether this process has something to say about an event of its environment. */
-export function isKnown(
-  { source, accountAllowed, eventType }: InboxEvent,
-  registry: Registry,
-): boolean {
-  return (
-    accountAllowed && source.name !== null && registry.candidates(source.name, eventType) !== null
-  )
-}
-
-/** Whether one of the names that an event waits for is such a one. */
-export function waitsFor({ event, wait }: Outcome, isSuch: (name: SourceName) => boolean): boolean {
-  return (wait?.names ?? []).some((name) =>
-    isSuch({ sourceId: event.sourceId, kind: name.kind, value: name.value }),
-  )
-}
-
-/** The event as failed with `error`, if there is one. */
-export function failedIf(resolved: Resolved, error: Error | undefined): Resolved {
+function failedIf(resolved: Resolved, error: Error | undefined): Resolved {
   return error === undefined ? resolved : { kind: 'failed', event: resolved.event, error }
-}
-
-/** Everything that wakes a deferred event: its names that are not bound yet, and every change of its order. */
-export function waitedNames(
-  outcome: Outcome,
-  isBound: (name: SourceName) => boolean,
-): SourceName[] {
-  const { wait, event } = outcome
-  if (wait === null) return []
-  const names: SourceName[] = wait.names
-    .map((name) => ({ sourceId: event.sourceId, kind: name.kind, value: name.value }))
-    .filter((name) => !isBound(name))
-  if (wait.orderId !== null) names.push({ sourceId: 0, kind: 'order', value: wait.orderId })
-  return names
-}
-
-/** Asks of a fold, parted: most ask again, and a gathering whose order moves again and again backs off. */
-export function partAsks(
-  asks: readonly Claim[],
-  rowOf: (claim: Claim) => ClaimedRow | undefined,
-  looked: ReadonlyMap<bigint, Look>,
-  limits: Pick<Limits, 'firstRetryMs' | 'maxRetryMs'>,
-): { readonly asking: readonly Asking[]; readonly retried: readonly Retried[] } {
-  const asking: Asking[] = []
-  const retried: Retried[] = []
-  for (const claim of asks) {
-    const row = rowOf(claim)
-    const look = looked.get(claim.event.key)
-    if (row === undefined || look === undefined) continue
-    const isMirror = claim.candidate.handler.mirror !== undefined
-    if (isMirror || (look.asked?.tries ?? 0) < mostTries) asking.push({ row, claim, look })
-    else {
-      const error = `the fetched data became stale ${mostTries + 1} times: order ${claim.orderId} changes faster than the provider responds`
-      const options = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
-      retried.push({ row, delayMs: backoffMs(row.attempts + 1, Math.random(), options), error })
-    }
-  }
-  return { asking, retried }
 }

@@ -5,8 +5,8 @@
 import { priority } from '../../core/priority.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { Resolved } from '../../workflow/resolve-event.ts'
-import type { Selection } from '../claim/claim.ts'
 import { isBilling } from '../../workflow/workflow.ts'
+import type { Selection } from '../shared/batch-data.ts'
 
 /** Moves such events of a full batch, and returns their keys. Each moves only once, and is deferred the next time. */
 export async function moveEarly(

@@ -10,20 +10,20 @@ import type { FoldFailure } from '../../workflow/fold.ts'
 import { gatheredEvent, type Answered, type ClaimInputs } from '../../workflow/gathering.ts'
 import { lookedObject } from '../../workflow/looked-object.ts'
 import { looks, type Claim } from '../../workflow/resolve-event.ts'
-import { keyValues, lookedAtOf, lookKey, mostTries } from '../shared/fetch-targets.ts'
-import type { LockedRow, Look, LookedAt } from '../shared/fetch-targets.ts'
+import { maxRefetches, targetColumns, targetKey, targetOfRow } from '../shared/fetch-targets.ts'
+import type { FetchState, FetchTarget, TargetRow } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 
 /** The claims of a batch with what was read for them. */
-export interface ReadAnswers {
+export interface ClaimsWithEvidence {
   readonly claims: readonly Claim[]
   readonly failures: readonly FoldFailure[]
   /** By the event's key: those that mirror or gather. */
-  readonly looks: ReadonlyMap<bigint, Look>
+  readonly fetches: ReadonlyMap<bigint, FetchState>
 }
 
 /** What the event of a claim looks at. Runs the workflow's `object`, whose errors it passes on. */
-export function lookedAtBy({ event, body, candidate, orderId }: Claim): LookedAt {
+export function targetOfClaim({ event, body, candidate, orderId }: Claim): FetchTarget {
   const { mirror } = candidate.handler
   if (mirror === undefined) {
     return {
@@ -41,26 +41,26 @@ export function lookedAtBy({ event, body, candidate, orderId }: Claim): LookedAt
  * Locks what the claims look at and reads the answers. The orders must be locked already, and nothing that
  * is missing is written: whoever asks writes it.
  */
-export async function readAnswers(
+export async function readEvidence(
   db: Database,
   tx: Executor,
   claims: readonly Claim[],
   reading: Pick<EventReading, 'parse'>,
   evidenceMs: number,
-): Promise<ReadAnswers> {
+): Promise<ClaimsWithEvidence> {
   const failures: FoldFailure[] = []
-  const wanted = new Map<Claim, LookedAt>()
+  const wanted = new Map<Claim, FetchTarget>()
   for (const claim of claims) {
     if (!looks(claim)) continue
     try {
-      wanted.set(claim, lookedAtBy(claim))
+      wanted.set(claim, targetOfClaim(claim))
     } catch (error) {
       failures.push({ claim, error })
     }
   }
   const states = await lockLookedAt(db, tx, wanted, evidenceMs)
   const seen = new Map<string, Content>()
-  const looked = new Map<bigint, Look>()
+  const fetches = new Map<bigint, FetchState>()
   const failed = new Set(failures.map((each) => each.claim))
   const given: Claim[] = []
   for (const claim of claims) {
@@ -69,11 +69,11 @@ export async function readAnswers(
       if (!failed.has(claim)) given.push(claim)
       continue
     }
-    const state = states.get(lookKey(at))
-    const look = { ...at, ...numbersOf(state, claim.event.key) }
-    looked.set(claim.event.key, look)
+    const state = states.get(targetKey(at))
+    const fetch = { ...at, ...numbersOf(state, claim.event.key) }
+    fetches.set(claim.event.key, fetch)
     const row = state?.number == null ? undefined : (state as EvidenceRow)
-    if (row === undefined || !isGood(look, row, claim)) {
+    if (row === undefined || !isGood(fetch, row, claim)) {
       given.push(claim)
       continue
     }
@@ -82,19 +82,19 @@ export async function readAnswers(
     if ('reason' in content) {
       const error = new PermanentError(`the provider's response is ${content.reason}`)
       failures.push({ claim, error })
-    } else given.push({ ...claim, inputs: inputsOf(claim, look, row, content.value) })
+    } else given.push({ ...claim, inputs: inputsOf(claim, fetch, row, content.value) })
   }
-  return { claims: given, failures, looks: looked }
+  return { claims: given, failures, fetches }
 }
 
 /** Whether this answer may be decided from: asked for after the event came, kept, and young enough. */
-function isGood({ asked, answered, applied }: Look, row: EvidenceRow, claim: Claim): boolean {
+function isGood({ asked, answered, applied }: FetchState, row: EvidenceRow, claim: Claim): boolean {
   if (asked === null || answered < asked.wanted || (row.is_found && row.body === null)) return false
   if (row.is_fresh) return true
   // a mirror's older answer is better than none for ever, and one that was decided from says nothing new anyway
   return (
     claim.candidate.handler.mirror !== undefined &&
-    (answered <= applied || asked.tries >= mostTries)
+    (answered <= applied || asked.tries >= maxRefetches)
   )
 }
 
@@ -106,7 +106,7 @@ function contentOf(row: EvidenceRow, { parse }: Pick<EventReading, 'parse'>): Co
   return content.readable ? { value: freezeJson(content.value['value']) } : content
 }
 
-function inputsOf(claim: Claim, look: Look, row: EvidenceRow, value: unknown): ClaimInputs {
+function inputsOf(claim: Claim, fetch: FetchState, row: EvidenceRow, value: unknown): ClaimInputs {
   const answered: Answered = {
     evidenceId: BigInt(row.evidence_id),
     number: BigInt(row.number),
@@ -117,15 +117,15 @@ function inputsOf(claim: Claim, look: Look, row: EvidenceRow, value: unknown): C
     const orderVersion = row.order_version === null ? null : BigInt(row.order_version)
     return { ...claim.inputs, gather: { ...answered, evidence: value, orderVersion } }
   }
-  const object = { kind: look.kind, value: look.objectId }
+  const object = { kind: fetch.kind, value: fetch.objectId }
   return {
     ...claim.inputs,
-    mirror: { ...answered, object, current: value ?? null, applied: look.applied },
+    mirror: { ...answered, object, current: value ?? null, applied: fetch.applied },
   }
 }
 
 /** The columns of the evidence are null unless an event has asked for this object and there is a response. */
-interface LookRow extends LockedRow, Omit<EvidenceRow, 'number'> {
+interface LookRow extends TargetRow, Omit<EvidenceRow, 'number'> {
   sent: string
   answered: string
   applied: string
@@ -134,7 +134,7 @@ interface LookRow extends LockedRow, Omit<EvidenceRow, 'number'> {
   number: string | null
 }
 
-function numbersOf(row: LookRow | undefined, key: bigint): Omit<Look, keyof LookedAt> {
+function numbersOf(row: LookRow | undefined, key: bigint): Omit<FetchState, keyof FetchTarget> {
   const asked = row?.asked?.[key.toString()]
   return {
     known: row !== undefined,
@@ -165,12 +165,12 @@ function lookedAtStatement(schema: string): string {
 async function lockLookedAt(
   db: Database,
   tx: Executor,
-  wanted: ReadonlyMap<Claim, LookedAt>,
+  wanted: ReadonlyMap<Claim, FetchTarget>,
   evidenceMs: number,
 ): Promise<Map<string, LookRow>> {
-  const objects = new Map<string, LookedAt & { readonly events: bigint[] }>()
+  const objects = new Map<string, FetchTarget & { readonly events: bigint[] }>()
   for (const [{ event }, at] of wanted) {
-    const key = lookKey(at)
+    const key = targetKey(at)
     const object = objects.get(key) ?? { ...at, events: [] }
     object.events.push(event.key)
     objects.set(key, object)
@@ -180,9 +180,13 @@ async function lockLookedAt(
   const rows = await tx.query<LookRow>({
     text: lookedAtStatement(db.schema),
     repeated: true,
-    values: [...keyValues(distinct), distinct.map((each) => `{${each.events.join()}}`), evidenceMs],
+    values: [
+      ...targetColumns(distinct),
+      distinct.map((each) => `{${each.events.join()}}`),
+      evidenceMs,
+    ],
   })
-  return new Map(rows.map((row) => [lookKey(lookedAtOf(row)), row]))
+  return new Map(rows.map((row) => [targetKey(targetOfRow(row)), row]))
 }
 
 interface EvidenceRow {

@@ -7,27 +7,31 @@ import type { OrderLedger } from '../../workflow/order.ts'
 import { settleAll } from '../../workflow/plan-batch.ts'
 import { looks, type Claim, type Resolved } from '../../workflow/resolve-event.ts'
 import { BatchOutdated } from '../batch-failure.ts'
-import type { Turn } from '../schedule/arrival-order.ts'
 import type { UnopenedEvent } from '../shared/batch-data.ts'
-import type { Look } from '../shared/fetch-targets.ts'
+import type { FetchState } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 import { withCustomers } from './customer-links.ts'
-import { readAnswers, type ReadAnswers } from './evidence.ts'
+import { readEvidence, type ClaimsWithEvidence } from './evidence.ts'
 import { isBeyond, lockClaimed, type DecideContext } from './route-and-fold.ts'
 
-/** What loading needs of the worker. */
-export interface LoadContext extends DecideContext {
+interface LoadContext extends DecideContext {
   readonly db: Database
   readonly limits: Limits
   readonly reading: EventReading
-  /** Orders this batch among the others of its process, and takes the events that it postpones. */
-  readonly turn?: Pick<Turn, 'admit' | 'postpone'>
+  readonly turn?: { admit(claims: readonly Claim[]): Promise<readonly Claim[]> }
 }
 
-type Loaded = Omit<LockedClaims, 'ready'> & ReadAnswers
+/** The claims of a batch whose orders it holds. */
+interface LockedClaims {
+  readonly before: ReadonlyMap<string, OrderLedger>
+  readonly ready: readonly Claim[]
+  readonly unopened: readonly UnopenedEvent[]
+}
+
+type Loaded = Omit<LockedClaims, 'ready'> & ClaimsWithEvidence
 
 /** The reads of one batch. */
-export class ClaimLoader {
+export class OrderLoader {
   readonly #ctx: LoadContext
   readonly #tx: Executor
   readonly #openNew: boolean
@@ -39,7 +43,7 @@ export class ClaimLoader {
     this.#openNew = openNew
   }
 
-  /** Starts to load a lone event's order in the round trip that reads its names, if they are unlikely to lead elsewhere. */
+  /** Starts to load a lone event's order without waiting for its names, which rarely lead to another order. */
   guess(resolved: readonly Resolved[]): void {
     const [guess] = settleAll(resolved, new Map()).resolved
     if (guess?.kind !== 'claim' || looks(guess) || !guess.event.accountAllowed) return
@@ -47,8 +51,8 @@ export class ClaimLoader {
     // An order that the app opens can need a second statement to lock it, which the other reads would overtake.
     if (opens !== 'event' || (resolved[0] !== guess && builtIn?.feature !== 'orders')) return
     const loading = this.#admit([guess]).then(async (claims) => {
-      const [locked, answers] = await Promise.all([this.#lock(claims), this.#answers(claims)])
-      return { ...locked, ...answers, ...(locked.ready.length === 0 && { claims: [] }) }
+      const [locked, inputs] = await Promise.all([this.#lock(claims), this.#inputs(claims)])
+      return { ...locked, ...inputs, ...(locked.ready.length === 0 && { claims: [] }) }
     })
     loading.catch(() => {})
     this.#early = { guess, loading }
@@ -58,7 +62,7 @@ export class ClaimLoader {
   async load(claims: readonly Claim[]): Promise<Loaded> {
     if (this.#early === undefined) {
       const locked = await this.#lock(await this.#admit(claims))
-      return { ...locked, ...(await this.#answers(locked.ready)) }
+      return { ...locked, ...(await this.#inputs(locked.ready)) }
     }
     const { guess, loading } = this.#early
     const loaded = await loading.catch((error: unknown) => {
@@ -77,8 +81,8 @@ export class ClaimLoader {
 
   /** Locks the batch's orders; events whose order another transaction has locked leave the batch. */
   async #lock(claims: readonly Claim[]): Promise<LockedClaims> {
-    // One that only the app opens is held by its key too: whoever opens it meanwhile waits for this
-    // batch, and sees then what waits for the order. It is discarded in the same commit.
+    // A missing order that only the app may open is inserted too, and discarded before the commit.
+    // A concurrent `openOrder` then waits for this batch, and sees the events that wait for the order.
     const { ledgers, held } = await lockClaimed(
       this.#ctx.ledger,
       this.#tx,
@@ -88,7 +92,6 @@ export class ClaimLoader {
     const unopened: UnopenedEvent[] = []
     const ready = claims.filter(({ orderId, candidate, event }) => {
       if (held.has(orderId) || isBeyond(candidate.workflow, ledgers.get(orderId))) return false
-      // an order that is missing would be inserted, or a placeholder for it
       if (this.#openNew || ledgers.has(orderId)) return true
       unopened.push({ key: event.key, group: orderId })
       return false
@@ -96,20 +99,13 @@ export class ClaimLoader {
     return { before: ledgers, ready, unopened }
   }
 
-  /** What the provider answered, for those that are decided from it: nothing at all for other batches. */
-  async #answers(claims: readonly Claim[]): Promise<ReadAnswers> {
+  /** Adds the fetched responses, linked customers and lookups that the handlers need. */
+  async #inputs(claims: readonly Claim[]): Promise<ClaimsWithEvidence> {
     const { db, reading, limits } = this.#ctx
-    const answers = claims.some(looks)
-      ? await readAnswers(db, this.#tx, claims, reading, limits.evidenceMs)
-      : { claims, failures: [], looks: new Map<bigint, Look>() }
-    if (answers.looks.size > 0) await reach('G6')
-    return { ...answers, claims: await withCustomers(db, this.#tx, answers.claims, 'batch') }
+    const inputs = claims.some(looks)
+      ? await readEvidence(db, this.#tx, claims, reading, limits.evidenceMs)
+      : { claims, failures: [], fetches: new Map<bigint, FetchState>() }
+    if (inputs.fetches.size > 0) await reach('G6')
+    return { ...inputs, claims: await withCustomers(db, this.#tx, inputs.claims, 'batch') }
   }
-}
-
-/** The claims of a batch whose orders it holds. */
-export interface LockedClaims {
-  readonly before: ReadonlyMap<string, OrderLedger>
-  readonly ready: readonly Claim[]
-  readonly unopened: readonly UnopenedEvent[]
 }

@@ -38,7 +38,7 @@ interface RouteOptions {
   readonly mayIgnore?: boolean
   /** Names to treat as bound in addition to the stored ones. */
   readonly assumed?: BoundNames
-  /** Called with the events while their names are being read, so that its reads share that round trip. */
+  /** Called with the events while their names are being read, so that it can start other reads. */
   readonly meanwhile?: ((resolved: readonly Resolved[]) => void) | undefined
 }
 

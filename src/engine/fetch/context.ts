@@ -8,17 +8,17 @@ import type { GatherSettings } from '../../workflow/gathering.ts'
 import type { Order } from '../../workflow/order.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import type { AnyEvent, AnyHandler, Workflow } from '../../workflow/workflow.ts'
-import type { LookedAt } from '../shared/fetch-targets.ts'
+import type { FetchTarget } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 
 /** Findings about requests, as the root wires them. */
 export interface FetchFindings {
-  parts(opened: readonly FetchFinding[], answered: readonly LookedAt[]): readonly WritePart[]
+  parts(opened: readonly FetchFinding[], answered: readonly FetchTarget[]): readonly WritePart[]
 }
 
 /** A request that a person is told of. */
 export interface FetchFinding {
-  readonly about: LookedAt
+  readonly about: FetchTarget
   readonly source: SourceIdentity
   readonly attempts: number
   readonly waitingSince: string
@@ -44,7 +44,7 @@ export interface GatherContext {
 }
 
 /** A request in this gatherer's hands. */
-export interface LeasedFetch extends LookedAt {
+export interface LeasedFetch extends FetchTarget {
   /** True if the money checks asked for this fetch. */
   readonly isSuspect?: boolean
   /** The number of this very request: no other has it. */

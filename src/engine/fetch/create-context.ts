@@ -8,7 +8,7 @@ import type { Source } from '../../providers/provider.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import type { GatherSettings } from '../../workflow/gathering.ts'
 import { lookedForTypes, type Registry } from '../../workflow/registry.ts'
-import type { LookedAt } from '../shared/fetch-targets.ts'
+import type { FetchTarget } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 import type { FetchFindings, GatherContext } from './context.ts'
 
@@ -53,14 +53,14 @@ function fetchFindings({ db, installationId, policy }: GathererParts): FetchFind
   }
 }
 
-function about({ orderId, sourceId, kind, objectId }: LookedAt): string {
+function about({ orderId, sourceId, kind, objectId }: FetchTarget): string {
   return `fetch:${sourceId}:${kind}:${objectId}:${orderId}`
 }
 
 function endedFindings(
   db: Database,
   installationId: string,
-  looked: readonly LookedAt[],
+  looked: readonly FetchTarget[],
   because: string,
 ): WritePart | null {
   const ids = looked.map((each) => findingId(installationId, 'fetch_overdue', source, about(each)))
@@ -71,7 +71,7 @@ function endedFindings(
 export function unaskedFindings(
   db: Database,
   installationId: string,
-): (looked: readonly LookedAt[]) => readonly WritePart[] {
+): (looked: readonly FetchTarget[]) => readonly WritePart[] {
   return (looked) => {
     const part = endedFindings(db, installationId, looked, 'the fetch is no longer needed')
     return part === null ? [] : [part]

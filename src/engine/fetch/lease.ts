@@ -7,7 +7,7 @@ import type { Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { anyEvent, freezeJson } from '../../workflow/any-event.ts'
 import type { Order } from '../../workflow/order.ts'
-import { lookedAtOf, type LockedRow } from '../shared/fetch-targets.ts'
+import { targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
 import { eventOf, type StoredEvent } from '../shared/stored-events.ts'
 import type { GatherContext, LeasedFetch } from './context.ts'
 import { dealShares, readDue, type DueAccount, type FetchSelection } from './due.ts'
@@ -65,7 +65,7 @@ function rotated(due: readonly DueAccount[], after: number | undefined): readonl
   ]
 }
 
-interface TakenRow extends LockedRow, Omit<StoredEvent, 'source_id'> {
+interface TakenRow extends TargetRow, Omit<StoredEvent, 'source_id'> {
   /** Another process has used up a budget since it was read. The other columns are null if nothing was leased. */
   readonly is_short: boolean
   /** Whether an earlier lease on this fetch expired without a result. */
@@ -101,7 +101,7 @@ function leasedOf(
   const handler = ctx.workflows.get(row.workflow)?.handlers.get(row.event_type)
   if (source === undefined || handler === undefined) return undefined
   return {
-    ...lookedAtOf(row),
+    ...targetOfRow(row),
     number: BigInt(row.number),
     workflow: row.workflow,
     eventKey: row.event_key,

@@ -9,7 +9,7 @@ import { oneOfEach, settleFetches, type SettleReport } from './settle.ts'
 /** Outcomes written in one transaction at most. */
 const mostAtOnce = 50
 /** So often one is tried to be written by itself: what it costs to lose it is another request. */
-const mostTries = 10
+const maxRefetches = 10
 
 /** What was written. */
 export interface Written {
@@ -55,7 +55,7 @@ export class Outcomes {
   /** What is left of an outcome that failed by itself. */
   #after(finished: FinishedFetch, error: unknown): readonly FinishedFetch[] {
     const tries = (this.#tries.get(finished) ?? 0) + 1
-    if (tries >= mostTries) return []
+    if (tries >= maxRefetches) return []
     if (classify(error) !== 'poison') {
       this.#tries.set(finished, tries)
       return [finished]

@@ -1,6 +1,6 @@
 /** Requests that nobody has answered for too long: a person is told, once for each of them. */
 import { runParts } from '../../postgres/write-parts.ts'
-import { keyValues, lookedAtOf, type LockedRow } from '../shared/fetch-targets.ts'
+import { targetColumns, targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
 import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
 import type { GatherContext } from './context.ts'
 import { gatherSetup } from './lease.ts'
@@ -8,7 +8,7 @@ import { gatherSetup } from './lease.ts'
 /** So many are told of in one transaction. */
 const atOnce = 200
 
-interface OverdueRow extends LockedRow, SourceColumns {
+interface OverdueRow extends TargetRow, SourceColumns {
   readonly attempts: number
   readonly asked_at: Date | string
   readonly last_error: string | null
@@ -45,11 +45,11 @@ export async function tellOverdue(ctx: GatherContext): Promise<number> {
           sql: `told_fetches as (
             update ${s}fetches f set told = true from unnest(:1::text[], :2::integer[], :3::text[], :4::text[]) as n(order_id, source_id, kind, object_id)
             where f.order_id = n.order_id and f.source_id = n.source_id and f.kind = n.kind and f.object_id = n.object_id returning 1)`,
-          values: keyValues(rows.map(lookedAtOf)),
+          values: targetColumns(rows.map(targetOfRow)),
         },
         ...ctx.findings.parts(
           rows.map((row) => ({
-            about: lookedAtOf(row),
+            about: targetOfRow(row),
             source: identifyRow(ctx.reading.sources, row).identity,
             attempts: row.attempts,
             waitingSince: new Date(row.asked_at).toISOString(),

@@ -10,7 +10,7 @@ import { withLiterals } from '../../postgres/literal.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { runParts, type WritePart } from '../../postgres/write-parts.ts'
 import type { GatherSettings } from '../../workflow/gathering.ts'
-import { keyValues, lookedAtOf, lookKey, type LockedRow } from '../shared/fetch-targets.ts'
+import { targetColumns, targetOfRow, targetKey, type TargetRow } from '../shared/fetch-targets.ts'
 import { accountBudget, lockBudgets, rulesOf, sourceBudget, writeBudgets } from './budget-rows.ts'
 import type { BudgetChange } from './budget-rows.ts'
 import { accountResult, afterResult, sourceResult, type BudgetFigures } from './budget.ts'
@@ -70,7 +70,7 @@ function lockIfHealthy(s: string, finished: readonly FinishedFetch[]): string {
   return withLiterals(
     `select from (${lockLookedAtStatement(s)}) l
       where not exists (select from ${s}fetch_budgets where budget = any ($5::text[]) and failures > 0)`,
-    [...keyValues(finished.map(({ fetch }) => fetch)), budgetNames(finished)],
+    [...targetColumns(finished.map(({ fetch }) => fetch)), budgetNames(finished)],
   )
 }
 
@@ -90,7 +90,7 @@ export function oneOfEach(
   const now: FinishedFetch[] = []
   const rest: FinishedFetch[] = []
   for (const each of finished) {
-    const key = lookKey(each.fetch)
+    const key = targetKey(each.fetch)
     if (now.length < most && !seen.has(key)) now.push(each)
     else rest.push(each)
     seen.add(key)
@@ -110,12 +110,12 @@ async function settleIn(
   const fetches = finished.map((each) => each.fetch)
   const locked = isLocked
     ? []
-    : await tx.query<LockedRow & { readonly sent: string }>({
+    : await tx.query<TargetRow & { readonly sent: string }>({
         text: lockLookedAtStatement(s),
         repeated: true,
-        values: keyValues(fetches),
+        values: targetColumns(fetches),
       })
-  const sent = new Map(locked.map((row) => [lookKey(lookedAtOf(row)), BigInt(row.sent)]))
+  const sent = new Map(locked.map((row) => [targetKey(targetOfRow(row)), BigInt(row.sent)]))
   const answered = finished.filter((each): each is Answered => each.outcome.kind === 'answered')
   const failed = finished.flatMap((each) => failedFetch(each, ctx))
   const released = finished.flatMap(({ fetch, outcome }) =>
@@ -123,7 +123,7 @@ async function settleIn(
   )
   // what a request was refused that somebody has made again meanwhile is not news
   const refused = failed.filter(
-    ({ kind, fetch }) => kind === 'refused' && sent.get(lookKey(fetch)) === fetch.number,
+    ({ kind, fetch }) => kind === 'refused' && sent.get(targetKey(fetch)) === fetch.number,
   )
   const counts = await runParts(
     tx,
@@ -209,7 +209,7 @@ function answeredParts(s: string, answered: readonly Answered[]): WritePart[] {
         select * from answered_waits order by event_key
         on conflict (event_key) do nothing returning 1)`,
       values: [
-        ...keyValues(fetches),
+        ...targetColumns(fetches),
         fetches.map(({ number }) => number.toString()),
         fetches.map(({ workflow }) => workflow),
         fetches.map(({ eventKey }) => eventKey),
@@ -250,7 +250,7 @@ function failedPart(
       where ${sameObject('f', 'n')} and l.sent = n.number
       returning 1)`,
     values: [
-      ...keyValues(rows.map(({ fetch }) => fetch)),
+      ...targetColumns(rows.map(({ fetch }) => fetch)),
       rows.map(({ fetch }) => fetch.number.toString()),
       rows.map(({ isFailure }) => isFailure),
       rows.map(({ nextInMs }) => nextInMs),

@@ -2,11 +2,11 @@
  * The net under asking: an event that waits for a request which is not there becomes ready and asks again, and
  * what is left of an event that went another way is dropped. Nothing should ever be caught.
  */
-import type { Database } from '../../postgres/executor.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { runParts } from '../../postgres/write-parts.ts'
-import type { WorkContext } from '../batch.ts'
-import { lookedAtOf, type LockedRow } from '../shared/fetch-targets.ts'
+import { runParts, type WritePart } from '../../postgres/write-parts.ts'
+import type { Registry } from '../../workflow/registry.ts'
+import { targetOfRow, type FetchTarget, type TargetRow } from '../shared/fetch-targets.ts'
 
 /** Makes ready what waits in vain; resolves with how many events that were. */
 export async function rescueGathers(db: Database): Promise<number> {
@@ -42,9 +42,15 @@ export async function rescueGathers(db: Database): Promise<number> {
 }
 
 /** What releasing needs: whether this process is the newest of its configuration, and what it looks at. */
-export type ReleaseContext = Pick<WorkContext, 'db' | 'registry' | 'mayIgnore' | 'unaskedFindings'>
+export interface ReleaseContext {
+  readonly db: Database
+  readonly registry: Registry
+  readonly mayIgnore: (tx: Executor) => Promise<boolean>
+  /** Closes the findings about fetches that are no longer needed. */
+  readonly unaskedFindings: (targets: readonly FetchTarget[]) => readonly WritePart[]
+}
 
-interface DroppedRow extends LockedRow {
+interface DroppedRow extends TargetRow {
   readonly told: boolean
   readonly readied: string
 }
@@ -88,7 +94,7 @@ export async function releaseUnasked(context: ReleaseContext): Promise<number> {
           select order_id, source_id, kind, object_id, told, (select count(*) from readied) as readied from due`,
         values: [unasked.map((each) => each.workflow), unasked.map((each) => each.event_type)],
       })
-      const findings = unaskedFindings(rows.filter(({ told }) => told).map(lookedAtOf))
+      const findings = unaskedFindings(rows.filter(({ told }) => told).map(targetOfRow))
       if (findings.length > 0) await runParts(tx, findings)
       return Number(rows[0]?.readied ?? 0)
     },

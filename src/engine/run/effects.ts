@@ -8,7 +8,7 @@ import type { Outcome } from '../../workflow/outcome.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import type { ApplyInput } from '../../workflow/workflow.ts'
 import { runProjections } from '../write/write.ts'
-import { runOne, type FunctionContext, type FunctionScope } from './user-functions.ts'
+import { callFunction, type FunctionContext, type FunctionScope } from './user-functions.ts'
 
 /** A statement, or a finding with the SQL condition under which it opens. */
 export type Closer =
@@ -31,7 +31,7 @@ export async function applyEffects(
   for (const effect of outcome.effects) {
     const run = functionOf(registry, outcome.workflow, effect)
     if (run === undefined) continue
-    await runOne({ ...scope, tx }, outcome.event.key, async (db) => {
+    await callFunction({ ...scope, tx }, outcome.event.key, async (db) => {
       await run({
         db: db.client,
         onCommit: db.onCommit,
@@ -58,12 +58,12 @@ export async function applyEffects(
   }
   const changed = stateFunction(registry, outcome)
   if (changed === undefined) return
-  await runOne(scope, outcome.event.key, async (db) =>
+  await callFunction(scope, outcome.event.key, async (db) =>
     changed({ db: db.client, onCommit: db.onCommit, order, from: outcome.from ?? '' }),
   )
 }
 
-/** Call it after the last function and the last write of the ledger. They travel with the commit. */
+/** Call it after the last function and the last write of the ledger. It does not wait for the results. */
 export async function runClosers(
   { ledger }: FunctionContext,
   tx: Executor,

@@ -12,22 +12,12 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Registry } from '../../workflow/registry.ts'
 import { BatchOutdated } from '../batch-failure.ts'
-import type { ClaimedRow, Settled, WorkedBatch } from '../shared/batch-data.ts'
+import type { DecidedBatch, Settled } from '../shared/batch-data.ts'
+import type { Write } from '../write/write.ts'
 import type { Savepoints, Step } from './savepoints.ts'
 
-/** What only a batch's last write handles. */
-export interface Closing {
-  /** Ready rows of events that were already final. */
-  readonly finished: readonly ClaimedRow[]
-  /** Everything that the batch settles. */
-  readonly settled: readonly Settled[]
-}
-
-/** Writes part of a batch and takes its events off the ready list. */
-export type Write = (tx: Executor, part: WorkedBatch, closing?: Closing) => Promise<void>
-
 /** Some events of a batch, and their orders after them. */
-export interface Piece extends Partial<Pick<WorkedBatch, 'settled' | 'retried' | 'asking'>> {
+export interface Piece extends Partial<Pick<DecidedBatch, 'settled' | 'retried' | 'fetching'>> {
   readonly orders: readonly OrderLedger[]
 }
 
@@ -39,8 +29,7 @@ export interface StepWrite {
   keep(): void
 }
 
-/** What the writes need of the worker. */
-export interface WriteContext {
+interface StepWritesContext {
   readonly db: { readonly schema: string; readonly schemaName: string }
   readonly registry: Registry
 }
@@ -54,9 +43,9 @@ const unheldFunctions = new WeakMap<Registry, number>()
 
 /** The writes of one batch. */
 export class StepWrites {
-  readonly written: WorkedBatch[] = []
-  readonly #ctx: WriteContext
-  readonly #plan: WorkedBatch
+  readonly written: DecidedBatch[] = []
+  readonly #ctx: StepWritesContext
+  readonly #plan: DecidedBatch
   readonly #savepoints: Savepoints
   readonly #write: Write
   /** The orders as written so far. */
@@ -67,7 +56,7 @@ export class StepWrites {
   #held: Piece[] = []
   #failure: { readonly error: unknown } | undefined
 
-  constructor(ctx: WriteContext, plan: WorkedBatch, savepoints: Savepoints, write: Write) {
+  constructor(ctx: StepWritesContext, plan: DecidedBatch, savepoints: Savepoints, write: Write) {
     this.#ctx = ctx
     this.#plan = plan
     this.#savepoints = savepoints
@@ -90,7 +79,7 @@ export class StepWrites {
   }
 
   step(piece: Piece): StepWrite {
-    let part: WorkedBatch | undefined
+    let part: DecidedBatch | undefined
     const write = ({ engine }: Step): Promise<void> =>
       this.#send(engine, (part = this.#part(piece)))
     return {
@@ -119,7 +108,7 @@ export class StepWrites {
   }
 
   /** Writes what is held and the last events, and discards the orders that nothing has opened. Returns the executor for further writes. */
-  async finish(events: Omit<Piece, 'orders'>, finished: readonly ClaimedRow[]): Promise<Executor> {
+  async finish(events: Omit<Piece, 'orders'>): Promise<Executor> {
     const changed = new Set(this.#held.flatMap(({ orders }) => orders.map(({ id }) => id)))
     const orders = [...this.#orders.values()].filter(
       ({ id, stored }) => !stored && !changed.has(id),
@@ -127,17 +116,21 @@ export class StepWrites {
     const last = this.#part({ ...events, orders })
     this.written.push(last)
     const tx = this.#savepoints.finish(this.#isHolding ? heldLockTimeoutMs : Infinity)
-    await this.#send(tx, last, { finished, settled: this.written.flatMap((each) => each.settled) })
+    await this.#send(
+      tx,
+      last,
+      this.written.flatMap((each) => each.settled),
+    )
     return tx
   }
 
-  async #send(tx: Executor, part: WorkedBatch, closing?: Closing): Promise<void> {
-    if (!this.#isHolding) return this.#write(tx, part, closing)
+  async #send(tx: Executor, part: DecidedBatch, all?: readonly Settled[]): Promise<void> {
+    if (!this.#isHolding) return this.#write(tx, part, all)
     const { db, registry } = this.#ctx
     this.#isHolding = false
     this.#savepoints.ahead(`select from ${db.schema}watch_ledger(true)`)
     try {
-      await this.#write(tx, part, closing)
+      await this.#write(tx, part, all)
     } catch (error) {
       const state = sqlstateOf(error) ?? ''
       const unheld = state === 'HK001' ? Infinity : penalty * (this.#held.length + 1)
@@ -148,14 +141,14 @@ export class StepWrites {
   }
 
   /** What is held, followed by this piece. */
-  #part(piece: Piece): WorkedBatch {
+  #part(piece: Piece): DecidedBatch {
     const pieces = [...this.#held, piece]
     const orders = pieces.flatMap((each) => each.orders)
     return {
       ...this.#plan,
       settled: pieces.flatMap((each) => each.settled ?? []),
       retried: pieces.flatMap((each) => each.retried ?? []),
-      asking: pieces.flatMap((each) => each.asking ?? []),
+      fetching: pieces.flatMap((each) => each.fetching ?? []),
       before: new Map(orders.map((each) => [each.id, this.#orders.get(each.id) ?? each])),
       after: new Map(orders.map((each) => [each.id, each])),
     }

@@ -1,6 +1,4 @@
-/**
- * What users' own SQL runs on: the engine's transaction, without the power to end it.
- */
+/** The `db` of a user function. It runs statements in the engine's transaction, but cannot end it. */
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
 import type { Executor, Result, Statement } from '../../postgres/executor.ts'
 import { guardedClient, onTransactionEnd } from '../../postgres/connection/guarded-client.ts'
@@ -15,19 +13,16 @@ export interface HeldExecutor {
   /** The database error behind an ORM's wrapper, which hides the SQLSTATE and quotes values. */
   unwrap(error: unknown): unknown
   /**
-   * Runs SQL of the engine's own in the same transaction, under the same rules: nothing after the end, what
-   * is not awaited is waited for, and what PostgreSQL refused cannot be caught. What only says no can.
+   * Runs the engine's own SQL under the same rules as the function's. A database error fails the event even
+   * if the function catches it. A validation error may be caught.
    */
   guarded<T>(run: (tx: Executor) => Promise<T>): Promise<T>
-  /** Makes it refuse whatever comes after the commit. */
+  /** Refuses all further statements. */
   close(): void
-  /**
-   * Throws the first error of its SQL, also one that the user's code caught or did not wait for:
-   * PostgreSQL has given the whole transaction up by then, and nothing else of the batch could commit in it.
-   */
+  /** Throws the first SQL error, even if the function caught it, because it has aborted the transaction. */
   throwFailure(): void
-  /** Resolves when every query that was sent has its answer, awaited by the user's code or not. */
-  answered(): Promise<void>
+  /** Resolves when every query that was sent has finished, even if the function did not await it. */
+  drained(): Promise<void>
 }
 
 /** A {@link HeldExecutor} over a transaction. What waits for the transaction's end is added to `listeners`. */
@@ -102,7 +97,7 @@ class UserSession implements HeldExecutor {
     return isFromPrisma ? (this.#lastError ?? error) : error
   }
 
-  async answered(): Promise<void> {
+  async drained(): Promise<void> {
     for (let last; last !== this.#queue;) await (last = this.#queue)
   }
 

@@ -1,7 +1,4 @@
-/**
- * Users' own functions inside the engine's transaction: plain handlers, and the `apply` of effects.
- * A failure names its event, so that the rest of the batch goes on without it.
- */
+/** Calls one user function inside the engine's transaction. Every handler and hook goes through `callFunction`. */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Limits } from '../../core/limits.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
@@ -18,7 +15,7 @@ import { EventFailure } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
 import { userExecutor, type HeldExecutor } from './user-executor.ts'
 
-/** What running user functions needs of the instance. */
+/** What calling a user function needs. */
 export interface FunctionContext {
   readonly registry: Registry
   readonly ledger: Ledger
@@ -36,10 +33,11 @@ export interface FunctionScope {
 }
 
 /**
- * Runs one function of the user's, at the longest `watchdogMs`: one that never returns must hold up
- * neither the batch nor this worker. It cannot be stopped, but its db refuses whatever it still tries.
+ * Gives up after `watchdogMs`. A function cannot be stopped, but its `db` then refuses further statements.
+ *
+ * @throws EventFailure, which names the event, so that the batch can continue without it
  */
-export async function runOne<T>(
+export async function callFunction<T>(
   { ctx, tx, listeners }: FunctionScope,
   key: bigint,
   run: (db: HeldExecutor) => Promise<T>,
@@ -47,8 +45,7 @@ export async function runOne<T>(
   const { watchdogMs } = ctx.limits
   const db = userExecutor(tx, listeners)
   try {
-    // a query that was not awaited would fail the commit, or the next event, in place of its own
-    const result = await withTimeout(watchdogMs, answeredRun(db, run), () => overdue)
+    const result = await withTimeout(watchdogMs, runToEnd(db, run), () => overdue)
     if (result === overdue) {
       db.close()
       throw await overdueError(tx, watchdogMs)
@@ -76,9 +73,10 @@ async function overdueError(tx: Executor, withinMs: number): Promise<Error> {
   )
 }
 
-async function answeredRun<T>(db: HeldExecutor, run: (db: HeldExecutor) => Promise<T>): Promise<T> {
+/** A query that the function did not await would otherwise fail the next event or the commit. */
+async function runToEnd<T>(db: HeldExecutor, run: (db: HeldExecutor) => Promise<T>): Promise<T> {
   const result = await watchHandler(() => run(db))
-  await db.answered()
+  await db.drained()
   return result
 }
 
@@ -87,15 +85,15 @@ export async function runPlainHandler(
   scope: FunctionScope,
   { event, body, handler }: Plain,
 ): Promise<string | null> {
-  const answer = await runOne(scope, event.key, async (db) => {
+  const result = await callFunction(scope, event.key, async (db) => {
     const outbox = handlerOutbox(db, scope.ctx.addOperation)
     return handler.run({ event: body, db: db.client, outbox, onCommit: db.onCommit })
   })
-  const refused = typeof answer === 'object' && answer !== null && answer.kind === 'not_ours'
-  return refused ? printable(answer.reason) : null
+  const refused = typeof result === 'object' && result !== null && result.kind === 'not_ours'
+  return refused ? printable(result.reason) : null
 }
 
-/** What a handler sends through: what it adds stands and falls with what it writes. */
+/** A handler's operations commit or roll back with its other writes. */
 function handlerOutbox(db: HeldExecutor, addOperation: AddOperation): HandlerOutbox {
   return Object.freeze({
     add: (operation: AppOperation) => db.guarded((tx) => addOperation(tx, operation)),

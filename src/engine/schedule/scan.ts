@@ -7,10 +7,12 @@
  * With billing, a backlog is claimed by priority instead, and the scan takes what that leaves.
  */
 import { firstPriority, priority, type Priority } from '../../core/priority.ts'
+import { withOptions, type TransactionOptions } from '../../postgres/executor.ts'
 import { keyedSettings, setConfig } from '../../postgres/keyed-plans.ts'
 import { hasBilling } from '../../workflow/registry.ts'
+import type { RunReport } from '../batch-report.ts'
 import type { WorkContext } from '../batch.ts'
-import { runBatch, runCooled, type RunReport } from '../recover-batch.ts'
+import { runBatch, runCooled } from '../recover-batch.ts'
 import { OrderQueue, type Turn } from './arrival-order.ts'
 import { Pacing } from './batch-size.ts'
 
@@ -145,7 +147,7 @@ class ReadyScan implements Scan {
     let isLone = false
     let isEmpty = false
     // Reading the list with a lone event's commit saves the empty claim that would follow.
-    const thenRead: WorkContext['thenRead'] = () => {
+    const thenRead: TransactionOptions['thenRead'] = () => {
       isEmpty = false
       if (!isLone || full || after !== -1n) return undefined
       return {
@@ -156,7 +158,8 @@ class ReadyScan implements Scan {
       }
     }
     const selection = { kind: 'next', after, limit, except } as const
-    const report = await runBatch({ thenRead, ...ctx }, selection, (claimed) => {
+    const db = withOptions(ctx.db, { thenRead })
+    const report = await runBatch({ ...ctx, db }, selection, (claimed) => {
       isLone = claimed.length === 1
       full ||= claimed.length >= limit
       // other loops of this process go on after what this one has claimed, or start over at the end

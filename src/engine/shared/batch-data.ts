@@ -1,4 +1,5 @@
 /** What the stages of a batch pass to each other. */
+import type { Priority } from '../../core/priority.ts'
 import type { TraceContext } from '../../core/tracing.ts'
 import type { Executor, Statement } from '../../postgres/executor.ts'
 import type { BuiltInSql } from '../../workflow/built-in.ts'
@@ -7,7 +8,7 @@ import type { Customer, OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { BoundNames } from '../../workflow/plan-batch.ts'
 import type { Claim, Companion, Resolved } from '../../workflow/resolve-event.ts'
-import type { Look } from './fetch-targets.ts'
+import type { FetchState } from './fetch-targets.ts'
 
 /** A claimed ready row. */
 export interface ClaimedRow {
@@ -24,8 +25,6 @@ export interface ClaimedRow {
 export interface ClaimedEvent {
   readonly row: ClaimedRow
   readonly event: InboxEvent
-  /** True when a final decision exists: the ready row is dropped without another one. */
-  readonly finished: boolean
   readonly decisionId: bigint
 }
 
@@ -33,7 +32,7 @@ export interface ClaimedEvent {
 export interface Settled {
   readonly row: ClaimedRow
   readonly outcome: Outcome
-  /** What wakes it, where it is deferred. */
+  /** The names that wake it, if it is deferred. */
   readonly waits: readonly SourceName[]
   /** It is deferred for a name that is already bound, so the same commit wakes it. */
   readonly isOutdated?: boolean
@@ -41,11 +40,11 @@ export interface Settled {
   readonly companion?: Companion
   /** It is dead, and a redelivery would fail in the same way. */
   readonly poison?: boolean
-  /** Of the span that decided it; absent where traces are off. */
+  /** The span that decided it, if tracing is on. */
   readonly trace?: TraceContext | null
 }
 
-/** An event to be tried again. */
+/** An event that will be retried. */
 export interface Retried {
   readonly row: ClaimedRow
   readonly delayMs: number
@@ -54,11 +53,11 @@ export interface Retried {
   readonly isWait?: true
 }
 
-/** An event that waits for an answer from now on. */
-export interface Asking {
+/** An event that leaves the batch until a fetch from its provider has finished. */
+export interface Fetching {
   readonly row: ClaimedRow
   readonly claim: Claim
-  readonly look: Look
+  readonly fetch: FetchState
 }
 
 /** An event that a batch leaves for a later one without using an attempt. */
@@ -71,39 +70,47 @@ export interface Postponed {
   readonly contended?: boolean
 }
 
-/** An event that would write a new order or name; those of one group wait for the same. */
+/** An event that would insert an order or a name. The events of one group wait for the same lock. */
 export interface UnopenedEvent {
   readonly key: bigint
   readonly group: string
 }
 
-/** What a batch decided, before any of it is written. */
-export interface DecidedBatch {
-  readonly settled: readonly Settled[]
-  readonly retried: readonly Retried[]
-  readonly before: ReadonlyMap<string, OrderLedger>
-  readonly after: ReadonlyMap<string, OrderLedger>
-  readonly unopened: readonly UnopenedEvent[]
-  readonly bound: BoundNames
+/** The events that a transaction has locked. */
+export interface ClaimedBatch {
+  readonly selection: Selection
+  readonly rows: readonly ClaimedRow[]
+  /** The events without a final decision. */
+  readonly open: readonly ClaimedEvent[]
+  /** The other rows, which only have to be removed. */
+  readonly finished: readonly ClaimedRow[]
 }
 
-/** The same, where some of its events look at their provider. */
-export interface WorkedBatch extends DecidedBatch {
-  /** What waits for an answer from now on. */
-  readonly asking: readonly Asking[]
-  /** What was looked at, by the event's key. */
-  readonly looks: ReadonlyMap<bigint, Look>
+/** What a batch has decided, before any function has run or any decision is written. */
+export interface DecidedBatch {
+  readonly claimed: ClaimedBatch
+  readonly settled: readonly Settled[]
+  readonly retried: readonly Retried[]
+  readonly fetching: readonly Fetching[]
+  readonly plain: readonly { readonly claimed: ClaimedEvent; readonly plain: Plain }[]
+  readonly unopened: readonly UnopenedEvent[]
+  /** Events that were moved to the back of the ready list. */
+  readonly moved: ReadonlySet<bigint>
+  /** The locked orders by id, before and after the decisions. */
+  readonly before: ReadonlyMap<string, OrderLedger>
+  readonly after: ReadonlyMap<string, OrderLedger>
+  /** The order right after an event with a function, if the batch has several events for it. */
+  readonly checkpoints: ReadonlyMap<InboxEvent, OrderLedger>
+  /** The names that were bound before this batch. */
+  readonly bound: BoundNames
+  /** By event key. */
+  readonly fetches: ReadonlyMap<bigint, FetchState>
+  /** A lone event does not wait for results that are nearly certain, because a failure repeats only that event. */
+  readonly isOptimistic: boolean
 }
 
 /** An event with a plain handler. */
 export type Plain = Extract<Resolved, { kind: 'plain' }>
-
-/** A decided batch whose user functions have not run. */
-export interface PlannedBatch extends WorkedBatch {
-  readonly plain: readonly { readonly claimed: ClaimedEvent; readonly plain: Plain }[]
-  /** The order right after an event with a function, if the batch has several events for it. */
-  readonly checkpoints: ReadonlyMap<InboxEvent, OrderLedger>
-}
 
 /** The customers that a deferred event waits for. */
 export function waitedCustomers({ event, wait }: Outcome): Customer[] {
@@ -111,11 +118,39 @@ export function waitedCustomers({ event, wait }: Outcome): Customer[] {
 }
 
 /** The ready rows that writing a part removes. */
-export function rowsOf({ settled, retried, asking }: WorkedBatch): ClaimedRow[] {
-  return [...settled, ...retried, ...asking].map((each) => each.row)
+export function rowsOf({ settled, retried, fetching }: DecidedBatch): ClaimedRow[] {
+  return [...settled, ...retried, ...fetching].map((each) => each.row)
 }
 
 /** A transaction as built-in workflows see it. */
 export function sqlOf(schema: string, tx: Executor): BuiltInSql {
   return { schema, query: (statement) => tx.query(statement as Statement) }
+}
+
+/** What to claim: the next events after a key, the most urgent ones, exactly these, or one suspect. */
+export type Selection =
+  | {
+      readonly kind: 'next'
+      readonly after: bigint
+      readonly limit: number
+      readonly except?: readonly bigint[]
+    }
+  | {
+      readonly kind: 'ranked'
+      readonly from: Priority
+      readonly to: Priority
+      readonly limit: number
+      readonly except: readonly bigint[]
+    }
+  | { readonly kind: 'these'; readonly keys: readonly bigint[] }
+  | { readonly kind: 'suspect'; readonly key?: bigint }
+
+/** Each customer once. */
+export function distinctCustomers(customers: readonly Customer[]): Customer[] {
+  return [...new Map(customers.map((each) => [customerKey(each), each])).values()]
+}
+
+/** A customer's key in a map. */
+export function customerKey({ sourceId, id }: Customer): string {
+  return `${sourceId}\u0000${id}`
 }

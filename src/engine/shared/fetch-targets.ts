@@ -1,7 +1,7 @@
 /** What is fetched from a provider, as the table `looked_at` identifies it. */
 
 /** What is looked at: an object of an order, or an event (kind `event`) for whose order something is gathered. */
-export interface LookedAt {
+export interface FetchTarget {
   readonly orderId: string
   readonly sourceId: number
   readonly kind: string
@@ -9,7 +9,7 @@ export interface LookedAt {
 }
 
 /** Where the look of one event stands, read under the locks. */
-export interface Look extends LookedAt {
+export interface FetchState extends FetchTarget {
   /** Whether it is known already that this is looked at. */
   readonly known: boolean
   /** The number of the last request that was (or is being) made. */
@@ -23,15 +23,15 @@ export interface Look extends LookedAt {
 }
 
 /** How often an event asks anew because its answer grew old, before an older one is taken. */
-export const mostTries = 3
+export const maxRefetches = 3
 
 /** One text for each thing that is looked at. */
-export function lookKey({ orderId, sourceId, kind, objectId }: LookedAt): string {
+export function targetKey({ orderId, sourceId, kind, objectId }: FetchTarget): string {
   return JSON.stringify([orderId, sourceId, kind, objectId])
 }
 
 /** What is looked at as four columns of values. */
-export function keyValues(looked: readonly LookedAt[]): (string | number)[][] {
+export function targetColumns(looked: readonly FetchTarget[]): (string | number)[][] {
   return [
     looked.map((each) => each.orderId),
     looked.map((each) => each.sourceId),
@@ -41,7 +41,7 @@ export function keyValues(looked: readonly LookedAt[]): (string | number)[][] {
 }
 
 /** What is looked at, as a locked row names it. */
-export interface LockedRow {
+export interface TargetRow {
   readonly order_id: string
   readonly source_id: number
   readonly kind: string
@@ -49,7 +49,7 @@ export interface LockedRow {
 }
 
 /** What a locked row is about. */
-export function lookedAtOf(row: LockedRow): LookedAt {
+export function targetOfRow(row: TargetRow): FetchTarget {
   return {
     orderId: row.order_id,
     sourceId: row.source_id,

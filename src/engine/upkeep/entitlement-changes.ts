@@ -10,7 +10,6 @@ import { presentSubjects } from '../../ledger/merge-subjects.ts'
 import { takeChanges, type ToldChange } from '../../ledger/tell-changes.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { AppOperation } from '../../workflow/outbox-port.ts'
-import type { EntitlementListener } from '../../config/entitlement-changes-option.ts'
 
 /** What telling needs. */
 export interface TellingContext {
@@ -69,7 +68,7 @@ function operationOf(change: ToldChange, to: string): AppOperation {
  */
 export function onEntitlementsChanged(
   { db, signals }: { readonly db: () => Database; readonly signals: Signals },
-  listener: EntitlementListener,
+  listener: (change: EntitlementsChanged) => unknown,
 ): () => void {
   return signals.on('entitlements.changed', (change) => {
     void told(db, change, listener)
@@ -79,7 +78,7 @@ export function onEntitlementsChanged(
 async function told(
   db: () => Database,
   change: EntitlementsChanged,
-  listener: EntitlementListener,
+  listener: (change: EntitlementsChanged) => unknown,
 ): Promise<void> {
   try {
     await listener({ ...change, subject: await presentSubject(db, change) })

@@ -15,7 +15,7 @@ import type { SourceName } from '../../workflow/order.ts'
 import { deadOutcome } from '../../workflow/orderless-outcome.ts'
 import { emptyOutcome } from '../../workflow/outcome.ts'
 import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
-import { notGathered } from '../write/fetch-parts.ts'
+import { stopFetchingPart } from '../write/fetch-parts.ts'
 import { deadBatch, sourceText } from '../write/ledger-parts.ts'
 import { waitFinding, type CoveredWaits } from './wait-finding.ts'
 
@@ -161,7 +161,7 @@ async function countLoneDeaths(
             from gone_suspects order by event_key returning 1)`,
       values: [finished],
     },
-    notGathered(s, finished),
+    stopFetchingPart(s, finished),
   ])
 }
 

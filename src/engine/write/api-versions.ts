@@ -8,27 +8,28 @@ import { finding } from '../../workflow/finding-kinds.ts'
 import type { FindingDraft, Outcome } from '../../workflow/outcome.ts'
 import type { Settled } from '../shared/batch-data.ts'
 
-/** More versions than any provider has; past it nothing more is told. */
+/** More versions than any provider has; further ones are not reported. */
 const mostVersions = 200
 
-/** Remembers which versions were told of. */
+/** Remembers which versions were reported. */
 export class ApiVersions {
   readonly #sources: ReadonlyMap<string, VersionedSource>
-  readonly #told = new Map<string, Set<string>>()
+  readonly #reported = new Map<string, Set<string>>()
 
   constructor(sources: ReadonlyMap<string, VersionedSource>) {
     this.#sources = sources
   }
 
-  /** What a batch has to tell: of versions that this process told nothing of. */
+  /** The mistakes in a batch that this process has not reported. */
   found(settled: readonly Settled[]): readonly FoundDiscrepancy[] {
     const found = new Map<string, FoundDiscrepancy>()
     for (const { outcome } of settled) {
       const source = this.#sources.get(outcome.event.source.name ?? '')
       const draft = source === undefined ? null : mistakeOf(outcome, source)
       if (source === undefined || draft === null) continue
-      const told = this.#told.get(source.text)
-      if (told !== undefined && (told.has(draft.about) || told.size >= mostVersions)) continue
+      const reported = this.#reported.get(source.text)
+      if (reported !== undefined && (reported.has(draft.about) || reported.size >= mostVersions))
+        continue
       const key = `${source.text} ${draft.about}`
       if (found.has(key)) continue
       found.set(key, { draft, source: source.text, orderId: null, eventKey: outcome.event.key })
@@ -36,11 +37,11 @@ export class ApiVersions {
     return [...found.values()]
   }
 
-  /** They are stored: nothing tells of them again. */
-  told(found: readonly FoundDiscrepancy[]): void {
+  /** Call it once the findings are committed. */
+  reported(found: readonly FoundDiscrepancy[]): void {
     for (const { source, draft } of found) {
-      const told = this.#told.get(source) ?? new Set<string>()
-      this.#told.set(source, told.add(draft.about))
+      const reported = this.#reported.get(source) ?? new Set<string>()
+      this.#reported.set(source, reported.add(draft.about))
     }
   }
 }

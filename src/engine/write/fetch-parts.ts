@@ -9,28 +9,28 @@ import type { WritePart } from '../../postgres/write-parts.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { isFinal } from '../../workflow/outcome.ts'
-import type { Asking, Retried, Settled } from '../shared/batch-data.ts'
-import { keyValues, lookKey, mostTries, type Look } from '../shared/fetch-targets.ts'
+import type { Fetching, Retried, Settled } from '../shared/batch-data.ts'
+import { targetColumns, targetKey, maxRefetches, type FetchState } from '../shared/fetch-targets.ts'
 
 /** What events of a batch wait for, and what was looked at for those that were decided. */
-export interface AskWrites {
-  readonly asking: readonly Asking[]
+export interface FetchWrites {
+  readonly fetching: readonly Fetching[]
   readonly settled: readonly Settled[]
   readonly retried: readonly Retried[]
   /** By the event's key. */
-  readonly looks: ReadonlyMap<bigint, Look>
+  readonly fetches: ReadonlyMap<bigint, FetchState>
   /** The orders as the batch found them. */
   readonly before?: ReadonlyMap<string, OrderLedger>
 }
 
 /** The parts; none where nothing was looked at. */
-export function askParts(s: string, writes: AskWrites): WritePart[] {
-  const { asking, looks: looked } = writes
-  if (looked.size === 0) return []
+export function fetchParts(s: string, writes: FetchWrites): WritePart[] {
+  const { fetching, fetches } = writes
+  if (fetches.size === 0) return []
   const parts: WritePart[] = []
-  const fresh = distinct(asking).filter(({ look }) => !look.known)
+  const fresh = distinct(fetching).filter(({ fetch }) => !fetch.known)
   if (fresh.length > 0) parts.push(lookedAtPart(s, fresh))
-  if (asking.length > 0) parts.push(waitingPart(s, asking), fetchesPart(s, writes))
+  if (fetching.length > 0) parts.push(waitingPart(s, fetching), fetchesPart(s, writes))
   return [...parts, ...doneParts(s, writes)]
 }
 
@@ -44,10 +44,10 @@ function lastNumber(s: string): string {
 }
 
 /** One of each object, the first event that asks for it. */
-function distinct(asking: readonly Asking[]): Asking[] {
-  const first = new Map<string, Asking>()
-  for (const each of asking) {
-    const key = lookKey(each.look)
+function distinct(fetching: readonly Fetching[]): Fetching[] {
+  const first = new Map<string, Fetching>()
+  for (const each of fetching) {
+    const key = targetKey(each.fetch)
     if (!first.has(key)) first.set(key, each)
   }
   return [...first.values()]
@@ -57,7 +57,7 @@ function distinct(asking: readonly Asking[]): Asking[] {
  * What is looked at for the first time. The order's lock is held, so that nobody else inserts the same. A
  * gathering that is done anew goes on with the numbers of the one before it.
  */
-function lookedAtPart(s: string, rows: readonly Asking[]): WritePart {
+function lookedAtPart(s: string, rows: readonly Fetching[]): WritePart {
   return {
     name: 'looked',
     sql: `looked as (
@@ -67,16 +67,16 @@ function lookedAtPart(s: string, rows: readonly Asking[]): WritePart {
       cross join lateral (select ${lastNumber(s)} as last) l
       order by n.order_id, n.source_id, n.kind, n.object_id returning 1)`,
     values: [
-      ...keyValues(rows.map(({ look }) => look)),
+      ...targetColumns(rows.map(({ fetch }) => fetch)),
       rows.map(({ claim }) => claim.candidate.workflow.name),
-      rows.map(({ look }) => look.known),
+      rows.map(({ fetch }) => fetch.known),
     ],
     expected: rows.length,
   }
 }
 
 /** Off every other list until a request with a number that nobody has had yet is answered. */
-function waitingPart(s: string, asking: readonly Asking[]): WritePart {
+function waitingPart(s: string, fetching: readonly Fetching[]): WritePart {
   return {
     name: 'asked',
     sql: `asked as (
@@ -90,18 +90,18 @@ function waitingPart(s: string, asking: readonly Asking[]): WritePart {
         attempts = excluded.attempts, deadline_at = excluded.deadline_at, waits_for = excluded.waits_for, overdue = excluded.overdue
       returning 1)`,
     values: [
-      ...keyValues(asking.map(({ look }) => look)),
-      asking.map(({ row }) => row.key.toString()),
-      asking.map(({ row }) => row.receivedOn),
-      asking.map(({ look }) => (look.sent + 1n).toString()),
-      asking.map(({ look }) => (look.asked === null ? 0 : look.asked.tries + 1)),
-      asking.map(({ row }) => row.attempts),
-      asking.map(({ row }) => row.deadlineAt?.toISOString() ?? null),
-      asking.map(({ row }) => row.waitsFor),
-      asking.map(({ row }) => row.overdue),
-      asking.map(({ look }) => look.known),
+      ...targetColumns(fetching.map(({ fetch }) => fetch)),
+      fetching.map(({ row }) => row.key.toString()),
+      fetching.map(({ row }) => row.receivedOn),
+      fetching.map(({ fetch }) => (fetch.sent + 1n).toString()),
+      fetching.map(({ fetch }) => (fetch.asked === null ? 0 : fetch.asked.tries + 1)),
+      fetching.map(({ row }) => row.attempts),
+      fetching.map(({ row }) => row.deadlineAt?.toISOString() ?? null),
+      fetching.map(({ row }) => row.waitsFor),
+      fetching.map(({ row }) => row.overdue),
+      fetching.map(({ fetch }) => fetch.known),
     ],
-    expected: asking.length,
+    expected: fetching.length,
   }
 }
 
@@ -109,8 +109,8 @@ function waitingPart(s: string, asking: readonly Asking[]): WritePart {
  * The request itself: one that is there already is joined, however long it is still to be backed off.
  * It takes the class of the most urgent event that waits for it.
  */
-function fetchesPart(s: string, { asking: rows, before }: AskWrites): WritePart {
-  const isUrgent = ({ claim: { candidate, orderId } }: Asking): boolean =>
+function fetchesPart(s: string, { fetching: rows, before }: FetchWrites): WritePart {
+  const isUrgent = ({ claim: { candidate, orderId } }: Fetching): boolean =>
     candidate.handler.urgentStates?.includes(before?.get(orderId)?.state ?? '') === true
   return {
     name: 'fetches_due',
@@ -127,12 +127,12 @@ function fetchesPart(s: string, { asking: rows, before }: AskWrites): WritePart 
         event_type = excluded.event_type, event_key = excluded.event_key, priority = least(f.priority, excluded.priority)
       returning 1)`,
     values: [
-      ...keyValues(rows.map(({ look }) => look)),
+      ...targetColumns(rows.map(({ fetch }) => fetch)),
       rows.map(({ claim }) => claim.candidate.workflow.name),
       rows.map(({ claim }) => claim.event.eventType),
       rows.map(({ row }) => row.key.toString()),
-      rows.map(({ look }) => (look.sent + 1n).toString()),
-      rows.map(({ look }) => look.known),
+      rows.map(({ fetch }) => (fetch.sent + 1n).toString()),
+      rows.map(({ fetch }) => fetch.known),
       rows.map(isUrgent),
     ],
     expected: distinct(rows).length,
@@ -140,7 +140,7 @@ function fetchesPart(s: string, { asking: rows, before }: AskWrites): WritePart 
 }
 
 /** An event that ends without having been looked at again waits for no answer. */
-export function notGathered(s: string, keys: readonly string[]): WritePart {
+export function stopFetchingPart(s: string, keys: readonly string[]): WritePart {
   return {
     name: 'not_gathered',
     sql: `not_gathered as (delete from ${s}inbox_gathers where event_key = any (:1::bigint[]) returning 1)`,
@@ -149,12 +149,14 @@ export function notGathered(s: string, keys: readonly string[]): WritePart {
 }
 
 /** Of what was decided: it waits no longer, and the number that it was decided from is the newest. */
-function doneParts(s: string, { settled, retried, looks: looked }: AskWrites): WritePart[] {
+function doneParts(s: string, { settled, retried, fetches }: FetchWrites): WritePart[] {
   const parts: WritePart[] = []
   // what grew old too often starts anew when it comes back
-  const worn = retried.filter(({ row }) => (looked.get(row.key)?.asked?.tries ?? 0) >= mostTries)
+  const worn = retried.filter(
+    ({ row }) => (fetches.get(row.key)?.asked?.tries ?? 0) >= maxRefetches,
+  )
   const ended = [...settled, ...worn].flatMap(({ row: { key } }) =>
-    looked.get(key)?.asked == null ? [] : [key],
+    fetches.get(key)?.asked == null ? [] : [key],
   )
   if (ended.length > 0) {
     parts.push({
@@ -164,7 +166,7 @@ function doneParts(s: string, { settled, retried, looks: looked }: AskWrites): W
       expected: ended.length,
     })
   }
-  const applied = appliedOf(settled, looked)
+  const applied = appliedOf(settled, fetches)
   if (applied.length > 0) {
     parts.push({
       name: 'looks_applied',
@@ -175,16 +177,16 @@ function doneParts(s: string, { settled, retried, looks: looked }: AskWrites): W
         where l.order_id = n.order_id and l.source_id = n.source_id and l.kind = n.kind and l.object_id = n.object_id
         returning 1)`,
       values: [
-        ...keyValues(applied.map(({ look }) => look)),
-        applied.map(({ look }) => look.answered.toString()),
+        ...targetColumns(applied.map(({ fetch }) => fetch)),
+        applied.map(({ fetch }) => fetch.answered.toString()),
         applied.map(({ decisionId }) => decisionId.toString()),
       ],
       expected: applied.length,
     })
   }
   const gathered = settled.flatMap(({ row, outcome }) => {
-    const look = looked.get(row.key)
-    return look?.kind === gatheredEvent && look.known && isFinal(outcome.kind) ? [look] : []
+    const fetch = fetches.get(row.key)
+    return fetch?.kind === gatheredEvent && fetch.known && isFinal(outcome.kind) ? [fetch] : []
   })
   if (gathered.length > 0) {
     parts.push({
@@ -193,7 +195,7 @@ function doneParts(s: string, { settled, retried, looks: looked }: AskWrites): W
         delete from ${s}looked_at l using unnest(${columns}) as n(${keyColumns})
         where l.order_id = n.order_id and l.source_id = n.source_id and l.kind = n.kind and l.object_id = n.object_id
         returning 1)`,
-      values: keyValues(gathered),
+      values: targetColumns(gathered),
       expected: gathered.length,
     })
   }
@@ -203,17 +205,18 @@ function doneParts(s: string, { settled, retried, looks: looked }: AskWrites): W
 /** The first decision made from each object's newest answer, where none was made from it before. */
 function appliedOf(
   settled: readonly Settled[],
-  looked: ReadonlyMap<bigint, Look>,
-): { readonly look: Look; readonly decisionId: bigint }[] {
-  const applied = new Map<string, { readonly look: Look; readonly decisionId: bigint }>()
+  fetches: ReadonlyMap<bigint, FetchState>,
+): { readonly fetch: FetchState; readonly decisionId: bigint }[] {
+  const applied = new Map<string, { readonly fetch: FetchState; readonly decisionId: bigint }>()
   for (const { row, outcome } of settled) {
-    const look = looked.get(row.key)
-    if (look === undefined || look.kind === gatheredEvent || look.answered <= look.applied) continue
+    const fetch = fetches.get(row.key)
+    if (fetch === undefined || fetch.kind === gatheredEvent || fetch.answered <= fetch.applied)
+      continue
     // a contradiction of accounts or workflows looks at nothing, and what waits will look again
     if (outcome.evidence['fetch'] === undefined || !isFinal(outcome.kind)) continue
-    const before = applied.get(lookKey(look))
+    const before = applied.get(targetKey(fetch))
     if (before === undefined || outcome.decisionId < before.decisionId)
-      applied.set(lookKey(look), { look, decisionId: outcome.decisionId })
+      applied.set(targetKey(fetch), { fetch, decisionId: outcome.decisionId })
   }
   return [...applied.values()]
 }

@@ -1,26 +1,17 @@
-/**
- * The inbox's part of a batch's one statement: ready rows go, and what is not finished gets the row
- * that says why. What waits for an order or a name that this batch changed becomes ready.
- */
-import { wakeParts } from '../../inbox/wake-parts.ts'
+/** The inbox's parts of the write: it deletes the ready rows, and moves each unfinished event to its next table. */
 import { customerName } from '../../ledger/link-customer.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
-import type { SourceName } from '../../workflow/order.ts'
 import { waitedCustomers } from '../shared/batch-data.ts'
-import type { ClaimedRow, Retried, Settled } from '../shared/batch-data.ts'
+import type { ClaimedRow, Retried, Selection, Settled } from '../shared/batch-data.ts'
 
 /** What the inbox writes for one batch. */
 export interface InboxWrites {
-  readonly from: 'inbox_ready' | 'inbox_suspects'
+  readonly selection: Selection
   /** Every ready row that leaves the list. */
   readonly taken: readonly ClaimedRow[]
   readonly settled: readonly Settled[]
   readonly retried: readonly Retried[]
   readonly defaultDeferralMs: number
-  /** Dead events that only an operator may re-arm. */
-  readonly operatorOnly: ReadonlySet<bigint>
-  /** Names and orders that were bound, opened or changed. */
-  readonly wakes: readonly SourceName[]
 }
 
 /** The parts, in no particular order: they all see the same snapshot. */
@@ -32,30 +23,26 @@ export function inboxParts(schema: string, writes: InboxWrites): WritePart[] {
     deferredPart(schema, of('deferred'), writes.defaultDeferralMs),
     waitsPart(schema, of('deferred')),
     ignoredPart(schema, of('ignored')),
-    deadPart(schema, of('dead'), writes.operatorOnly),
+    deadPart(schema, of('dead')),
     delayedPart(schema, writes.retried),
-    ...wakeParts(schema, writes.wakes),
   ].filter((part): part is WritePart => part !== null)
 }
 
 function takenPart(s: string, writes: InboxWrites): WritePart | null {
   if (writes.taken.length === 0) return null
+  const table = writes.selection.kind === 'suspect' ? 'inbox_suspects' : 'inbox_ready'
   return {
     name: 'taken',
-    sql: `taken as (delete from ${s}${writes.from} where event_key = any (:1::bigint[]) returning 1)`,
-    values: [keysOf(writes.taken)],
+    sql: `taken as (delete from ${s}${table} where event_key = any (:1::bigint[]) returning 1)`,
+    values: [writes.taken.map((row) => row.key.toString())],
     expected: writes.taken.length,
   }
-}
-
-function keysOf(rows: readonly ClaimedRow[]): string[] {
-  return rows.map((row) => row.key.toString())
 }
 
 function deferredPart(s: string, settled: readonly Settled[], defaultMs: number): WritePart | null {
   if (settled.length === 0) return null
   // An event that waited before keeps its deadline: waiting again must not prolong it. Both this moment
-  // and that of an order's change are taken under the order's lock, so that the net can compare them.
+  // and that of an order's change are taken under the order's lock, so that `rescueWaits` can compare them.
   return {
     name: 'deferred',
     sql: `deferred as (
@@ -78,7 +65,7 @@ function deferredPart(s: string, settled: readonly Settled[], defaultMs: number)
   }
 }
 
-/** An event whose wait was overdue before stays so; one that comes back from the dead waits anew. */
+/** An overdue wait stays overdue. A dead event that is revived gets a new deadline. */
 export function staysOverdue({ row }: Settled): boolean {
   return row.overdue && row.deadlineAt !== null
 }
@@ -123,11 +110,7 @@ function ignoredPart(s: string, settled: readonly Settled[]): WritePart | null {
   }
 }
 
-function deadPart(
-  s: string,
-  settled: readonly Settled[],
-  operatorOnly: ReadonlySet<bigint>,
-): WritePart | null {
+function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
   if (settled.length === 0) return null
   return {
     name: 'died',
@@ -139,7 +122,9 @@ function deadPart(
       settled.map((each) => each.row.receivedOn),
       settled.map((each) => each.outcome.reason),
       settled.map((each) => Math.min(each.row.attempts + 1, 32767)),
-      settled.map((each) => (operatorOnly.has(each.row.key) ? 'operator' : 'redelivery')),
+      settled.map(({ poison, outcome }) =>
+        poison === true || !outcome.event.content.readable ? 'operator' : 'redelivery',
+      ),
     ],
     expected: settled.length,
   }

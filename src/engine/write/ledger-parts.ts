@@ -1,7 +1,4 @@
-/**
- * What a batch decided, and what follows from it for the one statement that writes it: names learned, what
- * is woken, the ledger's part. Nothing here asks the database.
- */
+/** Derives the ledger's part of the write from a batch's decisions, without a query. */
 import type { LedgerBatch } from '../../ledger/batch.ts'
 import type { FoundDiscrepancy } from '../../ledger/findings.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
@@ -12,13 +9,16 @@ import type { Outcome } from '../../workflow/outcome.ts'
 import type { DecidedBatch, Settled } from '../shared/batch-data.ts'
 import { staysOverdue } from './inbox-parts.ts'
 
-/** A name, and the order that it is of. */
+/** A name with its order. */
 export interface LearnedName extends SourceName {
   readonly orderId: string
 }
 
-/** Names that outcomes teach and that are not bound yet. */
-export function newNames({ settled, bound }: DecidedBatch): LearnedName[] {
+/** The names that the decisions bind for the first time. */
+export function newNames({
+  settled,
+  bound,
+}: Pick<DecidedBatch, 'settled' | 'bound'>): LearnedName[] {
   const learned: LearnedName[] = []
   for (const { outcome } of settled) {
     const { orderId, event } = outcome
@@ -36,9 +36,9 @@ export function sourceText(event: InboxEvent): string {
   return `${event.source.provider}:${event.source.account}:${event.source.environment}`
 }
 
-/** Names and orders that are new or changed: what waits for them is looked at again. */
+/** The new names and changed orders. Events that wait for them become ready. */
 export function wakesOf(
-  { before, after }: DecidedBatch,
+  { before, after }: Pick<DecidedBatch, 'before' | 'after'>,
   learned: readonly LearnedName[],
 ): SourceName[] {
   const wakes: SourceName[] = [...learned]
@@ -55,7 +55,7 @@ export function ledgerBatch(
   { settled, before, after }: DecidedBatch,
   ledger: Ledger,
   actor: string,
-  otherVersions: readonly FoundDiscrepancy[],
+  setupMistakes: readonly FoundDiscrepancy[],
 ): LedgerBatch {
   return {
     decided: settled.map(({ row, outcome }) => ({
@@ -65,13 +65,13 @@ export function ledgerBatch(
     })),
     before,
     after,
-    findings: [...settled.flatMap(findingsOf), ...otherVersions],
+    findings: [...settled.flatMap(findingsOf), ...setupMistakes],
     closedFindings: settled.flatMap((each) => endedFindings(each, ledger)),
     actor,
   }
 }
 
-/** The ledger's part where events die outside a batch, which changes no order. */
+/** The ledger's part for events that become dead letters outside a batch. It changes no order. */
 export function deadBatch(
   dead: readonly { readonly outcome: Outcome; readonly attempts: number }[],
   actor: string,
@@ -99,7 +99,7 @@ function findingsOf({ outcome }: Pick<Settled, 'outcome'>): FoundDiscrepancy[] {
   }))
 }
 
-/** Findings that end with an outcome: about the event, and those about its order that it says are settled. */
+/** The findings that an outcome closes, about its event and about its order. */
 function endedFindings(each: Settled, ledger: Ledger): string[] {
   const { outcome, row } = each
   const source = sourceText(outcome.event)
@@ -111,8 +111,7 @@ function endedFindings(each: Settled, ledger: Ledger): string[] {
   ]
 }
 
-/** Which findings about an event end with its new outcome: whatever it is now, it is no longer that. */
-export function resolvedKinds(each: Settled): readonly FindingKind[] {
+function resolvedKinds(each: Settled): readonly FindingKind[] {
   if (!each.row.overdue) return []
   if (each.outcome.kind === 'dead') return ['wait_overdue']
   if (each.outcome.kind === 'deferred' && staysOverdue(each)) return []

@@ -1,9 +1,146 @@
-/** Writes what a batch has decided. */
-import type { Executor } from '../../postgres/executor.ts'
+/**
+ * Stage 4: writes decisions and removes their events from the ready list, in one statement. The `*-parts.ts`
+ * files build its parts. Names are written first, so that the statement sees every event that waits for them.
+ */
+import { reach } from '../../core/failpoints.ts'
+import type { Limits } from '../../core/limits.ts'
+import { isPseudonym } from '../../core/recorded-text.ts'
+import { wakeParts } from '../../inbox/wake-parts.ts'
+import type { Ledger } from '../../ledger/ledger.ts'
+import { operationParts } from '../../outbox/operations-part.ts'
+import type { Destinations } from '../../outbox/outbox-port.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { runParts } from '../../postgres/write-parts.ts'
+import { linkedOutcome } from '../../workflow/caused-by.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
+import { deadOutcome } from '../../workflow/orderless-outcome.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Registry } from '../../workflow/registry.ts'
-import { sqlOf } from '../shared/batch-data.ts'
+import { BatchOutdated, judgeEventFailure } from '../batch-failure.ts'
+import type { BatchTracer } from '../batch-traces.ts'
+import { distinctCustomers, rowsOf, sqlOf, waitedCustomers } from '../shared/batch-data.ts'
+import type { DecidedBatch, Settled } from '../shared/batch-data.ts'
+import type { ClaimedEvent, Retried, Selection } from '../shared/batch-data.ts'
+import type { ApiVersions } from './api-versions.ts'
+import { fetchParts, stopFetchingPart } from './fetch-parts.ts'
+import { inboxParts } from './inbox-parts.ts'
+import { deadBatch, ledgerBatch, newNames, wakesOf, type LearnedName } from './ledger-parts.ts'
+
+/** What writing needs. */
+export interface WriteContext {
+  readonly db: Database
+  readonly ledger: Ledger
+  readonly registry: Registry
+  readonly limits: Limits
+  readonly destinations: Destinations
+  readonly versions: ApiVersions
+  /** Names this worker in decisions. */
+  readonly worker: string
+}
+
+/** Writes some or all events of a batch. Only the last call has `all`, which is everything that the batch settles. */
+export type Write = (tx: Executor, part: DecidedBatch, all?: readonly Settled[]) => Promise<void>
+
+/** The writer for one transaction. */
+export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: BatchTracer): Write {
+  const { db, ledger, limits, versions } = ctx
+  return async (tx, part, all) => {
+    const { claimed, settled, retried } = part
+    const learned = newNames(part)
+    await writeNames(ledger, tx, part, learned)
+    await awaitCustomers(db, tx, settled)
+    await reach('W3')
+    const mistakes = versions.found(all ?? [])
+    if (mistakes.length > 0) onEnd?.((end) => end === 'committed' && versions.reported(mistakes))
+    const parts = [
+      ...operationParts(ctx, settled, (key) => tracer?.contextOf(key) ?? null),
+      ...fetchParts(db.schema, part),
+      ...inboxParts(db.schema, {
+        selection: claimed.selection,
+        taken: [...(all ? claimed.finished : []), ...rowsOf(part)],
+        settled,
+        retried,
+        defaultDeferralMs: limits.deferralMs,
+      }),
+      ...wakeParts(db.schema, wakesOf(part, learned)),
+    ]
+    await reach('W4')
+    await ledger.apply(
+      tx,
+      ledgerBatch(part, ledger, ctx.worker, mistakes),
+      parts,
+      part.isOptimistic,
+    )
+    const outdated = settled.flatMap(({ isOutdated, waits }) => (isOutdated === true ? waits : []))
+    if (outdated.length > 0) await runParts(tx, wakeParts(db.schema, outdated))
+    await runProjections(tx, settled, ctx.registry, part.after)
+    if (part.fetching.length > 0) await reach('G7')
+  }
+}
+
+/** Records that an event made its batch fail. It is retried later or becomes a dead letter. */
+export async function writeFailure(
+  { db, ledger, limits, worker }: WriteContext,
+  tx: Executor,
+  selection: Selection,
+  { row, event, decisionId }: ClaimedEvent,
+  error: unknown,
+): Promise<Pick<DecidedBatch, 'settled' | 'retried'>> {
+  const verdict = judgeEventFailure(error, row.attempts, limits)
+  const settled: Settled[] = []
+  const retried: Retried[] = []
+  if (verdict.dead) {
+    const outcome = linkedOutcome(deadOutcome(event, decisionId, verdict.reason))
+    settled.push({ row, outcome, waits: [], poison: verdict.poison === true })
+  } else retried.push({ row, delayMs: verdict.delayMs, error: verdict.error })
+  const writes = { selection, taken: [row], settled, retried, defaultDeferralMs: limits.deferralMs }
+  const parts = inboxParts(db.schema, writes)
+  if (verdict.dead) parts.push(stopFetchingPart(db.schema, [row.key.toString()]))
+  const dead = settled.map(({ outcome }) => ({ outcome, attempts: row.attempts + 1 }))
+  await ledger.apply(tx, deadBatch(dead, worker, ledger), parts)
+  return { settled, retried }
+}
+
+/** Binds the new names, and writes a placeholder for each name or missing order that an event waits for. */
+async function writeNames(
+  ledger: Ledger,
+  tx: Executor,
+  { settled, after, isOptimistic }: DecidedBatch,
+  learned: readonly LearnedName[],
+): Promise<void> {
+  const placeholders = settled
+    .flatMap(({ waits }) => waits)
+    .filter((name) => name.sourceId !== 0 || after.get(name.value)?.stored !== true)
+    .map((name) => ({ ...name, orderId: null }))
+  const conflicts = await ledger.writeNames(tx, [...learned, ...placeholders], isOptimistic)
+  if (conflicts.length > 0) throw new BatchOutdated()
+}
+
+/**
+ * Locks the link rows of the customers that events wait for. A concurrent link either has committed, or waits
+ * for this transaction and then sees the waiting events.
+ *
+ * @throws BatchOutdated if a customer was linked since it was read, because nothing would wake its event
+ */
+async function awaitCustomers(
+  db: Database,
+  tx: Executor,
+  settled: readonly Settled[],
+): Promise<void> {
+  const customers = distinctCustomers(settled.flatMap(({ outcome }) => waitedCustomers(outcome)))
+  if (customers.length === 0) return
+  // The order prevents deadlocks between batches. The update locks rows that already exist.
+  const rows = await tx.query<{ subject: string | null }>({
+    text: `insert into ${db.schema}customer_links as l (source_id, customer_id)
+      select * from unnest($1::integer[], $2::text[]) as w(source_id, customer_id)
+      order by source_id, customer_id collate "C"
+      on conflict (source_id, customer_id) do update set subject = l.subject
+      returning subject`,
+    values: [customers.map((each) => each.sourceId), customers.map((each) => each.id)],
+  })
+  if (rows.some(({ subject }) => subject !== null && !isPseudonym(subject)))
+    throw new BatchOutdated()
+}
 
 /** Runs after the ledger's write. Workflows in shadow mode project nothing. */
 export async function runProjections(

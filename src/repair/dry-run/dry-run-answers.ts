@@ -7,7 +7,7 @@ import { freezeJson } from '../../workflow/any-event.ts'
 import type { Answered, ClaimInputs } from '../../workflow/gathering.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
-import { lookedAtBy } from '../../engine/decide/evidence.ts'
+import { targetOfClaim } from '../../engine/decide/evidence.ts'
 import { withCustomers } from '../../engine/decide/customer-links.ts'
 import { looks } from '../../workflow/resolve-event.ts'
 import { EventFailure } from '../../engine/batch-failure.ts'
@@ -94,9 +94,9 @@ export function withKept(claim: Claim, answer: KeptAnswer | undefined): Claim | 
   return { ...claim, inputs }
 }
 
-function lookedAt(claim: Claim): ReturnType<typeof lookedAtBy> | null {
+function lookedAt(claim: Claim): ReturnType<typeof targetOfClaim> | null {
   try {
-    return lookedAtBy(claim)
+    return targetOfClaim(claim)
   } catch {
     return null
   }

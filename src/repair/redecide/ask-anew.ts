@@ -8,9 +8,9 @@ import type { Executor } from '../../postgres/executor.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
-import { lookedAtBy, readAnswers } from '../../engine/decide/evidence.ts'
+import { targetOfClaim, readEvidence } from '../../engine/decide/evidence.ts'
 import { withCustomers } from '../../engine/decide/customer-links.ts'
-import type { Look, LookedAt } from '../../engine/shared/fetch-targets.ts'
+import type { FetchState, FetchTarget } from '../../engine/shared/fetch-targets.ts'
 import { EventFailure } from '../../engine/batch-failure.ts'
 import type { WorkContext } from '../../engine/batch.ts'
 
@@ -25,7 +25,7 @@ export class OutdatedResponse extends HookledgerError {
   /** Whether the other command's request is still open, so that waiting for it is enough. */
   readonly isPending: boolean
 
-  constructor(orderId: string, look: Look | undefined) {
+  constructor(orderId: string, look: FetchState | undefined) {
     super(
       'HKL_REPAIR_IMPOSSIBLE',
       `not re-evaluated: the provider's response is outdated: order ${orderId} changed meanwhile; try again`,
@@ -41,7 +41,7 @@ export class OutdatedResponse extends HookledgerError {
 export async function askAnew(ctx: WorkContext, tx: Executor, claim: Claim): Promise<void> {
   const s = ctx.db.schema
   const { event, candidate } = claim
-  const { orderId, sourceId, kind, objectId } = lookedAtBy(claim)
+  const { orderId, sourceId, kind, objectId } = targetOfClaim(claim)
   const key = [orderId, sourceId, kind, objectId]
   await tx.query({
     text: `insert into ${s}looked_at (order_id, source_id, kind, object_id, workflow, sent, answered)
@@ -88,15 +88,16 @@ export async function withInputs(
   tx: Executor,
   claim: Claim,
 ): Promise<
-  { readonly ready: Claim; readonly looks: ReadonlyMap<bigint, Look> } | { readonly error: unknown }
+  | { readonly ready: Claim; readonly fetches: ReadonlyMap<bigint, FetchState> }
+  | { readonly error: unknown }
 > {
   const { db, reading, limits } = ctx
-  const answers = await readAnswers(db, tx, [claim], reading, limits.evidenceMs)
+  const answers = await readEvidence(db, tx, [claim], reading, limits.evidenceMs)
   const [failure] = answers.failures
   if (failure !== undefined) return { error: failure.error }
   try {
     const [ready = claim] = await withCustomers(db, tx, answers.claims, 'repair')
-    return { ready, looks: answers.looks }
+    return { ready, fetches: answers.fetches }
   } catch (error) {
     if (error instanceof EventFailure) return { error: error.cause }
     throw error
@@ -106,7 +107,7 @@ export async function withInputs(
 /** Takes away what an event of this kind waited by: it has a final decision, and is on no list. */
 export async function forgetAsking(ctx: WorkContext, claim: Claim): Promise<void> {
   const { db } = ctx
-  const at = lookedAtBy(claim)
+  const at = targetOfClaim(claim)
   await db.transaction(
     async (tx) => {
       const s = db.schema
@@ -139,7 +140,7 @@ export async function forgetAsking(ctx: WorkContext, claim: Claim): Promise<void
 }
 
 /** A gathering is looked at until it is decided, and not longer. */
-async function forgetGathering(tx: Executor, s: string, at: LookedAt): Promise<void> {
+async function forgetGathering(tx: Executor, s: string, at: FetchTarget): Promise<void> {
   await tx.query({
     text: `delete from ${s}looked_at where order_id = $1 and source_id = $2 and kind = $3 and object_id = $4`,
     values: [at.orderId, at.sourceId, at.kind, at.objectId],

@@ -13,7 +13,7 @@ import type { InboxEvent } from '../../workflow/event.ts'
 import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
 import type { Outcome, PaymentOutcome } from '../../workflow/outcome.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
-import type { Look } from '../../engine/shared/fetch-targets.ts'
+import type { FetchState } from '../../engine/shared/fetch-targets.ts'
 import { looks } from '../../workflow/resolve-event.ts'
 import { askAnew, OutdatedResponse, withInputs } from './ask-anew.ts'
 import type { BoundNames } from '../../workflow/plan-batch.ts'
@@ -62,7 +62,7 @@ export interface DecidedAnew {
   readonly before: ReadonlyMap<string, OrderLedger>
   readonly after: ReadonlyMap<string, OrderLedger>
   /** What the event looks at, where it is decided from an answer of its provider. */
-  readonly looks: ReadonlyMap<bigint, Look>
+  readonly fetches: ReadonlyMap<bigint, FetchState>
 }
 
 /**
@@ -114,8 +114,8 @@ export async function decideAnew(
   const inputs = await withInputs(ctx, tx, claim)
   if ('error' in inputs)
     throw impossible(`the current code fails on it: ${messageOf(inputs.error)}`)
-  const { ready, looks: looked } = inputs
-  const { outcome, after } = await fold(ctx, tx, ready, before, names, looked)
+  const { ready, fetches } = inputs
+  const { outcome, after } = await fold(ctx, tx, ready, before, names, fetches)
   const concerned = await aboutEvent(ctx, tx, target)
   refuse(target, outcome, concerned.isRepaired)
   const made = new Set(
@@ -123,7 +123,7 @@ export async function decideAnew(
   )
   const closes = concerned.open.filter((id) => !made.has(id))
   const plan = planOf(target, outcome, before, closes)
-  return { plan, outcome, bound, before, after, looks: looked }
+  return { plan, outcome, bound, before, after, fetches }
 }
 
 async function claimOf(
@@ -160,7 +160,7 @@ async function fold(
   claim: Claim,
   ledgers: ReadonlyMap<string, OrderLedger>,
   names: BoundNames,
-  looked: DecidedAnew['looks'],
+  looked: DecidedAnew['fetches'],
 ): Promise<Pick<DecidedAnew, 'outcome' | 'after'>> {
   const [row] = await tx.query<{ id: string }>({
     text: `select nextval('${ctx.db.schema}ledger_decisions_decision_id_seq'::regclass)::text as id`,

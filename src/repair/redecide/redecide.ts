@@ -12,11 +12,10 @@ import type { Executor } from '../../postgres/executor.ts'
 import { stableText } from '../../workflow/difference.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
 import { answered, forgetAsking, OutdatedResponse, type GatherNow } from './ask-anew.ts'
-import { mostTries } from '../../engine/shared/fetch-targets.ts'
-import { askParts } from '../../engine/write/fetch-parts.ts'
+import { maxRefetches } from '../../engine/shared/fetch-targets.ts'
+import { fetchParts } from '../../engine/write/fetch-parts.ts'
 import { BatchOutdated } from '../../engine/batch-failure.ts'
 import { newNames, wakesOf } from '../../engine/write/ledger-parts.ts'
-import type { DecidedBatch } from '../../engine/shared/batch-data.ts'
 import type { Settled } from '../../engine/shared/batch-data.ts'
 import { wakeParts } from '../../inbox/wake-parts.ts'
 import { storeOwnEvent } from '../../inbox/own-event.ts'
@@ -96,8 +95,8 @@ async function withAnswer<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const ask = (): Promise<Claim | null> => underLock(ctx, (tx) => askingClaim(ctx, tx, target))
-  const asking = await ask()
-  if (asking === null) return work()
+  const fetching = await ask()
+  if (fetching === null) return work()
   try {
     // Concurrent commands on one event share its request row: each can replace or remove the other's.
     for (let tries = 0; ; tries += 1) {
@@ -105,12 +104,12 @@ async function withAnswer<T>(
       try {
         return await work()
       } catch (error) {
-        if (!(error instanceof OutdatedResponse) || tries >= mostTries) throw error
+        if (!(error instanceof OutdatedResponse) || tries >= maxRefetches) throw error
         if (!error.isPending) await ask()
       }
     }
   } finally {
-    await forgetAsking(ctx, asking)
+    await forgetAsking(ctx, fetching)
   }
 }
 
@@ -219,14 +218,7 @@ async function apply(
   const { ledger, db } = ctx
   const { before, after, bound, plan } = decided
   const { event, supersedes } = target
-  const batch: DecidedBatch = {
-    settled: [settled],
-    retried: [],
-    before,
-    after,
-    unopened: [],
-    bound,
-  }
+  const batch = { settled: [settled], before, after, bound }
   const learned = newNames(batch)
   if ((await ledger.writeNames(tx, learned)).length > 0) throw new BatchOutdated()
   await ledger.apply(
@@ -257,7 +249,12 @@ async function apply(
     },
     [
       ...operationParts(ctx, [settled]),
-      ...askParts(db.schema, { asking: [], settled: [settled], retried: [], looks: decided.looks }),
+      ...fetchParts(db.schema, {
+        fetching: [],
+        settled: [settled],
+        retried: [],
+        fetches: decided.fetches,
+      }),
       ...wakeParts(db.schema, wakesOf(batch, learned)),
     ],
   )

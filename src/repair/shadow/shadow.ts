@@ -82,7 +82,7 @@ async function appAnswers(
         db: held.client,
         subjects,
       })
-      await held.answered()
+      await held.drained()
       held.throwFailure()
       held.close()
       return answer

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { runBatch, type RunReport } from '../../../src/engine/recover-batch.ts'
+import { runBatch } from '../../../src/engine/recover-batch.ts'
+import type { RunReport } from '../../../src/engine/batch-report.ts'
 import type { WorkContext } from '../../../src/engine/batch.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { stripeApiVersion } from '../../../src/dev/testing/stripe/stripe-events.ts'
