@@ -3,5 +3,5 @@ export const orderTables: Readonly<Record<string, string>> = {
   earlier_paid_rows: 'select, insert (bucket, hashes)',
   waiting_orders: 'select, insert, delete, update (fetched_at)',
   order_requests:
-    'select, insert (order_id, key, kind, amount, payment, origin), update (operations, due_at, looks)',
+    'select, insert (order_id, key, kind, amount, payment, origin, retries), update (operations, due_at, looks)',
 }

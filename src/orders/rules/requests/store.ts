@@ -10,6 +10,7 @@ import type { OrdersSetup } from '../setup.ts'
 import { ownKeyPrefix, type Asked, type RequestKind } from './facts.ts'
 import type { OrderMoneyRequest, OrderRequestCalls } from './types.ts'
 
+type Retrying = { readonly retries?: string | null | undefined }
 type Stored = Promise<'added' | 'existed'>
 
 /** `changed` runs when a request ends, so a hook that invents a key each time would never stop. */
@@ -117,17 +118,17 @@ export async function insertRequest(
   s: string,
   tx: Executor,
   id: string,
-  { key, kind, amount, payment, origin }: Asked,
+  { key, kind, amount, payment, origin, retries = null }: Asked & Retrying,
 ): Promise<'added' | 'existed' | 'refused'> {
   const own = `${s}order_requests where order_id = $1::text`
   const [row] = await tx.query<{ outcome: 'added' | 'existed' | 'refused' }>({
-    text: `with added as (insert into ${s}order_requests (order_id, key, kind, amount, payment, origin)
-        select $1::text, $2::text, $3::text, $4::text::bigint, $5::text, $6::text
+    text: `with added as (insert into ${s}order_requests (order_id, key, kind, amount, payment, origin, retries)
+        select $1::text, $2::text, $3::text, $4::text::bigint, $5::text, $6::text, $7::text
         where $6::text <> 'hook' or (select count(*) from ${own} and origin = 'hook') < ${mostFromHooks}
         on conflict (order_id, key) do nothing returning key)
       select case when exists (select from added) then 'added'
         when exists (select from ${own} and key = $2::text) then 'existed' else 'refused' end as outcome`,
-    values: [id, key, kind, amount, payment, origin],
+    values: [id, key, kind, amount, payment, origin, retries],
   })
   return row?.outcome ?? 'refused'
 }
@@ -137,8 +138,8 @@ function checked(
   kind: RequestKind,
   given: OrderMoneyRequest,
   more: readonly string[],
-): Omit<Asked, 'origin'> {
-  const names = [...more, 'key', ...(kind === 'cancel' ? [] : ['amount', 'payment'])]
+): Omit<Asked, 'origin'> & Retrying {
+  const names = [...more, 'key', ...(kind === 'cancel' ? [] : ['amount', 'payment']), 'retries']
   const asked = argument('HKL_ORDER_REQUEST_INVALID', kind, () => {
     if (typeof given !== 'object' || given === null) throw new Error(`pass { ${names.join(', ')} }`)
     // A misspelled amount would otherwise refund everything.
@@ -147,7 +148,7 @@ function checked(
       throw new Error(
         `"${unknown.slice(0, 40)}" is unknown${suggestion(unknown, names) || `: pass { ${names.join(', ')} }`}`,
       )
-    const { key, amount, payment } = given
+    const { key, amount, payment, retries } = given
     if (keyText(key, 'key').startsWith(ownKeyPrefix))
       throw new Error(`keys that start with "${ownKeyPrefix}" are reserved`)
     const units = typeof amount === 'bigint' ? Number(amount) : amount
@@ -160,6 +161,7 @@ function checked(
       kind,
       amount: units === undefined ? null : String(units),
       payment: payment === undefined ? null : keyText(payment, "payment's id"),
+      ...(retries !== undefined && { retries: keyText(retries, 'key in retries') }),
     }
   })
   if ([...sources.values()].some(({ payments }) => payments[kind] !== undefined)) return asked

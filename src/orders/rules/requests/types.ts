@@ -4,6 +4,8 @@
 export interface OrderCancelRequest {
   /** Unique within the order, and at most 255 bytes. A request with a known key is not made again. */
   readonly key: string
+  /** The key of a failed request of the same kind and order, which this one makes again. */
+  readonly retries?: string | undefined
 }
 
 /** Asks for a refund or a capture of one of an order's payments. */
