@@ -13,7 +13,7 @@ import { deliver, Provider, shopConfig, shopTables } from '../orders/own-shop.ts
 import { runUnderUnusualSettings, unusualSql } from '../postgres/unusual-settings.ts'
 import { deliverTo, probe, probeOptions } from '../support/probe.ts'
 import { createCluster } from './support/cluster.ts'
-import { behind, openPooler, type Pooler } from './support/pooler.ts'
+import { behind, openPooler, withCountedIds, type Pooler } from './support/pooler.ts'
 import { openings } from './support/scene.ts'
 import { openShopOn, prepare } from './support/shop-on.ts'
 
@@ -87,11 +87,15 @@ describe('pgbouncer in transaction mode', () => {
     expect(await shop.reconcile()).toMatchObject({ complete: true, runs: [{ opened: 0 }] })
   })
 
-  it("hands lone events over, and prepares none of a handler's statements", async () => {
+  it("is recognized on the app's pool despite small process ids, and gets no named statement or Flush", async () => {
     const cluster = keep(await createCluster())
     await prepare(cluster.url)
     const pooler = await openPooler(cluster.port, 2)
     add(() => pooler.kill())
+    const proxy = await withCountedIds(pooler)
+    add(proxy.close)
+    const pool = new pg.Pool({ connectionString: behind(proxy) })
+    add(() => pool.end())
     const prepared: unknown[] = []
     const handler = handle('probe', 'sold', async ({ db }) => {
       const list = () => db.query('select name from pg_prepared_statements where name <> $1', [''])
@@ -99,7 +103,7 @@ describe('pgbouncer in transaction mode', () => {
       prepared.push((await list()).rows)
     })
     const app = createHookledger(
-      probeOptions([], { database: behind(pooler), handlers: [handler], reconcile: false }),
+      probeOptions([], { database: pool, handlers: [handler], reconcile: false }),
     )
     add(() => app.stop())
     await app.start()
@@ -109,7 +113,8 @@ describe('pgbouncer in transaction mode', () => {
       await deliverTo(app, [probe('sold')])
       await expect.poll(() => prepared.length).toBe(sent)
     }
-    expect([handed, prepared.flat()]).toEqual([5, []])
+    expect([handed, prepared.flat(), proxy.seen.flushes]).toEqual([5, [], 0])
+    expect(proxy.seen.ids).toBeGreaterThan(0)
   })
 
   it('that is killed at a COMMIT leaves one event of the delivery and of its repetition', async () => {

@@ -60,9 +60,15 @@ export function canFly(client: pg.PoolClient): boolean {
 }
 
 /** Sends the queries, each of which must be one statement. Never rejects. */
-export function fly(client: pg.PoolClient, configs: readonly QueryConfig[]): Promise<Landing> {
+export function fly(
+  client: pg.PoolClient,
+  configs: readonly QueryConfig[],
+  mayFlush: boolean,
+): Promise<Landing> {
   const { Query } = client.constructor as unknown as { Query: QueryClass }
-  return new Promise((resolve) => void client.query(new Flight(Query, configs, resolve) as never))
+  return new Promise(
+    (resolve) => void client.query(new Flight(Query, configs, mayFlush, resolve) as never),
+  )
 }
 
 const requiresPreparation = (): boolean => true
@@ -120,7 +126,8 @@ class Flight {
   readonly query_timeout: number | undefined
   /** pg and its instrumentation wrap this, to learn of the end. */
   callback: (error?: unknown) => void
-  readonly #configs: readonly QueryConfig[]
+  /** The server sends its results so far after the query with this index, instead of at the end. */
+  readonly #flushAfter: number
   readonly #queries: Query[]
   readonly #results: pg.QueryResult[] = []
   /** The names of the Parse messages that the server has not confirmed. */
@@ -134,6 +141,7 @@ class Flight {
   constructor(
     Query: QueryClass,
     configs: readonly QueryConfig[],
+    mayFlush: boolean,
     land: (landing: Landing) => void,
   ) {
     this.text = configs.findLast(({ text }) => text !== 'commit')?.text
@@ -160,13 +168,12 @@ class Flight {
       query.requiresPreparation = requiresPreparation
       return query
     })
-    this.#configs = configs
+    this.#flushAfter = mayFlush ? configs.findLastIndex(({ onResult }) => onResult) : -1
   }
 
   submit(connection: Connection): void {
     this.#hasReachedPg = true
     const wire = new Wire(connection)
-    const flushed = this.#configs.findLastIndex(({ onResult }) => onResult)
     connection.stream.cork?.()
     try {
       for (const [index, query] of this.#queries.entries()) {
@@ -175,8 +182,7 @@ class Flight {
         this.#unsent = refusal ? { error: refusal } : this.#failure
         this.#failure = undefined
         if (this.#unsent !== undefined) break
-        // The server sends what it has after this query, instead of at the end.
-        if (index === flushed) connection.flush()
+        if (index === this.#flushAfter) connection.flush()
       }
       this.#parsing = wire.parsing
       if (wire.parsing.some(Boolean))

@@ -3,6 +3,7 @@
  * checks itself is not waited for, and travels with the next statement or the commit.
  */
 import type pg from 'pg'
+import { isBehindPooler } from './session-settings.ts'
 import type { Executor, Result, Statement } from '../executor.ts'
 import { canFly, fly, NotSubmitted, type Landing } from './flight.ts'
 import { withLiterals } from '../literal.ts'
@@ -117,7 +118,8 @@ export class Pipeline implements Executor {
       if (this.canFly) {
         // The app's statement is read with the parsers of the app's client.
         for (const config of configs) config.types ??= client
-        return await fly(client, configs)
+        // PgCat does not know the Flush message. Without it, early results arrive with the others.
+        return await fly(client, configs, !isBehindPooler(this.#pool))
       }
       const texts = statements.map(({ text, values = [] }) =>
         uncached(withLiterals(text, values as never)),

@@ -4,6 +4,7 @@
  * never worked on; a canceled wait for a synchronous standby makes the outcome of a COMMIT unknown.
  */
 import pg from 'pg'
+import { isPreparedElsewhere } from './prepared.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { giveBack, guardConnection, isOutside, statusOf } from './connection-guard.ts'
 import type { ConnectionGuard } from './connection-guard.ts'
@@ -127,7 +128,15 @@ class PooledDatabase implements Database {
     }
   }
 
-  async query<R extends object>(statement: Statement): Promise<R[]> {
+  query<R extends object>(statement: Statement): Promise<R[]> {
+    return this.#queryOnce<R>(statement).catch((error: unknown) => {
+      // Nothing was committed, and the pool has stopped naming its statements.
+      if (isPreparedElsewhere(sqlstateOf(error))) return this.#queryOnce<R>(statement)
+      throw error
+    })
+  }
+
+  async #queryOnce<R extends object>(statement: Statement): Promise<R[]> {
     const client = await this.#checkOut()
     if (needsTransaction(this.#pool))
       return this.#transact(client, (tx) => tx.query<R>(statement), {})

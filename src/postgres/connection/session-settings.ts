@@ -15,9 +15,6 @@ const configured = new WeakSet<object>()
 const behindPooler = new WeakSet<object>()
 const unusual = new WeakSet<object>()
 
-/** Linux assigns no higher process id. Poolers announce a random 32-bit number instead. */
-const highestPid = 2 ** 22
-
 /** Sets the statement timeout of a pool that Hookledger owns. */
 export function setStatementTimeout(pool: object, ms: number): void {
   timeouts.set(pool, Math.trunc(ms))
@@ -30,20 +27,26 @@ const isUsualSql = `current_setting('DateStyle') like 'ISO%' and current_setting
 /** Detects a pooler and unusual settings, and applies the pool's timeout. Sends one statement per connection. */
 export async function configureSession(pool: object, client: pg.PoolClient): Promise<void> {
   if (configured.has(client) || !isOutside(client)) return
-  const pid = Number((client as { processID?: number | null }).processID ?? 0)
-  const timeout = timeouts.get(pool)
-  const mayBeDirect = pid >= 0 && pid <= highestPid && !behindPooler.has(pool)
-  const setsTimeout = mayBeDirect && timeout !== undefined
-  const applied = setsTimeout
-    ? `case when pg_backend_pid() = ${pid} then set_config('statement_timeout', '${timeout}', false) end`
-    : 'null'
-  const text = `select (${isUsualSql})::text as is_usual, ${applied} as timeout`
+  // A pooler announces a process id of its own. Only a wrapped client has none.
+  const pid = (client as { processID?: number | null }).processID
+  const isDirect = pid == null ? 'true' : `pg_backend_pid() = ${Number(pid)}`
+  const timeout = behindPooler.has(pool) ? undefined : timeouts.get(pool)
+  const applied =
+    timeout === undefined
+      ? 'null'
+      : `case when ${isDirect} then set_config('statement_timeout', '${timeout}', false) end`
+  const text = `select (${isUsualSql})::text as is_usual, (${isDirect})::text as is_direct, ${applied} as timeout`
   const [row] = (await send(client, text, undefined)).rows as Record<string, string | null>[]
   configured.add(client)
   if (row?.['is_usual'] === 'false') unusual.add(pool)
-  if (setsTimeout ? row?.['timeout'] != null : mayBeDirect) return
+  if (row?.['is_direct'] === 'true') return
   behindPooler.add(pool)
   forgetPrepared(pool)
+}
+
+/** Whether any connection of this pool has led to a pooler. */
+export function isBehindPooler(pool: object): boolean {
+  return behindPooler.has(pool)
 }
 
 /** Whether even a single statement needs a transaction, to override the session's settings. */

@@ -1,7 +1,7 @@
 /** A stock pgbouncer in transaction mode, in front of a test's own cluster. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { chownSync, chmodSync, writeFileSync } from 'node:fs'
-import { createConnection } from 'node:net'
+import { createConnection, createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '../../support/free-port.ts'
@@ -72,4 +72,30 @@ function listens(port: number): Promise<boolean> {
   })
 }
 
-export const behind = ({ port }: Pooler): string => `postgres://postgres@127.0.0.1:${port}/postgres`
+export const behind = ({ port }: Pick<Pooler, 'port'>): string =>
+  `postgres://postgres@127.0.0.1:${port}/postgres`
+
+/** Announces counted process ids, as Supavisor and PgDog do, and counts the Flush messages, which PgCat drops. */
+export async function withCountedIds(pooler: Pooler) {
+  const keyData = Buffer.from('K\0\0\0\x0c')
+  const flush = Buffer.from('H\0\0\0\x04')
+  const seen = { ids: 0, flushes: 0 }
+  const server = createServer({ noDelay: true }, (client) => {
+    const upstream = createConnection({ port: pooler.port, host: '127.0.0.1', noDelay: true })
+    const replaceId = (bytes: Buffer) => {
+      if (!bytes.includes(keyData)) return
+      bytes.writeInt32BE(++seen.ids, bytes.indexOf(keyData) + keyData.length)
+      upstream.off('data', replaceId)
+    }
+    upstream.on('data', replaceId).on('error', () => client.destroy())
+    client.on('data', (bytes: Buffer) => void (seen.flushes += Number(bytes.includes(flush))))
+    client.on('error', () => upstream.destroy())
+    client.pipe(upstream).pipe(client)
+  })
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  return {
+    port: (server.address() as AddressInfo).port,
+    seen,
+    close: async () => void server.close(),
+  }
+}

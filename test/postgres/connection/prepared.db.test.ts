@@ -31,7 +31,7 @@ describe('a repeated statement', () => {
     expect(await db.query({ text: kept })).toEqual([])
   })
 
-  it('fails once where another server connection was handed out, and is not prepared again', async () => {
+  it('is repeated without its name if another server connection was handed out, and is not prepared again', async () => {
     const pool = database.pool({ max: 1 })
     const db = createDatabase(pool, 'hookledger')
     const run = (): Promise<object[]> =>
@@ -40,7 +40,6 @@ describe('a repeated statement', () => {
     expect(await db.query({ text: kept })).toHaveLength(1)
     // what a pooler between transactions does: the next one runs on a server that never heard of it
     await pool.query('deallocate all')
-    await expect(run()).rejects.toMatchObject({ code: '26000' })
     expect(await run()).toEqual([{ n: 4 }])
     expect(await run()).toEqual([{ n: 4 }])
     expect(await db.query({ text: kept })).toEqual([])
