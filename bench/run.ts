@@ -23,6 +23,7 @@ import { startBenchServer } from './server.ts'
 import { benchEndToEnd, benchWorkers } from './end-to-end/end-to-end.ts'
 import { benchSources } from './sources.ts'
 import { benchSupport } from './support.ts'
+import { benchSuspects } from './suspects.ts'
 import { benchUsage } from './usage/usage.ts'
 import { benchIdle } from './idle.ts'
 import { benchSlowHandler } from './slow-handler.ts'
@@ -39,6 +40,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   latency: benchLatency,
   'slow-handler': benchSlowHandler,
   backlog: benchBacklog,
+  suspects: benchSuspects,
   'hot-order': benchHotOrder,
   dispatch: benchDispatch,
   'reconcile-rows': benchReconcileRows,
@@ -59,6 +61,7 @@ const smaller: Readonly<
   Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds', string>>>
 > = {
   'end-to-end': { events: '1000', rounds: '5' },
+  suspects: { events: '1000' },
   workers: { events: '3000' },
   'renewal-day': { events: '2000', rounds: '1' },
   'locked-account': { seconds: '10', rounds: '1' },

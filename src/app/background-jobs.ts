@@ -2,6 +2,7 @@
  * The background jobs of the work role. A worker gives each a loop, and `runOnce` runs those that are
  * due. Events, fetches, dispatch and reconciliation have loops of their own, and declare their conditions there.
  */
+import { manySuspectsCondition } from '../engine/upkeep/crashed-batches.ts'
 import type { WorkContexts } from './engine-contexts.ts'
 import { releaseUnasked, rescueGathers } from '../engine/fetch/stranded-events.ts'
 import { rescueWaits, sweepOnce } from '../engine/upkeep/sweep.ts'
@@ -37,6 +38,7 @@ export function backgroundJobs(
       condition: `exists (select from ${s}inbox_delayed where due_at <= now())
         or exists (select from ${s}inbox_redeliveries)
         or exists (select from ${s}inbox_batches where started_at < now() - interval '250 milliseconds')
+        or ${manySuspectsCondition(s)}
         or exists (select from ${s}inbox_deferred where deadline_at <= now() and not overdue)`,
       turn: async () => (await sweepOnce(sweep)) > 0,
     },

@@ -19,8 +19,9 @@ import { suspectCondition } from './claim/claim.ts'
 import { runSuspect } from './recover-batch.ts'
 import { Concurrency } from './schedule/concurrency.ts'
 import { createScan, type Scan } from './schedule/scan.ts'
+import { adoptDeadBatches } from './upkeep/crashed-batches.ts'
 import { runPeriodic } from './upkeep/due-jobs.ts'
-import { adoptDeadBatches, type SweepContext } from './upkeep/sweep.ts'
+import type { SweepContext } from './upkeep/sweep.ts'
 import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './write/outcome-signals.ts'
 
 /** How a worker runs. */
@@ -230,11 +231,16 @@ function suspectLoop(shared: SharedWork): Loop {
     signals: work.signals,
     turn: async () => {
       if (!(await hasSuspects(work))) return false
-      const { report } = await shared.gate.alone(() =>
-        shared.batch(async () => ({ report: await runSuspect(work) })),
-      )
-      // one that asks its provider made room for the next, as one that was decided did
-      return report.settled.length + report.asked.length > 0
+      // Each turn waits for all running batches, so it uses the time of a batch itself.
+      return shared.gate.alone(async () => {
+        const until = performance.now() + work.limits.workBatchMs
+        do {
+          const { report } = await shared.batch(async () => ({ report: await runSuspect(work) }))
+          if (report.settled.length + report.asked.length + report.retried.length === 0)
+            return false
+        } while (performance.now() < until)
+        return true
+      })
     },
   })
 }

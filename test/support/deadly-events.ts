@@ -10,6 +10,8 @@ export interface Deadly {
   readonly ending: string
   /** Its function returns, and alone its commit is sent before the process ends. */
   readonly commits?: boolean
+  /** All events start as suspects, and are enough to be requeued. */
+  readonly isBacklog?: boolean
 }
 
 /** A supervisor: starts the worker again whenever it ends, until it is told to stop. */
@@ -45,12 +47,23 @@ async function stateOf(bench: Probe, id: string): Promise<Record<string, unknown
   return row
 }
 
-/** Plays one deadly event among 40 good ones to its end, and asserts all that must hold of it. */
-export async function playDeadly({ deadly, nodeOptions, ending, commits }: Deadly): Promise<void> {
+/** Plays one deadly event among good ones to its end, and asserts all that must hold of it. */
+export async function playDeadly({
+  deadly,
+  nodeOptions,
+  ending,
+  commits,
+  isBacklog,
+}: Deadly): Promise<void> {
+  const good = isBacklog ? 120 : 40
   const bench = await createProbe({ workflows: [probeWorkflow()] })
-  const bodies = Array.from({ length: 40 }, (_, at) => probe('pay', { order: `good-${at}` }))
+  const bodies = Array.from({ length: good }, (_, at) => probe('pay', { order: `good-${at}` }))
   bodies.splice(20, 0, probe('pay', { id: 'evt_deadly', order: 'deadly', deadly }))
   await bench.deliver(...bodies)
+  if (isBacklog)
+    await bench.rows(`with gone as (delete from inbox_ready returning *)
+      insert into inbox_suspects (event_key, received_on, attempts, due_at)
+      select event_key, received_on, 0, now() + interval '1 hour' from gone`)
   const worker = supervise(
     {
       url: bench.database.url,
@@ -71,7 +84,7 @@ export async function playDeadly({ deadly, nodeOptions, ending, commits }: Deadl
     )
     await until(
       () => bench.rows(`select 1 from orders where state = 'paid'`),
-      (rows) => rows.length === (commits ? 41 : 40),
+      (rows) => rows.length === (commits ? good + 1 : good),
       20_000,
     )
     // what came later was never held up by it
@@ -89,7 +102,7 @@ export async function playDeadly({ deadly, nodeOptions, ending, commits }: Deadl
     expect(await bench.rows('select kind from findings')).toEqual([])
     expect(
       await bench.rows(`select from fulfillment_effects where effect_type = 'grant'`),
-    ).toHaveLength(42)
+    ).toHaveLength(good + 2)
     return bench.close()
   }
   expect(await stateOf(bench, 'evt_deadly')).toMatchObject({
@@ -103,7 +116,7 @@ export async function playDeadly({ deadly, nodeOptions, ending, commits }: Deadl
   expect(worker.endings).toEqual(Array.from({ length: 4 }, () => ending))
   expect(
     await bench.rows(`select order_id from fulfillment_effects where effect_type = 'grant'`),
-  ).toHaveLength(41)
+  ).toHaveLength(good + 1)
   // a redelivery does not bring back what kills workers
   await bench.deliver({ id: 'evt_deadly', type: 'pay', order: 'deadly' })
   await bench.work()

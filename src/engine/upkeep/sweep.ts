@@ -1,34 +1,22 @@
 /**
- * The upkeep of what is not finished. Every sweep is a few statements that any number of workers may
- * run at once: rows are taken with SKIP LOCKED, and deleting a row is the token.
+ * Moves unfinished events on when their time has come. Any number of workers may sweep at once, because each
+ * locks its rows with SKIP LOCKED.
  */
-import type { Limits } from '../../core/limits.ts'
 import { storedPriority, wakeParts } from '../../inbox/wake-parts.ts'
-import type { Ledger } from '../../ledger/ledger.ts'
 import { customerKind } from '../../ledger/link-customer.ts'
-import type { Database, Executor, Row, Statement } from '../../postgres/executor.ts'
+import type { Database, Row, Statement } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { runParts } from '../../postgres/write-parts.ts'
-import type { SourceLookup } from '../../providers/known-source.ts'
-import type { InboxEvent } from '../../workflow/event.ts'
 import type { SourceName } from '../../workflow/order.ts'
-import { deadOutcome } from '../../workflow/orderless-outcome.ts'
 import { emptyOutcome } from '../../workflow/outcome.ts'
-import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
-import { stopFetchingPart } from '../write/fetch-parts.ts'
-import { deadBatch, sourceText } from '../write/ledger-parts.ts'
+import { sourceText } from '../write/ledger-parts.ts'
+import { adoptDeadBatches, requeueSuspects, type CrashContext } from './crashed-batches.ts'
+import { readHeads } from './event-heads.ts'
 import { waitFinding, type CoveredWaits } from './wait-finding.ts'
 
 /** What sweeping needs. */
-export interface SweepContext {
-  readonly db: Database
-  readonly ledger: Ledger
-  readonly sources: SourceLookup
-  readonly limits: Limits
-  readonly worker: string
+export interface SweepContext extends CrashContext {
   readonly coveredWaits: CoveredWaits
-  /** Told how many batches were found whose worker had died in them. */
-  readonly onDeadBatches?: (batches: number) => void
 }
 
 /** One statement in a transaction whose plans do not depend on statistics. */
@@ -51,8 +39,8 @@ export async function promoteDelayed(db: Database): Promise<number> {
 }
 
 /**
- * Re-arms what a redelivery asks for: dead events (not poison), and deferred ones, which look again.
- * Attempts start anew at most once an hour; in between a redelivery is one more try.
+ * Makes redelivered events ready if they are deferred, or dead but not poison. Their attempts are reset at most
+ * once an hour, and in between a redelivery allows one more.
  */
 export async function rearmRedelivered(db: Database): Promise<number> {
   const s = db.schema
@@ -91,135 +79,9 @@ export async function rearmRedelivered(db: Database): Promise<number> {
 }
 
 /**
- * Finds batches whose worker died: their rows can be locked. Events of a shared batch become suspects
- * and will run alone; a suspect that killed its worker `loneStarts` times is dead.
+ * Opens a finding for each wait past its deadline, or ignores the event if its type says so. It can still be
+ * woken.
  */
-export async function adoptDeadBatches(ctx: SweepContext): Promise<number> {
-  const { db, limits } = ctx
-  const s = db.schema
-  const dead = await db.transaction(
-    async (tx) => {
-      // a row younger than this may be about to be locked by its own worker
-      const batches = await tx.query<{ event_keys: string[]; alone: boolean }>({
-        text: `delete from ${s}inbox_batches where batch_id in (
-          select batch_id from ${s}inbox_batches where started_at < clock_timestamp() - interval '250 milliseconds'
-          order by batch_id limit 20 for update skip locked)
-        returning event_keys::text[] as event_keys, alone`,
-      })
-      if (batches.length === 0) return 0
-      const shared = batches.filter((batch) => !batch.alone).flatMap((batch) => batch.event_keys)
-      const lone = batches.filter((batch) => batch.alone).flatMap((batch) => batch.event_keys)
-      if (shared.length > 0) {
-        await tx.query({
-          text: `with locked as materialized (
-            select event_key from ${s}inbox_ready where event_key = any ($1::bigint[]) order by event_key for update skip locked),
-          gone as (delete from ${s}inbox_ready r using locked l where r.event_key = l.event_key
-            returning r.event_key, r.received_on, r.attempts, r.deadline_at, r.waits_for, r.overdue)
-          insert into ${s}inbox_suspects (event_key, received_on, attempts, deadline_at, waits_for, overdue)
-          select * from gone order by event_key on conflict (event_key) do nothing`,
-          values: [shared],
-        })
-      }
-      if (lone.length > 0) await countLoneDeaths(ctx, tx, lone, limits.loneStarts)
-      return batches.length
-    },
-    { setup: keyedPlans },
-  )
-  if (dead > 0) ctx.onDeadBatches?.(dead)
-  return dead
-}
-
-async function countLoneDeaths(
-  ctx: SweepContext,
-  tx: Executor,
-  keys: readonly string[],
-  most: number,
-): Promise<void> {
-  const s = ctx.db.schema
-  const counted = await tx.query<{ event_key: string; starts: number }>({
-    text: `update ${s}inbox_suspects u set starts = u.starts + 1, attempts = u.attempts + 1,
-        due_at = now() + interval '1 second' * power(2, u.starts)
-      where u.event_key in (
-        select event_key from ${s}inbox_suspects where event_key = any ($1::bigint[]) order by event_key for update skip locked)
-      returning u.event_key, u.starts`,
-    values: [[...keys]],
-  })
-  const finished = counted.filter((row) => row.starts >= most).map((row) => row.event_key)
-  if (finished.length === 0) return
-  const events = await readHeads(ctx, tx, finished)
-  const reason = `it crashed its worker ${most} times when run in isolation`
-  const dead = events.map(({ event, decisionId, attempts }) => ({
-    outcome: deadOutcome(event, decisionId, reason),
-    attempts,
-  }))
-  await ctx.ledger.apply(tx, deadBatch(dead, ctx.worker, ctx.ledger), [
-    {
-      name: 'died',
-      sql: `gone_suspects as (delete from ${s}inbox_suspects where event_key = any (:1::bigint[]) returning event_key, received_on, attempts),
-          died as (insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by)
-            select event_key, received_on, 'it crashed its worker when run in isolation', attempts, 'operator'
-            from gone_suspects order by event_key returning 1)`,
-      values: [finished],
-    },
-    stopFetchingPart(s, finished),
-  ])
-}
-
-interface EventHead {
-  readonly event: InboxEvent
-  readonly decisionId: bigint
-  readonly attempts: number
-}
-
-interface HeadRow extends SourceColumns {
-  event_key: string
-  source_id: number
-  event_id: string
-  event_type: string
-  received_at: Date | string
-  decision_id: string
-  attempts: number
-}
-
-/** Events without their bodies, for decisions that need none. */
-async function readHeads(
-  ctx: SweepContext,
-  tx: Executor,
-  keys: readonly string[],
-): Promise<EventHead[]> {
-  const s = ctx.db.schema
-  const rows = await tx.query<HeadRow>({
-    text: `select e.event_key, e.source_id, s.provider, s.provider_account, s.environment, e.event_id, e.event_type, e.received_at,
-        nextval(pg_get_serial_sequence('${s}ledger_decisions', 'decision_id')) as decision_id,
-        coalesce(u.attempts, d.attempts, 0) as attempts
-      from ${s}inbox_events e join ${s}sources s on s.source_id = e.source_id
-      left join ${s}inbox_suspects u on u.event_key = e.event_key
-      left join ${s}inbox_deferred d on d.event_key = e.event_key
-      where e.event_key = any ($1::bigint[]) order by e.event_key`,
-    values: [[...keys]],
-  })
-  return rows.map((row) => {
-    const found = identifyRow(ctx.sources, row)
-    return {
-      decisionId: BigInt(row.decision_id),
-      attempts: row.attempts,
-      event: {
-        key: BigInt(row.event_key),
-        sourceId: row.source_id,
-        source: found.identity,
-        accountAllowed: found.accountAllowed,
-        eventId: row.event_id,
-        eventType: row.event_type,
-        receivedAt: new Date(row.received_at),
-        occurredAt: null,
-        synthetic: false,
-        content: { readable: false, reason: 'not read' },
-      },
-    }
-  })
-}
-
-/** Waits past their deadline: a finding, or ignored where the type says so. Both can still be woken. */
 export async function expireDeferrals(ctx: SweepContext): Promise<number> {
   const { db } = ctx
   const s = db.schema
@@ -292,10 +154,7 @@ export async function expireDeferrals(ctx: SweepContext): Promise<number> {
   )
 }
 
-/**
- * The net under wake-ups: names that are bound and orders that changed while events still wait for
- * them. Tests require that it never catches anything.
- */
+/** Wakes events whose wake-up was missed. This is a safety net, and tests require that it finds none. */
 export async function rescueWaits(db: Database): Promise<number> {
   const s = db.schema
   return db.transaction(
@@ -322,8 +181,9 @@ export async function rescueWaits(db: Database): Promise<number> {
   )
 }
 
-/** One round of every sweep but the net; how many events and batches it moved. */
+/** Runs every sweep except `rescueWaits`. Returns how many events and batches it moved. */
 export async function sweepOnce(ctx: SweepContext): Promise<number> {
   const ready = (await promoteDelayed(ctx.db)) + (await rearmRedelivered(ctx.db))
-  return ready + (await adoptDeadBatches(ctx)) + (await expireDeferrals(ctx))
+  const crashed = (await adoptDeadBatches(ctx)) + (await requeueSuspects(ctx.db))
+  return ready + crashed + (await expireDeferrals(ctx))
 }

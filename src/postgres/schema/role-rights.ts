@@ -87,6 +87,7 @@ const records = select(
   'inbox_dead',
   'inbox_rearmed',
   'inbox_redeliveries',
+  'inbox_requeued',
   'inbox_batches',
   'inbox_suspects',
   'inbox_gathers',
@@ -246,6 +247,7 @@ const worker: readonly Right[] = [
   ],
   ...execute('skip_told_numbers()'),
   ['insert, delete, update (starts, attempts, due_at)', 'table', 'inbox_suspects'],
+  ['insert, delete', 'table', 'inbox_requeued'],
   // what is asked of providers, and what they answered: written here, read back while it stands
   [
     'insert, delete, update (order_id, source_id, kind, object_id, wanted, waiting, tries, asked_at, attempts, deadline_at, waits_for, overdue)',

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { adoptDeadBatches } from '../../../src/engine/upkeep/sweep.ts'
+import { adoptDeadBatches } from '../../../src/engine/upkeep/crashed-batches.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { playDeadly } from '../../support/deadly-events.ts'
 import { startDriver } from '../../support/failpoint-process.ts'
@@ -7,6 +7,10 @@ import { createProbe, probe, probeWorkflow, until, workOff } from '../../support
 
 it('an event that exits the process is dead after three lone starts, and all others flow', async () => {
   await playDeadly({ deadly: 'exit', nodeOptions: [], ending: '3' })
+})
+
+it('such an event is also found in a backlog of suspects, at the cost of one more crash', async () => {
+  await playDeadly({ deadly: 'exit', nodeOptions: [], ending: '3', isBacklog: true })
 })
 
 it('the events of a worker that was killed run alone, each once, under the next one', async () => {

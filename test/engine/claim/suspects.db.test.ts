@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { PermanentError } from 'hookledger'
 import { runSuspect } from '../../../src/engine/recover-batch.ts'
-import { adoptDeadBatches, type SweepContext } from '../../../src/engine/upkeep/sweep.ts'
+import { sweepOnce, type SweepContext } from '../../../src/engine/upkeep/sweep.ts'
+import { adoptDeadBatches } from '../../../src/engine/upkeep/crashed-batches.ts'
 import { workBatch, type WorkContext } from '../../../src/engine/batch.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import {
@@ -126,6 +127,30 @@ describe('adoptDeadBatches', () => {
     expect(await bench.rows(`select rearmed_by from inbox_dead`)).toEqual([
       { rearmed_by: 'operator' },
     ])
+  })
+})
+
+describe('a backlog of suspects', () => {
+  const orders = Array.from({ length: 60 }, (_, at) => `many-${at}`)
+
+  it('is processed in batches, without using an attempt', async () => {
+    await suspect(...orders)
+    await bench.another({ limits: { workBatchMs: 600_000 } }).runOnce({ budgetMs: 60_000 })
+    const [done] = await bench.rows(`select count(*)::int as events, max(attempts) as attempts,
+      count(distinct decided_at) <= 2 as batched from ledger_decisions where final`)
+    expect(done).toEqual({ events: 60, attempts: 1, batched: true })
+  })
+
+  it('is requeued only once, and without an event that has crashed alone', async () => {
+    await suspect(...orders)
+    await bench.rows(
+      `update inbox_suspects set starts = 1 where event_key = (select min(event_key) from inbox_suspects)`,
+    )
+    await Promise.all([sweepOnce(sweep), sweepOnce(sweep)])
+    expect(await bench.rows('select starts from inbox_suspects')).toEqual([{ starts: 1 }])
+    await diedWith()
+    await sweepOnce(sweep)
+    expect(await bench.rows('select from inbox_suspects where starts = 0')).toHaveLength(59)
   })
 })
 
