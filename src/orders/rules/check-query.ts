@@ -27,8 +27,9 @@ export function checkRows(db: Database, rows: AppRows): Promise<string[]> {
       )
     const text = `select * from ${rows.from} limit 0`
     const result = await explained('is not a valid query', tx.execute({ text, extended: true }))
+    // pg-native does not report a column's table.
     const field = (name: string): Field =>
-      (result.fields as readonly Field[]).find((each) => each.name === name) as Field
+      ({ tableID: 0, ...(result.fields as Field[]).find((each) => each.name === name) }) as Field
     rows.forgetShape()
     await explained('cannot be read', rows.read(tx, []))
     await explained('cannot be locked', rows.lock(tx, [], 'skip'))
