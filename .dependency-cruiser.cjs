@@ -24,6 +24,8 @@ const rules = layers.map((layer, index) => ({
 const clientType = '^src/workflow/transaction-client\\.ts$'
 const generic =
   '^src/(core|workflow|runtime|postgres|adapters|observe|inbox|ledger|outbox|engine|maintenance|reconciliation|repair)/'
+const stages = ['claim', 'decide', 'run', 'write', 'fetch']
+const anyStage = `^src/engine/(${stages.join('|')})/`
 module.exports = {
   forbidden: [
     ...rules,
@@ -31,8 +33,42 @@ module.exports = {
       name: 'stages-below-runners',
       comment: 'a stage of the engine does not know what runs it, or what sweeps after it',
       severity: 'error',
-      from: { path: '^src/engine/(claim|decide|run|write|fetch)/' },
-      to: { path: '^src/engine/(upkeep/|(worker|run-once)\\.ts$)' },
+      from: { path: anyStage },
+      to: {
+        path: '^src/engine/(upkeep/|schedule/|(worker|run-once|batch|recover-batch)\\.ts$)',
+        // The run stage reports its timings to this.
+        pathNot: '^src/engine/schedule/batch-size\\.ts$',
+      },
+    },
+    {
+      name: 'stages-through-entries',
+      comment: 'a stage, and the batch that calls it, import only the entry file of another stage',
+      severity: 'error',
+      from: { path: `^src/engine/(${stages.join('|')}|batch|recover-batch)[/.]` },
+      to: {
+        path: anyStage,
+        pathNot: ['^src/engine/$1/', ...stages.map((name) => target(`engine/${name}/${name}.ts`))],
+      },
+    },
+    {
+      name: 'shared-below-stages',
+      severity: 'error',
+      from: { path: '^src/engine/shared/' },
+      to: { path: '^src/engine/', pathNot: '^src/engine/shared/' },
+    },
+    {
+      name: 'stages-without-round-trips',
+      comment: 'the executor decides which statements share a round trip',
+      severity: 'error',
+      from: { path: anyStage },
+      to: { path: '^src/postgres/connection/(flight|pipeline|hand-over|opening|prepared)\\.ts$' },
+    },
+    {
+      name: 'engine-without-config',
+      comment: 'each stage declares what it needs, and app/engine-contexts.ts supplies it',
+      severity: 'error',
+      from: { path: '^src/engine/' },
+      to: { path: '^src/config/' },
     },
     {
       name: 'postgres-parts-apart',

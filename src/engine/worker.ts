@@ -1,6 +1,4 @@
-/**
- * The work role: claim loops over one scan, the sweeps of what is unfinished, and retention.
- */
+/** The work role of a long-lived process: loops that run batches, suspects and background jobs. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { priority } from '../core/priority.ts'
 import { dueConditions } from '../postgres/conditions.ts'
@@ -28,7 +26,7 @@ import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './write/outc
 export interface WorkerOptions {
   /** Concurrent batches. Default: up to 8 with user SQL and 2 without, at most the pool size minus 2. */
   readonly loops?: number
-  /** Told when a batch begins and ends: a watchdog's view of the event loop. */
+  /** Notifies the watchdog when a batch begins and ends. */
   readonly watch?: { enter(): void; leave(): void }
 }
 
@@ -37,7 +35,7 @@ export interface Worker {
   start(): Promise<void>
   /** Wakes the claim loops: something became ready in this process. */
   wake(): void
-  /** Finishes what is in hand within `timeoutMs`; resolves whether it did. */
+  /** Resolves whether the running batches finished within `timeoutMs`. */
   stop(timeoutMs: number): Promise<boolean>
 }
 
@@ -52,7 +50,7 @@ export interface WorkerParts {
 
 /** Creates a worker; nothing runs before `start`. */
 export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker {
-  // one idle loop is enough for what just came: more would only be in each other's way
+  // One idle loop is enough. More would compete for the same events.
   const wakeClaims = (): void => {
     const idle = claims.find((loop) => loop.isIdle())
     if (idle !== undefined) idle.wake()
@@ -90,7 +88,7 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
   }
   return {
     async start() {
-      await adoptDeadBatches(parts.sweep) // before the first claim: what killed the last worker runs alone
+      await adoptDeadBatches(parts.sweep) // A crashed batch must not simply be claimed again.
       for (const loop of loops) loop.start()
     },
     wake,
@@ -122,7 +120,7 @@ class SharedWork {
   wasBusy: boolean = true
   readonly #watch: WorkerOptions['watch']
 
-  /** `onFull` is told when a claim took as much as it may: there is more than one loop can take. */
+  /** `onFull` is called when a claim reaches its limit. */
   constructor(
     parts: WorkerParts,
     options: WorkerOptions & { readonly hasUrgentLoop: boolean },
@@ -136,7 +134,7 @@ class SharedWork {
     this.concurrency = new Concurrency(mayLimit, work.limits.workBatchMs)
   }
 
-  /** Runs batches under the watchdog's eyes and tells what became of their events. */
+  /** Runs batches under the watchdog, and emits their signals. */
   async batch<T extends { readonly report: RunReport }>(run: () => Promise<T>): Promise<T> {
     const { signals, functions } = this.parts.work
     // Starting an app can block the event loop for longer than the watchdog allows.

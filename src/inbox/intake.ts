@@ -1,8 +1,8 @@
 /**
- * The micro-batch. A flush starts at once and gathers only while others are in flight; there is no
- * timer. A delivery is answered as stored only after the commit that holds it was confirmed, and as
- * not stored when its deadline passes first. One that cannot be written, or waits for somebody else's
- * transaction, is parted from its batch so that it holds up nobody.
+ * Stores deliveries in batches. A write starts at once, and the deliveries that arrive meanwhile form the next
+ * batch. A delivery counts as stored only after its commit is confirmed, and as not stored if its deadline
+ * passes first. One that cannot be written, or waits for a lock, is split from its batch so that it delays no
+ * other.
  */
 import type { Limits } from '../core/limits.ts'
 import type { Signals } from '../core/signals.ts'
@@ -17,7 +17,7 @@ import type { StoreContext, StoredBatch, StoredEvent } from './intake-store.ts'
 import { storeBatch, storeFailure } from './intake-store.ts'
 import { NamespaceRegistry } from './source.ts'
 
-/** Why a delivery was not stored. Each is worth another delivery by the provider. */
+/** Why a delivery was not stored. In each case, the provider should deliver it again. */
 export type NotStored = 'overloaded' | 'unavailable' | 'unstorable' | 'stopped'
 
 /** What became of a delivery. */
@@ -25,7 +25,7 @@ export type IntakeResult =
   | { readonly stored: true; readonly events: readonly StoredEvent[] }
   | { readonly stored: false; readonly reason: NotStored }
 
-/** What the micro-batch needs. */
+/** What the intake needs. */
 export interface IntakeOptions {
   readonly database: Database
   readonly limits: Pick<Limits, 'intakeBatch' | 'intakeQueue' | 'lockTimeoutMs'>
@@ -49,7 +49,7 @@ interface Pending extends Awaited {
 /** A flush that takes longer lets another one start beside it. */
 const slowFlushMs = 20
 
-/** The first pause before a failed batch is tried again; it doubles up to `longestPauseMs`. */
+/** The pause before a failed batch is retried. It doubles up to `longestPauseMs`. */
 const firstPauseMs = 20
 const longestPauseMs = 500
 
@@ -63,8 +63,8 @@ export class Intake {
   readonly #queueBytes: number
   readonly #batchBytes: number
   #queue: Pending[] = []
-  /** Parts of batches that failed for one delivery in them. */
-  readonly #parted: Pending[][] = []
+  /** Halves of batches that failed because of one delivery. */
+  readonly #halves: Pending[][] = []
   readonly #unanswered = new Deadlines<Pending>((late) => {
     this.#expire(late)
   })
@@ -72,7 +72,7 @@ export class Intake {
   #waitingBytes = 0
   #active = 0
   #lastFlushAt = 0
-  #parting = false
+  #isStoringHalves = false
   #scheduled = false
   #stopped = false
   #idle: Promise<void> | undefined
@@ -114,7 +114,7 @@ export class Intake {
     })
   }
 
-  /** Takes nothing more and resolves when everything taken was answered. */
+  /** Refuses new deliveries, and resolves when all accepted ones have a result. */
   stop(): Promise<void> {
     this.#stopped = true
     this.#idle ??= new Promise((resolve) => {
@@ -125,9 +125,8 @@ export class Intake {
   }
 
   /**
-   * Starts a lane once the requests that the event loop is reading in this turn are all here. One lane
-   * is cheapest while the database is quick; another starts when none got an answer for a while, so
-   * that slow flushes overlap and a connection that fell silent holds up only its own batch.
+   * Starts a lane, which stores one batch after another, once this turn's requests are all read. One lane is
+   * cheapest. Another starts if the writes are slow, so that a silent connection delays only its own batch.
    */
   #schedule(): void {
     if (this.#scheduled || !this.#mayStart()) return
@@ -181,13 +180,13 @@ export class Intake {
     return batch
   }
 
-  /** Stores a batch, again and again until its deadlines, or parts it. */
+  /** Stores a batch. After a failure, it retries until the deadlines pass, or splits the batch. */
   async #flush(taken: readonly Pending[]): Promise<void> {
     for (let tries = 0; ; tries++) {
       const batch = taken.filter((pending) => this.#unanswered.has(pending))
       if (batch.length === 0) return
       try {
-        // alone, a delivery can afford to wait for the transaction that holds its identity
+        // A lone delivery can afford to wait for a transaction that is inserting the same id.
         const lockTimeoutMs = Math.ceil(this.#limits.lockTimeoutMs / (batch.length > 1 ? 4 : 1))
         const storing = storeBatch(this.#context, deliveriesOf(batch), lockTimeoutMs)
         const stored = await this.#orLastDeadline(batch, storing)
@@ -198,49 +197,45 @@ export class Intake {
           duplicates,
           ...(isClaimed && { isClaimed }),
         })
-        if (isClaimed) return this.#answer(batch, stored)
-        // the database is given its next work first, here and by a worker that the signal woke: it works
-        // while these are answered
+        if (isClaimed) return this.#confirm(batch, stored)
+        // The next write and the woken worker go first, so that the database works while the responses leave.
         setImmediate(() => {
-          this.#answer(batch, stored)
+          this.#confirm(batch, stored)
         })
         return
       } catch (error) {
         const failure = storeFailure(this.#context, error)
         if (failure === 'stop') return this.#refuse(batch, 'unavailable')
         if (failure === 'poison' && batch.length === 1) return this.#refuse(batch, 'unstorable')
-        if (failure === 'poison' || failure === 'contended') return this.#part(batch)
+        if (failure === 'poison' || failure === 'contended') return this.#split(batch)
         if (tries > 0) await pause(Math.min(longestPauseMs, firstPauseMs * 2 ** (tries - 1)))
       }
     }
   }
 
-  /**
-   * Undefined when everything in the batch was answered before the database said a word: a connection
-   * that fell silent must not keep a lane, whatever timeouts the pool has.
-   */
+  /** Gives up at the batch's last deadline, so that a silent connection cannot keep a lane. */
   #orLastDeadline<T>(batch: readonly Pending[], work: Promise<T>): Promise<T | undefined> {
     const last = batch.reduce((latest, { deadline }) => Math.max(latest, deadline), 0)
     return withTimeout(last - performance.now(), work, () => undefined)
   }
 
-  /** Halves a batch and leaves it to a lane of its own, so that the others flow. */
-  #part(batch: Pending[]): void {
+  /** The halves get a lane of their own, so that new deliveries do not wait for them. */
+  #split(batch: Pending[]): void {
     const half = Math.ceil(batch.length / 2)
-    this.#parted.push(batch.slice(0, half))
-    if (batch.length > 1) this.#parted.push(batch.slice(half))
-    if (!this.#parting) void this.#runParted()
+    this.#halves.push(batch.slice(0, half))
+    if (batch.length > 1) this.#halves.push(batch.slice(half))
+    if (!this.#isStoringHalves) void this.#storeHalves()
   }
 
-  async #runParted(): Promise<void> {
-    this.#parting = true
-    for (let batch = this.#parted.shift(); batch !== undefined; batch = this.#parted.shift()) {
+  async #storeHalves(): Promise<void> {
+    this.#isStoringHalves = true
+    for (let batch = this.#halves.shift(); batch !== undefined; batch = this.#halves.shift()) {
       await this.#flush(batch)
     }
-    this.#parting = false
+    this.#isStoringHalves = false
   }
 
-  #answer(batch: readonly Pending[], stored: StoredBatch): void {
+  #confirm(batch: readonly Pending[], stored: StoredBatch): void {
     let repeated = false
     stored.fresh.forEach((answer, index) => {
       const pending = batch[index]
@@ -248,10 +243,10 @@ export class Intake {
       if (answer === null) repeated = true
       else this.#settle(pending, { stored: true, events: answer })
     })
-    if (repeated) void this.#answerDuplicates(batch, stored)
+    if (repeated) void this.#confirmDuplicates(batch, stored)
   }
 
-  async #answerDuplicates(batch: readonly Pending[], stored: StoredBatch): Promise<void> {
+  async #confirmDuplicates(batch: readonly Pending[], stored: StoredBatch): Promise<void> {
     const known = await stored.known()
     batch.forEach((pending, index) => {
       this.#settle(pending, { stored: true, events: known[index] ?? [] })

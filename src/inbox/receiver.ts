@@ -1,7 +1,9 @@
 /**
- * The inbox's door. 200 means that the exact bytes, their identity and a delivery row of this very
- * request are committed and flushed, or that the source found nothing to store; whatever is not provably so is 503, and the
- * provider delivers again. Nothing is parsed, queried or stored before the signature was verified.
+ * Verifies a delivery, stores it, and chooses the response. Nothing is stored before its signature is verified.
+ *
+ * The 200 comes from `#store`, once `Intake` has confirmed that the body, its event ids and a row for this
+ * delivery are committed and flushed. The only other 200 is for a notification whose source finds nothing to
+ * store. If the outcome is uncertain, the response is 503, and the provider delivers again.
  */
 import type { ErrorCode } from '../core/errors.ts'
 import { reach } from '../core/failpoints.ts'
@@ -85,7 +87,7 @@ export class Receiver {
     this.#signals = signals
     this.#tracing = options.tracing ?? null
     this.#rejections = new Rejections({ database, signals })
-    // a request has requestTimeoutMs in all: half of it for coming in, half for being stored
+    // Half of the timeout is for reading the request, and half for storing it.
     const answerWithinMs = Math.ceil(limits.requestTimeoutMs / 2)
     this.#fetchMs = answerWithinMs
     this.#intake = new Intake({ ...options.intake, database, limits, signals, answerWithinMs })
@@ -129,7 +131,7 @@ export class Receiver {
       if (source.unpack) bodies = await source.unpack(delivery, AbortSignal.timeout(this.#fetchMs))
     } catch (error) {
       const failure = error instanceof VerificationFailure ? error : undefined
-      // a verifier that fails proves nothing; the event may be genuine, so it may come again
+      // The event may be genuine, so the provider must deliver it again.
       return this.refuse(
         request.source,
         failure?.reason ?? 'verify_failed',
@@ -160,7 +162,7 @@ export class Receiver {
     return source.reply && outcome.status === 200 ? { ...outcome, reply: source.reply } : outcome
   }
 
-  /** Counts a request that a transport refused before it came to `ingest`, and hands the refusal on. */
+  /** Counts a request that a transport refused before `ingest`, and returns the refusal. */
   refuse<R extends { readonly status: number }>(
     source: string,
     reason: string,
@@ -169,7 +171,7 @@ export class Receiver {
   ): R {
     const known = this.hasSource(source) ? source : unknownSource
     this.#rejections.count(known, reason, refusal.status, detail)
-    this.#tell(known, 'refused')
+    this.#emitVerdict(known, 'refused')
     return refusal
   }
 
@@ -178,7 +180,7 @@ export class Receiver {
     return this.#rejections.written()
   }
 
-  /** Takes nothing more, answers what was taken, and writes what was counted. */
+  /** Refuses new deliveries, finishes the accepted ones, and writes the counts of rejections. */
   async stop(): Promise<void> {
     await this.#intake.stop()
     await this.#rejections.stop()
@@ -202,7 +204,7 @@ export class Receiver {
     return signer === 'mismatch' ? check(await configured.forAccount(account, 'recent')) : signer
   }
 
-  #tell(source: string, verdict: SignalMap['inbox.request.answered']['verdict']): void {
+  #emitVerdict(source: string, verdict: SignalMap['inbox.request.answered']['verdict']): void {
     if (this.#signals.has('inbox.request.answered'))
       this.#signals.emit('inbox.request.answered', { source, verdict })
   }
@@ -232,7 +234,7 @@ export class Receiver {
     }
     const result = await this.#intake.submit(incoming)
     if (result.stored) {
-      this.#tell(name, result.events.every(isDuplicate) ? 'duplicate' : 'stored')
+      this.#emitVerdict(name, result.events.every(isDuplicate) ? 'duplicate' : 'stored')
       return { status: 200, events: result.events }
     }
     return this.refuse(name, result.reason, unavailable(result.reason))
@@ -247,7 +249,7 @@ function combined(outcomes: readonly IngestOutcome[]): IngestOutcome {
 
 const isDuplicate = ({ duplicate }: StoredEvent): boolean => duplicate
 
-/** In plain JavaScript anything may come; bytes of another realm are bytes too. */
+/** `instanceof` would reject a Uint8Array from another realm. */
 function isBytes(body: unknown): boolean {
   return Object.prototype.toString.call(body) === '[object Uint8Array]'
 }
@@ -273,7 +275,7 @@ export const tooLarge: IngestRefusal = {
   message: "the body exceeds this endpoint's size limit",
 }
 
-/** The same for every failed check: which one failed is counted, not told. */
+/** The sender does not learn which check failed. */
 const notAuthentic: IngestRefusal = {
   status: 400,
   code: 'HKL_INBOX_SIGNATURE_INVALID',

@@ -1,8 +1,7 @@
 /**
- * Writes a batch to the ledger: all that it decided becomes one statement, to which the inbox
- * adds its own part. Inserts are sorted by their full key, and nothing is ever overwritten: a key that
- * exists, or a count that differs, means that somebody else wrote the same; nothing stands then, and the
- * batch is decided again.
+ * Writes a batch's decisions and the inbox's parts in one statement. Inserts are sorted by key and overwrite
+ * nothing. An existing key or an unexpected row count means that another transaction wrote the same rows, so the
+ * batch rolls back and is decided again.
  */
 import { HookledgerError } from '../core/errors.ts'
 import { toJson } from '../core/json.ts'
@@ -20,18 +19,17 @@ import { storable } from '../postgres/storable-text.ts'
 export interface ApplyContext {
   readonly installationId: string
   readonly policy: FindingPolicy
-  /** Whether an operation is to tell of what events change about subjects. */
+  /** Whether entitlement changes by events are sent to a destination. */
   readonly tellsEvents: boolean
 }
 
-/** A batch of so few decisions is written by a statement that is kept, instead of planned each time. */
+/** Up to this many decisions, the statement is prepared instead of planned each time. */
 const fewDecisions = 48
 
 /**
- * Writes a batch.
+ * With `isLater`, it does not wait for the result, and a conflict fails the transaction's next statement.
  *
- * @throws HookledgerError HKL_LEDGER_CLAIM_LOST when a payment or an effect was recorded by somebody
- * else meanwhile; nothing stands then, since the caller's transaction rolls back.
+ * @throws HookledgerError HKL_LEDGER_CLAIM_LOST if another transaction has recorded the same payment or effect
  */
 export async function applyBatch(
   db: Database,
@@ -138,7 +136,7 @@ function orderParts(s: string, batch: LedgerBatch): (WritePart | null)[] {
           ],
           expected: changed.length,
         },
-    // inserted to hold the key, but nothing that was decided opens them
+    // These orders were inserted to lock their ids, but no decision opened them.
     discarded.length === 0
       ? null
       : {

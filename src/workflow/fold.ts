@@ -1,7 +1,6 @@
 /**
- * A fold in arrival order over the events of one order, in memory: each event sees what the one
- * before it changed; deferred ones are tried again at the end until nothing changes. Pure: the same
- * ledger and events give the same outcomes.
+ * Applies one order's events in memory, in arrival order. Each event sees what the earlier ones changed, and
+ * deferred events are retried until nothing changes. The same ledger and events always give the same outcomes.
  */
 import { PermanentError } from '../core/errors.ts'
 import { isPseudonym } from '../core/recorded-text.ts'
@@ -20,7 +19,7 @@ import type { Outcome } from './outcome.ts'
 import { looks, type Claim } from './resolve-event.ts'
 import type { DecideInput, Shortcut } from './workflow.ts'
 
-/** An event whose `decide` threw: it is tried again or ends dead; it changed nothing. */
+/** An event whose `decide` threw. It changed nothing, and is retried or becomes a dead letter. */
 export interface FoldFailure {
   readonly claim: Claim
   readonly error: unknown
@@ -30,7 +29,7 @@ export interface FoldFailure {
 export interface FoldResult {
   readonly outcomes: readonly Outcome[]
   readonly failures: readonly FoldFailure[]
-  /** Events that need an answer of the provider which is not there, or no longer good: they changed nothing. */
+  /** Events that need a fetch, because the response is missing or stale. They changed nothing. */
   readonly asks: readonly Claim[]
 }
 
@@ -47,11 +46,11 @@ export function foldOrder(
 ): FoldResult {
   const failures: FoldFailure[] = []
   const asks: Claim[] = []
-  const undone: Undone = { failures, asks }
+  const undecided: Undecided = { failures, asks }
   const [only] = claims
   if (only !== undefined && claims.length === 1) {
     const at = { decisionId: context.allocate(only.event), claim: only, ledger }
-    const outcome = attempt(at, context, undone)
+    const outcome = attempt(at, context, undecided)
     return { outcomes: outcome === null ? [] : [outcome], failures, asks }
   }
   const decided: Outcome[] = []
@@ -62,7 +61,7 @@ export function foldOrder(
     for (const claim of waiting) {
       const id = ids.get(claim) ?? context.allocate(claim.event)
       ids.set(claim, id)
-      const outcome = attempt({ decisionId: id, claim, ledger }, context, undone)
+      const outcome = attempt({ decisionId: id, claim, ledger }, context, undecided)
       deferred.delete(claim)
       if (outcome?.kind === 'deferred') deferred.set(claim, { outcome, version: ledger.version })
       else if (outcome !== null) {
@@ -79,36 +78,33 @@ export function foldOrder(
   return { outcomes: inOrder([...decided, ...waits], ledgers), failures, asks }
 }
 
-/**
- * A deferral, and the version of the order that it was decided from, with what the event itself changed (it
- * may have opened the order): only what others change can end it.
- */
+/** A deferred outcome, and the order's version after it. The event is retried only if another changes that. */
 interface Deferral {
   readonly outcome: Outcome
   readonly version: bigint
 }
 
 /** Where events go that have no outcome. */
-interface Undone {
+interface Undecided {
   readonly failures: FoldFailure[]
   readonly asks: Claim[]
 }
 
-/** One try. An event that throws leaves no trace: not even the order that it would have opened. */
-function attempt(at: At, context: FoldContext, { failures, asks }: Undone): Outcome | null {
+/** An event that throws changes nothing, and does not open its order either. */
+function attempt(at: At, context: FoldContext, { failures, asks }: Undecided): Outcome | null {
   const { claim, ledger } = at
   const { stored, workflow, state, version, sourceId, provider, providerAccount } = ledger
   try {
     return decideOne(at, context)
   } catch (error) {
-    if (error === needsAnswer) asks.push(claim)
+    if (error === needsFetch) asks.push(claim)
     else failures.push({ claim, error })
     Object.assign(ledger, { stored, workflow, state, version, sourceId, provider, providerAccount })
     return null
   }
 }
 
-/** The same ids, dealt out in the order of deciding: an order's decisions read as one chain of states. */
+/** Reassigns the ids in the order of deciding, so that an order's decisions read as one chain of states. */
 function inOrder(outcomes: readonly Outcome[], ledgers: readonly OrderLedger[]): Outcome[] {
   if (
     outcomes.every(
@@ -118,12 +114,12 @@ function inOrder(outcomes: readonly Outcome[], ledgers: readonly OrderLedger[]):
     return [...outcomes]
   }
   const ids = outcomes.map((outcome) => outcome.decisionId).sort((a, b) => (a < b ? -1 : 1))
-  const dealt = new Map(
+  const newIds = new Map(
     outcomes.map((outcome, index) => [outcome.decisionId, ids[index] ?? outcome.decisionId]),
   )
   for (const ledger of ledgers)
     ledger.entitlements = ledger.entitlements.map((row) => {
-      const grantedBy = row.grantedBy === null ? undefined : dealt.get(row.grantedBy)
+      const grantedBy = row.grantedBy === null ? undefined : newIds.get(row.grantedBy)
       return grantedBy === undefined || grantedBy === row.grantedBy ? row : { ...row, grantedBy }
     })
   return outcomes.map((outcome, index) => ({
@@ -132,7 +128,8 @@ function inOrder(outcomes: readonly Outcome[], ledgers: readonly OrderLedger[]):
   }))
 }
 
-function decideOne(at: At, context: FoldContext): Outcome {
+/** The outcome of an event that may not touch this order, or not yet. */
+function notAdmitted(at: At, context: FoldContext): Outcome | null {
   const { claim, ledger } = at
   const { event, candidate } = claim
   const { workflow } = candidate
@@ -160,21 +157,32 @@ function decideOne(at: At, context: FoldContext): Outcome {
   if (!ledger.stored && workflow.opens !== 'event') {
     return deferredOutcome(at, { description: `order ${ledger.id} to be opened` })
   }
-  const stolen = nameOfOther(ledger, claim, context)
-  if (stolen !== null) {
-    return contradictionOutcome(at, `its ${stolen.name.kind} belongs to order ${stolen.owner}`, [
-      finding('name_of_other_order', `event:${event.key}`, {
-        order: ledger.id,
-        name_kind: stolen.name.kind,
-        name: stolen.name.value,
-        other_order: stolen.owner,
-      }),
-    ])
+  const conflict = nameOfOther(ledger, claim, context)
+  if (conflict !== null) {
+    return contradictionOutcome(
+      at,
+      `its ${conflict.name.kind} belongs to order ${conflict.owner}`,
+      [
+        finding('name_of_other_order', `event:${event.key}`, {
+          order: ledger.id,
+          name_kind: conflict.name.kind,
+          name: conflict.name.value,
+          other_order: conflict.owner,
+        }),
+      ],
+    )
   }
+  return null
+}
+
+function decideOne(at: At, context: FoldContext): Outcome {
+  const refusal = notAdmitted(at, context)
+  if (refusal !== null) return refusal
+  const { claim, ledger } = at
   const { version, stored } = ledger
   open(ledger, claim)
-  const outcome = answer(at, context, stored ? version : null)
-  if (outcome.rebinds && ledger.sourceId !== event.sourceId)
+  const outcome = decideWithEvidence(at, context, stored ? version : null)
+  if (outcome.rebinds && ledger.sourceId !== claim.event.sourceId)
     open(Object.assign(ledger, { sourceId: null }), claim)
   if (stored || outcome.unopened !== true) return outcome
   Object.assign(ledger, { stored, version, sourceId: null, provider: null, providerAccount: null })
@@ -224,41 +232,42 @@ function nameOfOther(
   return null
 }
 
-function answer(at: At, context: FoldContext, versionBefore: bigint | null): Outcome {
+/** Decides from the fetched response, if the handler needs one. */
+function decideWithEvidence(at: At, context: FoldContext, versionBefore: bigint | null): Outcome {
   const { claim } = at
   const { handler } = claim.candidate
   const { mirror, gather } = claim.inputs ?? {}
   const isUnfetched = mirror === undefined && gather === undefined
   if (isUnfetched && looks(claim) && handler.shortcut?.applies(claim.body) === true)
-    return decided(at, context, handler.shortcut)
+    return callDecide(at, context, handler.shortcut)
   if (handler.mirror !== undefined) {
-    if (mirror === undefined) throw needsAnswer
+    if (mirror === undefined) throw needsFetch
     const { kind, value } = mirror.object
     const outcome =
-      mirror.number < mirror.applied ? appliedBefore(at, mirror) : decided(at, context)
+      mirror.number < mirror.applied ? appliedBefore(at, mirror) : callDecide(at, context)
     return withEvidence(outcome, `${kind} ${value}`, mirror)
   }
   if (handler.gather !== undefined) {
-    // the order moved since it was read for the request: what was gathered for it may no longer fit
-    if (gather === undefined || gather.orderVersion !== versionBefore) throw needsAnswer
-    return withEvidence(decided(at, context), `event ${claim.event.eventId}`, gather)
+    // If the order has changed since the fetch began, the response may no longer fit.
+    if (gather === undefined || gather.orderVersion !== versionBefore) throw needsFetch
+    return withEvidence(callDecide(at, context), `event ${claim.event.eventId}`, gather)
   }
-  return decided(at, context)
+  return callDecide(at, context)
 }
 
-/** Thrown where an event cannot be decided before the provider has answered (again); one for all, it is no fault. */
-const needsAnswer = new Error('the provider must be asked')
+/** Thrown if an event needs a fetch first. It is no failure, so one instance serves all. */
+const needsFetch = new Error('the event needs a fetch')
 
-function decided(at: At, context: FoldContext, shortcut?: Shortcut): Outcome {
+function callDecide(at: At, context: FoldContext, shortcut?: Shortcut): Outcome {
   const { claim } = at
   const { workflow, handler } = claim.candidate
   const input = inputOf(at, context)
-  const answered: unknown = (shortcut ?? handler).decide(input as never)
-  if (answered === undefined && shortcut !== undefined) throw needsAnswer
+  const returned: unknown = (shortcut ?? handler).decide(input as never)
+  if (returned === undefined && shortcut !== undefined) throw needsFetch
   const mirrors = handler.mirror !== undefined
   const { outbox } = context
   const { eventType } = claim.event
-  const decision = checkedDecision(answered, workflow, { eventType, outbox, mirrors })
+  const decision = checkedDecision(returned, workflow, { eventType, outbox, mirrors })
   const outcome = outcomeOf(at, decision, context)
   const extras = extrasOf(decision)
   return extras === undefined ? outcome : applyExtras(outcome, extras)

@@ -1,5 +1,5 @@
 /**
- * Check 4: what was paid against what was expected, and what is refunded against what was paid.
+ * Checks what was paid against what was expected, and what is refunded against what was paid.
  */
 import { PermanentError } from '../core/errors.ts'
 import { formatMoney, type Money } from '../core/money.ts'

@@ -1,7 +1,4 @@
-/**
- * Checks 3 to 5 of the engine, in their order: effects that exist are absorbed, money must be what
- * was expected, the transition must be permitted.
- */
+/** Validates a workflow's decision against its order, and applies it if every check passes. */
 import { PermanentError } from '../core/errors.ts'
 import { applyChanges } from './apply-changes.ts'
 import { finding, flaggedFinding } from './finding-kinds.ts'
@@ -11,76 +8,62 @@ import type { FindingDraft, Outcome, PaymentOutcome } from './outcome.ts'
 import { recordedPayment, sortChange, type Judged, type SortedChange } from './sorted-change.ts'
 import { isReachable } from './workflow.ts'
 
-/** Judges one decision and, where nothing speaks against it, changes the order. */
+/** The first check that objects gives the outcome, so their order matters. */
 export function judge(judged: Judged): Outcome {
   const change = sortChange(judged)
-  const { ledger, claim, decision, workflow } = change
-  if (change.fresh.length === 0 && change.absorbed.length === 0 && change.payment === null) {
-    throw new PermanentError(
-      `workflow ${workflow.name}, ${claim.event.eventType}: a change needs a key: a payment or an effect`,
-    )
-  }
-  const stolen =
-    change.payment === null ? null : judged.context.payerOf(claim.event.sourceId, change.payment.id)
-  if (stolen !== null && stolen !== ledger.id) {
-    return contradictionOutcome(
-      change,
-      `payment ${change.payment?.id} is recorded for order ${stolen}`,
-      [
-        finding('fulfilled_twice', `payment:${claim.event.sourceId}:${change.payment?.id}`, {
-          order: ledger.id,
-          other_order: stolen,
-          payment: change.payment?.id ?? null,
-        }),
-      ],
-    )
-  }
-  // check 3: everything exists
-  if (change.fresh.length === 0 && !change.paymentIsNew) {
-    return plainOutcome(change, 'absorbed', absorbedReason(change))
-  }
+  requireKey(change)
+  const early = paymentOfOtherOrder(change) ?? alreadyRecorded(change)
+  if (early !== null) return early
   const findings = [...paidTwice(change), ...flagged(change)]
-  // check 4: money
   const money = checkMoney(change)
   if (money.kind === 'contradicted')
     return contradictionOutcome(change, money.reason, money.findings, unapplied(change))
   if (money.kind === 'missing') return deferredOutcome(change, { description: money.description })
-  // check 5: the transition
-  const to = decision.to ?? ledger.state
-  if (to !== ledger.state && !(workflow.transitions.get(ledger.state) ?? []).includes(to)) {
-    if (isReachable(workflow, ledger.state, to)) {
-      return deferredOutcome(change, {
-        description: `a state of order ${ledger.id} from which it can be ${to}`,
-      })
-    }
-    return contradictionOutcome(
-      change,
-      `${ledger.state} to ${to} is not permitted`,
-      [
-        finding('transition_refused', `event:${claim.event.key}`, {
-          order: ledger.id,
-          from: ledger.state,
-          to,
-        }),
-      ],
-      unapplied(change),
-    )
-  }
-  return applyChanges(change, to, [...findings, ...money.findings])
+  const to = change.decision.to ?? change.ledger.state
+  return refusedTransition(change, to) ?? applyChanges(change, to, [...findings, ...money.findings])
 }
 
-function absorbedReason(change: SortedChange): string {
+/** Without a payment or an effect, a repeated change could not be recognized. */
+function requireKey({ fresh, absorbed, payment, workflow, claim }: SortedChange): void {
+  if (fresh.length > 0 || absorbed.length > 0 || payment !== null) return
+  throw new PermanentError(
+    `workflow ${workflow.name}, ${claim.event.eventType}: a change needs a key: a payment or an effect`,
+  )
+}
+
+function paymentOfOtherOrder(change: SortedChange): Outcome | null {
+  const { payment, ledger, claim, context } = change
+  if (payment === null) return null
+  const owner = context.payerOf(claim.event.sourceId, payment.id)
+  if (owner === null || owner === ledger.id) return null
+  const evidence = { order: ledger.id, other_order: owner, payment: payment.id }
+  return contradictionOutcome(change, `payment ${payment.id} is recorded for order ${owner}`, [
+    finding('fulfilled_twice', `payment:${claim.event.sourceId}:${payment.id}`, evidence),
+  ])
+}
+
+/** The event waits if a later state would permit the transition, and is contradicted if none would. */
+function refusedTransition(change: SortedChange, to: string): Outcome | null {
+  const { workflow, claim } = change
+  const { id: order, state: from } = change.ledger
+  if (to === from || workflow.transitions.get(from)?.includes(to) === true) return null
+  const description = `a state of order ${order} from which it can be ${to}`
+  if (isReachable(workflow, from, to)) return deferredOutcome(change, { description })
+  const found = finding('transition_refused', `event:${claim.event.key}`, { order, from, to })
+  const reason = `${from} to ${to} is not permitted`
+  return contradictionOutcome(change, reason, [found], unapplied(change))
+}
+
+function alreadyRecorded(change: SortedChange): Outcome | null {
+  if (change.fresh.length > 0 || change.paymentIsNew) return null
   const effects = change.absorbed.map((row) =>
     row.reference === '' ? row.type : `${row.type} ${row.reference}`,
   )
   const parts = change.payment === null ? effects : [`payment ${change.payment.id}`, ...effects]
-  return `already recorded: ${parts.join(', ')}`
+  return plainOutcome(change, 'absorbed', `already recorded: ${parts.join(', ')}`)
 }
 
-/**
- * Money that came again for something already fulfilled: another applied payment stands, and this
- * decision makes nothing that was not there (or repeats a part of it).
- */
+/** A second payment counts as paid twice if its decision adds no effect, or repeats an existing one. */
 function paidTwice(change: SortedChange): FindingDraft[] {
   if (!change.paymentIsNew || change.payment === null) return []
   if (change.absorbed.length === 0 && change.fresh.length > 0) return []
@@ -102,10 +85,7 @@ function flagged(change: SortedChange): FindingDraft[] {
   return [flaggedFinding(flag.kind, `event:${change.claim.event.key}`, figures)]
 }
 
-/**
- * The payment of a contradicted decision is kept, as not applied, so that its refund finds it: also a
- * refund of the same batch, and one that waits for it.
- */
+/** Records a contradicted decision's payment as not applied, so that its refund can find it. */
 function unapplied(change: SortedChange): PaymentOutcome | null {
   const { payment, ledger, claim } = change
   if (payment === null || recordedPayment(change) !== undefined) return null

@@ -1,5 +1,5 @@
 /**
- * Check 2 of the engine: which order an event belongs to. Waiting is no claim; two claims are a
+ * Finds which order an event belongs to. Waiting is no claim; two claims are a
  * contradiction; a name leads to an order only for the workflow that the order belongs to.
  */
 import { anyEvent } from './any-event.ts'

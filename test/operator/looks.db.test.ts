@@ -5,7 +5,7 @@ import type { Style } from '../../src/cli/format/output.ts'
 import { runUpkeep } from '../../src/maintenance/upkeep.ts'
 import { defaultLimits } from '../../src/core/limits.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { tellOverdue } from '../../src/engine/fetch/overdue.ts'
+import { reportOverdue } from '../../src/engine/fetch/overdue.ts'
 import { releaseUnasked, rescueGathers } from '../../src/engine/fetch/stranded-events.ts'
 import { runBatch } from '../../src/engine/recover-batch.ts'
 import type { RunReport } from '../../src/engine/batch-report.ts'
@@ -157,7 +157,7 @@ describe('a workflow that looks at nothing any more', () => {
     await deliver(look('evt_1'), probe('ask', { id: 'evt_2', order: 'o2' }))
     const gathering = await partsOf(bench.hookledger).gatherContext()
     await bench.rows(`update fetches set asked_at = now() - interval '2 hours'`)
-    expect(await tellOverdue(gathering)).toBe(2)
+    expect(await reportOverdue(gathering)).toBe(2)
     const { registry } = work
     const [plans] = [...registry.workflows.values()]
     const handlers = new Map([...(plans?.handlers ?? [])].filter(([type]) => type !== 'look'))

@@ -1,7 +1,4 @@
-/**
- * Which subject a provider's customer is. A wait for a link and the link itself write the same row, so that
- * the two cannot miss each other; what is read here is under the orders' locks, as everything decided from is.
- */
+/** Reads which subject a provider's customer is linked to. A worker does so under the orders' locks. */
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import type { LookupPurpose } from '../../workflow/built-in.ts'
@@ -15,9 +12,9 @@ import { customerKey, distinctCustomers } from '../shared/batch-data.ts'
 import { withLookups } from './lookups.ts'
 
 /**
- * The customer that a claim's handler names; null: none, or it needs an answer that is not there yet.
+ * The customer that a claim's handler names. Null if there is none, or if the event needs a fetch first.
  *
- * @throws PermanentError for what cannot be an id, and whatever the handler throws
+ * @throws PermanentError for an invalid id, and whatever the handler throws
  */
 export function customerOf({ event, body, candidate, inputs }: Claim): Customer | null {
   const { customer, mirror } = candidate.handler
@@ -27,12 +24,7 @@ export function customerOf({ event, body, candidate, inputs }: Claim): Customer 
   return { sourceId: event.sourceId, id: keyText(id, 'id of the customer') }
 }
 
-/**
- * Reads the subjects of the customers that these claims' handlers name, in one statement; in none where they
- * name nobody. A subject that became another one is that one.
- *
- * @throws EventFailure where a handler's `customer` threw: the batch runs on without that event
- */
+/** Follows merged subjects. @throws EventFailure if a handler's `customer` throws */
 export async function readCustomerLinks(
   db: Database,
   tx: Executor,
@@ -98,7 +90,7 @@ export async function withCustomers(
   return withLookups(db.schema, tx, linked, purpose)
 }
 
-/** The claims with what their handlers' `customer` names; those whose `customer` threw apart. */
+/** `withCustomers` for use outside a batch. It returns the claims whose `customer` threw as failures. */
 export async function customersFor(
   db: Database,
   tx: Executor,

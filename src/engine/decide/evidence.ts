@@ -1,7 +1,6 @@
 /**
- * What events are given beside their order: the provider's newest answer about what they look at, read under
- * the locks of the order and of what is looked at. An answer is good for an event only where its request
- * was numbered after the event had asked, and only while it is young.
+ * Reads the fetched responses that events are decided from. A response counts for an event only if its request
+ * began after the event required it, and only while it is fresh.
  */
 import { PermanentError } from '../../core/errors.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
@@ -14,7 +13,7 @@ import { maxRefetches, targetColumns, targetKey, targetOfRow } from '../shared/f
 import type { FetchState, FetchTarget, TargetRow } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 
-/** The claims of a batch with what was read for them. */
+/** The claims of a batch, with the responses that they can use. */
 export interface ClaimsWithEvidence {
   readonly claims: readonly Claim[]
   readonly failures: readonly FoldFailure[]
@@ -22,7 +21,7 @@ export interface ClaimsWithEvidence {
   readonly fetches: ReadonlyMap<bigint, FetchState>
 }
 
-/** What the event of a claim looks at. Runs the workflow's `object`, whose errors it passes on. */
+/** What a claim's event needs to fetch. It passes on the errors of the workflow's `object`. */
 export function targetOfClaim({ event, body, candidate, orderId }: Claim): FetchTarget {
   const { mirror } = candidate.handler
   if (mirror === undefined) {
@@ -37,10 +36,7 @@ export function targetOfClaim({ event, body, candidate, orderId }: Claim): Fetch
   return { orderId, sourceId: event.sourceId, kind, objectId: value }
 }
 
-/**
- * Locks what the claims look at and reads the answers. The orders must be locked already, and nothing that
- * is missing is written: whoever asks writes it.
- */
+/** Locks the claims' existing targets and reads their responses. The orders must already be locked. */
 export async function readEvidence(
   db: Database,
   tx: Executor,
@@ -58,7 +54,7 @@ export async function readEvidence(
       failures.push({ claim, error })
     }
   }
-  const states = await lockLookedAt(db, tx, wanted, evidenceMs)
+  const states = await lockTargets(db, tx, wanted, evidenceMs)
   const seen = new Map<string, Content>()
   const fetches = new Map<bigint, FetchState>()
   const failed = new Set(failures.map((each) => each.claim))
@@ -73,7 +69,7 @@ export async function readEvidence(
     const fetch = { ...at, ...numbersOf(state, claim.event.key) }
     fetches.set(claim.event.key, fetch)
     const row = state?.number == null ? undefined : (state as EvidenceRow)
-    if (row === undefined || !isGood(fetch, row, claim)) {
+    if (row === undefined || !isUsable(fetch, row, claim)) {
       given.push(claim)
       continue
     }
@@ -87,11 +83,14 @@ export async function readEvidence(
   return { claims: given, failures, fetches }
 }
 
-/** Whether this answer may be decided from: asked for after the event came, kept, and young enough. */
-function isGood({ asked, answered, applied }: FetchState, row: EvidenceRow, claim: Claim): boolean {
+function isUsable(
+  { asked, answered, applied }: FetchState,
+  row: EvidenceRow,
+  claim: Claim,
+): boolean {
   if (asked === null || answered < asked.wanted || (row.is_found && row.body === null)) return false
   if (row.is_fresh) return true
-  // a mirror's older answer is better than none for ever, and one that was decided from says nothing new anyway
+  // A mirror accepts a stale response if it was already applied, or if fetching again has not helped.
   return (
     claim.candidate.handler.mirror !== undefined &&
     (answered <= applied || asked.tries >= maxRefetches)
@@ -125,7 +124,7 @@ function inputsOf(claim: Claim, fetch: FetchState, row: EvidenceRow, value: unkn
 }
 
 /** The columns of the evidence are null unless an event has asked for this object and there is a response. */
-interface LookRow extends TargetRow, Omit<EvidenceRow, 'number'> {
+interface StateRow extends TargetRow, Omit<EvidenceRow, 'number'> {
   sent: string
   answered: string
   applied: string
@@ -134,7 +133,7 @@ interface LookRow extends TargetRow, Omit<EvidenceRow, 'number'> {
   number: string | null
 }
 
-function numbersOf(row: LookRow | undefined, key: bigint): Omit<FetchState, keyof FetchTarget> {
+function numbersOf(row: StateRow | undefined, key: bigint): Omit<FetchState, keyof FetchTarget> {
   const asked = row?.asked?.[key.toString()]
   return {
     known: row !== undefined,
@@ -150,7 +149,7 @@ function numbersOf(row: LookRow | undefined, key: bigint): Omit<FetchState, keyo
  * `newest_answers`, which is volatile and therefore takes a new snapshot. Only the batch that holds an
  * event changes what the event has asked for.
  */
-function lookedAtStatement(schema: string): string {
+function targetsStatement(schema: string): string {
   return `with locked as materialized (
       select l.order_id, l.source_id, l.kind, l.object_id, l.sent, l.answered, l.applied, l.evidence_id as newest, k.events
       from unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[]) as k(order_id, source_id, kind, object_id, events)
@@ -162,12 +161,12 @@ function lookedAtStatement(schema: string): string {
     left join lateral (select * from ${schema}newest_answers(array[l.newest], $6::bigint) where g.asked is not null offset 0) e on true`
 }
 
-async function lockLookedAt(
+async function lockTargets(
   db: Database,
   tx: Executor,
   wanted: ReadonlyMap<Claim, FetchTarget>,
   evidenceMs: number,
-): Promise<Map<string, LookRow>> {
+): Promise<Map<string, StateRow>> {
   const objects = new Map<string, FetchTarget & { readonly events: bigint[] }>()
   for (const [{ event }, at] of wanted) {
     const key = targetKey(at)
@@ -177,8 +176,8 @@ async function lockLookedAt(
   }
   const distinct = [...objects.values()]
   if (distinct.length === 0) return new Map()
-  const rows = await tx.query<LookRow>({
-    text: lookedAtStatement(db.schema),
+  const rows = await tx.query<StateRow>({
+    text: targetsStatement(db.schema),
     repeated: true,
     values: [
       ...targetColumns(distinct),

@@ -1,7 +1,4 @@
-/**
- * How much a source, and each account of it, may be asked now: rate and breaker, over all gatherers. Pure; the
- * figures are read and written under the rows' locks.
- */
+/** The rate limits and circuit breakers of a source and its accounts, as pure rules. All gatherers share them. */
 import type { GatherSettings } from '../../workflow/gathering.ts'
 import type { FetchOutcome } from './context.ts'
 

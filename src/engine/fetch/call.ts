@@ -1,6 +1,6 @@
 /**
- * One request to the provider, with an end: whatever the workflow's code does, an outcome comes back by the
- * deadline. Nothing is locked meanwhile, and nothing of it is repeated behind anybody's back.
+ * Makes one request to the provider, without locks or retries. It returns by the deadline, even if the
+ * workflow's code hangs.
  */
 import type { RetryAfter } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'

@@ -1,4 +1,4 @@
-/** What the parts of a gatherer have in common. */
+/** What fetching needs, and what its steps pass to each other. */
 import type { Priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -16,7 +16,7 @@ export interface FetchFindings {
   parts(opened: readonly FetchFinding[], answered: readonly FetchTarget[]): readonly WritePart[]
 }
 
-/** A request that a person is told of. */
+/** An overdue fetch, which opens a finding. */
 export interface FetchFinding {
   readonly about: FetchTarget
   readonly source: SourceIdentity
@@ -35,7 +35,7 @@ export interface GatherContext {
   readonly settings: GatherSettings
   readonly findings: FetchFindings
   readonly signals: Signals
-  /** The longest answer that is kept, in bytes. */
+  /** The largest response that is kept, in bytes. */
   readonly answerBytes: number
   /** How long a transaction waits for another one's locks, in milliseconds. */
   readonly lockTimeoutMs: number
@@ -43,7 +43,7 @@ export interface GatherContext {
   readonly random: () => number
 }
 
-/** A request in this gatherer's hands. */
+/** A fetch that this gatherer has leased. */
 export interface LeasedFetch extends FetchTarget {
   /** True if the money checks asked for this fetch. */
   readonly isSuspect?: boolean
@@ -66,19 +66,19 @@ export interface LeasedFetch extends FetchTarget {
   readonly order: Order | null
   /** For a gathering, and for billing's background fetches. Null if the event's body is no longer there. */
   readonly event: AnyEvent | null
-  /** Whether it is the lone request that finds out whether its source, or its account, is there again. */
+  /** Whether it probes an open circuit breaker of its source or account. */
   readonly probes: { readonly source: boolean; readonly account: boolean }
   /** When its lease began at the latest, by `performance.now()`. */
   readonly leasedAt: number
 }
 
-/** What came of a request. */
+/** The result of a request. */
 export type FetchOutcome =
   | { readonly kind: 'answered'; readonly isFound: boolean; readonly body: Uint8Array }
   | ({ readonly kind: 'failed'; readonly text: string } & {
       readonly failure: Exclude<FetchFailure, { kind: 'gone' }>
     })
-  /** Nothing was asked, or its process stops: as if it had not been leased. */
+  /** The request was not sent, or its process is stopping. It counts as no attempt. */
   | { readonly kind: 'released' }
 
 /** A request that ended. */

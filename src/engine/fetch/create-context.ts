@@ -28,7 +28,7 @@ export interface GathererParts {
 /** The source that findings about requests name. */
 const source = 'gather'
 
-/** Findings about requests: their id is computed from what is looked at, so that one thing is one finding. */
+/** A finding's id is derived from its target, so each target has at most one. */
 function fetchFindings({ db, installationId, policy }: GathererParts): FetchFindings {
   return {
     parts(opened, answered) {
@@ -67,7 +67,7 @@ function endedFindings(
   return closedPart(db.schema, ids, because)
 }
 
-/** Closes findings about requests of workflows that look at nothing any more. */
+/** Closes the findings about fetches that are no longer needed. */
 export function unaskedFindings(
   db: Database,
   installationId: string,

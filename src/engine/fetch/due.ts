@@ -1,7 +1,4 @@
-/**
- * What is due, account by account: a large backlog of one account, or one that is left alone for a while,
- * never stands in the way of another.
- */
+/** Finds the due fetches by account, so that one account's backlog or open circuit breaker delays no other. */
 import { priorities, type Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'

@@ -1,6 +1,7 @@
 /**
- * The gatherer: requests beside each other, their numbers taken before and their answers written after, in
- * transactions of their own. Nothing is locked while a provider is asked, and nothing is given up.
+ * The gatherer runs the fetches that batches have queued. It leases them in one transaction (`lease.ts`), calls
+ * the provider with nothing locked (`call.ts`), and stores the responses in another (`settle.ts`), which makes
+ * the waiting events ready. A failed fetch is always retried. `context.ts` declares what all of this needs.
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { reach } from '../../core/failpoints.ts'
@@ -9,10 +10,10 @@ import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { within } from '../../runtime/timeout.ts'
 import { makeRequest, RequestsUnderWay } from './call.ts'
 import type { FinishedFetch, GatherContext, LeasedFetch } from './context.ts'
-import { tellSettled } from './signals.ts'
+import { emitSettled } from './signals.ts'
 import { leaseFetches } from './lease.ts'
 import { Outcomes } from './outcomes.ts'
-import { tellOverdue } from './overdue.ts'
+import { reportOverdue } from './overdue.ts'
 import { settleFetches } from './settle.ts'
 import type { Poller } from '../../postgres/poller.ts'
 import type { Job } from '../../runtime/jobs.ts'
@@ -23,15 +24,15 @@ export interface Gatherer {
   /** What `start` runs, for a host that starts nothing. */
   readonly jobs: readonly Job[]
   start(): void
-  /** Something may be due: it looks at once. */
+  /** Checks for due fetches at once. */
   wake(): void
   /**
-   * Works until nothing is due or `until` (by `performance.now()`) has come. Requests in hand are finished.
+   * Works until nothing is due or `until` (by `performance.now()`) has come. Running requests are finished.
    * Resolves with the number of requests that ended.
    */
   drain(until: number): Promise<number>
   /**
-   * Asks at once for what these events wait for, whenever it is due, and waits for requests of others under way.
+   * Fetches what these events wait for, even if it is not due, or waits for another process that is doing so.
    * Resolves whether none of them waits any more.
    */
   gatherNow(keys: readonly bigint[], until: number): Promise<boolean>
@@ -40,26 +41,23 @@ export interface Gatherer {
    * an event became ready.
    */
   serve(keys: readonly bigint[], until: number): Promise<boolean>
-  /**
-   * Takes nothing more, and finishes the requests in hand; those that would take longer than `timeoutMs` are
-   * ended a moment before. Resolves whether all was written.
-   */
+  /** Finishes the running requests, or aborts them before `timeoutMs`. Resolves whether all outcomes were written. */
   stop(timeoutMs: number): Promise<boolean>
 }
 
-/** How an idle gatherer looks for work, in milliseconds. */
+/** The pauses of an idle gatherer, in milliseconds. */
 const minIdleMs = 10
 const maxIdleMs = 1000
-/** What may be asked within so many milliseconds is worth waiting for, for who works off what is due. */
+/** `drain` and `serve` wait for a fetch that is due within this many milliseconds. */
 const soonMs = 1000
 /** Urgent fetches may exceed `concurrency` by this many, because a slow backlog can hold every slot for seconds. */
 const urgentSlots = 2
 /** How often overdue requests are looked for. */
 const sweepEveryMs = 5000
-/** Requests are ended so long before the bound of a stop that their outcomes can be written. */
+/** Requests are aborted this long before a stop times out, so that their outcomes can be written. */
 const writingMs = 1500
-/** How often somebody who waits for the request of another looks again. */
-const lookEveryMs = 25
+/** How often `gatherNow` checks on another process's request. */
+const pollEveryMs = 25
 /** The most that `serve` adds to a wait for the rate limit. */
 const spreadMs = 400
 
@@ -78,7 +76,7 @@ export function createGatherer(ctx: GatherContext, poller?: Poller): Gatherer {
         name: 'overdue fetches',
         phase: 'periodic',
         condition,
-        turn: async () => (await tellOverdue(ctx)) > 0,
+        turn: async () => (await reportOverdue(ctx)) > 0,
       },
     ],
     serve: (keys, until) => rounds.serve(keys, until),
@@ -157,9 +155,9 @@ class Rounds {
     }
   }
 
-  /** One look: answers 0 for more at once, null for the usual pause, else milliseconds. */
+  /** Returns the milliseconds until the next turn, or null for the usual pause. */
   async #turn(stopping: boolean): Promise<number | null> {
-    // answers of the same turn of the loop come together
+    // Responses from the same turn of the event loop are written together.
     await nextTurn()
     await this.#settle()
     if (!stopping) await this.#sweep()
@@ -182,7 +180,7 @@ class Rounds {
     const written = await this.#outcomes.write(this.#ctx)
     if (written === null) return 0
     this.#ended += written.requests
-    tellSettled(this.#ctx.signals, written.report)
+    emitSettled(this.#ctx.signals, written.report)
     return written.report.readied
   }
 
@@ -194,7 +192,7 @@ class Rounds {
     const now = performance.now()
     if (now - this.#sweptAt < sweepEveryMs) return
     this.#sweptAt = now
-    await tellOverdue(this.#ctx)
+    await reportOverdue(this.#ctx)
   }
 
   async #begin(leased: readonly LeasedFetch[]): Promise<void> {
@@ -212,12 +210,12 @@ class Rounds {
   }
 }
 
-/** A step between two transactions: what is thrown there is the planner's own business. */
+/** A failpoint between two transactions. */
 async function atStep(step: 'G2' | 'G3'): Promise<void> {
   try {
     await reach(step)
   } catch {
-    // there is no transaction to be rolled back: the request goes its way
+    // There is nothing to roll back, so the request continues.
   }
 }
 
@@ -257,13 +255,13 @@ async function gatherNow(
       if (leased.length === 0) {
         if (!(await isWaiting(ctx, keys))) return true
         const left = until - performance.now()
-        await sleep(Math.max(1, Math.min(left, Math.max(lookEveryMs, waitMs ?? 0), 250)))
+        await sleep(Math.max(1, Math.min(left, Math.max(pollEveryMs, waitMs ?? 0), 250)))
         continue
       }
       const finished = await request(ctx, leased, requests)
-      tellSettled(ctx.signals, await settleFetches(ctx, finished))
+      emitSettled(ctx.signals, await settleFetches(ctx, finished))
       if (!(await isWaiting(ctx, keys))) return true
-      // a provider that does not answer now is the usual gatherer's to ask again
+      // Retries are left to the background gatherer.
       if (finished.some(({ outcome }) => outcome.kind === 'failed')) return false
     }
   } finally {

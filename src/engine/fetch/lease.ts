@@ -1,6 +1,6 @@
 /**
- * Takes requests: each gets its number in a commit of its own before anything is sent, so that whatever is
- * answered can be told from what was asked before and after it. At most one of an object is under way.
+ * Leases due fetches, at most one per target. Each request's number is committed before it is sent, so that
+ * responses can be ordered.
  */
 import { reach } from '../../core/failpoints.ts'
 import type { Priority } from '../../core/priority.ts'

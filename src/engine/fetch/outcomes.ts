@@ -1,6 +1,6 @@
 /**
- * Outcomes of requests on their way into the database. One that cannot be written stands in nobody's way: it is
- * written by itself, then as a failure of its own, and at last left to the end of its lease.
+ * Queues the results of requests for writing. One that cannot be written is retried alone, then recorded as a
+ * failure, and finally left until its lease expires, so that it blocks no other.
  */
 import { classify, describeDatabaseError } from '../../postgres/sqlstate.ts'
 import type { FinishedFetch, GatherContext } from './context.ts'

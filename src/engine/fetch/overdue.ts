@@ -1,4 +1,4 @@
-/** Requests that nobody has answered for too long: a person is told, once for each of them. */
+/** Opens one finding for each fetch that has not succeeded in time. */
 import { runParts } from '../../postgres/write-parts.ts'
 import { targetColumns, targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
 import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
@@ -28,8 +28,8 @@ export function overdueStatement(s: string): string {
     order by f.asked_at limit ${atOnce} for update of f, l skip locked`
 }
 
-/** Tells of what is overdue. Answers how many there were. */
-export async function tellOverdue(ctx: GatherContext): Promise<number> {
+/** Returns how many findings it opened. */
+export async function reportOverdue(ctx: GatherContext): Promise<number> {
   const s = ctx.db.schema
   return ctx.db.transaction(
     async (tx) => {

@@ -1,6 +1,6 @@
 /**
- * Writes what came of requests. The fence: an answer becomes the newest only while none with a higher number
- * is there. One that comes too late is kept as evidence and changes nothing.
+ * Stores the results of requests. A response becomes the newest only if none with a higher number exists. A late
+ * one is kept as evidence and changes nothing.
  */
 import { createHash } from 'node:crypto'
 import { backoffMs } from '../../core/backoff.ts'

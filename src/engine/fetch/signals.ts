@@ -1,9 +1,9 @@
-/** Tells what became of requests, after the commit that made it so. Never an answer or a secret. */
+/** Emits the results of requests after their commit, without responses or secrets. */
 import type { Signals } from '../../core/signals.ts'
 import type { SettleReport } from './settle.ts'
 
 /** Emits the signals of what was settled. */
-export function tellSettled(
+export function emitSettled(
   signals: Signals,
   { readied, answered, failed, breakers }: SettleReport,
 ): void {

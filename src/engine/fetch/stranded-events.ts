@@ -1,14 +1,11 @@
-/**
- * The net under asking: an event that waits for a request which is not there becomes ready and asks again, and
- * what is left of an event that went another way is dropped. Nothing should ever be caught.
- */
+/** Frees events that wait for a fetch which will never happen. */
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { runParts, type WritePart } from '../../postgres/write-parts.ts'
 import type { Registry } from '../../workflow/registry.ts'
 import { targetOfRow, type FetchTarget, type TargetRow } from '../shared/fetch-targets.ts'
 
-/** Makes ready what waits in vain; resolves with how many events that were. */
+/** Makes events ready whose fetch is missing, and returns their number. This safety net should find none. */
 export async function rescueGathers(db: Database): Promise<number> {
   const s = db.schema
   return db.transaction(
@@ -25,7 +22,7 @@ export async function rescueGathers(db: Database): Promise<number> {
           insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue)
           select * from gone order by event_key on conflict (event_key) do nothing returning 1`,
       })
-      // its workflow no longer looks at anything, or it was decided by another door
+      // The event's workflow no longer fetches, or the event was decided elsewhere.
       await tx.query({
         text: `delete from ${s}inbox_gathers where event_key in (
             select g.event_key from ${s}inbox_gathers g
@@ -41,7 +38,7 @@ export async function rescueGathers(db: Database): Promise<number> {
   )
 }
 
-/** What releasing needs: whether this process is the newest of its configuration, and what it looks at. */
+/** What `releaseUnasked` needs. */
 export interface ReleaseContext {
   readonly db: Database
   readonly registry: Registry
@@ -56,9 +53,8 @@ interface DroppedRow extends TargetRow {
 }
 
 /**
- * Drops requests of workflows and types that look at nothing any more, and makes ready what waits for them:
- * it is decided, or ignored, under the present configuration. Only the newest process does. Resolves with how
- * many events that were.
+ * Drops the fetches that the configuration no longer needs, and makes their events ready. Only a process with
+ * the newest configuration does so. Returns the number of events.
  */
 export async function releaseUnasked(context: ReleaseContext): Promise<number> {
   const { db, registry, mayIgnore, unaskedFindings } = context
@@ -74,7 +70,7 @@ export async function releaseUnasked(context: ReleaseContext): Promise<number> {
       })
       if (unasked.length === 0 || !(await mayIgnore(tx))) return 0
       const rows = await tx.query<DroppedRow>({
-        // what is looked at before the request, as everybody locks them
+        // The lock order is the target first, then its fetch.
         text: `with k as (select * from unnest($1::text[], $2::text[]) as n(workflow, event_type)),
             due as materialized (
               select f.order_id, f.source_id, f.kind, f.object_id, f.told

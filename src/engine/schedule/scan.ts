@@ -1,8 +1,7 @@
 /**
- * The way one process goes round the ready list. A scan starts after the last key it looked at and
- * wraps at the end, at least once a second: events left behind are looked at again soon, and never
- * stand in the way of those after them. The position doubles as a low-water hint, so that a pinned
- * horizon's dead rows are not read again and again.
+ * Chooses the events of a process's next batch. The scan continues after the last key that it claimed, and
+ * starts over at the end or after a second. So events that were left behind are retried soon, and block no
+ * others. It also skips the dead rows that pile up while vacuum is held back.
  *
  * With billing, a backlog is claimed by priority instead, and the scan takes what that leaves.
  */
@@ -16,7 +15,7 @@ import { runBatch, runCooled } from '../recover-batch.ts'
 import { OrderQueue, type Turn } from './arrival-order.ts'
 import { Pacing } from './batch-size.ts'
 
-/** How long an event that had to wait for somebody is not tried again, in milliseconds: at first, and at most. */
+/** The first and the longest pause before an event that timed out on a lock is retried, in milliseconds. */
 const firstCoolingMs = 250
 const maxCoolingMs = 4000
 const wrapMs = 1000
@@ -40,8 +39,8 @@ export interface Scan {
 }
 
 /**
- * Creates a scan at the beginning of the list. `onFull` is told while a batch runs that took as many
- * events as it may: there may be work for another loop.
+ * Creates a scan at the beginning of the list. `onFull` is called when a claim reaches its limit,
+ * because there may be work for another loop.
  * `startSmall` keeps batches small until the cost of user functions is known.
  * `hasUrgentLoop` means that another loop calls `nextUrgent`.
  */
@@ -172,7 +171,7 @@ class ReadyScan implements Scan {
     if (!full) this.rewind()
     // An idle worker goes on scanning, which finds every class in one claim.
     if (full) this.#owesScan = false
-    // the part before the start of this claim has not been looked at in this round
+    // This round has not yet scanned the keys before this claim.
     return { more: full || after !== -1n, report, isEmpty }
   }
 

@@ -1,6 +1,6 @@
 /** What is fetched from a provider, as the table `looked_at` identifies it. */
 
-/** What is looked at: an object of an order, or an event (kind `event`) for whose order something is gathered. */
+/** An object that an order mirrors, or an event (kind `event`) whose handler has `gather`. */
 export interface FetchTarget {
   readonly orderId: string
   readonly sourceId: number
@@ -8,29 +8,29 @@ export interface FetchTarget {
   readonly objectId: string
 }
 
-/** Where the look of one event stands, read under the locks. */
+/** The state of one event's fetch, read under the target's lock. A target's requests are numbered. */
 export interface FetchState extends FetchTarget {
-  /** Whether it is known already that this is looked at. */
+  /** Whether the target has a row. */
   readonly known: boolean
   /** The number of the last request that was (or is being) made. */
   readonly sent: bigint
-  /** The number of the newest answer. */
+  /** The number of the newest response. */
   readonly answered: bigint
   /** The newest number that a decision was made from. */
   readonly applied: bigint
-  /** What the event waited for; null where it has not asked, or was decided or deferred since. */
+  /** The request that the event waited for. Null if there is none, or if it was decided or deferred since. */
   readonly asked: { readonly wanted: bigint; readonly tries: number } | null
 }
 
-/** How often an event asks anew because its answer grew old, before an older one is taken. */
+/** How often an event fetches again because its response became stale. */
 export const maxRefetches = 3
 
-/** One text for each thing that is looked at. */
+/** A target's key in a map. */
 export function targetKey({ orderId, sourceId, kind, objectId }: FetchTarget): string {
   return JSON.stringify([orderId, sourceId, kind, objectId])
 }
 
-/** What is looked at as four columns of values. */
+/** Targets as four arrays, for `unnest`. */
 export function targetColumns(looked: readonly FetchTarget[]): (string | number)[][] {
   return [
     looked.map((each) => each.orderId),
@@ -40,7 +40,7 @@ export function targetColumns(looked: readonly FetchTarget[]): (string | number)
   ]
 }
 
-/** What is looked at, as a locked row names it. */
+/** The columns that identify a target. */
 export interface TargetRow {
   readonly order_id: string
   readonly source_id: number
@@ -48,7 +48,7 @@ export interface TargetRow {
   readonly object_id: string
 }
 
-/** What a locked row is about. */
+/** Converts those columns. */
 export function targetOfRow(row: TargetRow): FetchTarget {
   return {
     orderId: row.order_id,

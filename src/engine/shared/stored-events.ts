@@ -1,4 +1,4 @@
-/** Stored bodies as deciding sees them: readable, or with the reason why not. */
+/** Turns stored rows and bodies into the events that workflows decide. */
 import type { KnownSource, SourceLookup } from '../../providers/known-source.ts'
 import { readStoredBody } from '../../providers/stored-body.ts'
 import { operationOfKey } from '../../workflow/caused-by.ts'
@@ -36,13 +36,13 @@ export interface SourceColumns {
   readonly environment: string
 }
 
-/** What the source in a row is to the configuration. */
+/** Finds the configured source of a row. */
 export function identifyRow(lookup: SourceLookup, row: SourceColumns): KnownSource {
   const { provider, provider_account: account, environment } = row
   return lookup.identify({ provider, account, environment })
 }
 
-/** An event's row, whoever reads it: times in milliseconds since 1970, as text. */
+/** An event's row. Times are milliseconds since 1970, as text. */
 export interface StoredEvent {
   readonly source_id: number | string
   readonly event_id: string
@@ -52,7 +52,7 @@ export interface StoredEvent {
   readonly occurred_ms: string | null
 }
 
-/** The event of a row as deciding takes it: the one place that says what is synthetic and what caused it. */
+/** Builds the event, including whether it is synthetic and which operation caused it. */
 export function eventOf(
   key: bigint,
   row: StoredEvent,

@@ -1,7 +1,7 @@
 /**
- * What a batch writes about looking at the provider, in its one statement: who asks leaves the ready list
- * and waits for a request that is numbered from now on; what was decided from an answer says so. Numbers
- * are compared under the locks of what is looked at, so that no request under way counts as one to come.
+ * The parts of the write that concern fetches. An event that needs one leaves the ready list, and waits for a
+ * request with a higher number than any so far. The targets are locked, so a running request never counts as
+ * new.
  */
 import { priority } from '../../core/priority.ts'
 import { storedPriority } from '../../inbox/wake-parts.ts'
@@ -12,7 +12,7 @@ import { isFinal } from '../../workflow/outcome.ts'
 import type { Fetching, Retried, Settled } from '../shared/batch-data.ts'
 import { targetColumns, targetKey, maxRefetches, type FetchState } from '../shared/fetch-targets.ts'
 
-/** What events of a batch wait for, and what was looked at for those that were decided. */
+/** The events of a batch that need a fetch, and those that were decided from one. */
 export interface FetchWrites {
   readonly fetching: readonly Fetching[]
   readonly settled: readonly Settled[]
@@ -23,13 +23,13 @@ export interface FetchWrites {
   readonly before?: ReadonlyMap<string, OrderLedger>
 }
 
-/** The parts; none where nothing was looked at. */
+/** Returns no parts if no event of the batch uses a fetch. */
 export function fetchParts(s: string, writes: FetchWrites): WritePart[] {
   const { fetching, fetches } = writes
   if (fetches.size === 0) return []
   const parts: WritePart[] = []
   const fresh = distinct(fetching).filter(({ fetch }) => !fetch.known)
-  if (fresh.length > 0) parts.push(lookedAtPart(s, fresh))
+  if (fresh.length > 0) parts.push(targetsPart(s, fresh))
   if (fetching.length > 0) parts.push(waitingPart(s, fetching), fetchesPart(s, writes))
   return [...parts, ...doneParts(s, writes)]
 }
@@ -37,13 +37,13 @@ export function fetchParts(s: string, writes: FetchWrites): WritePart[] {
 const columns = ':1::text[], :2::integer[], :3::text[], :4::text[]'
 const keyColumns = 'order_id, source_id, kind, object_id'
 
-/** The number to go on from, of something that is looked at again after it was forgotten. */
+/** If a target's row was deleted, its numbers continue after those of the stored responses. */
 function lastNumber(s: string): string {
   return `case when n.known then 0 else coalesce((select max(e.number) from ${s}evidence e where e.order_id = n.order_id
         and e.source_id = n.source_id and e.kind = n.kind and e.object_id = n.object_id), 0) end`
 }
 
-/** One of each object, the first event that asks for it. */
+/** The first event for each target. */
 function distinct(fetching: readonly Fetching[]): Fetching[] {
   const first = new Map<string, Fetching>()
   for (const each of fetching) {
@@ -53,11 +53,8 @@ function distinct(fetching: readonly Fetching[]): Fetching[] {
   return [...first.values()]
 }
 
-/**
- * What is looked at for the first time. The order's lock is held, so that nobody else inserts the same. A
- * gathering that is done anew goes on with the numbers of the one before it.
- */
-function lookedAtPart(s: string, rows: readonly Fetching[]): WritePart {
+/** Inserts new targets. The order's lock prevents a concurrent insert. */
+function targetsPart(s: string, rows: readonly Fetching[]): WritePart {
   return {
     name: 'looked',
     sql: `looked as (
@@ -75,7 +72,7 @@ function lookedAtPart(s: string, rows: readonly Fetching[]): WritePart {
   }
 }
 
-/** Off every other list until a request with a number that nobody has had yet is answered. */
+/** The events wait in `inbox_gathers` for the next request. */
 function waitingPart(s: string, fetching: readonly Fetching[]): WritePart {
   return {
     name: 'asked',
@@ -105,10 +102,7 @@ function waitingPart(s: string, fetching: readonly Fetching[]): WritePart {
   }
 }
 
-/**
- * The request itself: one that is there already is joined, however long it is still to be backed off.
- * It takes the class of the most urgent event that waits for it.
- */
+/** Queues the request, or joins a queued one without ending its backoff. It gets the most urgent priority. */
 function fetchesPart(s: string, { fetching: rows, before }: FetchWrites): WritePart {
   const isUrgent = ({ claim: { candidate, orderId } }: Fetching): boolean =>
     candidate.handler.urgentStates?.includes(before?.get(orderId)?.state ?? '') === true
@@ -139,7 +133,7 @@ function fetchesPart(s: string, { fetching: rows, before }: FetchWrites): WriteP
   }
 }
 
-/** An event that ends without having been looked at again waits for no answer. */
+/** Ends the waits of events that became dead letters outside a batch. */
 export function stopFetchingPart(s: string, keys: readonly string[]): WritePart {
   return {
     name: 'not_gathered',
@@ -148,10 +142,10 @@ export function stopFetchingPart(s: string, keys: readonly string[]): WritePart 
   }
 }
 
-/** Of what was decided: it waits no longer, and the number that it was decided from is the newest. */
+/** Ends the waits of decided events, and records which response was applied. */
 function doneParts(s: string, { settled, retried, fetches }: FetchWrites): WritePart[] {
   const parts: WritePart[] = []
-  // what grew old too often starts anew when it comes back
+  // An event that has used up its refetches starts from zero at its retry.
   const worn = retried.filter(
     ({ row }) => (fetches.get(row.key)?.asked?.tries ?? 0) >= maxRefetches,
   )
@@ -202,7 +196,7 @@ function doneParts(s: string, { settled, retried, fetches }: FetchWrites): Write
   return parts
 }
 
-/** The first decision made from each object's newest answer, where none was made from it before. */
+/** The first decision from each target's newest response, unless that was already applied. */
 function appliedOf(
   settled: readonly Settled[],
   fetches: ReadonlyMap<bigint, FetchState>,
@@ -212,7 +206,7 @@ function appliedOf(
     const fetch = fetches.get(row.key)
     if (fetch === undefined || fetch.kind === gatheredEvent || fetch.answered <= fetch.applied)
       continue
-    // a contradiction of accounts or workflows looks at nothing, and what waits will look again
+    // An event of the wrong account or workflow used no response, and a deferred one will fetch again.
     if (outcome.evidence['fetch'] === undefined || !isFinal(outcome.kind)) continue
     const before = applied.get(targetKey(fetch))
     if (before === undefined || outcome.decisionId < before.decisionId)

@@ -1,8 +1,8 @@
-/** Tells what became of each event, after the commit that made it so. */
+/** Emits the signals of a batch, after its commit. */
 import type { Signals } from '../../core/signals.ts'
 import type { Settled } from '../shared/batch-data.ts'
 
-/** Emits one signal an event, if anybody listens, and one for the operations that were recorded. */
+/** Emits one signal per event, and one for the recorded operations. */
 export function emitOutcomes(signals: Signals, settled: readonly Settled[]): void {
   emitOperations(signals, settled)
   if (!signals.has('inbox.event.decided')) return
@@ -34,10 +34,7 @@ export function emitOutcomes(signals: Signals, settled: readonly Settled[]): voi
   }
 }
 
-/**
- * Tells whose entitlements an event changed, if anybody listens. What persons, rules and the clock change is
- * told from the list of changes.
- */
+/** Emits the entitlement changes by events. `upkeep/entitlement-changes.ts` emits all others. */
 export function emitEntitled(signals: Signals, settled: readonly Settled[]): void {
   if (!signals.has('entitlements.changed')) return
   for (const { outcome } of settled) {
@@ -56,7 +53,7 @@ function emitOperations(signals: Signals, settled: readonly Settled[]): void {
     signals.emit('outbox.operations.recorded', { destinations: [...destinations] })
 }
 
-/** Tells a gatherer in the same process that events wait for answers. */
+/** Wakes this process's gatherer. */
 export function emitAsked(signals: Signals, asked: readonly bigint[]): void {
   if (asked.length > 0) signals.emit('gather.answers.wanted', { events: asked.length })
 }

@@ -2,7 +2,7 @@ import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
 import { createGatherer, type Gatherer } from '../../../src/engine/fetch/fetch.ts'
-import { tellOverdue } from '../../../src/engine/fetch/overdue.ts'
+import { reportOverdue } from '../../../src/engine/fetch/overdue.ts'
 import type { GatherContext } from '../../../src/engine/fetch/context.ts'
 import { createExplainingPool, type CapturedPlan } from '../../support/captured-plans.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
@@ -76,7 +76,7 @@ describe('the plans of the gatherer', () => {
       )
       await gatherer.gatherNow([BigInt(event?.event_key ?? 0)], performance.now() + 2000)
       bench.provider.answer = undefined
-      await tellOverdue(ctx)
+      await reportOverdue(ctx)
     }
     const texts = explaining.plans.map(({ text }) => text)
     for (const part of [

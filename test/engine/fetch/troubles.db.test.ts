@@ -9,7 +9,7 @@ import type {
 } from '../../../src/engine/fetch/context.ts'
 import { createGatherer, type Gatherer } from '../../../src/engine/fetch/fetch.ts'
 import { leaseFetches } from '../../../src/engine/fetch/lease.ts'
-import { tellOverdue } from '../../../src/engine/fetch/overdue.ts'
+import { reportOverdue } from '../../../src/engine/fetch/overdue.ts'
 import { settleFetches } from '../../../src/engine/fetch/settle.ts'
 import { away, Refusal } from '../../support/asked-provider.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
@@ -166,10 +166,10 @@ describe('a request that needs a person', () => {
 
   it('is told once when nobody has answered for an hour, whoever makes requests or nobody', async () => {
     await bench.ask(bench.look('p1'), bench.look('p2'))
-    expect(await tellOverdue(ctx)).toBe(0)
+    expect(await reportOverdue(ctx)).toBe(0)
     await bench.later(3_600_000)
-    expect(await tellOverdue(ctx)).toBe(2)
-    expect(await tellOverdue(ctx)).toBe(0)
+    expect(await reportOverdue(ctx)).toBe(2)
+    expect(await reportOverdue(ctx)).toBe(0)
     expect(await findings()).toMatchObject([
       { state: 'open', error: 'nothing was asked yet: is a gatherer running?' },
       { state: 'open' },
@@ -210,14 +210,14 @@ describe('who comes too late', () => {
     await bench.ask(bench.look('p1'))
     await bench.later(3_600_000)
     await take()
-    expect(await tellOverdue(ctx)).toBe(1)
+    expect(await reportOverdue(ctx)).toBe(1)
     await settleFetches(ctx, [{ ...slow, fetch: { ...slow.fetch, ageMs: 3_600_000 } }])
     expect(await findings()).toMatchObject([{ state: 'closed' }])
     expect(
       await bench.rows('select leased_until is not null as leased, told from fetches'),
     ).toEqual([{ leased: true, told: false }])
     await bench.later(3_600_000)
-    expect(await tellOverdue(ctx)).toBe(1)
+    expect(await reportOverdue(ctx)).toBe(1)
     expect(await findings()).toMatchObject([{ state: 'open' }])
   })
 
@@ -242,7 +242,7 @@ describe('who comes too late', () => {
           }),
       },
     }
-    const telling = tellOverdue(slow)
+    const telling = reportOverdue(slow)
     await found
     const settling = settleFetches(ctx, [answer])
     await untilLocked(bench)
