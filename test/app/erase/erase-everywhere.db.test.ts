@@ -165,7 +165,7 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
 /** Of these names, the columns that hold something else in one table. */
 const byTable: Readonly<Record<string, readonly string[]>> = {
   // A request's key stays, like an operation's name, because a changed one would refund again.
-  order_requests: ['key', 'payment', 'origin'],
+  order_requests: ['key', 'payment', 'origin', 'retries'],
   // product names and price ids
   credit_lots: ['aliases'],
   card_purchases: ['add_ons'],
