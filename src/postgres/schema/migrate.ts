@@ -1,5 +1,5 @@
 /**
- * Migrations go forward only. Each one runs in a transaction of its own that takes the migration
+ * Migrations go forward only. An upgrade commits each by itself. Every transaction takes the migration
  * table's lock first, so that racing starters wait for one another and the loser finds the work done;
  * a starter that dies leaves nothing half applied. The environment is fixed by the first one.
  */
@@ -47,10 +47,13 @@ export async function migrate(
   const { migrations } = await load(import('./migrations.generated.ts'))
   const { renewRights, rolesExist } = await load(import('./roles.ts'))
   const { adviseRoles } = await load(import('./role-advice.ts'))
-  for (const migration of migrations) {
-    if (migration.id <= version) continue
-    if (await retryOnLocks(() => applyOne(db, migration))) applied.push(migration.name)
-  }
+  const pending = migrations.filter(({ id }) => id > version)
+  // Nothing waits for the locks of an empty schema, so one transaction builds it.
+  // If another process was first, the loop applies what that one did not know.
+  if (version === 0 && (await retryOnLocks(() => apply(db, pending))))
+    applied.push(...pending.splice(0).map(({ name }) => name))
+  for (const migration of pending)
+    if (await retryOnLocks(() => apply(db, [migration]))) applied.push(migration.name)
   await fixEnvironment(db, options.environment)
   if (applied.length > 0 && (await rolesExist(db))) await renewRights(db)
   await db.query({
@@ -61,10 +64,10 @@ export async function migrate(
 }
 
 /**
- * Applies one migration in one transaction. It waits for another starter, whose work it then finds
+ * Applies migrations in one transaction. It waits for another starter, whose work it then finds
  * done; for the tables themselves it waits a moment only, because inserts wait behind it meanwhile.
  */
-async function applyOne(db: Database, migration: Migration): Promise<boolean> {
+async function apply(db: Database, batch: readonly Migration[]): Promise<boolean> {
   return db.transaction(
     async (tx) => {
       for (const text of await missingBase(tx, db)) await tx.query({ text })
@@ -72,13 +75,13 @@ async function applyOne(db: Database, migration: Migration): Promise<boolean> {
       await tx.query({ text: `lock table ${db.schema}migrations in share row exclusive mode` })
       const done = await tx.query({
         text: `select 1 from ${db.schema}migrations where migration_id = $1`,
-        values: [migration.id],
+        values: [batch[0]!.id],
       })
       if (done.length > 0) return false
       await tx.query({ text: `set local lock_timeout = '200ms'` })
       // The script has no values: the driver sends it whole, as one simple message.
-      await tx.query({ text: migrationSql(migration.sql, db.schemaName) })
-      await tx.query({ text: recordSql(db.schema, migration) })
+      await tx.query({ text: migrationSql(batch.map(({ sql }) => sql).join('\n'), db.schemaName) })
+      await tx.query({ text: batch.map((each) => recordSql(db.schema, each)).join(';\n') })
       return true
     },
     { setup: `set local statement_timeout = 0; set local lock_timeout = '5s'` },

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { diagnose } from '../../../src/postgres/schema/doctor.ts'
-import { schemaVersion } from '../../../src/postgres/schema/migrate.ts'
+import { pendingMigrations, schemaVersion } from '../../../src/postgres/schema/migrate.ts'
 import { migrations } from '../../../src/postgres/schema/migrations.generated.ts'
 import { createDatabase } from '../../../src/postgres/connection/pool.ts'
 import { createTestDatabase, type TestDatabase } from '../../support/test-database.ts'
@@ -31,6 +31,10 @@ async function migrateUntil(statement: number, from = ''): Promise<string | null
 describe('a process that is killed while it migrates', () => {
   it('leaves what the next one goes on from, to the same end', async () => {
     const db = createDatabase(database.pool(), 'hookledger')
+    // A new schema is built whole or not at all.
+    expect(await migrateUntil(2, 'migrations (migration_id, name, runs_from)')).toBe('SIGKILL')
+    expect(await schemaVersion(db)).toBe(0)
+    await database.pool().query((await pendingMigrations(db))[0]!.sql)
     const versions: number[] = []
     // each run ends one migration and dies in the next: before its script, after it, after it is recorded
     const statements = [9, 10, 11]
@@ -40,7 +44,7 @@ describe('a process that is killed while it migrates', () => {
         break
       versions.push(await schemaVersion(db))
     }
-    expect(versions).toEqual(migrations.slice(0, -1).map(({ id }) => id))
+    expect(versions).toEqual(migrations.slice(1, -1).map(({ id }) => id))
     const applied = await db.query<{ name: string }>({
       text: 'select name from hookledger.migrations order by migration_id',
     })

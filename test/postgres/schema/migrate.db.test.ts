@@ -62,6 +62,18 @@ describe('migrate', () => {
     expect(await diagnose(open())).toEqual([])
   })
 
+  it('builds a new schema in one transaction, and commits each migration of an upgrade', async () => {
+    const [fresh, old] = [open('shop_new'), open('shop_old')]
+    await database.pool().query((await pendingMigrations(old))[0]!.sql)
+    const commits = async (db: Database) => {
+      await migrate(db, { environment: 'test', partitionsAheadDays: 1 })
+      return db.query({ text: `select distinct xmin::text from ${db.schema}migrations` })
+    }
+    expect(await commits(fresh)).toHaveLength(1)
+    expect(await commits(old)).toHaveLength(names.length)
+    expect(await catalog(fresh)).toEqual(await catalog(old))
+  })
+
   it('fixes the environment for ever, by the first of those who start', async () => {
     const outcomes = await Promise.allSettled(
       (['live', 'test'] as const).map((environment) => migrate(open(), { environment })),
@@ -126,8 +138,8 @@ describe('migrate', () => {
     }
     try {
       let broken = 0
-      // every statement of the first two migrations, and every thirteenth after them
-      for (let step = 0; step < 300; step += step < 24 ? 1 : 13) {
+      // every statement of a first run
+      for (let step = 0; step < 30; step++) {
         const db = open(`step_${step}`)
         left = step
         const failed = await migrate(db, { environment: 'test', partitionsAheadDays: 0 }).then(
@@ -149,7 +161,7 @@ describe('migrate', () => {
         await migrate(db, { environment: 'test', partitionsAheadDays: 0 })
         expect((await diagnose(db)).filter((each) => each.breaks !== undefined)).toEqual([])
       }
-      expect(broken).toBeGreaterThan(25)
+      expect(broken).toBeGreaterThan(15)
     } finally {
       client.query = original
     }
