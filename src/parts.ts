@@ -263,11 +263,12 @@ export class HookledgerParts {
   async #outboxParts(): Promise<OutboxParts> {
     const { findings: policy, limits } = this.config
     const destinations = await this.destinations()
-    const { id: installationId } = await this.installation()
+    const { id: installationId, environment } = await this.installation()
     const db = this.database()
     const { signals, tracing } = this
     const functions = userFunctionsOf(this)
-    return { db, installationId, destinations, policy, limits, signals, functions, tracing }
+    const observing = { signals, tracing, logsMessages: environment === 'test' }
+    return { db, installationId, destinations, policy, limits, functions, ...observing }
   }
 
   /** The dispatch role of this process: nothing is sent before it is started. */

@@ -1,4 +1,5 @@
 /** What a host without a long-lived worker does in one invocation: after a webhook, or on a schedule. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { invalid } from '../config/config-problem.ts'
 import type { ResolvedConfig } from '../config/options.ts'
 import type { Signals } from '../core/signals.ts'
@@ -31,7 +32,7 @@ export interface RunOnceOptions {
 export interface RunOnceResult extends WorkDone {
   /** Present if reconciliation was due. */
   readonly reconciliation?: ReconcileReport
-  /** Present if a check or the `rows` query failed, with one line for each. Other events are processed regardless. */
+  /** Present if a check, a background job or the `rows` query failed, with one line for each. Other events are processed regardless. */
   readonly failures?: readonly string[]
 }
 
@@ -48,11 +49,12 @@ export interface InvocationParts {
 /** How long processing may continue after a webhook's response, in milliseconds. */
 const afterResponseMs = 10_000
 
-/** Holds what a warm instance remembers between invocations. It starts no timer. */
+/** Holds what a warm instance remembers between invocations. No timer outlives an invocation. */
 export class Invocations {
   readonly #parts: InvocationParts
   #fence: Fence | undefined
   #checking: Promise<void> | undefined
+  #closing = new AbortController()
   #received: bigint[] = []
   #processing: Promise<void> = Promise.resolve()
   #finishing: Promise<void> = Promise.resolve()
@@ -71,17 +73,37 @@ export class Invocations {
     if (isQueued) return this.#finishing
     const since = performance.now()
     const until = since + afterResponseMs
-    this.#processing = this.#processing
-      .then(async () => {
-        const received = this.#received.splice(0)
-        await drainReceived(await this.#parts.runOnceParts(), received, until)
-      })
-      .catch((error: unknown) => void this.#report('work', error))
-    // The next run waits for `#processing`, and must not wait for a callback.
-    this.#finishing = this.#processing.then(async () => {
+    // The next run waits for `#processing`, and must not wait for a retry or a callback.
+    this.#finishing = this.#processWithRetries(until).then(async () => {
       await userFunctionsOf(this.#parts).finished(until - performance.now(), { since })
     })
     return this.#finishing
+  }
+
+  /** Waits for the outbox's retries that are due before `until`, because the next invocation may be a day away. */
+  async #processWithRetries(until: number): Promise<void> {
+    const { signal } = this.#closing
+    let retries: number[] = []
+    const run = async (keys: readonly bigint[]): Promise<void> => {
+      retries = retries.filter((at) => at > performance.now())
+      const stopListening = this.#parts.signals.on('outbox.attempt.failed', ({ nextInMs }) => {
+        if (nextInMs !== null) retries.push(performance.now() + nextInMs)
+      })
+      try {
+        await drainReceived(await this.#parts.runOnceParts(), keys, until)
+      } catch (error) {
+        this.#report('work', error)
+      } finally {
+        stopListening()
+      }
+    }
+    await (this.#processing = this.#processing.then(() => run(this.#received.splice(0))))
+    while (Math.max(performance.now(), Math.min(...retries)) < until) {
+      const waitMs = Math.max(1, Math.min(...retries) - performance.now())
+      await sleep(waitMs, undefined, { signal }).catch(() => {})
+      if (signal.aborted) return
+      await (this.#processing = this.#processing.then(() => run([])))
+    }
   }
 
   /** Runs the restore check, all due work, and then due reconciliation. */
@@ -94,7 +116,11 @@ export class Invocations {
     const parts = await this.#parts.runOnceParts()
     const failures = new Set<string>()
     const onLookupFailed = (message: string): void => void failures.add(message)
-    const watched = { ...parts, work: { ...parts.work, onLookupFailed } }
+    const watched = {
+      ...parts,
+      onJobFailed: onLookupFailed,
+      work: { ...parts.work, onLookupFailed },
+    }
     try {
       const result = await (checks
         ? this.#withChecks(watched, until, failures)
@@ -145,8 +171,10 @@ export class Invocations {
     return result
   }
 
-  /** Removes this instance's restore marker. */
+  /** Stops waiting for retries, and removes this instance's restore marker. */
   async close(): Promise<void> {
+    this.#closing.abort()
+    this.#closing = new AbortController()
     await this.#fence?.end().catch(() => {})
     this.#fence = undefined
   }

@@ -2,6 +2,7 @@
 import { printable } from '../observe/printable.ts'
 import type { Destination } from '../outbox/destination.ts'
 import { custom } from '../outbox/destinations/custom.ts'
+import { throwIfFailed } from '../outbox/destinations/returned-failure.ts'
 import { http } from '../outbox/destinations/http.ts'
 import { invalid, requireKnown } from './config-problem.ts'
 
@@ -32,7 +33,8 @@ export interface NotificationOptions {
   readonly slack?: string | undefined
   /** Receives JSON, signed as Standard Webhooks with `signingSecret` (`whsec_…`). */
   readonly webhook?:
-    { readonly url: string | undefined; readonly signingSecret: string | undefined } | undefined
+    | { readonly url: string | undefined; readonly signingSecret: string | undefined }
+    | undefined
   /** Called by the dispatcher, and retried if it throws. */
   readonly call?: ((notification: Notification) => unknown) | undefined
   /** The console's address, for links. Default: `console.publicUrl` followed by `/console`. */
@@ -104,7 +106,7 @@ function channelsOf({
     if (typeof call !== 'function') throw invalid('notifications.call must be a function')
     channels['notify-function'] = custom<Notification>({
       contract,
-      call: async ({ body }) => void (await call(body)),
+      call: async ({ body }) => throwIfFailed(await call(body)),
     })
   }
   return channels

@@ -1,4 +1,5 @@
 /** Work within a budget, for hosts with no long-lived worker: decides, sends, and looks after retention. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Signals } from '../core/signals.ts'
 import { conditionsQuery } from '../postgres/conditions.ts'
 import { withOptions, type Database, type TransactionOptions } from '../postgres/executor.ts'
@@ -11,6 +12,7 @@ import { runBatch, runSuspect } from './recover-batch.ts'
 import type { RunReport } from './batch-report.ts'
 import { createScan } from './schedule/scan.ts'
 import type { WorkContext } from './batch.ts'
+import { heldMs } from '../outbox/candidates.ts'
 import type { Dispatcher } from '../outbox/dispatcher.ts'
 import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './write/outcome-signals.ts'
 
@@ -20,7 +22,7 @@ export interface WorkDone {
   readonly events: number
   /** Operations that ended. */
   readonly operations: number
-  /** True when nothing was left to do, false when the budget ended first. */
+  /** True when nothing was left to do, false when work is left for the next call. */
   readonly idle: boolean
 }
 
@@ -34,6 +36,8 @@ export interface RunOnceParts {
   readonly gatherer: Gatherer | null
   /** The same list that a worker runs. */
   readonly jobs: readonly Job[]
+  /** Receives one line for each periodic job that fails. */
+  readonly onJobFailed?: (line: string) => void
 }
 
 /** Runs all due jobs, and then those of `last`, until none is due or `until` (by `performance.now()`) has come. */
@@ -121,10 +125,22 @@ function invocationJobs(parts: RunOnceParts): { jobs: Job[]; done: WorkDone } {
       const sent = await dispatcher.drain(until)
       done.operations += sent.operations
       done.idle = sent.idle
-      return sent.operations > 0 && sent.idle
+      return sent.operations > 0
     },
   }
-  return { jobs: [ready, suspects, ...(gatherer?.jobs ?? []), ...parts.jobs, dispatch], done }
+  const skipped: Job = {
+    name: 'skipped operations',
+    condition: dispatcher.skippedCondition,
+    async turn(until) {
+      done.idle &&= performance.now() + heldMs < until
+      if (done.idle) await sleep(heldMs)
+      return done.idle
+    },
+  }
+  return {
+    jobs: [ready, suspects, ...(gatherer?.jobs ?? []), ...parts.jobs, dispatch, skipped],
+    done,
+  }
 }
 
 /** Emits the signals of a batch. */

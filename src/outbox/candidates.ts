@@ -3,6 +3,7 @@
  * Every time is the database's; a dispatcher's own clock decides nothing.
  */
 import type { Executor } from '../postgres/executor.ts'
+import { literal } from '../postgres/literal.ts'
 import type { DispatchContext } from './dispatch-context.ts'
 import { traitsOf } from './dispatch-context.ts'
 import { planOf, type OperationStanding } from './next-step.ts'
@@ -106,6 +107,8 @@ export interface Postponed {
   readonly nextInMs: number | null
   /** Why a person is asked. */
   readonly reason: string | null
+  /** Set if it waits only because another transaction has locked its order. */
+  readonly isLocked?: true
 }
 
 /** What is due, sorted. */
@@ -119,9 +122,17 @@ export interface SortedCandidates {
 }
 
 /** How long one waits whose order somebody else holds at this moment, in milliseconds. */
-const heldMs = 250
+export const heldMs = 250
 /** The net under operations that wait for an earlier one: its end makes them due at once. */
 const blockedMs = 30_000
+
+/** SQL that is true while an untried operation of these destinations waits out `heldMs`. */
+export function skippedCondition(schema: string, names: readonly string[]): string {
+  if (names.length === 0) return 'false'
+  return `exists (select from ${schema}outbox_operations o where o.destination in (${names.map((name) => literal(name)).join(', ')})
+    and o.next_attempt_at > statement_timestamp() and o.next_attempt_at <= statement_timestamp() + interval '${heldMs} ms'
+    and o.attempts = 0 and o.while_states is not null)`
+}
 
 /** Sorts what is due; locks the orders of those that make sense only in some states of them. */
 export async function sortCandidates(
@@ -146,7 +157,7 @@ export async function sortCandidates(
     if (whileStates !== null && orderId !== null && !standing.uncertain) {
       const order = orders.get(orderId)
       if (order === undefined) {
-        postponed.push({ candidate, nextInMs: heldMs, reason: null })
+        postponed.push({ candidate, nextInMs: heldMs, reason: null, isLocked: true })
         continue
       }
       if (!whileStates.includes(order.state)) {

@@ -25,7 +25,7 @@ export function checkedOutcome(kind: 'call' | 'lookup', given: unknown): Attempt
     const error = 'the destination returned an invalid outcome'
     return kind === 'call' ? { kind: 'uncertain', error } : { kind: 'no_answer', error }
   }
-  const { status, answer, retryAfterMs } = fields
+  const { status, answer, retryAfterMs, logOnly } = fields
   return {
     kind: fields['kind'],
     ...('receipt' in fields || fields['kind'] === 'sent' || fields['kind'] === 'present'
@@ -34,6 +34,7 @@ export function checkedOutcome(kind: 'call' | 'lookup', given: unknown): Attempt
     ...(fields['kind'] === 'refused' ? { settlesEarlier: fields['settlesEarlier'] === true } : {}),
     ...('error' in fields ? { error: String(fields['error']) } : {}),
     ...(fields['needsOperator'] === true ? { needsOperator: true } : {}),
+    ...(typeof logOnly === 'string' && logOnly !== '' ? { logOnly } : {}),
     ...(isStatus(status) ? { status } : {}),
     ...(answer instanceof Uint8Array ? { answer } : {}),
     ...(typeof retryAfterMs === 'number' ? { retryAfterMs } : {}),

@@ -11,6 +11,8 @@ export interface DispatchContext extends FindingsContext {
   readonly name: string
   readonly destination: Destination
   readonly signals: Signals
+  /** Whether to log the messages of a function's errors, which may quote secrets or buyers' data. */
+  readonly logsMessages?: boolean
   readonly functions?: UserFunctions | undefined
   /** Who holds a lease: for people; the lease's number is what counts. */
   readonly dispatcher: string

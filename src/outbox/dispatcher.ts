@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { dueConditions } from '../postgres/conditions.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { within } from '../runtime/timeout.ts'
+import { skippedCondition } from './candidates.ts'
 import { Lane } from './lane.ts'
 import type { OutboxParts } from './outbox.ts'
 import { dueCondition } from './round.ts'
@@ -17,6 +18,8 @@ import { createLoop, type Loop } from '../runtime/loop.ts'
 export interface Dispatcher {
   /** SQL for whether `drain` may have work: the conditions that `start` watches. */
   readonly condition: string
+  /** SQL for whether a new operation was just postponed, by any process, because its order was locked. */
+  readonly skippedCondition: string
   start(): void
   /** Looks for work at once: at these destinations, or at all of them. */
   wake(destinations?: readonly string[]): void
@@ -70,6 +73,7 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
   }
   return {
     condition: [wakeCondition(options.db.schema), ...due].join(' or '),
+    skippedCondition: skippedCondition(options.db.schema, [...lanes.keys()]),
     start() {
       for (const lane of all) lane.start()
       waker.start()

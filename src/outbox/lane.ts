@@ -6,6 +6,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { reach } from '../core/failpoints.ts'
 import { callDestination, CallsUnderWay, notCalled } from './call.ts'
+import { heldMs } from './candidates.ts'
 import type { DispatchContext, FinishedAttempt, LeasedOperation } from './dispatch-context.ts'
 import type { AttemptOutcome } from './next-step.ts'
 import { tellRound } from './outbox-signals.ts'
@@ -23,6 +24,8 @@ const maxIdleMs = 1000
 const sweepEveryMs = 1000
 /** Rounds that take the longer way after one that found nothing new among what is due. */
 const longerRounds = 20
+/** How often one `drain` waits for locked orders before it reports that work is left. */
+const maxLockWaits = 8
 
 /** A destination at work. */
 export class Lane {
@@ -38,6 +41,8 @@ export class Lane {
   #sweptAt = Number.NEGATIVE_INFINITY
   #woken = true
   #ended = 0
+  /** When the operations that were skipped for a locked order are due again. Another lane may hold that lock. */
+  #skippedUntil = 0
   /** Set if the last round had to wait for the rate limit. `drain` waits for that, but not for the breaker. */
   #rateWaitMs: number | null = null
 
@@ -77,9 +82,15 @@ export class Lane {
 
   /** Works until nothing is due, or the time has come; what is in hand is finished. Resolves whether nothing was due. */
   async drain(until: number): Promise<boolean> {
-    for (;;) {
+    for (let lockWaits = 0; ;) {
+      const startedAt = performance.now()
       this.#woken = true
       const isIdle = await this.#loop.drain(until)
+      if (isIdle && this.#skippedUntil > startedAt) {
+        if (this.#skippedUntil >= until || ++lockWaits > maxLockWaits) return false
+        await sleep(Math.max(0, this.#skippedUntil - performance.now()) + 2)
+        continue
+      }
       const waitMs = this.#rateWaitMs
       if (!isIdle || waitMs === null || !(await isAnythingDue(this.#ctx))) return isIdle
       if (performance.now() + waitMs >= until) return false
@@ -144,6 +155,8 @@ export class Lane {
 
   #take(report: RoundReport): void {
     if (report.until !== null) this.#from = report.until
+    if (report.sorted?.postponed.some(({ isLocked }) => isLocked))
+      this.#skippedUntil = performance.now() + heldMs
     const told = tellRound(this.#ctx, report)
     this.#ended += told.ended
     if (told.withOrder > 0) this.#onEnded()

@@ -65,7 +65,7 @@ export function tellRound(ctx: DispatchContext, report: RoundReport): Told {
 }
 
 function tellAttempt(
-  { signals, name }: DispatchContext,
+  { signals, name, logsMessages }: DispatchContext,
   { operation, outcome, step, held, lateProof, finishedAt }: SettledAttempt,
   hasEnded: boolean,
 ): void {
@@ -88,7 +88,10 @@ function tellAttempt(
     ...common,
     kind: operation.kind,
     outcome: kind,
-    error: errorOf(outcome),
+    error:
+      logsMessages === true && 'logOnly' in outcome
+        ? `${errorOf(outcome)}: ${String(outcome.logOnly)}`
+        : errorOf(outcome),
     nextInMs: step.nextInMs,
   })
   if (step.nextInMs === null && step.finding !== null) {

@@ -24,6 +24,8 @@ export interface OutboxParts {
   readonly policy: FindingPolicy
   readonly limits: Limits
   readonly signals: Signals
+  /** Whether to log the messages of a function's errors, which may quote secrets or buyers' data. */
+  readonly logsMessages?: boolean
   readonly functions?: UserFunctions
   /** Absent or null: traces are off. */
   readonly tracing?: Tracing | null

@@ -1,5 +1,6 @@
 /** Hooks as effects: `inTransaction` is the effect's `apply`, and `afterCommit` is what it sends. */
 import { custom } from '../../outbox/destinations/custom.ts'
+import { throwIfFailed } from '../../outbox/destinations/returned-failure.ts'
 import type { Destination } from '../../outbox/destination.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { AnyEffectClaim } from '../../workflow/decision.ts'
@@ -80,7 +81,7 @@ export function hookDestinations(
           `afterCommit.${event.hook} is not a function in this process: deploy it, or discard the operation`,
         )
       const state = 'order' in event && { state: await stateOf(database(), event.order) }
-      await run({ ...event, ...state } as HookEvent)
+      throwIfFailed(await run({ ...event, ...state } as HookEvent))
     },
   })
   return { [hookDestinationName]: destination }

@@ -5,10 +5,17 @@ import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import type { Job } from '../../runtime/jobs.ts'
 
-/** Runs a periodic job. Its failure is only logged, because it must not look like a failure of the events. */
-export async function runPeriodic(job: Job, signals: Signals, until: number): Promise<boolean> {
+/** Runs a periodic job. Its failure is reported and not thrown, because it must not look like a failure of the events. */
+export async function runPeriodic(
+  job: Job,
+  signals: Signals,
+  until: number,
+  onFailed?: (line: string) => void,
+): Promise<boolean> {
   return job.turn(until).catch((error: unknown) => {
-    signals.emit('worker.loop.failed', { loop: job.name, message: describeDatabaseError(error) })
+    const message = describeDatabaseError(error)
+    signals.emit('worker.loop.failed', { loop: job.name, message })
+    onFailed?.(`${job.name}: ${message}`)
     return false
   })
 }
@@ -20,7 +27,15 @@ export async function runPeriodic(job: Job, signals: Signals, until: number): Pr
  * @throws the first error of a job that is not periodic, after the other jobs have run
  */
 export async function runDueJobs(
-  { db, signals }: { readonly db: Database; readonly signals: Signals },
+  {
+    db,
+    signals,
+    onJobFailed,
+  }: {
+    readonly db: Database
+    readonly signals: Signals
+    readonly onJobFailed?: (line: string) => void
+  },
   jobs: readonly Job[],
   until: number,
   takeKnown?: () => ReadonlySet<string> | undefined,
@@ -40,7 +55,8 @@ export async function runDueJobs(
     isIdle = job === undefined
     if (job === undefined) break
     if (job.phase !== undefined) left.delete(job)
-    const turn = job.phase === 'periodic' ? runPeriodic(job, signals, until) : job.turn(until)
+    const turn =
+      job.phase === 'periodic' ? runPeriodic(job, signals, until, onJobFailed) : job.turn(until)
     const hasWorked = await turn.catch((error: unknown) => {
       errors.push(error)
       return left.delete(job)

@@ -22,6 +22,7 @@ import { checkedLookup, delayOf } from './lookup-outcome.ts'
 import { isNotDone } from './not-done.ts'
 import { keptReceipt } from './receipt.ts'
 import { createRedactor } from './redact.ts'
+import { throwIfFailed } from './returned-failure.ts'
 
 /** What the function gets: the same body and id at every attempt. */
 export interface CustomCall<Body = unknown> {
@@ -38,8 +39,9 @@ export interface CustomOptions<Body = unknown> {
   /**
    * Does the operation and gives ids and figures for its receipt. Throw `NotDone` where it certainly
    * did nothing, `PermanentError` where it will never be accepted; anything else thrown is uncertain.
+   * A result with an `error` and no `data`, or a `Response` that is not `ok`, counts as a throw.
    */
-  readonly call: (call: CustomCall<Body>) => Promise<Readonly<Record<string, unknown>> | void>
+  readonly call: (call: CustomCall<Body>) => Promise<object | null | void>
   /** Looks whether it was done; `absent` only by proof. */
   readonly lookup?: ((call: CustomCall<Body>) => Promise<LookupOutcome>) | undefined
   /** What the function promises; `idempotency` must be said. */
@@ -112,9 +114,13 @@ async function callOnce<Body>(
       return working
     })
     if (result === early) return { kind: 'uncertain', error: 'timed out' }
+    throwIfFailed(result)
     await reach('D3')
     await reach('D4')
-    return { kind: 'sent', receipt: keptReceipt(result) }
+    // A client that returns `{ data, error }` has its ids in `data`.
+    const { data, error } = Object(result) as Record<string, unknown>
+    const ids = error === null ? keptReceipt(data) : {}
+    return { kind: 'sent', receipt: keptReceipt({ ...ids, ...keptReceipt(result) }) }
   } catch (error) {
     return thrown(error)
   }
@@ -132,7 +138,13 @@ function thrown(error: unknown): CallOutcome {
   const name = error instanceof Error && /^\w{1,60}$/.test(error.name) ? error.name : 'something'
   const { delayMs, statusCode, status = statusCode } = Object(error) as Record<string, unknown>
   const http = Number.isInteger(status) ? ` with status ${status as number}` : ''
-  return { kind: 'uncertain', error: `the function threw ${name}${http}`, ...delayOf(delayMs) }
+  const outcome: CallOutcome = {
+    kind: 'uncertain',
+    error: `the function threw ${name}${http}`,
+    ...delayOf(delayMs),
+  }
+  // The message is only for the log. It is not enumerable, so code that serializes the outcome omits it.
+  return Object.defineProperty(outcome, 'logOnly', { value: messageOf(Object(error)) })
 }
 
 function messageOf(error: unknown): string {

@@ -168,3 +168,19 @@ describe('a bad option of custom()', () => {
     expect(custom(options as CustomOptions).problem).toMatch(problem)
   })
 })
+
+it.each([
+  [{ data: null, error: { statusCode: 429 } }, 'uncertain'],
+  [{ ok: false, error: 'channel_not_found' }, 'uncertain'],
+  [new Response('', { status: 503 }), 'uncertain'],
+  [{ error: new PermanentError('no such address') }, 'refused'],
+  [new Response(''), 'sent'],
+  [{ data: null, error: null }, 'sent'],
+  [{ data: { id: 1 }, error: 'a warning' }, 'sent'],
+  [{ error: false }, 'sent'],
+  [{ error: [] }, 'sent'],
+  [null, 'sent'],
+])('takes the result %j as %s', async (result, kind) => {
+  const destination = custom({ contract, call: () => Promise.resolve(result) })
+  expect(await callWith(destination, {})).toMatchObject({ kind })
+})
