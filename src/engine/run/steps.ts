@@ -130,7 +130,7 @@ export class Steps {
     }
     // A dead letter names the payment that it could not record, so that a later refund can find it.
     const evidence = outcome?.payment
-      ? { workflow: outcome.workflow, payment: outcome.payment.id }
+      ? { workflow: outcome.workflow, payment: outcome.payment.id, order: outcome.orderId }
       : {}
     const verdict = judgeEventFailure(error, row.attempts, this.#ctx.limits)
     if (verdict.dead) {

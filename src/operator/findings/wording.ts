@@ -26,7 +26,7 @@ export const findingWording: Readonly<Record<FindingKind | 'unknown_price', Find
   },
   request_failed: {
     action:
-      'Open the order to see its requests. Refund there again, or act in the provider’s dashboard and dismiss this.',
+      'Repair this to make the request again, or act in the provider’s dashboard and dismiss this.',
   },
   request_overdue: { action: 'Check in the provider’s dashboard what became of it.' },
   refund_excess: {

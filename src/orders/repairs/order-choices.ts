@@ -10,6 +10,7 @@ const byKind: Readonly<Record<string, readonly ChoiceName[]>> = {
   paid_twice: ['refund'],
   overpaid: ['refund'],
   row_differs: ['restore', 'refund'],
+  request_failed: ['retry'],
   tampered: ['restore'],
   paid_there: ['provider', 'refund'],
   paid_here: ['target'],
@@ -18,6 +19,7 @@ const byKind: Readonly<Record<string, readonly ChoiceName[]>> = {
 const descriptions: Readonly<Partial<Record<ChoiceName, string>>> = {
   accept: 'accepts the payment, and runs fulfill unless it has run',
   restore: 'runs changed again, so that it can correct the row',
+  retry: 'makes the oldest failed request again',
   provider: "records the provider's data",
   target: 'stops counting the payment; --to names the state that follows, usually unpaid',
   keep: 'accepts the current state without changes',

@@ -5,6 +5,8 @@ import { numbered, OrderFacts } from '../rules/facts.ts'
 import { inspectOrders } from '../rules/inspect.ts'
 import { recordPayment } from '../rules/record.ts'
 import { refundedOf } from '../rules/records.ts'
+import { noHistory, readHistories } from '../rules/requests/history.ts'
+import { addUnseenRequests } from '../rules/requests/open.ts'
 import type { AppRow } from '../rules/rows.ts'
 import { snapshotOf } from '../rules/rules.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -19,6 +21,7 @@ import type { DraftInput, RepairContext } from '../../repair/findings/ports.ts'
 import type { OrderPayment } from './fetch-payments.ts'
 import { orderOffers } from './order-choices.ts'
 import { planRefund } from './order-refund.ts'
+import { planRetry } from './order-retry.ts'
 
 interface Input extends DraftInput {
   readonly payments: readonly OrderPayment[]
@@ -71,10 +74,11 @@ export async function requireRestored(
 
 async function choose(
   context: RepairContext,
-  { rows, options }: ResolvedOrders,
+  orders: ResolvedOrders,
   tx: Executor,
   input: Input,
 ): Promise<Chosen> {
+  const { rows, options } = orders
   const { finding, asked, writes, payments } = input
   const id = finding.orderId ?? ''
   const choices = orderOffers(finding, payments)
@@ -116,6 +120,8 @@ async function choose(
       return { ...chosen, change: await command(repair, { action: 'restore' }) }
     case 'refund':
       return refund(repair, about)
+    case 'retry':
+      return { ...chosen, change: await retry(repair, orders, id) }
     case 'target':
       return { ...chosen, choice: `target:${asked.to}`, change: voidPayments(repair) }
     default:
@@ -138,15 +144,28 @@ async function fromProvider(repair: Repair): Promise<OrderChange> {
 
 const moneyFacts = ['captured', 'refund', 'earlyRefund', 'pendingRefund', 'dispute']
 
-function accept(repair: Repair): Promise<OrderChange> {
+async function accept(repair: Repair): Promise<OrderChange> {
   const isDoubtful = ({ fetched }: OrderPayment): boolean =>
     fetched !== undefined && (fetched?.status !== 'paid' || refundedOf(fetched, 'pending') > 0n)
-  const hasMoved = presentFacts(repair).added.some(({ type }) => moneyFacts.includes(type))
+  const hasMoved = (await presentFacts(repair)).added.some(({ type }) => moneyFacts.includes(type))
   if (hasMoved || repair.payments.some(isDoubtful))
     throw impossible(
       'the payment has changed at the provider, such as by a refund or a dispute: run hookledger reconcile, or wait for its webhook',
     )
   return command(repair, { action: 'accept' })
+}
+
+async function retry(repair: Repair, orders: ResolvedOrders, id: string): Promise<OrderChange> {
+  const history = (await readHistories(repair.tx, orders, [id])).get(id) ?? noHistory
+  const asked = planRetry(await presentFacts(repair), repair.row, history)
+  const change = await command(repair, { action: 'retry', retry: asked })
+  return {
+    ...change,
+    notes: [
+      ...change.notes,
+      `makes the ${asked.kind} request ${JSON.stringify(asked.retries)} again`,
+    ],
+  }
 }
 
 async function refund(repair: Repair, about: string | null): Promise<Chosen> {
@@ -163,7 +182,7 @@ async function refund(repair: Repair, about: string | null): Promise<Chosen> {
       isOlderPlan,
       order: finding.orderId ?? '',
       kind: finding.kind,
-      facts: presentFacts(repair),
+      facts: await presentFacts(repair),
       row,
       payments,
     },
@@ -214,9 +233,10 @@ function voidPayments({ held, payments, row, asked, choices }: Repair): OrderCha
   }
 }
 
-/** The recorded facts, with what the providers report now. */
-function presentFacts({ held, payments }: Repair): OrderFacts {
+/** The recorded facts, with the stored requests and what the providers report now. */
+async function presentFacts({ context, tx, finding, held, payments }: Repair): Promise<OrderFacts> {
   const facts = OrderFacts.of(held?.before)
+  await addUnseenRequests(context.db.schema, tx, new Map([[finding.orderId ?? '', facts]]))
   const event = { receivedAt: new Date(), occurredAt: null }
   for (const { fetched, source } of payments)
     if (fetched)

@@ -6,6 +6,7 @@ import { plannedDraft } from '../../repair/findings/planned-draft.ts'
 import type { FeatureRepairs } from '../../repair/findings/ports.ts'
 import { inspectNow, stillHolds } from '../rules/inspect.ts'
 import { factOf } from '../rules/records.ts'
+import { isPending, requestsOf } from '../rules/requests/facts.ts'
 import { replayDeadPayments } from './dead-payments.ts'
 import { fetchOrderPayments } from './fetch-payments.ts'
 import { chooseOrderRepair, requireRestored } from './order-draft.ts'
@@ -38,11 +39,15 @@ export const orderRepairs: FeatureRepairs = {
   async hasRefundEnded({ db, orders }, { kind, orderId }) {
     if (orders === null || orderId === null) return false
     const [inspected] = await inspectNow(db, orders.rows, [orderId])
+    if (kind === 'request_failed' && inspected !== undefined)
+      return !requestsOf(inspected.facts).some((each) => isPending(each) && each.retries)
     const captures = inspected?.facts.captures ?? []
     return stillHolds(kind, inspected) === true && captures.every(({ leaving }) => leaving === 0n)
   },
   async isSettled({ db, orders }, { kind, orderId }) {
     if (orders === null || orderId === null) return null
+    // The decision that ends the last failure closes this finding.
+    if (kind === 'request_failed') return false
     const [inspected] = await inspectNow(db, orders.rows, [orderId])
     const holds = stillHolds(kind, inspected)
     const isAccepted = kind !== 'row_differs' && inspected?.facts.all('acceptance').length

@@ -5,30 +5,25 @@ import { PermanentError } from '../../core/errors.ts'
 import { money } from '../../core/money.ts'
 import type { Destination } from '../../outbox/destination.ts'
 import { custom, type CustomCall } from '../../outbox/destinations/custom.ts'
-import { NotDone } from '../../outbox/destinations/not-done.ts'
 import type { Destinations } from '../../outbox/outbox-port.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
-import type { RecordsError } from '../../workflow/records.ts'
 import { OrderFacts } from '../rules/facts.ts'
 import type { PaymentCall, Payments, RefundRequest } from '../rules/payments.ts'
 import { recordPayment } from '../rules/record.ts'
-import { fetchPayment } from '../rules/records.ts'
-import type { AppRows } from '../rules/rows.ts'
-import { rowChanged } from '../rules/requests/automatic.ts'
+import { canceledFirst, rowChanged } from '../rules/requests/automatic.ts'
 import { requestKinds, type RequestKind } from '../rules/requests/facts.ts'
 import {
-  checkMs,
   requestContract,
   requestDestination,
   type RequestBody,
 } from '../rules/requests/operations.ts'
 import { whatIsLeft } from '../rules/requests/plan.ts'
+import { fetchBeforeCall, findEarlierRefund, unread } from './earlier-refund.ts'
 
 interface Sender {
   readonly db: Database
-  readonly rows: AppRows
+  readonly orders: ResolvedOrders
   readonly payments: Payments
   readonly kind: RequestKind
   readonly provider: PaymentCall<RefundRequest>
@@ -36,13 +31,13 @@ interface Sender {
 
 type Receipt = Awaited<ReturnType<Sender['provider']['call']>>
 
-export function requestDestinations(db: Database, { sources, rows }: ResolvedOrders): Destinations {
+export function requestDestinations(db: Database, orders: ResolvedOrders): Destinations {
   const destinations = new Map<string, Destination>()
-  for (const [name, { payments }] of sources)
+  for (const [name, { payments }] of orders.sources)
     for (const kind of requestKinds) {
       const provider = payments[kind]
       if (provider === undefined) continue
-      const sender = { db, rows, payments, kind, provider }
+      const sender = { db, orders, payments, kind, provider }
       destinations.set(requestDestination(name, kind), destinationOf(sender))
     }
   return destinations
@@ -89,14 +84,18 @@ async function send(
 ): Promise<Receipt> {
   const request = requestOf(call)
   const { kind, provider } = sender
-  const made = kind === 'refund' ? await checkRefund(sender, request, isUncertain) : null
+  const made =
+    kind === 'refund'
+      ? ((await findEarlierRefund(sender.db, sender.orders, call.body.order, request)) ??
+        (await checkRefund(sender, request, isUncertain)))
+      : null
   if (made !== null) return made
   // Stripe answers a repeat with the stored 500 for a day, even if that call had its effect.
   if (isUncertain && kind !== 'refund' && provider.contract.replaysFailures === true) {
     const found = await provider.lookup?.(request)
     if (found?.kind === 'present') return found.receipt
   }
-  if (call.body.rowHash !== undefined && !isUncertain) await requireSameRow(sender, call.body)
+  if (call.body.rowHash !== undefined && !isUncertain) await requireStillWanted(sender, call.body)
   return provider.call(request)
 }
 
@@ -116,12 +115,8 @@ async function checkRefund(
   isUncertain: boolean,
 ): Promise<Receipt | null> {
   if (payments.fetch === undefined) return null
-  const { id, account, operationId, amount } = request
-  const signal = AbortSignal.any([request.signal, AbortSignal.timeout(checkMs)])
-  const payment = await fetchPayment(payments, id, signal, account).catch((error: RecordsError) => {
-    if (error.trouble === 'refused') throw new PermanentError(error.message)
-    throw new NotDone(error.message, error.retryAfterMs ? { retryAfterMs: error.retryAfterMs } : {})
-  })
+  const { operationId, amount } = request
+  const payment = await fetchBeforeCall(payments, request)
   const own = payment?.refunds?.find((each) => each.operationId === operationId)
   if (own !== undefined) return { id: own.id }
   const facts = new OrderFacts([], [])
@@ -139,14 +134,19 @@ async function checkRefund(
   throw new PermanentError(`at the provider, ${whatIsLeft(capture)}`)
 }
 
-async function requireSameRow(
-  { db, rows }: Sender,
+async function requireStillWanted(
+  { db, orders: { rows } }: Sender,
   { order, rowHash }: RequestBody,
 ): Promise<void> {
   const found = await db
     .transaction((tx) => rows.read(tx, [order]), { setup: readOnlySetup })
-    .catch((error: unknown) => {
-      throw new NotDone(`the row cannot be read: ${describeDatabaseError(error)}`)
+    .catch(unread)
+  const cancellations = await db
+    .query({
+      text: `select from ${db.schema}order_requests where order_id = $1 and kind = 'cancel' and due_at is not null and operations = '{}'`,
+      values: [order],
     })
+    .catch(unread)
+  if (cancellations.length > 0) throw new PermanentError(canceledFirst)
   if (found.get(order)?.hash !== rowHash) throw new PermanentError(rowChanged)
 }

@@ -27,7 +27,11 @@ export interface Follower {
   readonly sources: ResolvedConfig['sources']
 }
 
-type Due = OpenRequest & { readonly looks: number; readonly days: number }
+type Due = OpenRequest & {
+  readonly looks: number
+  readonly days: number
+  readonly decisions: number
+}
 
 const atOnce = 50
 /** A slow merchant delays the others' next step by this much at most. */
@@ -55,13 +59,14 @@ export async function followRequests(
   const { db } = follower
   const s = db.schema
   // The next look is set first, so a crash only delays it. The pause grows from five seconds to six hours.
-  const rows = await db.query<{ request: string; looks: number; days: number }>({
+  const rows = await db.query<{ request: string; looks: number; days: number; decisions: number }>({
     text: `update ${s}order_requests r set looks = looks + 1,
         due_at = now() + least(5 * 3 ^ least(looks, 10), 21600) * interval '1 second'
       where (order_id, key) in (select order_id, key from ${s}order_requests r
         where ${dueSql(s)} and ($1::text is null or order_id = $1)
         order by due_at limit ${atOnce} for no key update skip locked)
-      returning ${requestJsonSql(s)}::text as request, looks, extract(day from now() - created_at)::integer as days`,
+      returning ${requestJsonSql(s)}::text as request, looks, extract(day from now() - created_at)::integer as days,
+        (select count(*)::integer from ${s}ledger_decisions where order_id = r.order_id and final) as decisions`,
     values: [order],
   })
   const due = rows.map(({ request, ...row }): Due => ({ ...(JSON.parse(request) as Due), ...row }))
@@ -72,47 +77,66 @@ export async function followRequests(
 
 async function follow(
   follower: Follower,
-  { order, key, kind, operations, looks, days }: Due,
+  { order, key, kind, operations, looks, days, decisions }: Due,
   ledger: OrderLedger | undefined,
 ): Promise<bigint[]> {
   const { db, orders } = follower
   const facts = OrderFacts.of(ledger)
-  const plan = operations.length > 0 && requestsOf(facts).find((each) => each.key === key)?.plan
-  const targets = plan ? plan.targets : []
+  const recorded = requestsOf(facts).find((each) => each.key === key)
+  const plan = (operations.length > 0 || recorded?.plan?.isFound) && recorded?.plan
+  const found = facts.captures.filter(({ payment }) => payment === operations[0]?.found?.payment)
+  const targets = found.length > 0 ? found : plan ? plan.targets : []
   const names = await sourceNames(db, orders.nameOf, facts)
   const isConfigured = (id: number): boolean => orders.sources.has(names.get(id) ?? '')
   const fallback = async (): Promise<number> =>
     [...names.keys()].find(isConfigured) ?? anySource(follower)
-  // An unchanged request gets a new event only at looks 1, 2, 4 and so on, in case one was lost to a failing hook.
+  // The event's id stays the same while it is queued, so a backlog gets no copies. A request that waits gets a new
+  // one after each decision, and every request at each eighth look, in case one was lost to a failing hook.
   const states = operations.map(({ state, attempts }) => `${state} ${attempts}`)
-  const occasion = JSON.stringify([key, states, Math.floor(Math.log2(looks))])
+  const occasion = JSON.stringify([
+    key,
+    states,
+    recorded && !plan ? decisions : 0,
+    Math.floor(looks / 8),
+  ])
   const command = {
     order,
     action: 'review' as const,
-    ...(plan && { follows: key, days: overdueDays.findLast((each) => each <= days) ?? 0 }),
+    ...(plan ? { follows: key } : { waits: key }),
+    days: overdueDays.findLast((each) => each <= days) ?? 0,
   }
+  let isUnread = false
   const reports = await Promise.all(
-    targets.map(async ({ source, payment: id, account }, index) => {
+    targets.map(async ({ source, payment: id }, index) => {
+      const account = facts.accountOf({ source, payment: id })
       const payments = orders.sources.get(names.get(source) ?? '')?.payments
       const asked = (kind === 'capture' && operations[index]?.receipt) || id
       const fetching =
         payments && fetchPayment(payments, asked, AbortSignal.timeout(fetchMs), account)
-      const payment = fetching && (await orNull(fetching))
+      const payment = fetching && (await unlessFailed(fetching))
+      if (fetching && payment === undefined) isUnread = true
       return payment ? { sourceId: source, event: commandEvent(command, occasion, payment) } : []
     }),
   ).then((each) => each.flat())
   const events =
     reports.length > 0
       ? reports
-      : [{ sourceId: await fallback(), event: commandEvent(command, occasion) }]
+      : [
+          {
+            sourceId: await fallback(),
+            event: commandEvent(isUnread ? { ...command, isUnread } : command, occasion),
+          },
+        ]
   // A new request must not overtake the webhook of the payment that it is about.
   const added = await injectEvents(db, db.schema, events, 'reconciliation', priority.change)
   return added.map(({ eventKey }) => eventKey)
 }
 
 /** After a failure, the webhook or the next look brings the payment. */
-function orNull(fetching: Promise<ProviderPayment | null>): Promise<ProviderPayment | null> {
-  return withTimeout(fetchMs, fetching, () => null).catch(() => null)
+function unlessFailed(
+  fetching: Promise<ProviderPayment | null>,
+): Promise<ProviderPayment | null | undefined> {
+  return withTimeout(fetchMs, fetching, () => undefined).catch(() => undefined)
 }
 
 /** Every event needs a source, also that of an order without a payment. */

@@ -28,6 +28,12 @@ export function underWay(facts: OrderFacts): Attempt[] {
   return unended(facts).filter((each) => each.status === 'processing' && !replacedBy(facts, each))
 }
 
+/** The payments that will succeed or fail by themselves, such as bank debits. */
+export function debits(facts: OrderFacts): PaymentKey[] {
+  const reserved = authorizations(facts)
+  return underWay(facts).filter((each) => !reserved.some((one) => isSame(one, each)))
+}
+
 /** The authorizations that can still be captured, oldest first. */
 export function authorizations(facts: OrderFacts): Authorization[] {
   return authorizationsAmong(underWay(facts))

@@ -10,6 +10,7 @@ import type { DecideInput } from '../../workflow/workflow.ts'
 import { advanceRequests } from './requests/advance.ts'
 import { requestAutomatically, wantedRequest } from './requests/automatic.ts'
 import { requestFindings } from './requests/findings.ts'
+import { noHistory } from './requests/history.ts'
 import { hasReturns, type Command, type Report } from './events.ts'
 import { recordExclusions } from './exclusions.ts'
 import {
@@ -53,6 +54,7 @@ export interface OrderInput extends DecideInput {
 const noRow: RowContext = {
   row: undefined,
   requests: [],
+  history: noHistory,
   sourceId: 0,
   startedMs: 0,
   ageMs: Infinity,
@@ -128,6 +130,7 @@ const blockedReason =
 /** Facts that do not run `changed` by themselves. */
 const untold: readonly string[] = [
   'pendingRefund',
+  'refundOperation',
   'reversal',
   'replacement',
   'hold',
@@ -210,7 +213,7 @@ function change(
     payments.length === 0
       ? []
       : moneyKinds.filter((kind) => !flags.some((flag) => flag.kind === kind))
-  const requests = requestFindings(facts)
+  const requests = requestFindings(facts, row, context?.history)
   return withExtras(decision, {
     flags: [...flags, ...requests.flags],
     settles: [...settles, ...requests.settles],

@@ -7,6 +7,7 @@ import type { MadeEvent } from '../../workflow/records.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
 import type { FactData, PaymentKey } from './facts.ts'
 import type { Payments, ProviderPayment } from './payments.ts'
+import type { Asked } from './requests/facts.ts'
 
 /** A payment as it was fetched or listed. */
 export const fetchedType = 'hookledger.payment'
@@ -16,14 +17,20 @@ export const commandType = 'hookledger.order'
 /** `review` decides the order again from its present row. The others are repairs. */
 export interface Command {
   readonly order: string
-  readonly action: 'review' | 'accept' | 'restore' | 'refund'
+  readonly action: 'review' | 'accept' | 'restore' | 'refund' | 'retry'
+  /** The request of the repair `retry`. */
+  readonly retry?: Asked
   /** The refund of a repair. */
   readonly request?: PaymentKey & { readonly key: string; readonly amount: string }
   /** The same, from a plan file of 0.5.0. */
   readonly refund?: FactData['refundRequest']
   /** The key of a request whose operations had ended when this command was made. */
   readonly follows?: string
-  /** Beside `follows`: that request is at least this many days old. */
+  /** Beside `follows`: its payment could not be fetched. */
+  readonly isUnread?: true
+  /** The key of a request that was not planned when this command was made. */
+  readonly waits?: string
+  /** Beside `follows` or `waits`: that request is at least this many days old. */
   readonly days?: number
   /** `autoCapture` may try a refused capture again. */
   readonly retries?: true

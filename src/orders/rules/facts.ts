@@ -69,6 +69,8 @@ export interface FactData extends RequestFacts {
     readonly currency?: string
     readonly receivedMs: number
   }
+  /** The operation id in a refund's metadata. Not every report of the refund has it. */
+  refundOperation: PaymentKey & { readonly refund: string; readonly operationId: string }
   /** The provider made this refund because of a dispute. */
   reversal: PaymentKey & { readonly refund: string }
   dispute: PaymentKey & {

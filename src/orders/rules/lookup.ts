@@ -8,17 +8,20 @@ import {
   type LookupInput,
 } from '../../workflow/built-in.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
+import { noHistory, readHistories, type RequestHistory } from './requests/history.ts'
 import { openRequestsSql, type OpenRequest } from './requests/open.ts'
 import type { Report } from './events.ts'
 import type { HoldNote } from './hold.ts'
 import { capturedName } from './routing.ts'
-import { isBrokenQuery, type AppRow, type AppRows } from './rows.ts'
+import { isBrokenQuery, type AppRow } from './rows.ts'
+import type { OrdersSetup } from './setup.ts'
 
 /** What a decision knows besides its order and its event. */
 export interface RowContext {
   readonly row: AppRow | undefined
   /** Those of the order's requests that have not ended. They are read under the row's lock. */
   readonly requests: readonly OpenRequest[]
+  readonly history: RequestHistory
   readonly sourceId: number
   /** When `orders` first started. */
   readonly startedMs: number
@@ -41,7 +44,11 @@ export interface RowContext {
 /** Only a deploy or a migration of the app repairs its query. */
 const brokenQueryMs = 5000
 
-export function rowLookup(rows: AppRows, reportOf: (event: AnyEvent) => Report): Lookup<AnyEvent> {
+export function rowLookup(
+  setup: OrdersSetup,
+  reportOf: (event: AnyEvent) => Report,
+): Lookup<AnyEvent> {
+  const { rows } = setup
   const lookup: Lookup<AnyEvent> = async (sql, inputs, purpose) => {
     const isBatch = purpose === 'batch'
     const ids = inputs.map(({ orderId }) => orderId)
@@ -54,6 +61,16 @@ export function rowLookup(rows: AppRows, reportOf: (event: AnyEvent) => Report):
     ])
     const awaited = JSON.parse(read?.awaited ?? '[]') as number[]
     const requests = JSON.parse(read?.requests ?? '[]') as OpenRequest[]
+    const asking = JSON.parse(read?.asking ?? '[]') as string[]
+    const histories =
+      asking.length === 0
+        ? undefined
+        : await readHistories(
+            sql,
+            setup,
+            asking,
+            inputs.map(({ key }) => key),
+          )
     const lostPeriods = JSON.parse(read?.lost ?? '[]') as [number, number][]
     return inputs.map(({ event, orderId, sourceId, notes }, index): RowContext | 'leave' => {
       // The first batch of a process was routed before the type of the ids was known.
@@ -67,6 +84,7 @@ export function rowLookup(rows: AppRows, reportOf: (event: AnyEvent) => Report):
       return {
         row: locked.has(orderId) ? found.get(orderId) : undefined,
         requests: requests.filter(({ order }) => order === orderId),
+        history: histories?.get(orderId) ?? noHistory,
         sourceId,
         startedMs: Number(read?.started_ms ?? read?.now_ms),
         ageMs: isBatch ? Number(read?.now_ms) - sinceMs : Infinity,
@@ -95,6 +113,8 @@ interface Surroundings {
   readonly started_ms: string | null
   readonly awaited: string
   readonly requests: string
+  /** The orders that have ever had a request. */
+  readonly asking: string
   readonly lost: string | null
 }
 
@@ -120,6 +140,7 @@ async function readSurroundings(
         where exists (select from ${s}inbox_waits w
           where w.kind = '${capturedName}' and w.source_id = k.source_id and w.name = k.name offset 0)))::text as awaited,
       ${openRequestsSql(s, '$4::text[]')} as requests,
+      to_json(array(select distinct order_id from ${s}order_requests where order_id = any ($4::text[])))::text as asking,
       (select json_agg(array[coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000])::text
         from ${s}incarnations where lost is not null and extract(epoch from noticed_at) * 1000 >= $3::bigint
           and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))) as lost`,

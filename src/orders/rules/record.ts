@@ -137,7 +137,11 @@ function recordRefunds(
   origin: Origin,
 ): void {
   const atMs = timeOf(origin)
-  for (const { id, amount, status, reversal } of refunds) {
+  for (const { id, amount, status, reversal, operationId } of refunds) {
+    // Anyone with access to the provider can write metadata, and only a UUID can be ours.
+    const isNamed = operationId !== undefined && /^[\da-f-]{36}$/.test(operationId)
+    if (isNamed && !facts.all('refundOperation', key).some((each) => each.data.refund === id))
+      facts.append('refundOperation', { ...key, refund: id, operationId })
     const data = { ...key, amount: String(amount.amount), currency: amount.currency }
     const reference = refundReference(facts, key, id)
     if (reversal && !facts.all('reversal', key).some((each) => each.data.refund === id))

@@ -4,6 +4,7 @@ import { formatMoney } from '../../core/money.ts'
 import type { Flag } from '../../workflow/decision.ts'
 import { isPending, requestsFor, requestsOf } from './requests/facts.ts'
 import { authorizations, reservations, underWay, wasAuthorized } from './attempts.ts'
+import { refundsOf } from './details.ts'
 import { whyExcluded } from './exclusions.ts'
 import {
   largest,
@@ -236,8 +237,21 @@ export function hashOf(problems: readonly Flag[]): string {
 export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean {
   const last = facts.lastChange
   if (last === undefined) return false
-  if (isHoldOutdated(facts, row)) return true
+  if (isHoldOutdated(facts, row) || hasUnnoticedFailure(facts)) return true
   return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))
+}
+
+/** A worker of 0.5.0, as during a rollback, records a refund's failure without failing its request. */
+function hasUnnoticedFailure(facts: OrderFacts): boolean {
+  const done = requestsOf(facts).flatMap(({ key, status }) => (status === 'done' ? key : []))
+  return (
+    done.length > 0 &&
+    facts.captures.some((each) =>
+      refundsOf(facts, each).some(
+        ({ key, status }) => status === 'failed' && done.includes(key ?? ''),
+      ),
+    )
+  )
 }
 
 /** How the row contradicts the ledger, or null. A row that is gone may have been archived. */

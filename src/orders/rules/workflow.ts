@@ -78,7 +78,7 @@ function handlerMaker(setup: OrdersSetup): (isInternal: boolean) => AnyHandler {
   // `order` sees every event first, and translates it once.
   const reports = new WeakMap<AnyEvent, Report>()
   const reportOf = (event: AnyEvent): Report => reports.get(event) as Report
-  const lookup = rowLookup(setup.rows, reportOf)
+  const lookup = rowLookup(setup, reportOf)
   return (isInternal) => ({
     isInternal,
     // An account has refunds of other payments too. They are ignored until an order has their payment.
@@ -115,6 +115,7 @@ function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
     refund: {},
     earlyRefund: {},
     pendingRefund: {},
+    refundOperation: {},
     reversal: {},
     dispute: {},
     latePayment: {},

@@ -28,6 +28,7 @@ const byKind: Readonly<Record<string, KindChoices>> = {
   over_refunded: { plain: 'provider', others: ['compensate', 'target', 'keep'] },
   payment_without_order: { plain: 'provider', others: ['accept', 'refund', 'keep'] },
   deleted_there: { plain: null, others: ['target', 'keep'] },
+  request_failed: { plain: null, others: ['retry', 'keep'] },
   paid_twice: twice,
   fulfilled_twice: twice,
   tampered: { plain: 'restore', others: ['target', 'keep'] },
@@ -53,8 +54,6 @@ const elsewhere: Readonly<Record<string, string>> = {
     'check at the provider whether the money is back, correct the row, then: hookledger findings dismiss',
   credit_debt:
     'it closes when new credits cover the debt; to forgive it, call billing.grantCredits',
-  request_failed:
-    'make the request again with a new key, or act at the provider, then: hookledger findings dismiss',
   request_overdue: 'check the payment at the provider; it closes when the result is recorded',
   refund_excess: 'cancel a pending refund at the provider, or: hookledger findings dismiss',
   operation_dead: 'hookledger outbox retry, or discard',

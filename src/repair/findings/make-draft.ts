@@ -169,6 +169,8 @@ async function choose(all: Choosing, name: ChoiceName, about: string | null): Pr
       const change = compensation(order, input.finding, type, moneyOf(all, order.before))
       return { choice: `compensate:${type}`, change, refund: null }
     }
+    case 'retry':
+      throw impossible('retry needs the orders option')
     case 'keep':
       return { choice: 'keep', change: held, refund: null }
   }

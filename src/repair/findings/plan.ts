@@ -21,6 +21,8 @@ export type ChoiceName =
   | 'target'
   /** A payment is given back, through the outbox. */
   | 'refund'
+  /** A failed refund, capture or cancellation is requested again. */
+  | 'retry'
   /** A compensating effect is recorded; its `apply` runs. */
   | 'compensate'
   /** Nothing changes: it is accepted as it is. */

@@ -84,7 +84,7 @@ export async function reopenAfterRefund(context: RepairContext, findingId: strin
   const finding = await readFinding(db.schema, db, findingId, false)
   if (finding.state !== 'repairing') return
   const [latest] = await earlierRepairs(db.schema, db, finding.id)
-  if (latest === undefined || readChoice(latest.choice).name !== 'refund') return
+  if (latest === undefined || !['refund', 'retry'].includes(readChoice(latest.choice).name)) return
   for (const feature of context.features)
     if ((await feature.hasRefundEnded?.(context, finding)) === true)
       // If another process has reopened and repaired the finding meanwhile, this repair is already verified.

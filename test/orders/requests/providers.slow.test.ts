@@ -40,7 +40,7 @@ describe.each(Object.entries(providers))('%s', (_, create) => {
     expect(payments[0].refunds.map(({ key }) => key).sort()).toEqual(['mug', 'rest'])
     await shop.deliverAll()
     await shop.reconcile()
-    expect(await shop.summary()).toBe('refunded fulfilled request_failed')
+    expect(await shop.summary()).toBe('refunded fulfilled')
     await shop.expectAudit()
   })
 

@@ -6,29 +6,39 @@ import type { RowContext } from '../lookup.ts'
 import { endRequest } from './end.ts'
 import { requestsOf } from './facts.ts'
 import { recordIfOverdue } from './findings.ts'
-import { addAsked } from './open.ts'
+import { addAsked, type Operation } from './open.ts'
 import { addPlan, planRequests } from './plan.ts'
+import { recognizeRefund } from './recognize.ts'
 
 /** Records the new requests, ends those whose outcome is known, and plans those that wait. */
 export function advanceRequests(
   facts: OrderFacts,
   { payment, command }: Report,
-  { row, requests: open, sourceId, isAwaited }: RowContext,
+  { row, requests: open, sourceId, isAwaited, isFollowed, history }: RowContext,
   receivedMs: number,
 ): void {
   addAsked(facts, open, receivedMs)
+  if (command?.retry !== undefined) addAsked(facts, [command.retry], 0)
+  const operationsOf = (key: string): readonly Operation[] =>
+    open.find((each) => each.key === key)?.operations ?? []
+  for (const request of requestsOf(facts))
+    recognizeRefund(facts, request, operationsOf(request.key)[0], history)
   const reportedFor = { source: sourceId, payment: payment?.id ?? '' }
   for (const request of requestsOf(facts)) {
     const isReported = request.plan?.targets.some((target) => isSame(target, reportedFor))
     endRequest(facts, request, {
-      operations: open.find(({ key }) => key === request.key)?.operations ?? [],
+      operations: operationsOf(request.key),
       reported: (isReported === true && payment?.refunds) || [],
       isFollowUp: command?.follows === request.key,
+      isUnread: command?.isUnread === true,
     })
   }
-  if (command?.follows !== undefined) recordIfOverdue(facts, command.follows, command.days ?? 0)
   // A refund or dispute that overtook its payment is decided next, and changes what is left.
-  if (!isAwaited) planRequests(facts, row)
+  if (!isAwaited)
+    planRequests(facts, row, (key) => isFollowed || history.behindEvents.includes(key))
+  if (command !== undefined) recordIfOverdue(facts, command)
+  const retry = command?.retry && requestsOf(facts).at(-1)
+  if (retry?.status === 'failed') throw new PermanentError(retry.reason ?? 'it failed again')
   if (command?.request !== undefined) addRepairRefund(facts, command.request)
 }
 

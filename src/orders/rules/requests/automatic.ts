@@ -1,13 +1,15 @@
 /** `autoCapture`: what to capture or release without being asked. Pure. */
-import { authorizations, underWay, type Authorization } from '../attempts.ts'
-import { isSame, type OrderFacts } from '../facts.ts'
+import { authorizations, debits, type Authorization } from '../attempts.ts'
+import type { OrderFacts } from '../facts.ts'
 import type { AppRow } from '../rows.ts'
 import { balanceOf, flawOf, holdOn, isExternal, isShipped } from '../rules.ts'
 import { isPending, ownKeyPrefix, requestsFor, requestsOf, type Request } from './facts.ts'
-import { addPlan, capturable, covers } from './plan.ts'
+import { addPlan, capturable, covers, isApproval } from './plan.ts'
 
 /** Why an automatic capture was not sent. It is planned again from the new row. */
 export const rowChanged = 'the row changed before the capture was sent'
+
+export const canceledFirst = 'a cancellation was requested before the capture was sent'
 
 /** Each `confirm` may try a declined payment again, so a reloaded page needs a limit. */
 const mostCaptures = 20
@@ -25,8 +27,7 @@ export function wantedRequest(
 ): Wanted | null {
   if (row === undefined || flawOf(row) !== null || isExternal(facts, row)) return null
   const requests = requestsOf(facts)
-  if (requests.some((each) => isPending(each) && (each.kind === 'capture' || !each.plan)))
-    return null
+  if (requests.some((each) => isPending(each) && each.kind === 'capture')) return null
   const due = balanceOf(facts, row)
   // One that the app has tried to release is neither captured nor released again.
   const isUntouched = (each: Authorization): boolean =>
@@ -35,6 +36,14 @@ export function wantedRequest(
     const targets = authorizations(facts).filter(isUntouched)
     return targets.length === 0 ? null : { kind: 'cancel', targets }
   }
+  if (requests.some((each) => isPending(each) && !each.plan)) return null
+  // An approval cannot be released, so no cancellation has it as a target.
+  const isWithdrawn = (each: Authorization): boolean =>
+    isApproval(facts, each) &&
+    requests.some(
+      ({ kind, receivedMs = 0 }) =>
+        kind === 'cancel' && receivedMs >= (facts.madeMs(each) ?? Infinity),
+    )
   // A row that the app has shipped on its authorization still awaits the money.
   const awaitsMoney = row.state === 'open' || isShipped(facts, row)
   if (!awaitsMoney || due === 0n || isUnsettled(facts, row)) return null
@@ -45,6 +54,7 @@ export function wantedRequest(
       each.currency === row.currency &&
       covers(facts, each, due) &&
       isUntouched(each) &&
+      !isWithdrawn(each) &&
       allowsAnother(requestsFor(requests, 'capture', each)),
   )
   return chosen === undefined ? null : { kind: 'capture', targets: [{ ...chosen, amount: due }] }
@@ -60,13 +70,12 @@ export function requestAutomatically(
   const { kind, targets } = wanted
   const key = `${ownKeyPrefix}${kind}:${facts.all('request').length + 1}`
   facts.append('request', { name: key, kind, amount: null, payment: null, origin: 'auto' })
-  addPlan(facts, { key, kind }, targets, kind === 'capture' ? row?.hash : undefined)
+  addPlan(facts, { key, kind }, targets, kind === 'capture' && row ? { rowHash: row.hash } : {})
 }
 
 /** Whether other money is arriving or leaving, so that what is due may change, or `fulfill` has refused the order. */
 function isUnsettled(facts: OrderFacts, row: AppRow): boolean {
-  const reserved = authorizations(facts)
-  if (underWay(facts).some((each) => !reserved.some((one) => isSame(one, each)))) return true
+  if (debits(facts).length > 0) return true
   if (facts.fulfillment !== undefined) return false
   return (
     holdOn(facts, row) !== null ||

@@ -42,6 +42,7 @@ async function send(
   order: string,
   plan: RequestFacts['requestPlan'],
 ): Promise<void> {
+  if (plan.isFound) return
   const operations: (string | null)[] = []
   for (const target of plan.targets) operations.push(await sendTo(setup, tx, order, plan, target))
   await tx.query({

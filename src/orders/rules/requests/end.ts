@@ -1,13 +1,13 @@
 /** Ends planned requests, from the order's facts and the state of their operations. Pure. */
 import { formatMoney } from '../../../core/money.ts'
-import { paymentStatus, replacedBy } from '../attempts.ts'
+import { paymentStatus, replacedBy, wasAuthorized } from '../attempts.ts'
 import { refundsOf } from '../details.ts'
 import { isSame, type Capture, type OrderFacts, type PaymentKey } from '../facts.ts'
 import type { ProviderRefund } from '../payments.ts'
-import { rowChanged } from './automatic.ts'
-import { plannedAmount, type Request, type RequestFacts, type Target } from './facts.ts'
+import { canceledFirst, rowChanged } from './automatic.ts'
+import { plannedAmount, type Request, type Target } from './facts.ts'
 import type { Operation } from './open.ts'
-import { isApproval, lookalike } from './plan.ts'
+import { capturedDespite, failed, isApproval, lookalike, type End } from './plan.ts'
 
 /** What a decision knows about a request besides the facts. */
 export interface Progress {
@@ -17,17 +17,16 @@ export interface Progress {
   readonly reported: readonly ProviderRefund[]
   /** The event was made after the operations had ended, with the payment as it was then. */
   readonly isFollowUp: boolean
+  /** The fetch for that event failed, so a missing result proves nothing. */
+  readonly isUnread: boolean
 }
-
-type End = Omit<RequestFacts['requestEnd'], 'name' | 'discards'>
 
 const done: End = { status: 'done', reason: null }
 
 export function endRequest(facts: OrderFacts, planned: Request, progress: Progress): void {
   const { key, kind, plan, status } = planned
   const [target] = plan?.targets ?? []
-  if (target === undefined || status === 'failed' || (status === 'done' && kind !== 'refund'))
-    return
+  if (target === undefined || (status !== 'pending' && kind !== 'refund')) return
   const receipt = planned.receipt ?? receiptOf(facts, planned, progress)
   if (receipt !== undefined && planned.receipt === undefined)
     facts.append('requestReceipt', { name: key, id: receipt })
@@ -46,7 +45,7 @@ function receiptOf(
   request: Request,
   { operations: [operation], reported, isFollowUp }: Progress,
 ): string | undefined {
-  if (operation === undefined || request.kind === 'cancel') return undefined
+  if (operation === undefined || operation.found || request.kind === 'cancel') return undefined
   if (operation.state === 'sent' && operation.receipt) return operation.receipt
   if (request.kind === 'capture') return undefined
   const own = reported.find(({ operationId }) => operationId === operation.id)
@@ -57,19 +56,31 @@ function receiptOf(
 
 function refundEnd(
   facts: OrderFacts,
-  { receipt, amount }: Request,
+  { receipt, amount, payment, status, retries }: Request,
   target: Target,
   progress: Progress,
 ): End | null {
+  const capture = facts.captures.find((each) => isSame(each, target))
+  const isAllBack = amount === null && capture !== undefined && capture.kept === capture.pending
   if (receipt !== undefined) {
-    const status = refundsOf(facts, target).find(({ id }) => id === receipt)?.status
-    if (status === 'failed') return failed(`the provider accepted refund ${receipt}, and it failed`)
-    return status === 'succeeded' ? done : null
+    const refund = refundsOf(facts, target, target.currency).find(({ id }) => id === receipt)
+    if (refund?.status === 'failed')
+      return failed(`the provider accepted refund ${receipt}, and it failed`)
+    if (refund === undefined || status === 'done') return null
+    const asked = { amount: BigInt(target.amount), currency: target.currency }
+    if (refund.amount.amount !== asked.amount && !isAllBack)
+      return failed(
+        `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(asked)}`,
+      )
+    if (retries === undefined && (payment ?? target.payment) !== target.payment)
+      return failed(
+        `refund ${receipt} with this key is for payment ${target.payment}, not ${payment}`,
+      )
+    return refund.status === 'succeeded' ? done : null
   }
   const refusal = refusalOf(progress, 0)
   if (refusal === null) return null
-  const capture = facts.captures.find((each) => isSame(each, target))
-  return amount === null && capture !== undefined && capture.kept === capture.pending
+  return isAllBack
     ? { status: 'done', reason: 'nothing was refunded: the money had already gone back' }
     : failed(refusal)
 }
@@ -93,14 +104,16 @@ function captureEnd(
   if (captured !== undefined)
     return failed(`${formatMoney(captured)} was captured, some or all of it elsewhere`, isAuto)
   // The app's page tells the buyer about a decline, and an approval that stays uncaptured has its own finding.
-  const isOrdinary = isAuto && (refusal === rowChanged || isApproval(facts, target))
+  const isOrdinary =
+    isAuto && (refusal === rowChanged || refusal === canceledFirst || isApproval(facts, target))
   if (refusal !== null) return failed(refusal, isOrdinary)
   return isReleased(facts, result)
     ? failed('the provider accepted the capture, and it failed', isOrdinary)
     : null
 }
 
-function cancelEnd(facts: OrderFacts, { plan, origin }: Request, progress: Progress): End | null {
+function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End | null {
+  const { plan, origin } = request
   const ends = (plan?.targets ?? []).map((target, index) => {
     const state = progress.operations[index]?.state
     const refusal = refusalOf(progress, index)
@@ -111,16 +124,18 @@ function cancelEnd(facts: OrderFacts, { plan, origin }: Request, progress: Progr
     if (isReleased(facts, target)) return state === 'pending' ? null : done
     return refusal === null ? null : failed(refusal)
   })
+  const late = capturedDespite(facts, request).find((each) => wasAuthorized(facts, each))
+  if (late !== undefined) ends.push(failed(`payment ${late.payment} was captured first`))
   return ends.includes(null) ? null : (ends.find((each) => each?.status === 'failed') ?? done)
 }
 
 /** Why the operation certainly had no effect, or null. */
-function refusalOf({ operations, isFollowUp }: Progress, index: number): string | null {
+function refusalOf({ operations, isFollowUp, isUnread }: Progress, index: number): string | null {
   const operation = operations[index]
   if (operation === undefined || !isFollowUp) return null
   if (operation.state === 'dead') return (operation.error ?? 'refused').replace('not done: ', '')
   if (operation.state === 'missing') return "the payment's source cannot make this request"
-  return operation.state === 'discarded' ? 'an operator discarded its operation' : null
+  return operation.state === 'discarded' && !isUnread ? 'an operator discarded its operation' : null
 }
 
 export function captureOf(facts: OrderFacts, key: PaymentKey): Capture | undefined {
@@ -129,8 +144,4 @@ export function captureOf(facts: OrderFacts, key: PaymentKey): Capture | undefin
 
 export function isReleased(facts: OrderFacts, key: PaymentKey): boolean {
   return ['failed', 'canceled'].includes(paymentStatus(facts, key))
-}
-
-function failed(reason: string, isExpected = false): End {
-  return { status: 'failed', reason, ...(isExpected && { isExpected }) }
 }

@@ -14,6 +14,8 @@ export type Asked = {
   readonly amount: string | null
   readonly payment: string | null
   readonly origin: 'app' | 'hook' | 'operator' | 'repair' | 'auto'
+  /** The key of the failed request that this one makes again. */
+  readonly retries?: string | undefined
 }
 
 /** One call to a provider. `account` is absent for the source's own. */
@@ -31,7 +33,13 @@ export type Target = {
  */
 export interface RequestFacts {
   /** A repair's has no time, because its plan must be the same when it is applied. */
-  request: Omit<Asked, 'key'> & { readonly name: string; readonly receivedMs?: number }
+  request: Omit<Asked, 'key' | 'retries'> & {
+    readonly name: string
+    readonly retries?: string
+    readonly receivedMs?: number
+    /** How many `captured` facts the order had when the request was stored. 0.6.0 did not record it. */
+    readonly captured?: number
+  }
   requestPlan: {
     readonly name: string
     readonly kind: RequestKind
@@ -41,12 +49,14 @@ export interface RequestFacts {
     readonly known?: readonly string[]
     /** An automatic capture starts only while the row still has this hash. */
     readonly rowHash?: string
+    /** The refund already exists, so nothing is sent. This replaces an earlier plan. */
+    readonly isFound?: true
   }
   /** The provider's id of the refund, or of the captured payment. */
   requestReceipt: { readonly name: string; readonly id: string }
-  /** The provider accepted the request, and its result has not been recorded in time. */
+  /** The request's result has not been recorded in time. */
   requestOverdue: { readonly name: string }
-  /** A refund that was `done` gets a second one if the provider later fails it. */
+  /** A refund gets another if the provider fails it after `done`, or reports it after `failed`. */
   requestEnd: {
     readonly name: string
     readonly status: 'done' | 'failed'
@@ -55,13 +65,19 @@ export interface RequestFacts {
     readonly discards: readonly string[]
     /** The failure is an ordinary outcome of `autoCapture`, and opens no finding. */
     readonly isExpected?: true
+    /** Set on every failure but those of 0.6.0, which an equal request could end. */
+    readonly needsRetry?: true
   }
 }
 
 /** One request, and how far it has come. */
 export interface Request extends Asked {
   readonly receivedMs?: number
+  readonly captured?: number
   readonly isExpected: boolean
+  readonly needsRetry: boolean
+  /** The place of its newest end among the order's, or zero. */
+  readonly endNumber: number
   readonly plan: RequestFacts['requestPlan'] | undefined
   readonly receipt: string | undefined
   readonly status: 'pending' | 'done' | 'failed'
@@ -89,6 +105,7 @@ export function requestsOf(facts: Facts): Request[] {
     newest('requestReceipt'),
     newest('requestEnd'),
   ]
+  const ended = inOrder('requestEnd').map(({ name }) => name)
   return asked.map(({ name: key, ...each }) => ({
     ...each,
     key,
@@ -97,6 +114,8 @@ export function requestsOf(facts: Facts): Request[] {
     status: ends.get(key)?.status ?? 'pending',
     reason: ends.get(key)?.reason ?? null,
     isExpected: ends.get(key)?.isExpected === true,
+    needsRetry: ends.get(key)?.needsRetry === true,
+    endNumber: ended.lastIndexOf(key) + 1,
   }))
 }
 
@@ -120,6 +139,19 @@ export function isPending({ status }: Request): boolean {
 /** The amount of a planned refund or capture. */
 export function plannedAmount({ plan }: Request): bigint {
   return BigInt(plan?.targets[0]?.amount ?? 0)
+}
+
+/** Null for a cancellation, and for a default that was never planned. */
+export function askedAmount(request: Request): bigint | null {
+  const amount = request.plan?.targets[0]?.amount ?? request.amount
+  return request.kind === 'cancel' || amount === null ? null : BigInt(amount)
+}
+
+/** The requests that `retries` connects with this one, including itself. */
+export function triesOf(requests: readonly Request[], { key }: Request): Request[] {
+  const firsts = new Map<string, string>()
+  for (const each of requests) firsts.set(each.key, firsts.get(each.retries ?? '') ?? each.key)
+  return requests.filter((each) => firsts.get(each.key) === firsts.get(key))
 }
 
 /** Whether a refund or cancellation waits to be planned. Until then, any of the order's money may leave. */

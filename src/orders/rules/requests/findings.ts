@@ -1,54 +1,66 @@
 /** The findings about an order's requests. Pure. */
 import { formatMoney } from '../../../core/money.ts'
 import type { Flag } from '../../../workflow/decision.ts'
-import { paymentStatus } from '../attempts.ts'
+import { debits, paymentStatus } from '../attempts.ts'
 import { refundsOf } from '../details.ts'
 import { isSame, refundId, sum, type OrderFacts } from '../facts.ts'
-import { captureOf, isReleased } from './end.ts'
-import { isPending, plannedAmount, requestsOf, type Request, type Target } from './facts.ts'
+import type { Command } from '../events.ts'
+import type { AppRow } from '../rows.ts'
+import { isPending, requestsOf, type Request } from './facts.ts'
+import { hasFailed, openFailures, similarRequests } from './failures.ts'
+import { noHistory, type RequestHistory } from './history.ts'
 
-/** When a sent request is overdue: if nothing shows that it is under way, and if the provider says that it is. */
+/** When a request is overdue: if nothing shows that it is under way, and if the provider says that it is. */
 export const overdueDays: readonly [number, number] = [1, 14]
 
-/** Call it for a request whose operations have ended. */
-export function recordIfOverdue(facts: OrderFacts, key: string, days: number): void {
-  const request = requestsOf(facts).find((each) => each.key === key && isPending(each))
-  const [target] = request?.plan?.targets ?? []
-  if (request === undefined || target === undefined) return
-  const { receipt = target.payment } = request
-  const isUnderWay =
-    request.kind === 'refund'
-      ? refundsOf(facts, target).some(({ id }) => id === receipt)
-      : paymentStatus(facts, { source: target.source, payment: receipt }) === 'processing'
-  const isKnown = facts.all('requestOverdue').some(({ data }) => data.name === key)
-  if (!isKnown && days >= overdueDays[isUnderWay ? 1 : 0])
-    facts.append('requestOverdue', { name: key })
+export function recordIfOverdue(facts: OrderFacts, { follows, waits, days = 0 }: Command): void {
+  const request = requestsOf(facts).find(
+    (each) => isPending(each) && each.key === (each.plan ? follows : waits),
+  )
+  if (request === undefined) return
+  const isKnown = facts.all('requestOverdue').some(({ data }) => data.name === request.key)
+  if (!isKnown && days >= overdueDays[isUnderWay(facts, request) ? 1 : 0])
+    facts.append('requestOverdue', { name: request.key })
+}
+
+function isUnderWay(facts: OrderFacts, { kind, plan, receipt }: Request): boolean {
+  const [target] = plan?.targets ?? []
+  if (target === undefined) return debits(facts).length > 0
+  return kind === 'refund'
+    ? refundsOf(facts, target).some(({ id }) => id === receipt)
+    : paymentStatus(facts, { ...target, payment: receipt ?? target.payment }) === 'processing'
 }
 
 /** A finding opens with the fact that causes it, and closes when no request needs it any more. */
-export function requestFindings(facts: OrderFacts): { flags: Flag[]; settles: string[] } {
+export function requestFindings(
+  facts: OrderFacts,
+  row: AppRow | undefined,
+  history: RequestHistory = noHistory,
+): { flags: Flag[]; settles: string[] } {
   const requests = requestsOf(facts)
-  const failed = requests.filter(({ status, isExpected }) => status === 'failed' && !isExpected)
-  const late = facts.all('requestOverdue').map(({ data }) => data.name)
-  const overdue = requests.filter(({ key }) => late.includes(key))
   const [flags, settles]: [Flag[], string[]] = [[], []]
-  const judge = (kind: string, cause: string, ever: Request[], open: Request[]): void => {
-    if (open.length === 0 && ever.length > 0) settles.push(kind)
-    const newest = open.findLast(({ key }) =>
-      facts.added.some(({ type, data }) => type === cause && data?.['name'] === key),
-    )
-    if (newest === undefined) return
-    const { kind: request, key, reason } = newest
-    flags.push({
-      kind,
-      figures: { request, key, ...(reason && { reason }), requests: open.length },
-    })
-  }
-  const unsolved = failed.filter(
-    (each) => !isMoot(facts, each, requests.slice(requests.indexOf(each))),
+  if (requests.length === 0) return { flags, settles }
+  const ends = facts.all('requestEnd')
+  const failures = openFailures(facts, row, history)
+  if (
+    failures.length === 0 &&
+    (requests.some(hasFailed) || ends.some(({ data }) => data.status === 'failed'))
   )
-  judge('request_failed', 'requestEnd', failed, unsolved)
-  judge('request_overdue', 'requestOverdue', overdue, overdue.filter(isPending))
+    settles.push('request_failed')
+  // A failure of 0.6.0 does not reopen its finding by itself.
+  const failure = failures.findLast(({ needsRetry }) => needsRetry)
+  if (failure && facts.added.some(({ type }) => type === 'requestEnd' || type === 'refund')) {
+    const similar = failures.flatMap((each) => similarRequests(requests, each, history)).at(-1)
+    // A dismissal covers the ends up to `through`.
+    const more = { through: ends.length, ...(similar && { similar: similar.key }) }
+    flags.push({ kind: 'request_failed', figures: { ...figuresOf(failure, failures), ...more } })
+  }
+  const late = facts.all('requestOverdue').map(({ data }) => data.name)
+  const overdue = requests.filter((each) => isPending(each) && late.includes(each.key))
+  if (late.length > 0 && overdue.length === 0) settles.push('request_overdue')
+  const newest = overdue.at(-1)
+  if (newest && facts.added.some(({ type }) => type === 'requestOverdue'))
+    flags.push({ kind: 'request_overdue', figures: figuresOf(newest, overdue) })
   const refunds = requests.filter(({ kind, receipt }) => kind === 'refund' && receipt)
   const excesses = refunds.flatMap((each) => excessOf(facts, each) ?? [])
   if (refunds.length > 0 && excesses.length === 0) settles.push('refund_excess')
@@ -90,23 +102,6 @@ function excessOf(
   }
 }
 
-/** Whether what the request was for has happened in another way. */
-function isMoot(facts: OrderFacts, request: Request, later: readonly Request[]): boolean {
-  const { kind, plan } = request
-  if (kind === 'capture') return isRedone(request, later)
-  const isOver = (target: Target): boolean =>
-    isReleased(facts, target) || captureOf(facts, target)?.kept === 0n
-  return plan?.targets.every(isOver) === true || (kind === 'refund' && isRedone(request, later))
-}
-
-/** Whether a later request of its kind has moved the same amount. */
-function isRedone(request: Request, later: readonly Request[]): boolean {
-  const amount = request.plan === undefined ? request.amount : String(plannedAmount(request))
-  return later.some(
-    (each) =>
-      each.kind === request.kind &&
-      each.status === 'done' &&
-      each.plan !== undefined &&
-      (amount === null || amount === String(plannedAmount(each))),
-  )
+function figuresOf({ kind, key, reason }: Request, open: readonly Request[]): Flag['figures'] {
+  return { request: kind, key, ...(reason && { reason }), requests: open.length }
 }

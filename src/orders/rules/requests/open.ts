@@ -11,6 +11,8 @@ export interface Operation {
   readonly attempts: number
   /** The id that the provider returned. */
   readonly receipt: string | null
+  /** Set if the check before the call found the refund under another operation's id. */
+  readonly found: { readonly payment: string; readonly operationId: string } | null
   readonly error: string | null
 }
 
@@ -23,8 +25,10 @@ export interface OpenRequest extends Asked {
 /** SQL for the {@link OpenRequest} of row `r`, as JSON. */
 export function requestJsonSql(s: string): string {
   return `json_build_object('order', r.order_id, 'key', r.key, 'kind', r.kind, 'amount', r.amount::text,
-    'payment', r.payment, 'origin', r.origin, 'operations', array(
+    'payment', r.payment, 'origin', r.origin, 'retries', r.retries, 'operations', array(
       select json_build_object('id', n.id, 'state', coalesce(o.state, 'missing'), 'attempts', o.attempts, 'error', o.last_error,
+        'found', case when o.receipt ->> 'foundOn' is not null
+          then json_build_object('payment', o.receipt ->> 'foundOn', 'operationId', o.receipt ->> 'foundAs') end,
         'receipt', case when jsonb_typeof(o.receipt -> 'id') in ('string', 'number') then o.receipt ->> 'id' end)
       from unnest(r.operations) with ordinality as n(id, place)
       left join lateral (select * from ${s}outbox_operations where operation_id = n.id offset 0) o on true order by n.place))`
@@ -39,9 +43,14 @@ export function openRequestsSql(s: string, ids: string): string {
 /** Adds the requests that are not among the facts yet. */
 export function addAsked(facts: OrderFacts, stored: readonly Asked[], receivedMs: number): void {
   const known = new Set(facts.all('request').map(({ data }) => data.name))
-  for (const { key, kind, amount, payment, origin } of stored.filter(({ key }) => !known.has(key)))
+  const captured =
+    facts.all('captured').length - facts.added.filter(({ type }) => type === 'captured').length
+  for (const { key, kind, amount, payment, origin, retries } of stored.filter(
+    ({ key }) => !known.has(key),
+  ))
     facts.append('request', {
-      ...{ name: key, kind, amount, payment, origin },
+      ...{ name: key, kind, amount, payment, origin, captured },
+      ...(retries && { retries }),
       ...(receivedMs > 0 && { receivedMs }),
     })
 }
@@ -53,7 +62,7 @@ export async function addUnseenRequests(
   orders: ReadonlyMap<string, OrderFacts>,
 ): Promise<void> {
   const rows = await tx.query<Asked & { order_id: string }>({
-    text: `select order_id, key, kind, amount::text as amount, payment, origin from ${s}order_requests
+    text: `select order_id, key, kind, amount::text as amount, payment, origin, retries from ${s}order_requests
       where order_id = any ($1::text[]) and due_at is not null and operations = '{}' order by sequence`,
     values: [[...orders.keys()]],
   })

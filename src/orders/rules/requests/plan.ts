@@ -1,9 +1,9 @@
 /** Chooses the payment and the amount of a request, from the order's facts and its locked row. Pure. */
 import { formatMoney } from '../../../core/money.ts'
-import { approvals, authorizations, type Authorization } from '../attempts.ts'
+import { approvals, authorizations, debits, type Authorization } from '../attempts.ts'
 import { refundsOf } from '../details.ts'
 import { whyExcluded } from '../exclusions.ts'
-import type { Capture, OrderFacts, PaymentKey } from '../facts.ts'
+import { isSame, numbered, type Capture, type OrderFacts, type PaymentKey } from '../facts.ts'
 import type { OrderRefund } from '../options.ts'
 import type { AppRow } from '../rows.ts'
 import { balanceOf, flawOf, isExternal } from '../rules.ts'
@@ -18,15 +18,29 @@ import {
   type Target,
 } from './facts.ts'
 
-type Verdict =
-  | { readonly targets: readonly Authorization[] }
-  | Pick<RequestFacts['requestEnd'], 'status' | 'reason'>
+export type End = Omit<RequestFacts['requestEnd'], 'name' | 'discards'>
 
-/** Plans the waiting requests in the order of their arrival, and stops at one that depends on an open outcome. */
-export function planRequests(facts: OrderFacts, row: AppRow | undefined): void {
+type Verdict = { readonly targets: readonly Authorization[] } | End | 'wait'
+
+interface Situation {
+  readonly row: AppRow | undefined
+  /** An unfinished event may report a payment of the order, so a missing payment proves nothing. */
+  readonly isBehind: boolean
+}
+
+/** Plans the requests in the order of their arrival, and skips those that depend on an open outcome. */
+export function planRequests(
+  facts: OrderFacts,
+  row: AppRow | undefined,
+  isBehind: (key: string) => boolean,
+): void {
   for (const asked of requestsOf(facts).filter((each) => isPending(each) && !each.plan)) {
-    if (mustWait(facts, asked)) return
-    const verdict = { refund, capture, cancel }[asked.kind](facts, asked, row)
+    if (mustWait(facts, asked)) continue
+    const verdict = { refund, capture, cancel }[asked.kind](facts, asked, {
+      row,
+      isBehind: isBehind(asked.key),
+    })
+    if (verdict === 'wait') continue
     if ('targets' in verdict) addPlan(facts, asked, verdict.targets)
     else facts.append('requestEnd', { name: asked.key, ...verdict, discards: [] })
   }
@@ -36,7 +50,7 @@ export function addPlan(
   facts: OrderFacts,
   { key, kind }: Pick<Asked, 'key' | 'kind'>,
   chosen: readonly Authorization[],
-  rowHash?: string,
+  more: Pick<RequestFacts['requestPlan'], 'rowHash' | 'isFound'> = {},
 ): void {
   const targets = chosen.map(({ source, payment, amount, currency }): Target => {
     const account = facts.accountOf({ source, payment })
@@ -48,7 +62,7 @@ export function addPlan(
     kind,
     targets,
     ...(known.length > 0 && { known }),
-    ...(rowHash !== undefined && { rowHash }),
+    ...more,
   })
 }
 
@@ -97,20 +111,28 @@ function mustWait(facts: OrderFacts, { kind }: Asked): boolean {
     )
 }
 
-function refund(facts: OrderFacts, { amount, payment }: Asked, row: AppRow | undefined): Verdict {
+function refund(
+  facts: OrderFacts,
+  { amount, payment }: Asked,
+  { row, isBehind }: Situation,
+): Verdict {
   if (facts.payments.length === 0 && isExternal(facts, row))
     return failed('the order was settled without Hookledger, so its payment is not recorded')
-  const named = facts.captures.filter((each) => payment === null || each.payment === payment)
-  if (payment !== null && named.length === 0)
-    return failed(`the order has no captured payment ${payment}`)
+  const isNamed = (each: PaymentKey): boolean => (payment ?? each.payment) === each.payment
+  const named = facts.captures.filter(isNamed)
   const chosen = newestFirst(facts, named).find(({ left }) => left >= BigInt(amount ?? 1))
   if (chosen !== undefined)
     return { targets: [{ ...chosen, amount: BigInt(amount ?? chosen.left) }] }
+  if (isBehind && (amount === null || named.length === 0)) return 'wait'
+  if (amount === null && debits(facts).some(isNamed)) return 'wait'
+  if (payment !== null && named.length === 0)
+    return failed(`the order has no captured payment ${payment}`)
   const why = named.map(whatIsLeft).join(', and ') || 'the order has no captured payment'
   if (amount === null) {
     // If the shop wins the dispute, it keeps money that the app meant to return.
     const isWithheld = named.some(({ isDisputed, kept, pending }) => isDisputed && kept > pending)
-    return { status: isWithheld ? 'failed' : 'done', reason: `nothing was refunded: ${why}` }
+    const reason = `nothing was refunded: ${why}`
+    return isWithheld ? failed(reason) : { status: 'done', reason }
   }
   const [{ currency } = { currency: '' }] = named
   const asked = currency ? formatMoney({ amount: BigInt(amount), currency }) : 'it'
@@ -123,7 +145,7 @@ export function whatIsLeft({ payment, left, currency, isDisputed }: Capture): st
     : `${formatMoney({ amount: left, currency })} of payment ${payment} is left`
 }
 
-function capture(facts: OrderFacts, asked: Asked, row: AppRow | undefined): Verdict {
+function capture(facts: OrderFacts, asked: Asked, { row, isBehind }: Situation): Verdict {
   const flaw = row === undefined ? 'orders.rows has no row with this id' : flawOf(row)
   if (flaw !== null) return failed(flaw)
   const amount = BigInt(asked.amount ?? balanceOf(facts, row))
@@ -134,6 +156,7 @@ function capture(facts: OrderFacts, asked: Asked, row: AppRow | undefined): Verd
   )
   const chosen = named.findLast((each) => covers(facts, each, amount))
   if (chosen !== undefined) return { targets: [{ ...chosen, amount }] }
+  if (isBehind && named.length === 0) return 'wait'
   const offers = named.map(
     (each) =>
       `payment ${each.payment} ${isApproval(facts, each) ? 'is approved for exactly' : 'reserves'} ${formatMoney(each)}`,
@@ -144,14 +167,32 @@ function capture(facts: OrderFacts, asked: Asked, row: AppRow | undefined): Verd
   )
 }
 
-function cancel(facts: OrderFacts): Verdict {
+function cancel(facts: OrderFacts, request: Request, { isBehind }: Situation): Verdict {
   const requests = requestsOf(facts).filter(isPending)
   const targets = authorizations(facts).filter(
     (each) => requestsFor(requests, 'cancel', each).length === 0,
   )
-  return targets.length > 0
-    ? { targets }
-    : { status: 'done', reason: 'nothing was canceled: no other authorization is open' }
+  if (targets.length > 0) return { targets }
+  const [late] = capturedDespite(facts, request)
+  if (late !== undefined) return failed(`payment ${late.payment} was captured first`)
+  if (isBehind || debits(facts).length > 0) return 'wait'
+  return { status: 'done', reason: 'nothing was canceled: no other authorization is open' }
+}
+
+/** The payments that were recorded after a cancellation was stored, unless the app asked to capture them. */
+export function capturedDespite(facts: OrderFacts, { captured }: Request): PaymentKey[] {
+  if (captured === undefined) return []
+  const earlier = Array.from({ length: captured }, (_, index) => numbered(index + 1))
+  const wanted = requestsOf(facts).filter(
+    ({ origin, status }) => origin !== 'auto' && status !== 'failed',
+  )
+  return facts
+    .all('captured')
+    .flatMap(({ reference, data }) => (earlier.includes(reference) ? [] : data))
+    .filter((key) => facts.captures.some((each) => isSame(each, key) && each.kept > 0n))
+    .filter((key) =>
+      facts.lineage(key).every((each) => requestsFor(wanted, 'capture', each).length === 0),
+    )
 }
 
 /** By the provider's time, because webhooks arrive in any order. */
@@ -159,6 +200,6 @@ function newestFirst(facts: OrderFacts, captures: readonly Capture[]): Capture[]
   return captures.toSorted((a, b) => (facts.madeMs(a) ?? 0) - (facts.madeMs(b) ?? 0)).reverse()
 }
 
-function failed(reason: string): Verdict {
-  return { status: 'failed', reason }
+export function failed(reason: string, isExpected = false): End {
+  return { status: 'failed', reason, needsRetry: true, ...(isExpected && { isExpected }) }
 }

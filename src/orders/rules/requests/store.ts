@@ -118,7 +118,7 @@ export async function insertRequest(
   s: string,
   tx: Executor,
   id: string,
-  { key, kind, amount, payment, origin, retries = null }: Asked & Retrying,
+  { key, kind, amount, payment, origin, retries }: Asked,
 ): Promise<'added' | 'existed' | 'refused'> {
   const own = `${s}order_requests where order_id = $1::text`
   const [row] = await tx.query<{ outcome: 'added' | 'existed' | 'refused' }>({
@@ -128,7 +128,7 @@ export async function insertRequest(
         on conflict (order_id, key) do nothing returning key)
       select case when exists (select from added) then 'added'
         when exists (select from ${own} and key = $2::text) then 'existed' else 'refused' end as outcome`,
-    values: [id, key, kind, amount, payment, origin, retries],
+    values: [id, key, kind, amount, payment, origin, retries ?? null],
   })
   return row?.outcome ?? 'refused'
 }

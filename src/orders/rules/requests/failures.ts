@@ -1,0 +1,84 @@
+/** Which failed requests are still owed. An equal amount proves nothing, because two tickets have one price. Pure. */
+import { numbered, sum, type OrderFacts, type PaymentKey } from '../facts.ts'
+import type { AppRow } from '../rows.ts'
+import { balanceOf, flawOf } from '../rules.ts'
+import { captureOf, isReleased } from './end.ts'
+import { askedAmount, plannedAmount, requestsOf, triesOf, type Request } from './facts.ts'
+import type { RequestHistory } from './history.ts'
+import { capturedDespite } from './plan.ts'
+
+export function hasFailed({ status, isExpected }: Request): boolean {
+  return status === 'failed' && !isExpected
+}
+
+/** Oldest first. */
+export function openFailures(
+  facts: OrderFacts,
+  row: AppRow | undefined,
+  history: RequestHistory,
+): Request[] {
+  const requests = requestsOf(facts)
+  const dismissed = history.dismissed.map(
+    ({ through, key }) =>
+      through ?? requests.find((each) => each.key === key && !each.needsRetry)?.endNumber ?? 0,
+  )
+  // 0.6.0 had no `retries`, so each equal request that it saw after a failure stands for one retry.
+  const unused = new Set(
+    requests
+      .filter((each) => each.captured === undefined && each.status === 'done')
+      .map(({ key }) => key),
+  )
+  return requests.filter(
+    (each) =>
+      hasFailed(each) &&
+      each.endNumber > Math.max(0, ...dismissed) &&
+      stillOwed(requests, each) !== 0n &&
+      !isMoot(facts, row, each) &&
+      (each.needsRetry ||
+        !similarRequests(requests, each, history).some(({ key }) => unused.delete(key))),
+  )
+}
+
+/** What no retry has covered. Null if the request has no known amount, and no retry has asked for everything. */
+export function stillOwed(requests: readonly Request[], failure: Request): bigint | null {
+  const done = triesOf(requests, failure).filter(({ status }) => status === 'done')
+  const asked = askedAmount(failure)
+  if (asked === null) return done.some(({ amount }) => amount === null) ? 0n : null
+  const moved = sum(done.filter(({ reason }) => reason === null).map(plannedAmount))
+  return moved < asked ? asked - moved : 0n
+}
+
+/** The requests after the failure that have its amount, but do not name it. */
+export function similarRequests(
+  requests: readonly Request[],
+  failure: Request,
+  { decisions }: RequestHistory,
+): Request[] {
+  const failedAt = decisions[`requestEnd ${numbered(failure.endNumber)}`] ?? Infinity
+  return requests.filter(
+    (each, index) =>
+      (decisions[`request ${numbered(index + 1)}`] ?? Infinity) > failedAt &&
+      each.kind === failure.kind &&
+      each.status !== 'failed' &&
+      each.retries === undefined &&
+      (askedAmount(failure) === null
+        ? each.amount === null
+        : askedAmount(each) === askedAmount(failure)),
+  )
+}
+
+/** Whether what the request was for has happened in another way. */
+function isMoot(facts: OrderFacts, row: AppRow | undefined, request: Request): boolean {
+  const { kind, plan, payment } = request
+  if (kind === 'capture')
+    return row !== undefined && flawOf(row) === null && balanceOf(facts, row) === 0n
+  const isOver = (key: PaymentKey): boolean => {
+    const capture = captureOf(facts, key)
+    return capture === undefined ? isReleased(facts, key) : capture.kept === 0n
+  }
+  if (kind === 'cancel')
+    return [...(plan?.targets ?? []), ...capturedDespite(facts, request)].every(isOver)
+  const payments: readonly PaymentKey[] =
+    plan?.targets ?? facts.captures.filter((each) => (payment ?? each.payment) === each.payment)
+  return payments.length > 0 && payments.every(isOver)
+}
