@@ -1,7 +1,7 @@
 -- Triggers that keep history unchanged, and restricted access to the secret.
 
--- Refuses every change except two: an update by an erasure, which `refuse_all_but_texts` limits, and the removal of
--- credit entries by `roll_up_entries`.
+-- Refuses every change except an update by an erasure, which `refuse_all_but_texts` limits, the removal of credit
+-- entries by `roll_up_entries`, and `drop_history`. No runtime role has the privileges for any of these.
 create or replace function /* schema */refuse_change() returns trigger language plpgsql
 security definer set search_path = pg_catalog, pg_temp as $$
 begin
@@ -11,6 +11,10 @@ begin
   end if;
   if tg_op = 'DELETE' and tg_table_name = 'credit_entries'
     and exists (select from /* schema */credit_retention r where r.xid = pg_current_xact_id()) then
+    return null;
+  end if;
+  if (tg_op, tg_table_name) in (('DELETE', 'ledger_decisions'), ('UPDATE', 'outbox_answers'))
+    and current_setting('hookledger_retention.running', true) = 'on' then
     return null;
   end if;
   raise exception '% is append-only: record a new row instead', tg_table_name using errcode = '42501';

@@ -96,6 +96,7 @@ language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
 declare
   far constant bigint := 1000000000000;
 begin
+  perform /* schema */raise_sequences();
   perform setval('/* schema */outbox_lease_seq', nextval('/* schema */outbox_lease_seq') + far);
   perform setval('/* schema */outbox_attempts_attempt_id_seq', nextval('/* schema */outbox_attempts_attempt_id_seq') + far);
   perform setval('/* schema */entitlement_telling_seq', nextval('/* schema */entitlement_telling_seq') + far);

@@ -152,6 +152,51 @@ begin
   return cardinality(parts);
 end $$;
 
+-- What retention takes from append-only tables: the decision to ignore an event whose id is gone, and the responses
+-- to an operation whose request is gone.
+create or replace function /* schema */drop_history(events bigint[], operations uuid[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off set jit = off as $$
+begin
+  perform set_config('hookledger_retention.running', 'on', true);
+  delete from /* schema */ledger_decisions d where d.event_key = any (events) and not d.final and d.kind = 'ignored' and coalesce(d.order_id, '') = ''
+    and not exists (select from /* schema */inbox_events e where e.event_key = d.event_key)
+    and not exists (select from /* schema */outbox_operations o where o.decision_id = d.decision_id);
+  update /* schema */outbox_answers w set answer = null where w.answer is not null and w.attempt_id = any (array(
+    select t.attempt_id from /* schema */outbox_attempts t where t.operation_id = any (operations)
+      and not exists (select from /* schema */outbox_requests r where r.operation_id = t.operation_id)));
+  perform set_config('hookledger_retention.running', '', true);
+end $$;
+
+-- Walks the history once for what earlier releases left. It keeps following the attempts an hour behind, because a late
+-- response can arrive after its request was dropped. Returns how far it went.
+create or replace function /* schema */drop_leftovers(at_most integer) returns integer
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  state /* schema */retention;
+  attempt /* schema */outbox_attempts;
+  events bigint[];
+  operations uuid[] := '{}';
+begin
+  select * into state from /* schema */retention for update skip locked;
+  if not found then return 0; end if;
+  events := array(select event_key from /* schema */ledger_decisions where not final and event_key < state.swept_event order by 1 desc limit at_most);
+  for attempt in select * from /* schema */outbox_attempts where attempt_id > state.swept_attempt order by attempt_id limit at_most loop
+    exit when attempt.started_at > now() - interval '1 hour';
+    operations := operations || attempt.operation_id;
+    state.swept_attempt := attempt.attempt_id;
+  end loop;
+  perform /* schema */drop_history(events, operations);
+  update /* schema */retention set swept_event = coalesce(events[at_most], 0), swept_attempt = state.swept_attempt;
+  return greatest(cardinality(events), cardinality(operations));
+end $$;
+
+-- Records the result of a round. A null `failure` means that every step succeeded.
+create or replace function /* schema */record_retention(failure text) returns void
+language sql security definer set search_path = pg_catalog, pg_temp as $$
+  update /* schema */retention set last_error = left(failure, 2000), succeeded_at = case when failure is null then now() else succeeded_at end
+$$;
+
 -- Identities and their traces, long after any provider resends. Unfinished ones are never touched; the
 -- walk ends at the first that is young enough, so that it costs what it drops.
 create or replace function /* schema */drop_identities(keep_days integer, at_most integer) returns integer
@@ -194,6 +239,7 @@ begin
   )
   delete from /* schema */inbox_events e using old where e.event_key = old.event_key;
   get diagnostics gone = row_count;
+  perform /* schema */drop_history(keys, '{}');
   return gone;
 end $$;
 
@@ -236,6 +282,7 @@ begin
     delete from /* schema */outbox_requests r where r.operation_id = any (ids);
     get diagnostics of_one = row_count;
     dropped := dropped + of_one;
+    perform /* schema */drop_history('{}', ids);
     -- what finished earlier under a longer window is not passed over
     select least(reached, min(o.finished_at)) into reached from /* schema */outbox_operations o
     where o.destination = place.destination and o.finished_at is not null and o.finished_at >= place.dropped_until

@@ -575,3 +575,27 @@ tests:
       - eval_time: 30m
         alertname: HookledgerDatabaseWentBack
         exp_alerts: []
+  - name: HookledgerRetentionFailing fires
+    interval: 1m
+    input_series:
+      - series: 'hookledger_retention_failing'
+        values: '1x90'
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: HookledgerRetentionFailing
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+            exp_annotations:
+              summary: 'Retention fails'
+              description: 'A step of retention keeps failing, so data stays longer than configured.'
+              runbook: docs/runbooks/retention-failing.md
+  - name: HookledgerRetentionFailing is silent
+    interval: 1m
+    input_series:
+      - series: 'hookledger_retention_failing'
+        values: '1x30 0x60'
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: HookledgerRetentionFailing
+        exp_alerts: []

@@ -180,3 +180,12 @@ groups:
           summary: 'The sweep found a missed wake-up'
           description: "{{ $value | humanize }} waiting events were woken only by the minute's sweep."
           runbook: docs/runbooks/waits-rescued.md
+      - alert: HookledgerRetentionFailing
+        expr: 'max(hookledger_retention_failing) > 0'
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Retention fails'
+          description: 'A step of retention keeps failing, so data stays longer than configured.'
+          runbook: docs/runbooks/retention-failing.md

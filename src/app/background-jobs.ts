@@ -72,9 +72,11 @@ async function upkeep(work: WorkContexts['work']): Promise<boolean> {
   const { db, signals, limits } = work
   // Stored first, so that a run that outlasts an invocation is not started by every later one.
   await db.query({ text: `update ${db.schema}retention set ran_at = now()` })
-  const events = (await rescueWaits(db)) + (await rescueGathers(db))
-  if (events > 0) signals.emit('inbox.wait.rescued', { events })
-  const released = await releaseUnasked(work)
-  await runUpkeep(db, limits)
-  return events + released > 0
+  try {
+    const events = (await rescueWaits(db)) + (await rescueGathers(db))
+    if (events > 0) signals.emit('inbox.wait.rescued', { events })
+    return events + (await releaseUnasked(work)) > 0
+  } finally {
+    await runUpkeep(db, limits)
+  }
 }

@@ -211,12 +211,13 @@ left join ${schema}ledger_decisions d on d.event_key = e.event_key and d.final`,
  * another transaction; it is found by halves. again: the same batch on a new connection. stop: nothing
  * can be stored until somebody changes the database or its permissions.
  */
-export type StoreFailure = 'poison' | 'contended' | 'again' | 'stop'
+export type StoreFailure = 'poison' | 'contended' | 'again' | 'stop' | 'sequences_behind'
 
 /** Classifies what `storeBatch` threw. */
 export function storeFailure(context: StoreContext, error: unknown): StoreFailure {
   if (error instanceof NamespaceLost) return 'again'
   const state = sqlstateOf(error)
+  if (state === '53HK1') return 'sequences_behind'
   if (state === '55P03') return 'contended'
   if (isPreparedElsewhere(state)) {
     context.prepared = false

@@ -18,7 +18,7 @@ import { storeBatch, storeFailure } from './intake-store.ts'
 import { NamespaceRegistry } from './source.ts'
 
 /** Why a delivery was not stored. In each case, the provider should deliver it again. */
-export type NotStored = 'overloaded' | 'unavailable' | 'unstorable' | 'stopped'
+export type NotStored = 'overloaded' | 'unavailable' | 'unstorable' | 'stopped' | 'sequences_behind'
 
 /** What became of a delivery. */
 export type IntakeResult =
@@ -205,6 +205,7 @@ export class Intake {
         return
       } catch (error) {
         const failure = storeFailure(this.#context, error)
+        if (failure === 'sequences_behind') return this.#refuse(batch, failure)
         if (failure === 'stop') return this.#refuse(batch, 'unavailable')
         if (failure === 'poison' && batch.length === 1) return this.#refuse(batch, 'unstorable')
         if (failure === 'poison' || failure === 'contended') return this.#split(batch)

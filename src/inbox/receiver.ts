@@ -282,11 +282,13 @@ const notAuthentic: IngestRefusal = {
   message: 'the signature is invalid or expired',
 }
 
+const causes: Partial<Record<NotStored, string>> = {
+  unstorable: "the delivery could not be stored; the receiver's log has the cause",
+  sequences_behind: `the database's sequences are behind its tables: run "hookledger migrate" as an administrator`,
+}
+
 export function unavailable(reason: NotStored): IngestRefusal {
-  const message =
-    reason === 'unstorable'
-      ? "the delivery could not be stored; the receiver's log has the cause"
-      : 'the delivery was not stored; retry it'
+  const message = causes[reason] ?? 'the delivery was not stored; retry it'
   return { status: 503, code: 'HKL_INBOX_UNAVAILABLE', message, retryAfterSeconds }
 }
 

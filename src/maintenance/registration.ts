@@ -165,6 +165,7 @@ export class Registration {
     return db.transaction(
       async (tx) => {
         const inside = { schema: db.schema, query: tx.query.bind(tx) }
+        await tx.query({ text: `select ${db.schema}require_sequences()` })
         await reviveVersions(running, tx)
         const { warnings } = await registerWorkflows(db, tx, workflows, rules, configuration)
         for (const { start } of features) await start?.register?.(inside)

@@ -6,7 +6,7 @@
 import type { Limits } from '../core/limits.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Database, Value } from '../postgres/executor.ts'
-import { describeDatabaseError } from '../postgres/sqlstate.ts'
+import { classify, describeDatabaseError } from '../postgres/sqlstate.ts'
 
 /** What one round of upkeep did. */
 export interface UpkeepReport {
@@ -31,32 +31,59 @@ const stepMs = 600_000
 /** Refusals are counted by the minute; after so many days nobody asks. */
 const rejectionDays = 30
 
-/** Makes and drops what is due. */
+/**
+ * Runs every step, also after one has failed, and stores the result for `doctor`, `status` and the metrics.
+ *
+ * @throws the first error
+ */
 export async function runUpkeep(
   db: Database,
   limits: Pick<Limits, 'partitionsAheadDays' | 'payloadRetentionDays' | 'identityRetentionDays'> &
     Partial<Limits>,
 ): Promise<UpkeepReport> {
   const { payloadRetentionDays: payloadDays, identityRetentionDays: identityDays } = limits
-  await storeRetention(db, payloadDays, identityDays, limits.requestRetentionMinutes ?? 1)
-  return {
-    partitionsMade: await call(db, 'make_payload_partitions($1)', [limits.partitionsAheadDays]),
-    bodiesHeld: await repeat(() => call(db, 'hold_payloads($1, $2)', [payloadDays, atOnce])),
-    partitionsDropped: await call(db, 'drop_payload_partitions($1)', [payloadDays]),
-    identitiesDropped: await repeat(() =>
-      call(db, 'drop_identities($1, $2)', [identityDays, atOnce]),
-    ),
-    rejectionsDropped: await call(db, 'drop_rejections($1)', [rejectionDays]),
-    requestsDropped: await repeat(() => call(db, 'drop_requests($1)', [atOnce])),
-    evidenceDropped: await repeat(() => call(db, 'drop_evidence($1, $2)', [payloadDays, atOnce])),
+  const errors = new Map<string, unknown>()
+  const failed = (name: string) => (error: unknown) => {
+    // Without a connection, each further step would only wait for its own timeout.
+    if (classify(error) === 'unknown') throw error
+    errors.set(name, error)
+    return 0
   }
+  const once = (name: string, ...values: Value[]): Promise<number> =>
+    call(db, name, values).catch(failed(name))
+  const inBatches = (name: string, ...values: Value[]): Promise<number> =>
+    repeat(() => once(name, ...values, atOnce))
+  await storeRetention(db, payloadDays, identityDays, limits.requestRetentionMinutes ?? 1).catch(
+    failed('storing the limits'),
+  )
+  // `drop_requests` takes its limit from the table alone, where an older and shorter one may still stand.
+  const hasLimit = errors.size === 0
+  const report = {
+    partitionsMade: await once('make_payload_partitions', limits.partitionsAheadDays),
+    bodiesHeld: await inBatches('hold_payloads', payloadDays),
+    partitionsDropped: await once('drop_payload_partitions', payloadDays),
+    identitiesDropped: await inBatches('drop_identities', identityDays),
+    rejectionsDropped: await once('drop_rejections', rejectionDays),
+    requestsDropped: hasLimit ? await inBatches('drop_requests') : 0,
+    evidenceDropped: await inBatches('drop_evidence', payloadDays),
+  }
+  await inBatches('drop_leftovers')
+  const failures = [...errors].map(([name, error]) => `${name}: ${describeDatabaseError(error)}`)
+  await db
+    .query({
+      text: `select ${db.schema}record_retention($1)`,
+      values: [failures.join('; ') || null],
+    })
+    .catch(failed('record_retention'))
+  if (errors.size > 0) throw [...errors.values()][0]
+  return report
 }
 
-async function call(db: Database, text: string, values: Value[]): Promise<number> {
+async function call(db: Database, name: string, values: Value[]): Promise<number> {
   return db.transaction(
     async (tx) => {
       const [row] = await tx.query<{ n: number }>({
-        text: `select ${db.schema}${text} as n`,
+        text: `select ${db.schema}${name}(${values.map((_, index) => `$${index + 1}`).join(', ')}) as n`,
         values,
         withinMs: stepMs + 5000,
       })

@@ -68,6 +68,10 @@ const violations: Record<string, () => Promise<void>> = {
       `insert into hookledger.inbox_events (source_id, event_id, event_type, body_sha256, body_bytes)
          select source_id, event_id, event_type, body_sha256, body_bytes from hookledger.inbox_events where event_id = 'evt_paid'`,
     ),
+  event_key_reused: () =>
+    unguarded(
+      `update hookledger.inbox_events set received_at = now() + interval '400 days' where event_key = ${history.paid}`,
+    ),
   unfinished_without_body: async () => {
     await fixture.put(
       await fixture.event({ id: 'evt_new', type: 'refund.created', body: null }),

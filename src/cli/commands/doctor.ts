@@ -16,6 +16,7 @@ import { destinationProblems } from '../../operator/outbox/destination-problems.
 import { destinationStatus } from '../../operator/outbox/destinations.ts'
 import { connectProblems } from '../../operator/status/connect-endpoints.ts'
 import { sourceNeeds, type SourceNeeds } from '../../operator/status/source-needs.ts'
+import { diagnoseUpkeep } from '../../operator/status/upkeep.ts'
 import { fenceLimits, wentBackProblems } from '../../operator/status/went-back.ts'
 import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
@@ -60,6 +61,7 @@ export const doctorCommand: CommandDef = command(
       ])
       if (message !== undefined) found.push({ code: 'advice', message })
       found.push(...(await asked(db, () => ignoredLiveEvents(db))))
+      found.push(...(await asked(db, () => diagnoseUpkeep(db))))
       const open = found.filter((each) => each.acceptable !== true || accepted === undefined)
       const destinations = await diagnoseDestinations(db, project)
       const [wentBack] = await asked(db, async () => [await wentBackProblems(db)])

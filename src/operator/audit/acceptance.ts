@@ -40,6 +40,16 @@ export const acceptedChecks: readonly AuditCheck[] = [
   },
   {
     promise: 'P1',
+    name: 'event_key_reused',
+    holds: 'no event counts as processed through the decision of an older event with the same key',
+    // A key is free only after retention has dropped its event, so a day's margin for clocks misses nothing.
+    sql: (s) => `select 'event:' || e.event_key as key,
+        e.event_id || ' was never processed, because a sequence was behind: see docs/operations/database.md' as detail
+      from ${s}inbox_events e join ${s}ledger_decisions d on d.event_key = e.event_key and d.final
+      where d.decided_at < e.received_at - interval '1 day'`,
+  },
+  {
+    promise: 'P1',
     name: 'unfinished_without_body',
     holds: 'every unfinished event has its body',
     sql: (

@@ -124,6 +124,10 @@ const reasons: Readonly<Record<string, { means: string; next: string }>> = {
     means: 'It could not be stored: the database did not respond.',
     next: 'Check the database. The provider will retry.',
   },
+  sequences_behind: {
+    means: 'The sequences are behind their tables, and the role may not raise them.',
+    next: 'Run "hookledger migrate" as an administrator. The provider will retry.',
+  },
   unstorable: {
     means: 'The database refuses to store it.',
     next: 'Check the log at this time for the cause.',

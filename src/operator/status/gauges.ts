@@ -108,6 +108,10 @@ const single: Readonly<
     help: 'Repairs not yet verified.',
     sql: (s) => `(select count(*) from ${s}repairs where verified_at is null)`,
   },
+  retention_failing: {
+    help: '1 if a step of the latest round of retention failed, otherwise 0.',
+    sql: (s) => `(select count(last_error) from ${s}retention)`,
+  },
   schema_version: {
     help: 'The newest migration.',
     sql: (s) => `coalesce((select max(migration_id) from ${s}migrations), 0)`,

@@ -1,6 +1,7 @@
 /** Applies the rules of `advice.ts` to a status report. The CLI names a command where the console links. */
 import { adviceOf, lateMs, type AdviceFacts } from './advice.ts'
 import type { StatusReport } from './status.ts'
+import { retentionProblems } from './upkeep.ts'
 
 const commands: Readonly<Record<string, string>> = {
   database_went_back: 'findings list --kind database_went_back',
@@ -18,7 +19,7 @@ export function statusAdvice(report: StatusReport): string[] {
     const [problem] = text.split(': ')
     return command === undefined ? text : `${problem}: hookledger ${command}`
   })
-  return [...problems, ...report.failovers.perhaps]
+  return [...problems, ...retentionProblems(report.retention), ...report.failovers.perhaps]
 }
 
 function factsOf(report: StatusReport): AdviceFacts {

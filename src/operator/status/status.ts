@@ -14,6 +14,7 @@ import { age, count, queryOne, time } from '../shared/columns.ts'
 import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
 import { findingCounts, refusedLately, schemaFacts, type FindingCounts } from './overview-parts.ts'
 import { shadowStatus, type ShadowStatus } from './shadow.ts'
+import { retentionStatus, type RetentionStatus } from './upkeep.ts'
 
 /** The answer of `hookledger status`; the keys are what `--json` prints. Ages are in milliseconds. */
 export interface StatusReport {
@@ -81,6 +82,8 @@ export interface StatusReport {
     readonly reason: string
     readonly times: Count
   }[]
+  /** The last complete round of retention, and the error of the latest one. */
+  readonly retention: RetentionStatus
   /** The last day for which bodies have a partition of their own. */
   readonly partitions_until: string | null
 }
@@ -157,6 +160,7 @@ export async function status(db: Database): Promise<StatusReport> {
       decided_last_minute: row.decided,
     },
     rejections: rejections.map(({ source, reason, times }) => ({ source, reason, times })),
+    retention: await retentionStatus(db),
     partitions_until: about.partitions_until,
   }
 }

@@ -57,7 +57,7 @@ export async function migrate(
   await fixEnvironment(db, options.environment)
   if (applied.length > 0 && (await rolesExist(db))) await renewRights(db)
   await db.query({
-    text: `select ${db.schema}make_payload_partitions($1::integer)`,
+    text: `select ${db.schema}raise_sequences(), ${db.schema}make_payload_partitions($1::integer)`,
     values: [options.partitionsAheadDays ?? 35],
   })
   return { applied, version: await schemaVersion(db), advice: await adviseRoles(db) }

@@ -30,6 +30,8 @@ const upkeep = execute(
   'payload_state()',
   'drop_requests(integer)',
   'drop_evidence(integer, integer)',
+  'drop_leftovers(integer)',
+  'record_retention(text)',
 )
 
 /** Keeps who is signed in to the console: rows of people, of which whoever may write them may drop old ones. */
@@ -245,7 +247,7 @@ const worker: readonly Right[] = [
     'table',
     'incarnations',
   ],
-  ...execute('skip_told_numbers()'),
+  ...execute('skip_told_numbers()', 'require_sequences()', 'sequences_behind()'),
   ['insert, delete, update (starts, attempts, due_at)', 'table', 'inbox_suspects'],
   ['insert, delete', 'table', 'inbox_requeued'],
   // what is asked of providers, and what they answered: written here, read back while it stands
@@ -416,6 +418,7 @@ const consoleRights: readonly Right[] = [
   ...creditReads,
   ...usageReads,
   ...sessions,
+  ...execute('sequences_behind()'),
   ['select (one_row, installation_id, environment, created_at)', 'table', 'installation'],
 ]
 

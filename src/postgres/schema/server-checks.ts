@@ -165,8 +165,13 @@ export async function diagnoseHorizon(db: Database, seconds: number): Promise<Di
         from pg_prepared_xacts where prepared < clock_timestamp() - make_interval(secs => $1::integer)
       union all
       select 'the unused replication slot ' || slot_name from pg_replication_slots
-        where not active and (xmin is not null or catalog_xmin is not null)`,
-    values: [seconds],
+        where not active and (xmin is not null or catalog_xmin is not null)
+      union all
+      -- A standby reports no time, so its age is in transactions. With a slot, the slot holds its horizon.
+      select 'a query on the standby ' || quote_literal(r.application_name) || ' (hot_standby_feedback)'
+        from pg_stat_replication r left join pg_replication_slots s on s.active_pid = r.pid
+        where age(coalesce(r.backend_xmin, s.xmin)) > $2::integer`,
+    values: [seconds, seconds * 25],
   })
   return rows.map(({ what }): Diagnosis => ({
     code: 'advice',

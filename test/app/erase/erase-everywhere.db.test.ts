@@ -174,6 +174,8 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   workflow_versions: ['stamp', 'meters'],
   // an order's id, which an erasure keeps
   check_rotations: ['after_order'],
+  // a database error without its values
+  retention: ['last_error'],
   // two hashes
   command_events: ['catalogue'],
   // one of the reasons for which requests are refused

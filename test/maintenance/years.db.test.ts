@@ -1,0 +1,123 @@
+/** What only an old or moved database shows: sequences that are behind, publications and leftovers. */
+import { expect, it, onTestFinished } from 'vitest'
+import { createHookledger } from 'hookledger'
+import { defaultLimits } from '../../src/core/limits.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { runUpkeep } from '../../src/maintenance/upkeep.ts'
+import { gauges } from '../../src/operator/status/gauges.ts'
+import { statusAdvice } from '../../src/operator/status/status-advice.ts'
+import { status } from '../../src/operator/status/status.ts'
+import { diagnoseUpkeep } from '../../src/operator/status/upkeep.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
+import { paid, useOwnShop } from '../orders/own-scene.ts'
+import { deliver, Provider } from '../orders/own-shop.ts'
+import { createRoleBench } from '../postgres/schema/role-logins.ts'
+
+const openShop = useOwnShop()
+const before = 'insert into shop.carts (id) select generate_series(1, 9)'
+const rewind = `select setval(oid, 1, false) from pg_class where relkind = 'S' and relnamespace = current_schema::regnamespace`
+const unguarded = (sql) => `begin; set local session_replication_role = replica; ${sql}; commit`
+const age = unguarded(`update inbox_events set received_at = now() - interval '500 days';
+  update outbox_operations set finished_at = now() - interval '40 days';
+  update outbox_answers set answer = 'Main Street 1'`)
+
+async function oldShop() {
+  const shop = await openShop({ before: `${before}; ${rewind}` })
+  await shop.play(paid(), { ...paid(4900, 'other'), metadata: { hookledger_order: 'blog:1' } })
+  await shop.send()
+  await shop.rows(age)
+  const db = shop.parts.database()
+  const kept = () =>
+    shop.column(`select 'ignored' from ledger_decisions where kind = 'ignored'
+      union all select 'response' from outbox_answers where answer is not null`)
+  expect(await kept()).toEqual(['ignored', 'response'])
+  return {
+    ...shop,
+    db,
+    kept,
+    prune: () => runUpkeep(db, { ...defaultLimits, partitionsAheadDays: 3 }),
+  }
+}
+
+it('fulfills payments that arrive at once after a move without the sequences', async () => {
+  const shop = await oldShop()
+  await shop.prune()
+  await shop.rows(`delete from payloads; ${rewind}`)
+  expect((await diagnoseUpkeep(shop.db))[0].message).toContain('inbox_events_event_key_seq')
+  await Promise.all([2, 3, 4].map((id) => shop.deliver(paid(4900, `p${id}`, id))))
+  await shop.send()
+  expect([shop.parcels.sort(), await diagnoseUpkeep(shop.db)]).toEqual([['1', '2', '3', '4'], []])
+})
+
+it('decides a backlog after such a move, and never lowers the version of entitlement changes', async () => {
+  const shop = await oldShop()
+  const version = async () =>
+    BigInt((await shop.column(`select nextval('entitlement_telling_seq')`))[0])
+  for (const id of [2, 3]) {
+    await shop.deliver(paid(4900, `p${id}`, id))
+    const last = await version()
+    await shop.rows(rewind)
+    await shop.decide()
+    expect(await version()).toBeGreaterThan(last)
+  }
+  expect(await shop.summary()).toBe('paid paid paid fulfilled fulfilled fulfilled')
+})
+
+it('raises them for the receiver role, and answers 503 with the command where it cannot', async () => {
+  const { admin, as, db, schemaName: schema, drop } = await createRoleBench()
+  onTestFinished(drop)
+  const receiver = createHookledger({
+    database: as.receiver,
+    schema,
+    environment: 'test',
+    sources: { pay: new Provider().source() },
+  })
+  onTestFinished(() => receiver.stop())
+  await deliver(receiver, paid())
+  await admin.query(rewind)
+  await deliver(receiver, paid())
+  await admin.query(`${rewind}; revoke update on inbox_events_event_key_seq from ${schema}_owner`)
+  const body = '{"type":"payment"}'
+  const { headers } = partsOf(receiver)
+    .config.sources.get('pay')
+    .source.sign({ id: 'e', type: 'payment', body }, Date.now())
+  const send = () => receiver.ingest({ source: 'pay', headers, rawBody: Buffer.from(body) })
+  expect(await send()).toMatchObject({
+    status: 503,
+    message: expect.stringContaining('hookledger migrate'),
+  })
+  await migrate(db, { environment: 'test', partitionsAheadDays: 1 })
+  expect((await send()).status).toBe(200)
+  expect((await admin.query('select from inbox_ready')).rowCount).toBe(3)
+})
+
+it('drops responses and ignored decisions under a publication, for which every table has an identity', async () => {
+  const shop = await oldShop()
+  await shop.rows('create publication everything for all tables')
+  onTestFinished(() => shop.rows('drop publication everything'))
+  expect(await shop.prune()).toMatchObject({ identitiesDropped: 2, requestsDropped: 1 })
+  expect([await shop.kept(), await shop.summary()]).toEqual([[], 'paid fulfilled'])
+  await expect(shop.rows('delete from ledger_decisions')).rejects.toThrow('append-only')
+  expect(
+    await shop.column(`select relname from pg_class c where relnamespace = 'hookledger'::regnamespace and relkind in ('r', 'p')
+      and not exists (select from pg_index where indrelid = c.oid and (indisprimary or indisreplident))`),
+  ).toEqual([])
+})
+
+it('runs the other steps after one fails, and reports it until a round succeeds', async () => {
+  const shop = await oldShop()
+  const reports = async () => [
+    ...(await diagnoseUpkeep(shop.db)).map(({ message }) => message),
+    ...statusAdvice(await status(shop.db)).filter((line) => line.includes('retention')),
+    (await gauges(shop.db)).find(({ name }) => name === 'retention_failing').values[0].value,
+  ]
+  await shop.rows(
+    'create trigger broken before delete on deliveries execute function refuse_change()',
+  )
+  await expect(shop.prune()).rejects.toThrow('deliveries')
+  await shop.rows('drop trigger broken on deliveries')
+  const named = expect.stringContaining('drop_identities')
+  expect([await shop.kept(), await reports()]).toEqual([['ignored'], [named, named, 1]])
+  await shop.prune()
+  expect(await reports()).toEqual([0])
+})
