@@ -2,7 +2,7 @@
 import type { BillingAdapter } from '../billing/rules/adapter.ts'
 import type { Catalogue } from '../billing/rules/catalogue.ts'
 import { hookDestinations } from '../billing/rules/hooks.ts'
-import { joinable, joinableWorkflow } from '../billing/rules/joined-transaction.ts'
+import { joinableWorkflow, joinBilling } from '../billing/rules/joined-transaction.ts'
 import type { BillingOptions } from '../billing/rules/options.ts'
 import { workflowName } from '../billing/rules/routing.ts'
 import { saleWorkflow, subscriptionWorkflow } from '../billing/rules/workflows.ts'
@@ -79,7 +79,7 @@ export function withBilling<Options extends Extended>(
         ...workflows.map((each) => joinableWorkflow(options, each)),
         ...providers.flatMap(({ sale, subscription }) => [sale, subscription]),
       ],
-      handlers: handlers.map((each) => ({ ...each, run: joinable(options, each.run) })),
+      handlers: handlers.map((each) => ({ ...each, run: joinBilling(options, each.run) })),
       destinations: { ...hookDestinations(catalogue, database), ...destinations },
       entitlements: {
         ...Object.fromEntries(counted.map((name) => [name, 'sum'])),

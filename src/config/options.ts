@@ -29,6 +29,7 @@ import type {
   FreePlan,
   Products,
 } from '../billing/rules/options.ts'
+import { realPool } from '../adapters/joinable/pool.ts'
 import type { Database } from '../postgres/executor.ts'
 import { withBilling, type ResolvedBilling } from './billing.ts'
 import { invalid, requireKnown } from './config-problem.ts'
@@ -273,7 +274,8 @@ export function resolveOptions(
   const rates = [gather.callsPerSecondPerAccount, reconciling.reconcileByHand.callsPerSecond]
   for (const { source } of sources.values()) source.calls?.allow?.(Math.max(...rates))
   return Object.freeze({
-    database: options.database === '' ? undefined : options.database,
+    // Through a joinable pool, an event that a hook receives would be rolled back with that hook.
+    database: options.database === '' ? undefined : realPool(options.database),
     schemaName,
     environment,
     sources,

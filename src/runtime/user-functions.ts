@@ -2,6 +2,7 @@
 import { HookledgerError } from '../core/errors.ts'
 import type { Signals } from '../core/signals.ts'
 import type { EndListener, TransactionOutcome } from '../workflow/transaction-client.ts'
+import { outsideTransaction } from './call-scope.ts'
 import { within } from './timeout.ts'
 
 type Prepare = () => unknown
@@ -17,10 +18,15 @@ export function userFunctionsOf({
   config,
 }: {
   readonly signals: Signals
-  readonly config: { readonly prepare: Prepare | undefined }
+  readonly config: {
+    readonly prepare: Prepare | undefined
+    readonly database?: object | string | undefined
+  }
 }): UserFunctions {
   const functions = instances.get(signals) ?? new UserFunctions(signals, config.prepare)
   instances.set(signals, functions)
+  // Hookledger's own pool needs no check, and may have no second connection for one.
+  if (typeof config.database === 'object') functions.checkedPools.add(config.database)
   return functions
 }
 
@@ -33,6 +39,8 @@ interface Callbacks {
 
 /** The state of one instance. */
 export class UserFunctions {
+  /** The pools of joinable clients that are known to use this instance's database. */
+  readonly checkedPools: WeakSet<object> = new WeakSet()
   readonly #signals: Signals
   readonly #prepare: Prepare | undefined
   readonly #running = new Map<Promise<void>, { readonly key: bigint; readonly at: number }>()
@@ -50,7 +58,7 @@ export class UserFunctions {
       preparations.set(
         prepare,
         Promise.resolve()
-          .then(async () => void (await prepare()))
+          .then(async () => void (await outsideTransaction(prepare)))
           .catch((cause: unknown) => {
             preparations.delete(prepare)
             const message = `prepare failed: ${messageOf(cause)}`
@@ -67,7 +75,7 @@ export class UserFunctions {
     const running: Promise<void> = Promise.resolve().then(async () => {
       for (const listener of listeners) {
         try {
-          await listener(outcome)
+          await outsideTransaction(() => listener(outcome))
         } catch (error) {
           const message = messageOf(error)
           this.#signals.emit('callback.failed', { message })

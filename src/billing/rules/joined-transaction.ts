@@ -1,29 +1,29 @@
 /** Lets billing calls inside handlers, effects and hooks join the event's transaction. */
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { currentScope } from '../../runtime/call-scope.ts'
 import type { UserExecutor, Workflow } from '../../workflow/workflow.ts'
 import { overUserExecutor, type Queryable } from './credits/call.ts'
 
-/** `owner` is the `billing` option, so that another configuration's calls do not join. */
-const running = new AsyncLocalStorage<{ readonly owner: object; db: UserExecutor | undefined }>()
+/** The `billing` option of each running function, so that another configuration's calls do not join. */
+const owners = new WeakMap<UserExecutor, object>()
 
 /** The transaction of the calling handler, effect or hook, if there is one. */
 export function joinedTransaction(owner: object): Queryable | undefined {
-  const scope = running.getStore()
-  return scope?.owner === owner && scope.db !== undefined ? overUserExecutor(scope.db) : undefined
+  const db = currentScope()?.call.client
+  return db !== undefined && owners.get(db) === owner ? overUserExecutor(db) : undefined
 }
 
 /** Makes a function's `db` available to the billing calls inside it. */
-export function joinable<Input extends { readonly db: UserExecutor }, Result>(
+export function joinBilling<Input extends { readonly db: UserExecutor }, Result>(
   owner: object,
   run: (input: Input) => Promise<Result>,
 ): (input: Input) => Promise<Result> {
   return async (input) => {
-    const scope = { owner, db: input.db as UserExecutor | undefined }
+    owners.set(input.db, owner)
     try {
-      return await running.run(scope, run, input)
+      return await run(input)
     } finally {
       // Timers that the function started outlive its transaction.
-      scope.db = undefined
+      owners.delete(input.db)
     }
   }
 }
@@ -32,11 +32,11 @@ export function joinable<Input extends { readonly db: UserExecutor }, Result>(
 export function joinableWorkflow(owner: object, workflow: Workflow): Workflow {
   const effects = [...workflow.effects].map(([type, { apply, reverse, renamedFrom }]) => {
     const wrapped = {
-      apply: apply && joinable(owner, apply),
-      reverse: reverse && joinable(owner, reverse),
+      apply: apply && joinBilling(owner, apply),
+      reverse: reverse && joinBilling(owner, reverse),
     }
     return [type, { renamedFrom, ...wrapped }] as const
   })
-  const changed = workflow.changed && joinable(owner, workflow.changed)
+  const changed = workflow.changed && joinBilling(owner, workflow.changed)
   return Object.freeze({ ...workflow, effects: new Map(effects), changed })
 }

@@ -24,14 +24,19 @@ export async function applyEffects(
   const { registry, addOperation } = scope.ctx
   const ahead: (string | Statement)[] = []
   const tx = executorFrom((statement) =>
-    scope.tx.execute(ahead.length === 0 ? statement : { ...statement, before: ahead.splice(0) }),
+    scope.tx.execute(
+      ahead.length === 0
+        ? statement
+        : { ...statement, before: [...ahead.splice(0), ...(statement.before ?? [])] },
+    ),
   )
   const state = ledger?.state ?? ''
   const order = { id: outcome.orderId ?? '', subject: ledger?.subject ?? null, state }
   for (const effect of outcome.effects) {
     const run = functionOf(registry, outcome.workflow, effect)
     if (run === undefined) continue
-    await callFunction({ ...scope, tx }, outcome.event.key, async (db) => {
+    const name = `the function for ${effect.type} of ${outcome.workflow}`
+    await callFunction({ ...scope, tx }, outcome.event.key, name, async (db) => {
       await run({
         db: db.client,
         onCommit: db.onCommit,
@@ -58,7 +63,7 @@ export async function applyEffects(
   }
   const changed = stateFunction(registry, outcome)
   if (changed === undefined) return
-  await callFunction(scope, outcome.event.key, async (db) =>
+  await callFunction(scope, outcome.event.key, `changed of ${outcome.workflow}`, async (db) =>
     changed({ db: db.client, onCommit: db.onCommit, order, from: outcome.from ?? '' }),
   )
 }

@@ -3,11 +3,12 @@
  * handler can only release or roll back to those that it created.
  */
 import { HookledgerError } from '../../core/errors.ts'
+import { control, withoutLeadingComments } from './user-sql.ts'
 
 /** What runs in place of a transaction control statement. */
 export interface Translation {
   /** The command tag that the caller expects. */
-  readonly command: 'BEGIN' | 'COMMIT' | 'ROLLBACK' | 'SAVEPOINT' | 'RELEASE'
+  readonly command: 'BEGIN' | 'COMMIT' | 'ROLLBACK' | 'SAVEPOINT' | 'RELEASE' | 'SET'
   readonly statements: readonly string[]
   /** The savepoints that are open once the statements have succeeded. */
   readonly open: Savepoints
@@ -15,8 +16,19 @@ export interface Translation {
   readonly undoesAbove?: number
 }
 
-/** The handler's names for its open savepoints, outermost first. Null stands for BEGIN. */
-export type Savepoints = readonly (string | null)[]
+/** Who sends a statement: the function's `db`, or a connection of a joinable client. */
+export type Owner = 'db' | object
+
+interface Savepoint {
+  /** The owner's name for it. Null stands for BEGIN. */
+  readonly name: string | null
+  readonly owner: Owner
+  /** Rolling back to it would also undo a write of another owner. */
+  hasOtherWrite?: boolean
+}
+
+/** The open savepoints, outermost first. */
+export type Savepoints = readonly Savepoint[]
 
 const begin =
   /^(?:begin(?: work| transaction)?|start transaction)(?:,? isolation level read committed|,? read write)*$/i
@@ -28,20 +40,25 @@ const named =
  * @param statement transaction control, without leading comments
  * @throws HookledgerError HKL_TRANSACTION_CONTROL if it would affect the engine's transaction
  */
-export function translateControl(statement: string, open: Savepoints): Translation {
-  const text = statement.replace(/[\s;]+/g, ' ').trim()
+export function translateControl(statement: string, open: Savepoints, owner: Owner): Translation {
+  const text = normalized(statement)
+  if (owner !== 'db' && /^set transaction isolation level read committed$/i.test(text))
+    return { command: 'SET', statements: [], open }
+  if (/serializable|repeatable read/i.test(text) && !named.test(text))
+    throw refused('it is READ COMMITTED, so remove the isolation level and lock the rows instead')
   const create = [`savepoint hookledger_user_${open.length}`]
   if (begin.test(text)) {
-    if (!open.includes(null)) return { command: 'BEGIN', statements: create, open: [...open, null] }
+    if (!isInTransaction(open, owner))
+      return { command: 'BEGIN', statements: create, open: [...open, { name: null, owner }] }
     throw refused('await one nested transaction before starting the next')
   }
   const ending = end.exec(text)
   const [, creates, releases, bare, quoted] = named.exec(text) ?? []
   const name = ending === null ? (quoted ?? bare?.toLowerCase()) : null
   if (name === undefined) throw refused('remove the transaction control or its options')
-  if (creates) return { command: 'SAVEPOINT', statements: create, open: [...open, name] }
+  if (creates) return { command: 'SAVEPOINT', statements: create, open: [...open, { name, owner }] }
 
-  const depth = open.lastIndexOf(name)
+  const depth = open.findLastIndex((each) => each.name === name && each.owner === owner)
   if (depth === -1) throw refused('remove the transaction control')
   const release = `release savepoint hookledger_user_${depth}`
   const rollback = `rollback to savepoint hookledger_user_${depth}`
@@ -51,19 +68,36 @@ export function translateControl(statement: string, open: Savepoints): Translati
     return {
       command: 'ROLLBACK',
       statements: [rollback],
-      open: [...outer, name],
+      open: [...outer, { name, owner }],
       undoesAbove: depth,
     }
   if (ending[1]) return { command: 'COMMIT', statements: [release], open: outer }
   return { command: 'ROLLBACK', statements: [rollback, release], open: outer, undoesAbove: depth }
 }
 
-/** @throws HookledgerError HKL_TRANSACTION_CONTROL if a BEGIN was neither committed nor rolled back */
-export function requireFinished(open: Savepoints): void {
-  if (open.includes(null)) throw refused('finish the nested transaction before returning')
+/** Whether a statement begins or ends a transaction. */
+export function boundaryOf(statement: string): 'begin' | 'end' | null {
+  const text = withoutLeadingComments(statement)
+  if (!control.test(text)) return null
+  if (begin.test(normalized(text))) return 'begin'
+  return end.test(normalized(text)) ? 'end' : null
 }
 
-function refused(fix: string): HookledgerError {
+function normalized(statement: string): string {
+  return statement.replace(/[\s;]+/g, ' ').trim()
+}
+
+export function isInTransaction(open: Savepoints, owner: Owner): boolean {
+  return open.some((each) => each.name === null && each.owner === owner)
+}
+
+/** Marks others' transactions. A savepoint without a BEGIN is none: it is set to undo whatever follows it. */
+export function noteWrite(open: Savepoints, owners: readonly Owner[]): void {
+  for (const each of open)
+    each.hasOtherWrite ||= !owners.includes(each.owner) && isInTransaction(open, each.owner)
+}
+
+export function refused(fix: string): HookledgerError {
   return new HookledgerError(
     'HKL_TRANSACTION_CONTROL',
     `this db runs inside the engine's transaction, which commits everything or nothing: ${fix}`,

@@ -30,6 +30,8 @@ export class Savepoints {
   userSqlSince: number | undefined
   /** The shortest round trip of user code, in milliseconds. */
   quickestMs: number = Infinity
+  /** How many savepoints user code has set. Like a step, each can use up a subtransaction. */
+  userSavepoints = 0
   readonly #tx: Executor
   readonly #lockTimeoutMs: number
   readonly #ahead: Statement[] = []
@@ -61,9 +63,11 @@ export class Savepoints {
         state.started = true
         const sentAt = performance.now()
         if (isUser) this.userSqlSince ??= sentAt
+        if (isUser && setsSavepoint(statement)) this.userSavepoints++
         try {
           const result = await this.#send<R>(statement, before, isUser, timeoutMs)
-          if (isUser) this.quickestMs = Math.min(this.quickestMs, performance.now() - sentAt)
+          if (isUser && !statement.later)
+            this.quickestMs = Math.min(this.quickestMs, performance.now() - sentAt)
           return result
         } catch (error) {
           state.conflict ||= ['55P03', '40P01'].includes(sqlstateOf(error) ?? '')
@@ -109,6 +113,10 @@ export class Savepoints {
     before.push(...(statement.before ?? []))
     return this.#tx.execute<R>(before.length === 0 ? statement : { ...statement, before })
   }
+}
+
+function setsSavepoint({ text, before = [] }: Statement): boolean {
+  return [text, ...before].some((each) => typeof each === 'string' && each.startsWith('savepoint'))
 }
 
 /** Switches between `keyedPlans` and the session's own planner settings. It returns no row. */

@@ -106,6 +106,7 @@ export class Steps {
     return (
       this.#stopped ||
       this.finished >= (pacing?.functionLimit ?? maxFunctions) ||
+      this.finished + this.savepoints.userSavepoints >= maxFunctions ||
       Math.max(lockedMs, this.#userMs) >= limits.workBatchMs
     )
   }

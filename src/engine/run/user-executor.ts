@@ -2,53 +2,49 @@
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
 import type { Executor, Result, Statement } from '../../postgres/executor.ts'
 import { guardedClient, onTransactionEnd } from '../../postgres/connection/guarded-client.ts'
-import type { EndListener, OnCommit, TransactionClient } from '../../workflow/transaction-client.ts'
-import { requireFinished, translateControl, type Savepoints } from './nested-transactions.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
+import { withoutScope } from '../../runtime/call-scope.ts'
+import type { EndListener, OnCommit } from '../../workflow/transaction-client.ts'
+import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
+import { isInTransaction, noteWrite, refused, translateControl } from './nested-transactions.ts'
+import type { Owner, Savepoints } from './nested-transactions.ts'
+import { control, mayWrite, withoutLeadingComments } from './user-sql.ts'
 
-/** A handler's access to a transaction, as the engine holds it. */
-export interface HeldExecutor {
+/** One function's access to a transaction. What waits for the transaction's end is added to `listeners`. */
+export class UserSession {
   /** What the user's code receives as `db`. */
-  readonly client: TransactionClient
-  readonly onCommit: OnCommit
-  /** The database error behind an ORM's wrapper, which hides the SQLSTATE and quotes values. */
-  unwrap(error: unknown): unknown
-  /**
-   * Runs the engine's own SQL under the same rules as the function's. A database error fails the event even
-   * if the function catches it. A validation error may be caught.
-   */
-  guarded<T>(run: (tx: Executor) => Promise<T>): Promise<T>
-  /** Refuses all further statements. */
-  close(): void
-  /** Throws the first SQL error, even if the function caught it, because it has aborted the transaction. */
-  throwFailure(): void
-  /** Resolves when every query that was sent has finished, even if the function did not await it. */
-  drained(): Promise<void>
-}
-
-/** A {@link HeldExecutor} over a transaction. What waits for the transaction's end is added to `listeners`. */
-export function userExecutor(tx: Executor, listeners: EndListener[] = []): HeldExecutor {
-  return new UserSession(tx, listeners)
-}
-
-class UserSession implements HeldExecutor {
-  readonly client = guardedClient(
-    (statement) => this.#enqueue(() => this.#run(statement)),
-    (listener) => this.#onEnd(listener),
+  readonly client: TransactionClient = guardedClient(
+    (statement) => this.send(statement, ['db']),
+    (listener) => this.onEnd(listener),
   )
+  readonly name: string
+  readonly outcome: Promise<TransactionOutcome>
+  isOpen = true
+  isCommitted = false
   readonly #tx: Executor
   readonly #listeners: EndListener[]
   /** For each listener, how many of the function's own savepoints enclose it. */
   readonly #marks: { depth: number; isUndone: boolean }[] = []
-  #open = true
+  #timeout: string | undefined
   #savepoints: Savepoints = []
   /** The first error. One inside a savepoint is cleared by rolling that back. */
   #failure: { readonly error: unknown; readonly isRecoverable: boolean } | null = null
   #lastError: unknown
   #queue: Promise<unknown> = Promise.resolve()
+  /** The work of joinable clients, which may not have reached the queue. */
+  readonly #pending: Promise<unknown>[] = []
 
-  constructor(tx: Executor, listeners: EndListener[]) {
+  constructor(name: string, tx: Executor, listeners: EndListener[] = []) {
+    this.name = name
     this.#tx = tx
     this.#listeners = listeners
+    // It comes first, because a callback may await a late query, which awaits the outcome.
+    this.outcome = new Promise((resolve) => {
+      listeners.unshift((outcome) => {
+        this.isCommitted = outcome === 'committed'
+        resolve(outcome)
+      })
+    })
   }
 
   readonly onCommit: OnCommit = (callback) => {
@@ -60,7 +56,7 @@ class UserSession implements HeldExecutor {
     onTransactionEnd(this.client, (outcome) => outcome === 'committed' && callback())
   }
 
-  #onEnd(listener: EndListener): void {
+  onEnd(listener: EndListener): void {
     this.#requireOpen()
     const mark = { depth: 0, isUndone: false }
     this.#listeners.push((outcome) => listener(mark.isUndone ? 'rolled_back' : outcome))
@@ -71,18 +67,63 @@ class UserSession implements HeldExecutor {
     })
   }
 
-  close(): void {
-    if (!this.#open) return
-    this.#open = false
+  /** Keeps the function open until `work` has resolved. */
+  waitFor(work: Promise<unknown>): void {
+    if (this.isOpen) this.#pending.push(work)
+  }
+
+  /**
+   * Waits for queries that the function did not await, which would otherwise fail the next event, and closes.
+   * Throws the first SQL error, even if the function caught it, because it has aborted the transaction.
+   */
+  async finish(): Promise<void> {
+    for (let last; last !== this.#queue || this.#pending.length > 0;)
+      await (this.#pending.pop() ?? (last = this.#queue))
+    this.close()
+    if (this.#failure !== null) throw this.#failure.error
+    if (this.hasTransaction('db')) throw refused('finish the nested transaction before returning')
+  }
+
+  /** Refuses all further statements. After a timeout, their error is this message. */
+  close(timeout?: string): void {
+    if (!this.isOpen) return
+    this.isOpen = false
+    this.#timeout = timeout
     this.client.emit('end')
   }
 
-  throwFailure(): void {
-    if (this.#failure !== null) throw this.#failure.error
-    requireFinished(this.#savepoints)
+  /** The error of a statement that comes too late. */
+  endedError(message: string): HookledgerError {
+    return new HookledgerError('HKL_TRANSACTION_CONTROL', this.#timeout ?? message)
   }
 
-  unwrap(error: unknown): unknown {
+  hasTransaction(owner: Owner): boolean {
+    return isInTransaction(this.#savepoints, owner)
+  }
+
+  get hasJoinedTransaction(): boolean {
+    return this.#savepoints.some(({ owner }) => owner !== 'db')
+  }
+
+  /** Fails the event, whatever the function catches or rolls back. */
+  fail(error: unknown): unknown {
+    this.#failure = { error: (this.#failure ?? { error }).error, isRecoverable: false }
+    return error
+  }
+
+  /** The error to record. If PostgreSQL only says that the transaction is aborted, it is the one that aborted it. */
+  causeOf(thrown: unknown): unknown {
+    const error = this.#unwrap(thrown)
+    if (!(error instanceof Error && 'code' in error)) return error
+    const first = this.#failure?.error
+    // Prisma copies the code of our own errors into one of its classes.
+    if (first instanceof Error && 'retryable' in first && Reflect.get(first, 'code') === error.code)
+      return first
+    return error.code === '25P02' ? (this.#lastError ?? error) : error
+  }
+
+  /** The database error behind an ORM's wrapper, which hides the SQLSTATE and quotes values. */
+  #unwrap(error: unknown): unknown {
     if (!(error instanceof Error)) return error
     if ('query' in error && 'params' in error) return error.cause ?? error
     // Prisma 8, TypeORM and Sequelize keep the original under these names.
@@ -97,57 +138,82 @@ class UserSession implements HeldExecutor {
     return isFromPrisma ? (this.#lastError ?? error) : error
   }
 
-  async drained(): Promise<void> {
-    for (let last; last !== this.#queue;) await (last = this.#queue)
-  }
-
-  guarded<T>(run: (tx: Executor) => Promise<T>): Promise<T> {
+  /** `owners` are the sender, followed by those inside whose transactions it works. */
+  send(statement: Statement, owners: readonly [Owner, ...Owner[]]): Promise<Result<object>> {
     return this.#enqueue(async () => {
+      const [owner] = owners
+      let isGuarded = false
       try {
-        return await run(this.#tx)
+        const text = withoutLeadingComments(statement.text)
+        if (control.test(text)) return await this.#control(text, owner)
+        if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owners)
+        isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !this.hasTransaction(owner)
+        return await (isGuarded ? this.#insert(statement) : this.#tx.execute(statement))
       } catch (error) {
-        if (!(error instanceof HookledgerError || isPermanent(error))) this.#fail(error)
+        if (isGuarded && sqlstateOf(error) === '23505') this.#lastError = error
+        else this.#noteError(error)
         throw error
       }
     })
   }
 
-  /** Runs work in order. Work that is not awaited fails its event, by `throwFailure`, not the process. */
+  /** Runs a statement of the engine that writes nothing. */
+  read<R extends object>(statement: Statement): Promise<R[]> {
+    return this.#enqueue(() => this.#tx.query<R>(statement))
+  }
+
+  /**
+   * Runs the engine's own SQL under the same rules as the function's. A database error fails the event even
+   * if the function catches it. A validation error may be caught.
+   */
+  guarded<T>(run: (tx: Executor) => Promise<T>): Promise<T> {
+    return this.#enqueue(async () => {
+      noteWrite(this.#savepoints, ['db'])
+      try {
+        return await run(this.#tx)
+      } catch (error) {
+        if (!(error instanceof HookledgerError || isPermanent(error))) this.#noteError(error)
+        throw error
+      }
+    })
+  }
+
+  /** Runs work in order. Work that is not awaited fails its event, by `finish`, not the process. */
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(() => {
       this.#requireOpen()
-      return work()
+      // A drill reports every write that reaches a socket from within a scope.
+      return withoutScope(work)
     })
     this.#queue = result.catch(() => {})
     return result
   }
 
   #requireOpen(): void {
-    if (this.#open) return
-    throw new HookledgerError(
-      'HKL_TRANSACTION_CONTROL',
-      'this db ended with its transaction: await every query before returning',
-    )
+    if (this.isOpen) return
+    throw this.endedError('this db ended with its transaction: await every query before returning')
   }
 
-  async #run(statement: Statement): Promise<Result<object>> {
+  /** Code that was written for a pool may catch a duplicate and continue. The savepoint costs no round trip. */
+  async #insert(statement: Statement): Promise<Result<object>> {
+    const savepoint = 'savepoint hookledger_insert'
+    const release = { text: `release ${savepoint}` }
     try {
-      const text = statement.text.slice(startOfStatement(statement.text))
-      if (control.test(text)) return await this.#control(text)
-      return await this.#tx.execute(statement)
+      const result = await this.#tx.execute({ ...statement, before: [savepoint] })
+      this.#requireOpen()
+      await this.#tx.execute({ ...release, later: (error) => error })
+      return result
     } catch (error) {
-      this.#fail(error)
+      if (sqlstateOf(error) === '23505' && this.isOpen)
+        await this.#tx.execute({ ...release, before: [`rollback to ${savepoint}`] })
       throw error
     }
   }
 
-  async #control(given: string): Promise<Result<object>> {
-    const {
-      command,
-      statements,
-      open,
-      undoesAbove = Infinity,
-    } = translateControl(given, this.#savepoints)
+  async #control(given: string, owner: Owner): Promise<Result<object>> {
+    const translation = translateControl(given, this.#savepoints, owner)
+    const { command, statements, open, undoesAbove = Infinity } = translation
+    const losesWrite = this.#savepoints[undoesAbove]?.hasOtherWrite === true
     for (const text of statements) {
       this.#requireOpen()
       await this.#tx.execute({ text, extended: true })
@@ -158,42 +224,18 @@ class UserSession implements HeldExecutor {
       mark.depth = Math.min(mark.depth, open.length)
     }
     if (command === 'ROLLBACK' && this.#failure?.isRecoverable === true) this.#failure = null
+    if (losesWrite)
+      this.fail(
+        refused(
+          'a nested transaction rolled back a write that ran beside it, so use its tx for that write, or await the transaction first',
+        ),
+      )
     return { command, rows: [], rowCount: 0, fields: [] }
   }
 
-  #fail(error: unknown): void {
+  #noteError(error: unknown): void {
     const isRecoverable = this.#savepoints.length > 0 && !(error instanceof HookledgerError)
     this.#failure ??= { error, isRecoverable }
     this.#lastError = this.#failure.error
   }
-}
-
-/** Statements that could end the engine's transaction, or take away its right to write. */
-const control =
-  /^(begin|start\s+transaction|commit|end|rollback|abort|savepoint|release|prepare\s+transaction|(?:set|reset)\s+(?:local\s+|session\s+)?(?:transaction|transaction_\w+|session\s+characteristics|synchronous_commit|role|session\s+authorization|authorization))\b/i
-
-/** Where the first word begins: after spaces, semicolons and comments, which nest in PostgreSQL. */
-function startOfStatement(text: string): number {
-  let at = 0
-  for (;;) {
-    const from = at
-    while (/[\s;]/.test(text.charAt(at))) at++
-    if (text.startsWith('--', at)) {
-      const end = text.slice(at).search(/[\n\r]/)
-      at = end === -1 ? text.length : at + end
-    } else if (text.startsWith('/*', at)) at = endOfComment(text, at)
-    if (at === from) return at
-  }
-}
-
-function endOfComment(text: string, start: number): number {
-  let depth = 0
-  for (let at = start; at < text.length; at++) {
-    if (text.startsWith('/*', at)) depth++
-    else if (text.startsWith('*/', at)) depth--
-    else continue
-    at++
-    if (depth === 0) return at + 1
-  }
-  return text.length
 }

@@ -3,8 +3,8 @@ import { HookledgerError } from '../../core/errors.ts'
 import type { Limits } from '../../core/limits.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { AddOperation } from '../../outbox/add.ts'
-import { watchHandler } from '../../postgres/connection/shared-pool-warning.ts'
 import type { Executor } from '../../postgres/executor.ts'
+import { inScope } from '../../runtime/call-scope.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
 import type { UserFunctions } from '../../runtime/user-functions.ts'
 import { printable } from '../../workflow/checked-text.ts'
@@ -13,7 +13,8 @@ import type { Registry } from '../../workflow/registry.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { EventFailure } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
-import { userExecutor, type HeldExecutor } from './user-executor.ts'
+import { Level } from './joined-connection.ts'
+import { UserSession } from './user-executor.ts'
 
 /** What calling a user function needs. */
 export interface FunctionContext {
@@ -40,20 +41,25 @@ export interface FunctionScope {
 export async function callFunction<T>(
   { ctx, tx, listeners }: FunctionScope,
   key: bigint,
-  run: (db: HeldExecutor) => Promise<T>,
+  name: string,
+  run: (db: UserSession) => Promise<T>,
 ): Promise<T> {
   const { watchdogMs } = ctx.limits
-  const db = userExecutor(tx, listeners)
+  const db = new UserSession(name, tx, listeners)
+  const runToEnd = async (): Promise<T> => {
+    const result = await inScope(new Level(db, ctx.functions.checkedPools), () => run(db))
+    await db.finish()
+    return result
+  }
   try {
-    const result = await withTimeout(watchdogMs, runToEnd(db, run), () => overdue)
-    if (result === overdue) {
-      db.close()
-      throw await overdueError(tx, watchdogMs)
-    }
-    db.throwFailure()
-    return result as T
+    const result = await withTimeout(watchdogMs, runToEnd(), () => overdue)
+    if (result !== overdue) return result as T
+    db.close(
+      `this query was refused, because ${name} timed out after ${watchdogMs} ms: move slow work out of it, or raise limits.watchdogMs`,
+    )
+    throw await overdueError(tx, db, watchdogMs)
   } catch (error) {
-    throw new EventFailure(key, db.unwrap(error))
+    throw new EventFailure(key, db.causeOf(error))
   } finally {
     db.close()
   }
@@ -62,22 +68,18 @@ export async function callFunction<T>(
 const overdue = Symbol('overdue')
 
 /** PostgreSQL sees no deadlock when a function awaits a second connection that waits for the first. */
-async function overdueError(tx: Executor, withinMs: number): Promise<Error> {
+async function overdueError(tx: Executor, db: UserSession, withinMs: number): Promise<Error> {
   const message = `its function did not return within ${withinMs} ms`
   const text = `select from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid)) limit 1`
   const waiting = await tx.query({ text }).catch(() => [])
-  if (waiting.length === 0) return new Error(message)
+  const advice = db.hasJoinedTransaction
+    ? ', while a nested transaction was open: a second one waits for the first, so inside a transaction use its tx'
+    : ''
+  if (waiting.length === 0) return new Error(message + advice)
   return new HookledgerError(
     'HKL_FUNCTION_BLOCKED',
-    `${message}, while another connection waited for one of its locks: if the function used that connection, its write commits separately now, so run its queries on db`,
+    `${message}, while another connection waited for one of its locks: if the function used that connection, its write commits separately now, so run its queries on db, or make its client joinable`,
   )
-}
-
-/** A query that the function did not await would otherwise fail the next event or the commit. */
-async function runToEnd<T>(db: HeldExecutor, run: (db: HeldExecutor) => Promise<T>): Promise<T> {
-  const result = await watchHandler(() => run(db))
-  await db.drained()
-  return result
 }
 
 /** Runs a plain handler. Returns the reason if it ignores the event. */
@@ -85,7 +87,8 @@ export async function runPlainHandler(
   scope: FunctionScope,
   { event, body, handler }: Plain,
 ): Promise<string | null> {
-  const result = await callFunction(scope, event.key, async (db) => {
+  const name = `the handler of ${event.eventType}`
+  const result = await callFunction(scope, event.key, name, async (db) => {
     const outbox = handlerOutbox(db, scope.ctx.addOperation)
     return handler.run({ event: body, db: db.client, outbox, onCommit: db.onCommit })
   })
@@ -94,7 +97,7 @@ export async function runPlainHandler(
 }
 
 /** A handler's operations commit or roll back with its other writes. */
-function handlerOutbox(db: HeldExecutor, addOperation: AddOperation): HandlerOutbox {
+function handlerOutbox(db: UserSession, addOperation: AddOperation): HandlerOutbox {
   return Object.freeze({
     add: (operation: AppOperation) => db.guarded((tx) => addOperation(tx, operation)),
   })

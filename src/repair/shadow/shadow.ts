@@ -3,7 +3,7 @@
  * answer comes from a function of the configuration, run in a read-only transaction.
  */
 import { HookledgerError } from '../../core/errors.ts'
-import { userExecutor } from '../../engine/run/user-executor.ts'
+import { UserSession } from '../../engine/run/user-executor.ts'
 import {
   closeShadow,
   endShadowBatch,
@@ -77,14 +77,12 @@ async function appAnswers(
   const asked = new Set(subjects)
   const rows: unknown = await db.transaction(
     async (tx) => {
-      const held = userExecutor(tx)
+      const held = new UserSession('appEntitlements', tx)
       const answer = await appEntitlements({
         db: held.client,
         subjects,
       })
-      await held.drained()
-      held.throwFailure()
-      held.close()
+      await held.finish()
       return answer
     },
     { setup: 'set transaction read only' },

@@ -1,0 +1,175 @@
+/**
+ * Runs the statements of joinable clients on a function's `db`. Each client believes that it has connections
+ * of its own, but savepoints form one stack, so their transactions take turns.
+ */
+import type { Pool, PoolClient, QueryConfig } from 'pg'
+import { HookledgerError } from '../../core/errors.ts'
+import { guardedClient } from '../../postgres/connection/guarded-client.ts'
+import { connectUnwatched } from '../../postgres/connection/shared-pool-warning.ts'
+import type { Result, Statement } from '../../postgres/executor.ts'
+import { currentScope, withoutScope, type CallScope } from '../../runtime/call-scope.ts'
+import type { TransactionClient } from '../../workflow/transaction-client.ts'
+import { boundaryOf, refused } from './nested-transactions.ts'
+import type { UserSession } from './user-executor.ts'
+
+/** A function's scope, or that of a nested transaction in it. At most one transaction is open directly in each. */
+export class Level implements CallScope {
+  readonly version = 1
+  readonly call: UserSession
+  /** The pools that are known to use Hookledger's database. */
+  readonly checkedPools: WeakSet<object>
+  /** The connections whose transactions enclose this level. */
+  readonly #owners: readonly object[]
+  readonly #parent: Level | undefined
+  #child: Level | undefined
+  #lastTurn: Promise<void> | undefined
+
+  constructor(call: UserSession, checkedPools: WeakSet<object>, parent?: Level, owner?: object) {
+    this.call = call
+    this.checkedPools = checkedPools
+    this.#parent = parent
+    this.#owners = parent && owner ? [owner, ...parent.#owners] : []
+  }
+
+  connect(pool: Pool, waits = false): TransactionClient {
+    const connection = new JoinedConnection(this, pool, waits)
+    const client = guardedClient(
+      (statement) => connection.run({ ...statement, types: statement.types ?? pool.options.types }),
+      (listener) => this.call.onEnd(listener),
+    )
+    return Object.assign(client, { release: () => connection.release() })
+  }
+
+  nested(): Level {
+    return this.#current().#child ?? this
+  }
+
+  get owners(): readonly object[] {
+    return this.#current().#owners
+  }
+
+  /** Waits until no transaction is open in this level. The function does not end before the turn has. */
+  async takeTurn(owner: object): Promise<Turn> {
+    const level = this.#current()
+    const previous = level.#lastTurn
+    let pass = (): void => {}
+    level.#lastTurn = new Promise((resolve) => (pass = resolve))
+    this.call.waitFor(level.#lastTurn)
+    await Promise.race([previous, this.call.outcome])
+    if (level !== this.#current()) {
+      pass()
+      return this.takeTurn(owner)
+    }
+    level.#child = new Level(this.call, this.checkedPools, level, owner)
+    const end = (): void => {
+      level.#child = undefined
+      pass()
+    }
+    return { inner: level.#child, end }
+  }
+
+  /** Work that outlives a transaction's callback continues in the level around it. */
+  #current(): Level {
+    const parent = this.#parent
+    return parent === undefined || parent.#child === this ? this : parent.#current()
+  }
+}
+
+interface Turn {
+  readonly inner: Level
+  end(): void
+}
+
+/** What `connect()` of a joinable pool returns. It takes a real connection only for work after the commit. */
+class JoinedConnection {
+  readonly #level: Level
+  readonly #call: UserSession
+  readonly #pool: Pool
+  readonly #waits: boolean
+  #queue: Promise<unknown> = Promise.resolve()
+  /** Held from BEGIN to COMMIT or ROLLBACK, and for one statement of a client that waits. */
+  #turn: Turn | undefined
+  #real: PoolClient | undefined
+
+  constructor(level: Level, pool: Pool, waits: boolean) {
+    this.#level = level
+    this.#call = level.call
+    this.#pool = pool
+    this.#waits = waits
+  }
+
+  run(statement: Statement): Promise<Result<object>> {
+    // The queue handles rejections, but a late one fails no event, so it must reach the app.
+    if (!this.#call.isOpen) return this.#enqueue(() => this.#runLate(statement)).then()
+    return this.#enqueue(() => this.#runJoined(statement))
+  }
+
+  release(): void {
+    void this.#enqueue(async () => {
+      if (this.#turn) this.#call.fail(refused('finish the nested transaction before release()'))
+      this.#endTurn()
+      this.#real?.release()
+      this.#real = undefined
+    })
+  }
+
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work)
+    this.#queue = result.catch(() => {})
+    this.#call.waitFor(this.#queue)
+    return result
+  }
+
+  async #runJoined(statement: Statement): Promise<Result<object>> {
+    if (!this.#level.checkedPools.has(this.#pool)) await this.#requireSameDatabase()
+    const boundary = boundaryOf(statement.text)
+    if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn(this)
+    // Transactions that were begun inside this one end first.
+    const innerTurn = boundary === 'end' ? await this.#turn?.inner.takeTurn(this) : undefined
+    try {
+      return await this.#call.send(statement, [this, ...this.#level.owners])
+    } finally {
+      if (!this.#call.hasTransaction(this)) this.#endTurn()
+      innerTurn?.end()
+    }
+  }
+
+  #endTurn(): void {
+    this.#turn?.end()
+    this.#turn = undefined
+  }
+
+  /** Only a function that has committed may go on writing. Any other would write beside its own retry. */
+  async #runLate(statement: Statement): Promise<Result<object>> {
+    const caller = currentScope()?.call
+    if (caller?.isOpen === true)
+      throw caller.fail(refused('do not keep a connection from an earlier handler or hook'))
+    if ((await this.#call.outcome) !== 'committed')
+      throw this.#call.endedError(
+        `${this.#call.name} started this query, but its work is not known to have committed: await the query there, or use onCommit or outsideTransaction`,
+      )
+    this.#real ??= await connectUnwatched(this.#pool)
+    return (await this.#real.query(statement as QueryConfig)) as Result<object>
+  }
+
+  async #requireSameDatabase(): Promise<void> {
+    const text = `select format('the database %s with the schemas %s, on a server that started at %s UTC',
+      current_database(), current_schemas(false), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place`
+    try {
+      const [theirs] = (await withoutScope(() => this.#pool.query<Place>(text))).rows
+      const [ours] = await this.#call.read<Place>({ text })
+      if (theirs?.place !== ours?.place)
+        throw new HookledgerError(
+          'HKL_CLIENT_UNSUPPORTED',
+          `this joinable client uses ${theirs?.place}, but Hookledger uses ${ours?.place}: give both the same connection settings, or remove joinable from this client`,
+        )
+      this.#level.checkedPools.add(this.#pool)
+    } catch (error) {
+      throw this.#call.fail(error)
+    }
+  }
+}
+
+interface Place {
+  readonly place: string
+}

@@ -1,0 +1,65 @@
+/**
+ * Tells code which handler or hook has called it. It uses only `run` and `getStore`, because workerd throws
+ * on the other methods of `AsyncLocalStorage`.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { Pool } from 'pg'
+import { HookledgerError } from '../core/errors.ts'
+import type { OnCommit, TransactionClient } from '../workflow/transaction-client.ts'
+import { processWide } from './process-wide.ts'
+
+/** One call of a user function. Copies of the package share it, so a change of its shape needs a new version. */
+export interface CallScope {
+  readonly version: 1
+  readonly call: {
+    /** For messages, such as "the handler of invoice.paid". */
+    readonly name: string
+    readonly client: TransactionClient
+    readonly onCommit: OnCommit
+    readonly isOpen: boolean
+    readonly isCommitted: boolean
+    /** Fails the event even if the function catches the error, which it returns. */
+    fail(error: unknown): unknown
+  }
+  /** Stands in for a connection of `pool`. With `waits`, its statements wait for others' nested transactions. */
+  connect(pool: Pool, waits?: boolean): TransactionClient
+  /** The scope for the callback of the nested transaction that has just begun. */
+  nested(): CallScope
+}
+
+const storage = processWide('call-scope', () => new AsyncLocalStorage<CallScope | undefined>())
+
+/** Undefined outside a function. What a function has started, such as a timer, is outside once it has committed. */
+export function currentScope(): CallScope | undefined {
+  const scope = storage.getStore()
+  if (scope !== undefined && (scope.version as number) !== 1)
+    throw new HookledgerError(
+      'HKL_CLIENT_UNSUPPORTED',
+      'this process has loaded two incompatible versions of hookledger: install only one',
+    )
+  return scope?.call.isCommitted === true ? undefined : scope
+}
+
+/** It awaits inside the scope, because Prisma, Drizzle and Knex start a query only when it is awaited. */
+export function inScope<T>(scope: CallScope, work: () => T): Promise<Awaited<T>> {
+  return storage.run(scope, async (): Promise<Awaited<T>> => await work())
+}
+
+export function withoutScope<T>(work: () => T): T {
+  return storage.getStore() === undefined ? work() : storage.run(undefined, work)
+}
+
+/**
+ * Runs `work` outside the event's transaction, so that joinable clients use their own connections. Its writes
+ * survive a rollback and repeat on a retry. It must not need a row that the handler or hook has locked.
+ *
+ * @example await outsideTransaction(() => prisma.attempt.create({ data: { orderId: order.id } }))
+ */
+export function outsideTransaction<T>(work: () => T): Promise<Awaited<T>> {
+  if (typeof work !== 'function')
+    throw new HookledgerError(
+      'HKL_CONFIG_INVALID',
+      'outsideTransaction takes a function: write outsideTransaction(() => save()), not outsideTransaction(save())',
+    )
+  return withoutScope(async (): Promise<Awaited<T>> => await work())
+}

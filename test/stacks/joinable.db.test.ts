@@ -1,0 +1,231 @@
+/** The rules of `joinable`, with pg. `joinable.infra.test.ts` runs each library. */
+import { PrismaPg } from '@prisma/adapter-pg'
+import { drizzle } from 'drizzle-orm/node-postgres'
+import { joinable, outsideTransaction } from 'hookledger'
+import pg from 'pg'
+import { beforeAll, expect, it, onTestFinished } from 'vitest'
+import { deliverTo, probe, workOff } from '../support/probe.ts'
+import { databaseUrl } from '../support/test-database.ts'
+import { applyOnce, processed, useScene } from './conformance.ts'
+
+const scene = useScene()
+const options = '-c search_path=hookledger,public'
+let pool
+beforeAll(() => void (pool = joinable(scene.bench.database.pool({ options }))))
+
+const teams = () => scene.column('select id from teams order by id')
+const add = (id, on = pool) => on.query('insert into teams values ($1)', [id])
+const ignore = () => {}
+const fail = () => Promise.reject(new Error('planned'))
+const dead = (text) => ({ state: 'dead', last_error: expect.stringContaining(text) })
+const retried = (text) => ({ ...dead(text), state: 'pending' })
+
+async function transaction(work, begin = 'begin') {
+  const client = await pool.connect()
+  try {
+    await client.query(begin)
+    await work(client)
+    await client.query('commit')
+  } catch (error) {
+    await client.query('rollback')
+    throw error
+  } finally {
+    client.release()
+  }
+}
+
+/** Like `applyOnce`, on an instance with other options or another pool. */
+function applyWith(more, database, apply) {
+  const hookledger = scene.bench.another(more, database)
+  const bench = { ...scene.bench, work: () => workOff(hookledger) }
+  return applyOnce({ ...scene, bench }, () => apply(hookledger))
+}
+
+const cases = {
+  'rolls back with the event, except outsideTransaction': [
+    async () => {
+      await add(1)
+      await transaction((tx) => add(2, tx))
+      await outsideTransaction(() => drizzle(pool).execute('insert into teams values (3)'))
+      await add(4, joinable(pool).on('error', ignore))
+      await new Promise((resolve) => pool.connect((_, client) => resolve(add(5, client))))
+      await fail()
+    },
+    retried('planned'),
+    [3],
+  ],
+  'lets transactions take turns': [
+    () => Promise.allSettled([1, -1, 2].map((id) => transaction((tx) => add(id, tx)))),
+    processed,
+    [1, 2],
+  ],
+  'waits for a transaction that is not awaited': [
+    async () => {
+      await new Promise((begun) => {
+        void transaction((tx) =>
+          add(1, tx)
+            .then(begun)
+            .then(() => outsideTransaction(teams)),
+        )
+      })
+    },
+    processed,
+    [1],
+  ],
+  'runs the shared client inside a transaction': [() => transaction(() => add(1)), processed, [1]],
+  'allows a read beside a rollback': [
+    () =>
+      transaction(() =>
+        pool.query('select count(*) from teams where (id in (1))').then(fail),
+      ).catch(ignore),
+    processed,
+    [],
+  ],
+  'fails if a rollback undoes a write of the pool': [
+    () => transaction(() => add(1).then(fail)).catch(ignore),
+    dead('ran beside it'),
+    [],
+  ],
+  'fails if a rollback undoes a function call of db': [
+    ({ db }) => transaction(() => db.query('select txid_current()').then(fail)).catch(ignore),
+    dead('ran beside it'),
+    [],
+  ],
+  'fails if a transaction of db undoes a write of the pool': [
+    ({ db }) =>
+      drizzle({ client: db })
+        .transaction(() => add(1).then(fail))
+        .catch(ignore),
+    dead('ran beside it'),
+    [],
+  ],
+  'lets a savepoint of db undo a whole service': [
+    async ({ db }) => {
+      await db.query('savepoint optional')
+      await add(1)
+      await add(-1).catch(() => db.query('rollback to optional'))
+      await add(2)
+    },
+    processed,
+    [2],
+  ],
+  'continues after a caught duplicate': [
+    () => Promise.allSettled([1, 1, 2, 2, 3].map((id) => add(id))),
+    processed,
+    [1, 2, 3],
+  ],
+  'fails for a duplicate that is not caught': [
+    () => add(1).then(() => add(1)),
+    retried('23505'),
+    [],
+  ],
+  'fails for any other caught error': [() => add(-1).catch(ignore), dead('23514'), []],
+  'fails for a query that is not awaited': [async () => void add(-1), dead('23514'), []],
+  'reports the error that aborted the transaction': [
+    ({ db }) =>
+      add(1)
+        .then(() => add(1, db))
+        .catch(() => add(2, db)),
+    retried('23505 (teams_pkey)'),
+    [],
+  ],
+  'refuses another isolation level': [
+    () => transaction(ignore, 'begin isolation level serializable').catch(ignore),
+    dead('READ COMMITTED'),
+    [],
+  ],
+  'refuses a released transaction': [
+    () => pool.query('begin').then(() => add(1)),
+    dead('release()'),
+    [],
+  ],
+}
+
+it.each(Object.keys(cases))('%s', async (name) => {
+  const [apply, state, rows] = cases[name]
+  expect(await applyOnce(scene, apply)).toEqual(state)
+  expect(await teams()).toEqual(rows)
+})
+
+it('runs late work only for the functions of a batch that committed', async () => {
+  const late = {}
+  scene.hooks.apply = async ({ order, onCommit }) => {
+    const id = Number(order.id)
+    await add(id)
+    late[id] = new Promise(setImmediate).then(() => add(id + 10)).catch((error) => error)
+    onCommit(() => late[id].then(() => add(id + 20)))
+    if (id === 2) await fail()
+  }
+  await scene.bench.deliver(...['1', '2', '3'].map((order) => probe('pay', { order })))
+  await scene.bench.work()
+  expect(await late[2]).toMatchObject({ code: 'HKL_TRANSACTION_CONTROL' })
+  expect(await teams()).toEqual([1, 3, 11, 13, 21, 23])
+})
+
+it('refuses a connection that an earlier function has kept', async () => {
+  let kept
+  await applyOnce(scene, async () => void (kept = await pool.connect()))
+  await scene.bench.reset()
+  expect(await applyOnce(scene, () => add(1, kept).catch(ignore))).toEqual(dead('do not keep'))
+})
+
+it('advises tx for a transaction inside another, and names the timeout to its queries', async () => {
+  let running
+  const apply = () => (running = transaction(() => transaction(ignore)))
+  await applyWith({ limits: { watchdogMs: 500, firstRetryMs: 600_000 } }, pool, apply).then(
+    (state) => expect(state).toEqual(retried('use its tx')),
+  )
+  await expect(running).rejects.toThrow('timed out after 500 ms')
+})
+
+it("can be Hookledger's own pool, even with one connection", async () => {
+  const only = joinable(scene.bench.database.pool({ max: 1 }))
+  expect(await applyWith({}, only, () => add(1, only))).toEqual(processed)
+})
+
+it('keeps an event that a failing function received', async () => {
+  await applyWith({}, pool, (hookledger) =>
+    deliverTo(hookledger, [probe('other', { id: 'evt_kept' })]).then(fail),
+  )
+  expect(await scene.column('select event_id from webhook_inbox')).toContain('evt_kept')
+})
+
+it('ends a batch before its savepoints exceed the cache of subtransactions', async () => {
+  const inserts = new Map()
+  scene.hooks.apply = async ({ order }) => {
+    await Promise.all(Array.from({ length: 15 }, (_, n) => add(Number(order.id) * 100 + n)))
+    const [{ id }] = (await pool.query('select txid_current() as id')).rows
+    inserts.set(id, (inserts.get(id) ?? 0) + 15)
+  }
+  await scene.bench.deliver(...'12345678'.split('').map((order) => probe('pay', { order })))
+  await workOff(scene.bench.another({ limits: { workBatchMs: 5000 } }))
+  expect(await teams()).toHaveLength(120)
+  expect(Math.max(...inserts.values())).toBeLessThanOrEqual(45)
+})
+
+it("reads with the pool's types", async () => {
+  const types = { getTypeParser: (oid) => (oid === 20 ? BigInt : String) }
+  const typed = joinable(scene.bench.database.pool({ options, types }))
+  let result
+  await applyOnce(scene, async () => void (result = await typed.query('select 1::bigint as n')))
+  expect(result.rows).toEqual([{ n: 1n }])
+})
+
+it.each(['database', 'search path'])('refuses a pool with another %s', async (what) => {
+  const connectionString = what === 'database' ? databaseUrl('postgres') : scene.bench.database.url
+  const other = joinable(new pg.Pool({ connectionString, options: '-c search_path=public' }))
+  onTestFinished(() => other.end())
+  expect(await applyOnce(scene, () => add(1, other).catch(ignore))).toEqual(
+    dead('but Hookledger uses'),
+  )
+  expect(await teams()).toEqual([])
+})
+
+it('refuses unknown clients, and a joinable pool in PrismaPg', async () => {
+  const lookalikes = [{ $transaction() {} }, { createQueryRunner() {} }]
+  for (const client of [undefined, 'postgres://', new pg.Client(), drizzle(pool), ...lookalikes])
+    expect(() => joinable(client as object)).toThrow(
+      expect.objectContaining({ code: 'HKL_CLIENT_UNSUPPORTED' }),
+    )
+  await expect(new PrismaPg(pool).connect()).rejects.toThrow('joinable(new PrismaClient')
+})
