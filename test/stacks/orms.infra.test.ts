@@ -3,6 +3,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { installPacked, pinned, root, type Project } from '../support/packed.ts'
 import { applyOnce, describeInApp, describeInHandler, useScene } from './conformance.ts'
+import { describeJoinablePrisma, describeJoinableTypeOrm } from './joinable-orms.ts'
+import { expectEveryStatementInPlace, misplaced, runUntilKilled } from './shared-traffic.ts'
 import { describeTypeOrm } from './typeorm-cases.ts'
 
 const scene = useScene()
@@ -64,6 +66,18 @@ describe.each([
   })
 
   describeTypeOrm(scene, (name) => load(name))
+
+  describeJoinablePrisma(scene, load)
+  describeJoinableTypeOrm(scene, load)
+
+  it.each(['Prisma', 'TypeORM'])('keeps handlers and requests apart on joinable %s', (library) =>
+    expectEveryStatementInPlace(project, library),
+  )
+
+  it('would mix them up if only the pool of Prisma were joinable', async () => {
+    const { lines } = await runUntilKilled(project, 'the pool of Prisma')
+    expect(misplaced(lines)).not.toEqual([])
+  })
 
   it('type-checks without casts', async () => {
     const flags = '--noEmit --strict --skipLibCheck --module nodenext'.split(' ')

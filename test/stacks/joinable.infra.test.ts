@@ -1,0 +1,16 @@
+/** The libraries that take a joinable pool. `orms.infra.test.ts` has Prisma 6 and 7, and TypeORM. */
+import { afterAll, beforeAll, it } from 'vitest'
+import { installPacked, pinned, type Project } from '../support/packed.ts'
+import { expectEveryStatementInPlace } from './shared-traffic.ts'
+
+let project: Project
+beforeAll(async () => {
+  const packages = ['pg', 'drizzle-orm', 'kysely', 'knex'].map(pinned)
+  project = await installPacked([...packages, '@prisma/orm-postgres@8.0.1'])
+}, 300_000)
+afterAll(() => project?.remove())
+
+it.each(['pg', 'Drizzle', 'Kysely', 'Knex'])(
+  'keeps handlers and requests apart on a joinable pool in %s',
+  (library) => expectEveryStatementInPlace(project, library),
+)
