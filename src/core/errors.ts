@@ -25,6 +25,7 @@ export const errorCodes = {
   HKL_SCHEMA_NEWER: false,
   HKL_SCHEMA_BROKEN: false,
   HKL_SCHEMA_NAME: false,
+  HKL_SCHEMA_RESET_REFUSED: false,
   HKL_TRANSACTION_UNKNOWN: true,
   HKL_TRANSACTION_CONTROL: false,
   HKL_CLIENT_UNSUPPORTED: false,

@@ -22,7 +22,7 @@ export const findingWording: Readonly<Record<FindingKind | 'unknown_price', Find
   foreign_account: { action: 'Have a developer check which account was paid.' },
   payment_held: {
     action:
-      'Plan a repair to refund the payment or to accept it, or correct the order in your app.',
+      'Plan a repair to refund the payment or to accept it, or correct the order in your app. If a reset of your test tables has reused an order id, run hookledger reset.',
   },
   request_failed: {
     action:

@@ -205,7 +205,7 @@ async function fixEnvironment(db: Database, environment: Environment): Promise<v
   if (fixed === environment) return
   throw new HookledgerError(
     'HKL_CONFIG_ENVIRONMENT',
-    `${describeSchema(db)} holds the ${fixed} environment, but the configuration specifies ${environment}: correct the environment option, the API key or HOOKLEDGER_ENVIRONMENT, or use another schema (HOOKLEDGER_SCHEMA) for it`,
+    `${describeSchema(db)} holds the ${fixed} environment, but the configuration specifies ${environment}: correct the environment option, the API key or HOOKLEDGER_ENVIRONMENT, or use another schema (HOOKLEDGER_SCHEMA) for it${fixed === 'test' ? ', or discard the test data with "hookledger reset --drop"' : ''}`,
   )
 }
 

@@ -1,0 +1,62 @@
+/** `hookledger reset`: empties a test schema, or drops it so that the next migration can make it live. */
+import { createInterface } from 'node:readline/promises'
+import type { CommandDef } from 'citty'
+import { describeSchema } from '../../postgres/schema-name.ts'
+import { dropTestSchema, requireDisposable } from '../../postgres/schema/drop-test-schema.ts'
+import { migrate } from '../../postgres/schema/migrate.ts'
+import { makeRoles, rolesExist } from '../../postgres/schema/roles.ts'
+import { command, usageError } from '../command.ts'
+import type { ExitCode } from '../exit-codes.ts'
+import { openProject, withConnection } from '../project.ts'
+
+/** The command. */
+export const resetCommand: CommandDef = command(
+  { name: 'reset', description: 'Delete everything in a test schema; your own tables stay' },
+  {
+    drop: {
+      type: 'boolean',
+      description: 'Drop the schema, so that it can become live (default: recreate it for tests)',
+    },
+    confirm: {
+      type: 'string',
+      description: "Confirm with the schema's name (default: ask)",
+      valueHint: 'SCHEMA',
+    },
+  },
+  async ({ args, out, world }) => {
+    const project = await openProject(world, args.config)
+    const { environment, limits } = project.parts.config
+    const dropped = args.drop === true
+    return withConnection(world, project, async (db): Promise<ExitCode> => {
+      await requireDisposable(db)
+      if (environment === 'live' && !dropped)
+        throw usageError('the configuration is live, so it cannot use a test schema: add --drop')
+      const warning = `reset deletes every event, order and credit in ${describeSchema(db)}`
+      const canAsk = world.stderr.isTTY === true && process.stdin.isTTY
+      const answer = args.confirm ?? (canAsk && (await ask(`${warning}.\nType its name: `)))
+      if (answer !== db.schemaName)
+        throw usageError(`nothing was changed; ${warning}, so add --confirm ${db.schemaName}`)
+      const hadRoles = await rolesExist(db)
+      await dropTestSchema(db)
+      if (!dropped) {
+        await migrate(db, { environment, partitionsAheadDays: limits.partitionsAheadDays })
+        if (hadRoles) await makeRoles(db)
+      }
+      const next = `run "hookledger migrate${hadRoles ? ' --roles' : ''}" to create it again`
+      out.result(
+        { schema: db.schemaName, dropped },
+        () => `${describeSchema(db)} is ${dropped ? `dropped: ${next}` : 'empty'}`,
+      )
+      out.note('restart every process that used it, and repeat any grants of your own on it')
+      return 0
+    })
+  },
+)
+
+async function ask(question: string): Promise<string> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')))
+  const answer = await Promise.race([terminal.question(question).catch(() => ''), closed])
+  terminal.close()
+  return answer.trim()
+}

@@ -1,0 +1,71 @@
+/** Drops a schema that holds only Hookledger's test data. The checks and the drop are one transaction. */
+import { HookledgerError } from '../../core/errors.ts'
+import type { Database, Executor } from '../executor.ts'
+import { retryOnLocks } from '../lock-retry.ts'
+import { describeSchema } from '../schema-name.ts'
+import { installation } from './migrate.ts'
+import { migrations } from './migrations.generated.ts'
+
+/** @throws HookledgerError HKL_SCHEMA_RESET_REFUSED if dropping it would lose anything but test data */
+export async function requireDisposable(
+  db: Database,
+  tx: Pick<Executor, 'query'> = db,
+): Promise<void> {
+  const refuse = (why: string): never => {
+    throw new HookledgerError(
+      'HKL_SCHEMA_RESET_REFUSED',
+      `nothing was changed, because ${describeSchema(db)} ${why}`,
+    )
+  }
+  const s = db.schema
+  const { environment } = await installation({ ...db, query: (each) => tx.query(each) })
+  if (environment !== 'test') refuse('is live: only a test schema can be reset')
+  const [live] = await tx.query<{ day: string | null }>({
+    text: `select min(least(e.occurred_at, e.received_at) at time zone 'UTC')::date::text as day
+      from ${s}inbox_events e join ${s}sources n using (source_id) where n.environment = 'live'`,
+  })
+  if (live?.day != null)
+    refuse(
+      `holds live events: migrate another HOOKLEDGER_SCHEMA as live, and serve those customers with "hookledger reconcile --from ${live.day}"`,
+    )
+  if (db.schemaName === 'public') refuse('belongs to the whole database: use a new database')
+  const others = await otherObjects(tx, s.slice(0, -1))
+  if (others.length > 0)
+    refuse(
+      `would take objects of yours with it: move or drop ${others.slice(0, 5).join(', ')}${others.length > 5 ? ' and others' : ''} first, or use another HOOKLEDGER_SCHEMA`,
+    )
+}
+
+export async function dropTestSchema(db: Database): Promise<void> {
+  await retryOnLocks(() =>
+    db.transaction(
+      async (tx) => {
+        // No live event can be stored between the check and the drop.
+        await tx.query({ text: `lock table ${db.schema}inbox_events` })
+        await requireDisposable(db, tx)
+        await tx.query({ text: `drop schema ${db.schema.slice(0, -1)} cascade` })
+      },
+      { setup: `set local lock_timeout = '500ms'` },
+    ),
+  )
+}
+
+/** What `cascade` would also drop: objects in the schema that no migration names, and outside ones that depend on it. */
+async function otherObjects(tx: Pick<Executor, 'query'>, schema: string): Promise<string[]> {
+  const ours = migrations.flatMap(({ sql }) => sql.match(/(?<=\/\* schema \*\/)\w+/g) ?? [])
+  const rows = await tx.query<{ name: string }>({
+    text: `select distinct pg_describe_object(d.classid, d.objid, d.objsubid) as name
+      from pg_depend d, pg_identify_object(d.classid, d.objid, 0) o, pg_identify_object_as_address(d.classid, d.objid, 0) a
+      where d.deptype = 'n' and case when d.refclassid = 'pg_namespace'::regclass
+        then d.refobjid = $1::regnamespace and coalesce(o.name, a.object_names[2], '') <> all ($2::text[])
+          -- A partition or a column's sequence belongs to its table.
+          and not exists (select from pg_depend x where (x.classid, x.objid) = (d.classid, d.objid)
+            and x.refobjid <> d.objid and x.deptype in ('a', 'i')
+            and (pg_identify_object(x.refclassid, x.refobjid, 0)).schema = o.schema)
+        else (pg_identify_object(d.refclassid, d.refobjid, 0)).schema = $1::regnamespace::text
+          and coalesce(o.schema, quote_ident(a.object_names[1])) <> $1::regnamespace::text end
+      order by 1`,
+    values: [schema, ['migrations', ...new Set(ours)]],
+  })
+  return rows.map(({ name }) => name)
+}

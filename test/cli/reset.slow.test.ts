@@ -1,0 +1,65 @@
+import { join } from 'node:path'
+import { createHookledger, stripe } from 'hookledger'
+import { invoicePaid, stripeDelivery } from 'hookledger/testing'
+import { expect, it, onTestFinished } from 'vitest'
+import { createHookledgerDatabase } from '../support/hookledger-database.ts'
+import { run } from './memory-world.ts'
+
+const config = join(import.meta.dirname, '../../examples/shop/hookledger.config.ts')
+const secret = 'whsec_0123456789abcdef'
+const confirm = ['--confirm', 'hookledger']
+
+async function open(livemode = false) {
+  const database = await createHookledgerDatabase()
+  onTestFinished(() => database.drop())
+  const pool = database.pool()
+  const sources = { stripe: stripe({ signingSecrets: [secret] }) }
+  const app = createHookledger({ database: pool, sources })
+  await app.ingest(stripeDelivery({ ...invoicePaid({ id: 'in_1' }), livemode }, { secret }))
+  await app.stop()
+  const variables = { DATABASE_URL: database.url }
+  return {
+    pool,
+    reset: (...line) => run(['reset', ...line, '--config', config], { variables }),
+    events: async () => (await pool.query('select from hookledger.inbox_events')).rowCount,
+  }
+}
+
+it('empties a test schema once that is confirmed, and drops it so that it can become live', async () => {
+  const { pool, reset, events } = await open()
+  await pool.query('create table public.mine as select 1')
+  for (const line of [[], ['--confirm', 'yes']])
+    expect((await reset(...line)).stderr).toContain('add --confirm hookledger')
+  expect(await events()).toBe(1)
+  expect((await reset(...confirm)).stdout).toContain('is empty')
+  expect(await events()).toBe(0)
+  expect((await reset('--drop', ...confirm)).stdout).toContain('is dropped')
+  expect((await reset(...confirm)).stderr).toContain('HKL_SCHEMA_MISSING')
+  const sources = { stripe: stripe({ signingSecrets: [secret] }) }
+  await createHookledger({ database: pool, environment: 'live', sources }).migrate()
+  expect((await reset('--drop', ...confirm)).stderr).toContain('is live')
+  expect((await pool.query('table public.mine')).rowCount).toBe(1)
+})
+
+it('keeps a test schema that holds a live event', async () => {
+  const { reset, events } = await open(true)
+  expect((await reset(...confirm)).stderr).toMatch(/holds live events.*reconcile --from \d{4}-/)
+  expect(await events()).toBe(1)
+})
+
+it("drops none of the app's objects", async () => {
+  const { pool, reset, events } = await open()
+  for (const [name, definition] of [
+    ['table hookledger.mine', '(id serial)'],
+    ['sequence hookledger.mine', ''],
+    ['function hookledger.mine()', 'returns int return 1'],
+    ['view public.mine', 'as table hookledger.webhook_inbox'],
+    ['table public.mine', '(id text references hookledger.orders)'],
+    ['table public.mine', '(); create policy p on mine using (exists (table hookledger.orders))'],
+  ]) {
+    await pool.query(`create ${name} ${definition}`)
+    expect((await reset(...confirm)).stderr).toMatch(/move or drop [^,]*mine[^,]* first/)
+    await pool.query(`drop ${name}`)
+  }
+  expect(await events()).toBe(1)
+})
