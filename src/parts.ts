@@ -55,6 +55,8 @@ export class HookledgerParts {
   readonly signals: Signals = createSignals()
   /** Whether this is `hookledger dev`, or a command that uses its database. */
   isDev: boolean = false
+  /** Once this is true, a test can no longer replace them. */
+  hasUsedDestinations: boolean = false
   readonly #options: HookledgerOptions
   #config: ResolvedConfig | undefined
   #connected: Connected | undefined
@@ -155,6 +157,7 @@ export class HookledgerParts {
 
   /** The destinations of the configuration and of its features. */
   async destinations(): Promise<Destinations> {
+    this.hasUsedDestinations = true
     const added = (await this.features('configured')).flatMap((each) => [
       ...(each.destinations?.() ?? []),
     ])

@@ -27,7 +27,8 @@ export const hookledger = createHookledger({
     },
     async changed({ db, order, restoring }) {
       const set = 'update public.shop_order set status = $2 where id = $1'
-      if (order.fulfilled && order.kept.amount === 0n) await db.query(set, [order.id, 'refunded'])
+      if (order.fulfilled && (order.state === 'refunded' || order.state === 'lost'))
+        await db.query(set, [order.id, 'refunded'])
       else if (restoring)
         await db.query(set, [order.id, order.state === 'paid' ? 'paid' : 'pending'])
     },

@@ -20,6 +20,12 @@ for (const stream of [process.stdout, process.stderr]) {
   })
 }
 
+// Node advises "type": "module" when it loads the configuration, which would break a CommonJS app.
+for (const print of process.listeners('warning'))
+  process.off('warning', print).on('warning', (warning: NodeJS.ErrnoException) => {
+    if (warning.code !== 'MODULE_TYPELESS_PACKAGE_JSON') print(warning)
+  })
+
 const exitCode =
   faultsAreWrong() ??
   (await runCli(process.argv.slice(2), {

@@ -35,6 +35,8 @@ export interface ConsoleOptions {
   readonly signIn?: SignIn | undefined
   /** The app's own word on who asks; in the place of `signIn`. */
   readonly authorize?: Authorize | undefined
+  /** In place of `authorize`: a route of your app that gets the visitor's cookies, and responds with `{ actor, roles }`. */
+  readonly authorizeUrl?: string | undefined
   /** The origin under which people reach it, where a proxy stands before it: `https://ops.example.com`. */
   readonly publicUrl?: string | undefined
   /** A session ends so many minutes after it was last used. Default 60. */
@@ -65,13 +67,24 @@ export function saysWhoMayEnter({ authorize, signIn }: ResolvedConsoleOptions): 
   return authorize !== null || signIn !== null
 }
 
-const known = ['signIn', 'authorize', 'publicUrl', 'idleMinutes', 'sessionHours', 'approval']
+const known = [
+  'signIn',
+  'authorize',
+  'authorizeUrl',
+  'publicUrl',
+  'idleMinutes',
+  'sessionHours',
+  'approval',
+]
 
 /** @throws HookledgerError HKL_CONFIG_INVALID or HKL_CONFIG_UNKNOWN_NAME, one line that names the culprit */
 export function resolveConsoleOptions(given: ConsoleOptions = {}): ResolvedConsoleOptions {
   onlyKnown(given, known, 'console')
   onlyKnown(given.approval ?? {}, ['bulkFrom'], 'console.approval')
-  const { signIn = null, authorize = null, idleMinutes = 60, sessionHours = 12 } = given
+  const { signIn = null, authorizeUrl, idleMinutes = 60, sessionHours = 12 } = given
+  if (authorizeUrl !== undefined && (given.authorize ?? signIn) !== null)
+    throw invalid('authorizeUrl cannot be combined with signIn or authorize: set only one')
+  const authorize = authorizeUrl === undefined ? (given.authorize ?? null) : askApp(authorizeUrl)
   if (signIn !== null && signIn.kind !== 'oidc') throw invalid('signIn must be made by oidc({ … })')
   if (authorize !== null && typeof authorize !== 'function')
     throw invalid('authorize must be a function: (request) => ({ actor, roles }) or null')
@@ -90,6 +103,20 @@ export function resolveConsoleOptions(given: ConsoleOptions = {}): ResolvedConso
     sessionMs: sessionHours * 3_600_000,
     approval: Object.freeze({ bulkFrom }),
   })
+}
+
+function askApp(url: string): Authorize {
+  if (!/^https?:\/\//.test(url) || !URL.canParse(url))
+    throw invalid('authorizeUrl must be a URL such as https://shop.example/staff')
+  return async (request) => {
+    const cookie = request.headers.get('cookie')
+    if (!cookie) return null
+    // A redirect leads to a sign-in page, which must not receive the cookies.
+    const signal = AbortSignal.timeout(5000)
+    const response = await fetch(url, { headers: { cookie }, redirect: 'manual', signal })
+    const body = await response.text()
+    return response.status === 200 ? (JSON.parse(body) as Identity | null) : null
+  }
 }
 
 function originOf(text: string): string {

@@ -241,15 +241,15 @@ describe('hookledger migrate, doctor and prune', () => {
         expect(text).toContain(`schema hookledger in database ${empty.name} at ${host}`)
         expect(text).not.toContain(password || 'postgres://')
       }
-      expect(again.stderr).toContain('guarantee P9')
+      expect(again.stderr).not.toContain('P9')
       await using dev = fakeDev(empty.url)
       const beside = await run(['migrate', '--config', config], { variables: dev.variables })
       expect(beside.stderr).toContain('the database of the running "hookledger dev"')
-      expect(beside.stderr).not.toContain('P9')
       expect((await on('migrate', '--environment', 'live')).code).toBe(2)
       expect((await on('prune')).code).toBe(0)
       const doctor = await on('doctor')
       expect(doctor.stdout).toContain('no problems found')
+      expect(doctor.stdout).toContain('guarantee P9')
       expect(doctor.stdout).toMatch(
         /event types[^]+ {2}refund\.failed[^]+read permission[^]+ {2}Subscriptions/,
       )

@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path'
 import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { configFile } from '../../src/cli/commands/init-files.ts'
 import { writeExamples, type ExampleProject } from './example-project.ts'
 import { blocks, pages, root } from './pages.ts'
 
@@ -46,7 +47,13 @@ function compile(): Map<string, string[]> {
     const text = host.readFile(name)
     return text === undefined ? undefined : ts.createSourceFile(name, text, target)
   }
-  const program = ts.createProgram([...files.keys()], { ...options, paths, noEmit: true }, host)
+  // A new Next.js app has this target, which has no bigint literals.
+  const target = ts.ScriptTarget.ES2017
+  const program = ts.createProgram(
+    [...files.keys()],
+    { ...options, paths, target, noEmit: true },
+    host,
+  )
   const problems = new Map<string, string[]>()
   for (const [name, block] of files) {
     const found = ts.getPreEmitDiagnostics(program, program.getSourceFile(name)).map((each) => {
@@ -92,4 +99,13 @@ it('sets the environment in every configuration file, because the first migratio
   // Without a key, such a guess makes production a test schema. `environment: 'auto'` makes migrate ask.
   const guessing = examples.filter(({ text }) => /environment: .*\? 'live' : 'test'/.test(text))
   expect(guessing.map(({ page }) => page)).toEqual([])
+})
+
+it('prints the same changed hook for rows as init writes', () => {
+  const hookIn = (text) =>
+    /^( +)async changed\(.*\n +const set = 'update public.orders [^]*?^\1\}/m
+      .exec(text)?.[0]
+      .replace(/^ +/gm, '') ?? []
+  const printed = new Set(examples.flatMap(({ text }) => hookIn(text)))
+  expect([...printed]).toEqual([hookIn(configFile({}, false, 'orders'))])
 })

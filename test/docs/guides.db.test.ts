@@ -10,6 +10,7 @@ import { createHookledger, stripe, type Hookledger, type HookledgerOptions } fro
 import {
   invoicePaid,
   paymentIntentSucceeded,
+  recordOperations,
   refundCreated,
   simulateStripe,
 } from 'hookledger/testing'
@@ -118,6 +119,9 @@ it.each([
   await (await load('hookledger.config.ts')).setup(database.pool())
   await load(file)
   expect(await stored()).toBe(events)
+  const { hookledger } = await load('hookledger.config.ts')
+  if (way === 'orders') expect(() => recordOperations(hookledger)).toThrow('already in use')
+  expect(() => recordOperations(configured({ environment: 'live' }))).toThrow('real operations')
 })
 
 describe('docs/guides/frameworks.md', () => {

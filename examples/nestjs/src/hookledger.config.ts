@@ -29,9 +29,10 @@ export const hookledger = createHookledger({
     async fulfill({ db, order }) {
       if (!(await app.get(OrdersService).fulfill(managerOn(db), order.id))) throw hold('sold out')
     },
-    async changed({ db, order: { id, state, fulfilled, kept }, restoring }) {
+    async changed({ db, order: { id, state, fulfilled }, restoring }) {
       const orders = app.get(OrdersService)
-      if (fulfilled && kept.amount === 0n) await orders.setStatus(managerOn(db), id, 'refunded')
+      if (fulfilled && (state === 'refunded' || state === 'lost'))
+        await orders.setStatus(managerOn(db), id, 'refunded')
       else if (restoring)
         await orders.setStatus(managerOn(db), id, state === 'paid' ? 'paid' : 'pending')
     },

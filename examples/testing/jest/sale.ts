@@ -17,7 +17,7 @@ export const sale = defineWorkflow('sale', {
   sources: ['stripe'],
   initial: 'pending',
   opens: 'event',
-  accepts: ({ paid }) => paid.currency === 'USD' && paid.amount >= 4900n,
+  accepts: ({ paid }) => paid.currency === 'USD' && paid.amount >= 4900,
   states: { pending: {}, paid: { entitles: true }, refunded: {} },
   transitions: { pending: ['paid'], paid: ['refunded'] },
   effects: { license: {}, refund: {} },

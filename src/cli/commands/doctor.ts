@@ -42,6 +42,8 @@ interface DoctorReport {
   /** What is wrong with the endpoints for connected accounts. */
   readonly connect: readonly string[]
   readonly sources: readonly SourceNeeds[]
+  /** The kinds of the open findings of high severity. They do not change the exit code. */
+  readonly open_findings: readonly string[]
 }
 
 /** The command. */
@@ -81,6 +83,7 @@ export const doctorCommand: CommandDef = command(
         catalogue,
         orders,
         connect: endpoints,
+        open_findings: await asked(db, () => seriousFindings(db)),
         sources: sourceNeeds(project.parts.config),
         roles: [
           ...(await adviseRoles(db)),
@@ -107,6 +110,13 @@ async function ignoredLiveEvents(db: Database): Promise<Diagnosis[]> {
       where kind = 'environment_differs' and state = 'open' order by first_seen_at limit 1`,
   })
   return rows.map(({ fix }) => ({ code: 'HKL_CONFIG_ENVIRONMENT', message: fix }))
+}
+
+async function seriousFindings(db: Database): Promise<string[]> {
+  const rows = await db.query<{ kind: string }>({
+    text: `select distinct kind from ${db.schema}findings where state = 'open' and severity = 'high' order by 1`,
+  })
+  return rows.map(({ kind }) => kind)
 }
 
 async function rowProblems(db: Database, { parts }: Project): Promise<string[]> {
@@ -151,8 +161,14 @@ function doctorText(report: DoctorReport, style: Style): string {
     ...report.connect,
   ].map((line) => `${style.warning('look at')} ${line}`)
   const fence = report.fence.map((line) => `${style.bad('breaks P1')} ${line}`)
+  const kinds = report.open_findings.join(', ')
+  const passed = kinds
+    ? style.warning(
+        `these checks pass, but findings are open (${kinds}): run "hookledger findings list"`,
+      )
+    : style.good('no problems found')
   const verdict = report.healthy
-    ? style.good('no problems found')
+    ? passed
     : style.bad(plural(open.length + fence.length + destinations.length, 'finding'))
   return [
     ...report.sources.flatMap(needsText),

@@ -13,7 +13,6 @@ import {
   schemaEnvironment,
   schemaVersion,
 } from '../../postgres/schema/migrate.ts'
-import { adviseRoles } from '../../postgres/schema/role-advice.ts'
 import { makeRoles, renewRights, rolesExist, rolesSql } from '../../postgres/schema/roles.ts'
 import { describeSchema } from '../../postgres/schema-name.ts'
 import { command, usageError } from '../command.ts'
@@ -120,7 +119,7 @@ async function run(
   )
   if (isNew && environment === 'test')
     out.note(
-      'this is permanently a test schema, which ignores live events: production needs another',
+      'this is permanently a test schema, which ignores live events: production needs another, or "hookledger reset --drop" first',
     )
   if (separate)
     out.note(
@@ -132,9 +131,6 @@ async function run(
     out.note(
       'this is the database of the running "hookledger dev": set DATABASE_URL for another one',
     )
-  // Separate roles protect production payloads, and development has none.
-  if (dev === null || (typeof database === 'string' && database !== dev.databaseUrl))
-    for (const advice of await adviseRoles(db)) out.note(advice)
   return 0
 }
 

@@ -59,7 +59,8 @@ export class DrillProcess {
   readonly exited: Promise<string>
   #isGone = false
   #waiting:
-    { take(report: ChildReport): void; gone(how: string): void; stopped(): void } | undefined
+    | { take(report: ChildReport): void; gone(how: string): void; stopped(): void }
+    | undefined
   #fault: FaultAction | null = null
   #refused: string[] = []
   /** The role that it has, or had last. */
@@ -93,7 +94,12 @@ export class DrillProcess {
         resolve(how)
       }),
     )
-    this.ready = this.#expect(null, 'ready', readyMs).then(() => {})
+    const loadMs = Number(program.env['HOOKLEDGER_DRILL_LOAD_SECONDS']) * 1000
+    this.ready = this.#expect(
+      null,
+      'ready',
+      loadMs > 0 ? Math.min(loadMs, 86_400_000) : readyMs,
+    ).then(() => {})
     this.ready.catch(() => {})
     this.#child.on('message', (report: ChildReport) => this.#receive(report))
   }
@@ -190,7 +196,11 @@ export class DrillProcess {
       if (this.#isGone) return reject(new ChildGone('is gone'))
       const timer = setTimeout(() => {
         this.#waiting = undefined
-        reject(new ChildGone(`did not respond within ${withinMs / 1000} s`))
+        const how =
+          kind === 'ready'
+            ? `was still loading the configuration after ${withinMs / 1000} s: check what its imports wait for, or set HOOKLEDGER_DRILL_LOAD_SECONDS to wait longer`
+            : `did not respond within ${withinMs / 1000} s`
+        reject(new ChildGone(how))
       }, withinMs)
       const finish = (): void => {
         clearTimeout(timer)

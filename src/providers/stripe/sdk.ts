@@ -50,7 +50,7 @@ function load(): Loaded {
   if (Number.parseInt(sdk.PACKAGE_VERSION) < oldestMajor) {
     return {
       isTooOld: true,
-      problem: `stripe ${sdk.PACKAGE_VERSION} is installed, but ${oldestMajor} or newer is required to call Stripe's API: npm install stripe@latest, or leave out apiKey to only receive webhooks`,
+      problem: `stripe ${sdk.PACKAGE_VERSION} is installed, but ${oldestMajor} or newer is required to call Stripe's API: npm install stripe@${oldestMajor} (which keeps the invoice fields that older code reads) or a newer one, or leave out apiKey to only receive webhooks`,
     }
   }
   // Older releases expose their API version only on a client.

@@ -15,27 +15,29 @@ import type { OrderRecord } from '../types.ts'
 /** The tables; findings only where there are any. */
 export function OrderRows({ record }: { record: OrderRecord }): ReactNode {
   return (
-    <div className="columns">
-      <Rows
-        title="Payments"
-        none={
-          /^billing-.+-subscription$/.test(record.order?.workflow ?? '')
-            ? 'Each payment is a sale of its own. The customer’s page lists them.'
-            : 'Nothing was paid.'
-        }
-        columns={paymentColumns(returned[record.order?.state ?? ''])}
-        rows={record.payments}
-        keyOf={({ payment_id: id }) => id}
-      />
-      <Rows
-        title="Entitlements"
-        none="None."
-        columns={entitlementColumns}
-        rows={record.entitlements}
-        keyOf={({ subject, entitlement }) => `${subject} ${entitlement}`}
-        linkOf={({ subject }) => linkTo('subject', { subject })}
-      />
-      <Effects effects={record.effects} none="Nothing was fulfilled." />
+    <>
+      <div className="columns">
+        <Rows
+          title="Payments"
+          none={
+            /^billing-.+-subscription$/.test(record.order?.workflow ?? '')
+              ? 'Each payment is a sale of its own. The customer’s page lists them.'
+              : 'Nothing was paid.'
+          }
+          columns={paymentColumns(returned[record.order?.state ?? ''])}
+          rows={record.payments}
+          keyOf={({ payment_id: id }) => id}
+        />
+        <Rows
+          title="Entitlements"
+          none="None."
+          columns={entitlementColumns}
+          rows={record.entitlements}
+          keyOf={({ subject, entitlement }) => `${subject} ${entitlement}`}
+          linkOf={({ subject }) => linkTo('subject', { subject })}
+        />
+        <Effects effects={record.effects} none="Nothing was fulfilled." />
+      </div>
       <Operations operations={record.operations} none="Nothing was sent." />
       {record.findings.length > 0 && (
         <Rows
@@ -46,7 +48,7 @@ export function OrderRows({ record }: { record: OrderRecord }): ReactNode {
           linkOf={({ finding_id }) => linkTo('finding', { finding_id })}
         />
       )}
-    </div>
+    </>
   )
 }
 
