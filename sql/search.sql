@@ -241,3 +241,34 @@ begin
     or exists (select from /* schema */inbox_events e where e.event_key > done and (e.received_at < now() - interval '15 minutes'
       or not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0)));
 end $$;
+
+-- The items and the buyer's email address of an order's sale. Like subject_address, it returns no other part of a body
+-- and stores nothing. An order whose hook fails has no decision yet, so its waiting events count too.
+create or replace function /* schema */order_sale(asked text) returns jsonb
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  content text;
+  sale jsonb;
+begin
+  for content in
+    select /* schema */readable_text(coalesce(
+      (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
+      (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)))
+    from /* schema */inbox_events e
+    where e.event_type = 'hookledger.sale' and e.via <> 'webhook' and e.event_key = any (array(
+      select d.event_key from /* schema */ledger_decisions d where d.order_id = asked
+      union all select y.event_key from /* schema */inbox_delayed y where y.order_id = asked
+      union all select x.event_key from /* schema */inbox_dead x where x.order_id = asked))
+    order by e.event_key
+  loop
+    begin
+      sale := content::jsonb -> 'sale';
+    exception when data_exception or program_limit_exceeded then
+      continue;
+    end;
+    continue when sale is null;
+    return jsonb_build_object('email', sale #> '{buyer,email}', 'items', sale -> 'items');
+  end loop;
+  return null;
+end $$;

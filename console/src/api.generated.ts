@@ -2229,11 +2229,20 @@ interface Responses {
           total: string
           installments: boolean
           number?: string
+          description?: string
           due?: string
           account?: string
         } | null
         row_error: string | null
         problems: string[]
+        sale?: {
+          email: string | null
+          items: {
+            description: string
+            quantity: number
+            total: string
+          }[]
+        }
         requests: {
           key: string
           kind: 'refund' | 'capture' | 'cancel'

@@ -2,6 +2,8 @@ import { join } from 'node:path'
 import { createHookledger, stripe } from 'hookledger'
 import { invoicePaid, stripeDelivery } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
+import { createDatabase } from '../../src/postgres/connection/pool.ts'
+import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { run } from './memory-world.ts'
 
@@ -35,8 +37,7 @@ it('empties a test schema once that is confirmed, and drops it so that it can be
   expect(await events()).toBe(0)
   expect((await reset('--drop', ...confirm)).stdout).toContain('is dropped')
   expect((await reset(...confirm)).stderr).toContain('HKL_SCHEMA_MISSING')
-  const sources = { stripe: stripe({ signingSecrets: [secret] }) }
-  await createHookledger({ database: pool, environment: 'live', sources }).migrate()
+  await migrate(createDatabase(pool, 'hookledger'), { environment: 'live' })
   expect((await reset('--drop', ...confirm)).stderr).toContain('is live')
   expect((await pool.query('table public.mine')).rowCount).toBe(1)
 })

@@ -34,7 +34,11 @@ const columns: readonly Column<Order>[] = [
   {
     head: 'State',
     cell: (order) => (
-      <StateBadge quiet state={order.state} tone={order.entitles ? 'good' : 'calm'} />
+      <StateBadge
+        quiet
+        state={order.state}
+        tone={order.state === 'failing' ? 'bad' : order.entitles ? 'good' : 'calm'}
+      />
     ),
   },
   { head: 'Product', cell: (order) => visibleText(order.product ?? order.workflow) },

@@ -193,6 +193,11 @@ function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): strin
       : `${kept} is kept, and fulfill has ${fulfilled ? '' : 'not '}run`,
     ...own.problems.map((problem) => style.bad(problem)),
     ...(row?.number === undefined ? [] : [`its number is ${row.number}`]),
+    ...(row?.description === undefined ? [] : [`it is for ${row.description}`]),
+    ...(own.sale?.email ? [`the buyer is ${own.sale.email}`] : []),
+    ...(own.sale?.items ?? []).map(
+      (item) => `sold ${item.quantity} × ${item.description} for ${item.total}`,
+    ),
     ...(row?.account === undefined ? [] : [`only the account ${row.account} may pay it`]),
     ...(authorized === undefined ? [] : [`${authorized} is authorized`]),
     ...(row?.due === undefined ? [] : [`${row.due} is due`]),

@@ -136,11 +136,12 @@ export class Steps {
     const verdict = judgeEventFailure(error, row.attempts, this.#ctx.limits)
     if (verdict.dead) {
       const dead = deadOutcome(event, decisionId, verdict.reason)
-      this.settle(row, { ...dead, evidence }, verdict.poison)
-    } else this.retried.push({ row, delayMs: verdict.delayMs, error: verdict.error })
+      this.settle(row, { ...dead, evidence }, verdict.poison, outcome)
+    } else
+      this.retried.push({ row, delayMs: verdict.delayMs, error: verdict.error, undone: outcome })
   }
 
-  settle(row: ClaimedRow, outcome: Outcome, poison = false): void {
-    this.settled.push({ row, outcome: linkedOutcome(outcome), waits: [], poison })
+  settle(row: ClaimedRow, outcome: Outcome, poison = false, undone?: Outcome): void {
+    this.settled.push({ row, outcome: linkedOutcome(outcome), waits: [], poison, undone })
   }
 }

@@ -40,6 +40,8 @@ export interface Settled {
   readonly companion?: Companion
   /** It is dead, and a redelivery would fail in the same way. */
   readonly poison?: boolean
+  /** For a dead event: the decision that its function's failure has undone. */
+  readonly undone?: Outcome | undefined
   /** The span that decided it, if tracing is on. */
   readonly trace?: TraceContext | null
 }
@@ -51,6 +53,8 @@ export interface Retried {
   readonly error: string
   /** Nothing failed, so no attempt is counted. */
   readonly isWait?: true
+  /** The decision that its function's failure has undone. */
+  readonly undone?: Outcome | undefined
 }
 
 /** An event that leaves the batch until a fetch from its provider has finished. */

@@ -4,6 +4,7 @@ import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { ownerSql } from '../ledger/export.ts'
+import { failedOrderSql } from '../orders/failing.ts'
 import { distinct, ordersOf, type Subject } from '../explain/find-subject.ts'
 import { similarSubject } from '../../app/subjects/suggestions.ts'
 
@@ -103,7 +104,8 @@ export function ownersOf(
       select null::bigint as event_key, unnest($2::text[]) collate "C" as order_id
       union all select k, coalesce(
         (select order_id from ${s}ledger_decisions where event_key = k and final),
-        (select order_id from (select * from ${s}ledger_decisions where event_key = k and not final offset 0) d order by decision_id desc limit 1))
+        (select order_id from (select * from ${s}ledger_decisions where event_key = k and not final offset 0) d order by decision_id desc limit 1),
+        ${failedOrderSql(s, 'k')})
       from unnest($1::bigint[]) k offset 0) t`,
     values: [eventKeys, orderIds],
   })

@@ -1,5 +1,6 @@
 /** One of the app's own orders: its present row, what is kept, and what is wrong. */
 import { z } from 'zod'
+import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
@@ -21,6 +22,8 @@ import { isBrokenQuery } from '../../orders/rules/rows.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
+import { readSales, saleView } from '../orders/bought.ts'
+import { failedEvents } from '../orders/failing.ts'
 import { requestsSide, requestsView } from '../orders/requests.ts'
 import { flag, text, type View } from '../shared/columns.ts'
 
@@ -38,6 +41,8 @@ export const appOrderView = z.strictObject({
       installments: flag,
       /** The order number that buyers quote, if `orders.columns` names it. */
       number: text.optional(),
+      /** What was ordered, if `orders.columns` names it. */
+      description: text.optional(),
       /** What is left to pay after a deposit, or after the total has grown. */
       due: text.optional(),
       /** The account that may pay it, with `orders.accounts`. */
@@ -48,6 +53,8 @@ export const appOrderView = z.strictObject({
   row_error: text.nullable(),
   /** Why a payment is held, and where the row and the ledger disagree. One sentence each. */
   problems: z.array(text),
+  /** Present while its payload is kept, for those who may see the buyer's address. */
+  sale: saleView.optional(),
   ...requestsView.shape,
 })
 export type AppOrderView = View<typeof appOrderView>
@@ -63,13 +70,33 @@ export async function readAppOrder(
   db: Database,
   orders: ResolvedOrders | null,
   id: string,
+  identity?: Identity,
 ): Promise<AppOrderView | undefined> {
   if (orders === null) return undefined
+  const isFailing = (await failedEvents(db, id)).length > 0
+  const view = await readRowAndLedger(db, orders, id, isFailing)
+  if (view === undefined) return undefined
+  const sale = (await readSales(db, [id], identity)).get(id)
+  const failure =
+    "Your fulfill or changed hook fails, so the buyer's payment or its latest change is not recorded. Fix the error of its event, and replay the event if it is dead."
+  return {
+    ...view,
+    ...(sale && { sale }),
+    problems: [...(isFailing ? [failure] : []), ...view.problems],
+  }
+}
+
+async function readRowAndLedger(
+  db: Database,
+  orders: ResolvedOrders,
+  id: string,
+  isFailing: boolean,
+): Promise<AppOrderView | undefined> {
   try {
     const [found] = await db.transaction((tx) => inspectOrders(db, tx, orders.rows, [id]), {
       setup: readOnlySetup,
     })
-    return found === undefined || (found.order ?? found.row) === undefined
+    return found === undefined || ((found.order ?? found.row) === undefined && !isFailing)
       ? undefined
       : { ...viewOf(found), ...requestsSide(orders, found.facts) }
   } catch (error) {
@@ -134,6 +161,7 @@ function viewOf({
     installments: row.installments,
     ...(row.account != null && { account: row.account }),
     ...(row.number !== null && { number: row.number }),
+    ...(row.description != null && { description: row.description }),
     ...(due > 0n && { due: formatMoney({ amount: due, currency: row.currency ?? '' }) }),
   }
   return { ...ledgerSide(id, facts), row: shown ?? null, row_error: null, problems }

@@ -1,6 +1,7 @@
 /** Everything that is recorded about one order, or about events that belong to no order. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { failedEvents } from '../orders/failing.ts'
 import { answersOf, answerView, gatheringEvents, looksOf, lookView } from '../events/looks.ts'
 import {
   findingsAbout,
@@ -67,7 +68,11 @@ export async function readRecord(
   const waiting =
     orderId === null
       ? []
-      : [...(await waitingEvents(db, orderId)), ...(await gatheringEvents(db, orderId))]
+      : [
+          ...(await waitingEvents(db, orderId)),
+          ...(await gatheringEvents(db, orderId)),
+          ...(await failedEvents(db, orderId)),
+        ]
   const operations = await operationsAbout(db, { orderId, ids: operationIds }, sequenced)
   const findings = await findingsAbout(db, { orderId, eventKeys, operationIds })
   const concerned = [...decisions, ...findings].flatMap((row) =>

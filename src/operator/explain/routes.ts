@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import { requireEvent, unknownEvent } from '../events/event-named.ts'
 import { findingView, requireFinding } from '../findings/findings.ts'
+import { describeOrders } from '../orders/bought.ts'
 import { causedBy, causedEvent } from '../outbox/operations.ts'
 import { describeOperation } from '../outbox/story.ts'
 import { operationDetail } from '../outbox/views.ts'
@@ -61,7 +62,7 @@ export const explainRoutes: readonly ApiRoute[] = [
         indexing: z.boolean().optional(),
       }),
     },
-    handle: async ({ db, parts }, { query: { q } }) => {
+    handle: async ({ db, parts, identity }, { query: { q } }) => {
       if (q.includes('\u0000'))
         throw new HookledgerError('HKL_API_INPUT_INVALID', 'q: no id contains NUL')
       const found = await search(db, q)
@@ -73,7 +74,14 @@ export const explainRoutes: readonly ApiRoute[] = [
       const numbered = (await numberedOrders(db, orders, q))
         .filter((id) => !items.some((hit) => hit.kind === 'order' && hit.id === id))
         .map((id) => row(id, `your table · by number ${q}`))
-      return { ...found, items: [...items, ...numbered] }
+      const hits = [...items, ...numbered]
+      const ids = hits.flatMap(({ kind, id }) => (kind === 'order' ? id : []))
+      const bought = await describeOrders(db, orders, ids, identity)
+      const described = hits.map((hit) => {
+        const { product, email } = (hit.kind === 'order' && bought.get(hit.id)) || {}
+        return { ...hit, where: [hit.where, product, email].filter(Boolean).join(' · ') }
+      })
+      return { ...found, items: described }
     },
   }),
   defineRoute({
@@ -82,9 +90,9 @@ export const explainRoutes: readonly ApiRoute[] = [
     permission: 'read',
     summary: 'Get an order with its timeline and ledger rows.',
     shape: { params: orderParams, answer: orderAnswer },
-    handle: async ({ db, parts }, { params: { order_id: id } }) => {
+    handle: async ({ db, parts, identity }, { params: { order_id: id } }) => {
       const found = await findOrder(db, id)
-      const own = await readAppOrder(db, parts.config.orders, id)
+      const own = await readAppOrder(db, parts.config.orders, id, identity)
       if (found === null && own === undefined) throw unknownOrder()
       const record = await readRecord(db, id, found?.event_keys ?? [], [], sequencedOf(parts))
       return {

@@ -1,8 +1,11 @@
 /** The lists of orders, decisions, effects and payments, newest first. */
 import { z } from 'zod'
+import { ordersWorkflowName } from '../../orders/rules/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { findCustomer } from '../customers/find-customer.ts'
+import { describeOrders } from '../orders/bought.ts'
+import { ordersWithFailing } from '../orders/failing.ts'
 import { digits, flag, json, text, time } from '../shared/columns.ts'
 import { flagFilter, period, textFilter } from '../shared/inputs.ts'
 import { defineList } from '../shared/list.ts'
@@ -12,7 +15,7 @@ import { planSql, soldSql } from './products.ts'
 import { orderView } from './views.ts'
 
 const listedOrder = orderView.omit({ provider_account: true, version: true, names: true }).extend({
-  /** The order's subject or that of its entitlements, after merges. */
+  /** The order's subject or that of its entitlements, after merges. Without one, the email address of its sale. */
   customer: text.nullable(),
   product: text.nullable(),
   /** A sale's total, or else the sum of the applied payments. A subscription's invoices are sales of their own. */
@@ -38,12 +41,13 @@ export const orderList = defineList({
     ...period,
   },
   item: listedOrder,
-  async page(db, filter) {
+  async page(db, filter, { config }, identity) {
     const s = db.schema
-    const ids = await matchingOrderIds(db, filter.customer, filter.text)
+    const table = config.orders === null ? `${s}orders` : await ordersWithFailing(db)
+    const ids = await matchingOrderIds(db, table, filter.customer, filter.text)
     const prefix = ids === undefined ? filter.text : undefined
-    return readPage(db, listedOrder, filter, {
-      table: `${s}orders`,
+    const page = await readPage(db, listedOrder, filter, {
+      table,
       keys: { opened_at: 'timestamptz', order_id: 'text' },
       descending: true,
       lookup: { 't.order_id = any (?::text[])': ids, 't.subject = ?': filter.subject },
@@ -64,6 +68,15 @@ export const orderList = defineList({
           union all select 2, sum(amount), currency from ${s}ledger_payments p where p.order_id = t.order_id and p.applied group by currency
           order by rank, currency limit 1) m on true`,
     })
+    const own = page.items.flatMap((each) =>
+      each.workflow === ordersWorkflowName ? each.order_id : [],
+    )
+    const bought = await describeOrders(db, config.orders, own, identity)
+    const items = page.items.map((each) => {
+      const { product = each.product, email = null } = bought.get(each.order_id) ?? {}
+      return { ...each, product, customer: each.customer ?? email }
+    })
+    return { ...page, items }
   },
 })
 
@@ -72,6 +85,7 @@ const mostIds = 5000
 
 async function matchingOrderIds(
   db: Database,
+  table: string,
   customer: string | undefined,
   prefix: string | undefined,
 ): Promise<string[] | undefined> {
@@ -83,7 +97,7 @@ async function matchingOrderIds(
   const rows = await db.transaction(
     (tx) =>
       tx.query<{ order_id: string }>({
-        text: `select order_id from ${db.schema}orders where order_id >= $1 and order_id < $2 order by order_id limit ${mostIds + 1}`,
+        text: `select order_id from ${table} t where order_id >= $1 and order_id < $2 order by order_id limit ${mostIds + 1}`,
         values: [prefix, pastPrefix(prefix)],
       }),
     { setup: keyedPlans },

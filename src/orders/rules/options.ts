@@ -7,7 +7,14 @@ import type { ProviderPayment } from './payments.ts'
 
 /** The state of one of your orders. It follows from the order's payments and its row. */
 export type OrderState =
-  'unpaid' | 'processing' | 'partly_paid' | 'held' | 'paid' | 'disputed' | 'refunded' | 'lost'
+  | 'unpaid'
+  | 'processing'
+  | 'partly_paid'
+  | 'held'
+  | 'paid'
+  | 'disputed'
+  | 'refunded'
+  | 'lost'
 
 /** One of your orders, as the ledger has it. */
 export interface OrderStatus {
@@ -33,7 +40,12 @@ export interface OrderHookInput {
 
 /** How far one payment has come. A captured payment stays `paid` after a refund. */
 export type OrderPaymentStatus =
-  'open' | 'processing' | 'authorized' | 'paid' | 'failed' | 'canceled'
+  | 'open'
+  | 'processing'
+  | 'authorized'
+  | 'paid'
+  | 'failed'
+  | 'canceled'
 
 /** One payment of an order, or an attempt at one. */
 export interface OrderPayment {
@@ -118,6 +130,8 @@ export interface OrdersOptions {
     | {
         /** The order number that buyers quote, for `explain` and search. */
         readonly number?: string | undefined
+        /** What was ordered, for `explain` and the console. Every viewer sees it. */
+        readonly description?: string | undefined
         /** A `timestamptz`, such as the row's creation. A payment made over a minute earlier is held. */
         readonly notBefore?: string | undefined
       }

@@ -15,6 +15,7 @@ export interface AppRow {
   readonly subject: string | null
   /** The order number that buyers quote. */
   readonly number: string | null
+  readonly description?: string | null
   /** No payment for this order is older. */
   readonly notBeforeMs: number | null
   /** With `accounts`: the account that it names, and the ids of the stored sources that may pay it. */
@@ -99,7 +100,7 @@ export class AppRows {
   /** @throws HookledgerError HKL_CONFIG_INVALID if the query lacks a column */
   async shape(sql: Sql): Promise<Shape> {
     if (this.#shape !== undefined && this.#isReadable) return this.#shape
-    const { number, notBefore } = this.#columns
+    const { number, description, notBefore } = this.#columns
     const nulls = `from (select) one left join ${this.from} on false`
     const [row = {}] = await sql.query({ text: `select r.* ${nulls}` })
     const missing = [
@@ -109,6 +110,7 @@ export class AppRows {
       'state',
       this.#payersSql && 'account',
       number,
+      description,
       notBefore,
     ].filter((column) => column !== undefined && !(column in row))
     if (missing.length > 0)
@@ -149,7 +151,7 @@ export class AppRows {
     const values = [await this.#usable(sql, given)]
     const from = `from ${this.from} where r.id = any ($1::${idType}[])`
     const optional = (column: string): string => (columns.includes(column) ? `r.${column}` : 'null')
-    const { number, notBefore } = this.#columns
+    const { number, description, notBefore } = this.#columns
     return {
       read: async () => {
         const rows = await this.#query<
@@ -161,6 +163,7 @@ export class AppRows {
               (r.state::text = 'paid' and (select ${idHashSql} = any (e.hashes) from ${this.#schema}earlier_paid_rows e
                 where e.bucket = ${idHashSql} & ${bucketMask})) is true as "wasPaidEarlier"
               ${this.#payersSql ? `, r.account::text as account, ${this.#payersSql} as payers` : ''}
+              ${description ? `, left(${named(description)}::text, 200) as description` : ''}
             ${from}`,
           values,
           repeated: true,

@@ -226,7 +226,7 @@ const worker: readonly Right[] = [
   ['update (order_id)', 'table', 'card_purchases'],
   ...usageReads,
   ...usageWrites,
-  ...execute('subject_address(text)'),
+  ...execute('subject_address(text)', 'order_sale(text)'),
   ['insert, delete, update (overdue, priority)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],
   [

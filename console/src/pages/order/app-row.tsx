@@ -12,6 +12,14 @@ export function AppRow({ of }: { of: NonNullable<OrderRecord['app_order']> }): R
       <Facts
         of={[
           ['Number', row?.number === undefined ? undefined : visibleText(row.number)],
+          ['Description', row?.description && visibleText(row.description)],
+          ['Buyer', of.sale?.email ? visibleText(of.sale.email) : undefined],
+          [
+            'Items',
+            of.sale?.items.map(({ quantity, description, total }, index) => (
+              <div key={index}>{`${quantity} × ${visibleText(description)}, ${total}`}</div>
+            )),
+          ],
           ['Payable by account', row?.account === undefined ? undefined : visibleText(row.account)],
           ['State', visibleText(row === null ? absence : String(row.state))],
           ['Total', row === null ? undefined : visibleText(row.total)],
