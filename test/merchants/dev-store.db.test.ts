@@ -62,7 +62,7 @@ it("pays and refunds a row with its merchant's secret and key", async () => {
   const id = (await post('/orders', { id: '1' })).headers.get('location').split('/').at(-1)
   runAction(double.ownerOf(id), id, 'pay')
   await expect.poll(state, { timeout: 60_000 }).toBe('paid')
-  await hookledger.orders.refund(pool, { id: 1, key: 'returned' })
+  await pool.query(`select hookledger.request_refund('1', 'returned')`)
   await expect.poll(state, { timeout: 60_000 }).toBe('refunded')
   expect(sender.counts().failed).toBe(0)
 

@@ -121,7 +121,7 @@ it.each(ways)("captures and refunds on the payment's account: %s", async (way) =
   )
   await expect.poll(state).toBe('paid')
   await shop.assign(shop.b)
-  await shop.hookledger.orders.refund(shop.pool, { id: 1, key: 'returned' })
+  await shop.rows(`select hookledger.request_refund('1', 'returned')`)
   await expect.poll(state).toBe('refunded')
   expect(shop.verbs(shop.a).all('refund')).toMatchObject([{ payment_intent: id }])
 })

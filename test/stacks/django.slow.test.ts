@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as testing from 'hookledger/testing'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
+import { rolesSql } from '../../src/postgres/schema/roles.ts'
 import { blocks, page } from '../docs/pages.ts'
 import { compiledCli } from '../support/compiled.ts'
 import { freePort } from '../support/free-port.ts'
@@ -110,6 +111,31 @@ it('sells a license, and takes it back after a refund', async () => {
   expect(await shown()).toContain('Your license is')
   double.refund({ paymentIntent: order.paymentIntent })
   await expect.poll(shown).toContain('Your order is refunded')
+})
+
+it('refunds in its own transaction with the narrow role, and not after a rollback', async () => {
+  await Promise.all([startShop(), startHookledger()])
+  const order = await buy()
+  await expect.poll(() => stateOf(order)).toEqual(fulfilled)
+  const url = new URL(database.url)
+  url.username = url.password = `django_${process.pid}`
+  await pool.query(`${rolesSql('hookledger')}
+    create role ${url.username} login password '${url.password}' in role hookledger_requests;
+    grant select on shop_license to ${url.username}`)
+  const script = `from shop.models import License; from shop.returns import take_back; take_back(License.objects.get(order_id='${order.id}'))`
+  const takeBack = () =>
+    promisify(execFile)(python, [manage, 'shell', '-c', script], {
+      cwd: root,
+      env: { ...env, DATABASE_URL: url.href },
+    })
+  // The license cannot be deleted yet, so the transaction fails after it has stored the request.
+  await expect(takeBack()).rejects.toThrow('permission denied for table shop_license')
+  expect((await pool.query('select from hookledger.order_requests')).rowCount).toBe(0)
+  await pool.query(`grant delete on shop_license to ${url.username}`)
+  await takeBack()
+  await expect.poll(() => stateOf(order)).toMatchObject({ status: 'refunded', licenses: 0 })
+  const refunds = double.all('refund').filter((each) => each.payment_intent === order.paymentIntent)
+  expect(refunds).toMatchObject([{ amount: 4900 }])
 })
 
 it.each([

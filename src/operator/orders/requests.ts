@@ -63,6 +63,8 @@ export const orderRequestRoutes: readonly ApiRoute[] = [
         reason: reasonText,
         payment: idText,
         amount: z.number().int().min(1),
+        /** The key of the failed refund that this one makes again, as the order lists it. */
+        retries: idText.optional(),
       }),
       /** The order's `app_order.requests` shows what becomes of it. */
       answer: z.strictObject({ outcome: z.enum(['added', 'existed']) }),
@@ -70,12 +72,12 @@ export const orderRequestRoutes: readonly ApiRoute[] = [
     async handle(context, { params, body }) {
       const { db, parts } = context
       const { orders } = parts.config
-      const { key, payment, amount } = body
+      const { key, payment, amount, retries } = body
       if (orders === null)
         throw new HookledgerError('HKL_ORDER_UNKNOWN', 'the configuration has no orders option')
       const outcome = await db.transaction(
         async (tx) => {
-          const asked = { id: params.order_id, key, payment, amount }
+          const asked = { id: params.order_id, key, payment, amount, retries }
           const stored = await storeRequest(
             orders,
             tx,
@@ -90,7 +92,7 @@ export const orderRequestRoutes: readonly ApiRoute[] = [
             action: 'orders refund',
             target: `order:${id}`,
             by: by(context, body),
-            details: { key, payment, amount },
+            details: { key, payment, amount, ...(retries && { retries }) },
           })
           return stored
         },

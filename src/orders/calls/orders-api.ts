@@ -111,8 +111,15 @@ export function createOrders(parts: CaptureParts): Orders {
   }
   const requesting =
     (kind: RequestKind): Orders['refund'] =>
-    async (tx, request) =>
-      storeRequest(configured(), appExecutor(tx), { kind, origin: 'app' }, request)
+    async (tx, request) => {
+      // A pool would commit the request at once, even if the app's own work is rolled back.
+      if ('idleCount' in Object(tx))
+        throw new HookledgerError(
+          'HKL_CLIENT_UNSUPPORTED',
+          `orders.${kind}: a pool is not a transaction: pass a client from pool.connect() after "begin", or db inside a handler`,
+        )
+      return storeRequest(configured(), appExecutor(tx), { kind, origin: 'app' }, request)
+    }
   return Object.freeze<Orders>({
     refund: requesting('refund'),
     capture: requesting('capture'),

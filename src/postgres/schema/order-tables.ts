@@ -5,3 +5,10 @@ export const orderTables: Readonly<Record<string, string>> = {
   order_requests:
     'select, insert (order_id, key, kind, amount, payment, origin, retries), update (operations, due_at, looks)',
 }
+
+/** The public functions that store a request. */
+export const requestFunctions: readonly string[] = [
+  'request_refund(text, text, bigint, text, text)',
+  'request_capture(text, text, bigint, text, text)',
+  'request_cancel(text, text, text)',
+]

@@ -4,10 +4,10 @@
  * database's to write. A row lock needs the right to update something: then it is a column that decides nothing.
  */
 import { correctionFunctions } from './correction-functions.ts'
-import { orderTables } from './order-tables.ts'
+import { orderTables, requestFunctions } from './order-tables.ts'
 
 /** A role that something runs as. */
-export type RuntimeRole = 'receiver' | 'worker' | 'console' | 'privacy'
+export type RuntimeRole = 'receiver' | 'worker' | 'console' | 'privacy' | 'requests'
 
 /** A right on an object of the schema. */
 export type Right = readonly [
@@ -295,6 +295,8 @@ const worker: readonly Right[] = [
     'orders',
   ],
   ['insert, update (order_id)', 'table', 'order_names'],
+  ...execute(...requestFunctions, 'retry_flaw(text, text, text)'),
+  ...execute('insert_request(text, text, text, bigint, text, text, text)'),
   ...Object.entries(orderTables).map(([table, right]): Right => [right, 'table', table]),
   [
     'insert, update (quantity, valid_until, active, stated, granted_by, changed_by, version)',
@@ -441,10 +443,19 @@ const privacy: readonly Right[] = [
   ...select('erasures', 'erased_events'),
 ]
 
+/** For an app in another language: it stores requests and reads the documented views. */
+const requests: readonly Right[] = [
+  ...execute(...requestFunctions),
+  ...select('webhook_inbox', 'decisions', 'payments', 'current_entitlements', 'mirrored_objects'),
+  ...select('credit_balances', 'credit_history', 'top_ups', 'usage_sends', 'usage_totals'),
+  ...operations.filter(([, , object]) => object === 'outbox'),
+]
+
 /** The rights of each role. */
 export const runtimeRights: Readonly<Record<RuntimeRole, readonly Right[]>> = {
   receiver,
   worker,
   console: consoleRights,
   privacy,
+  requests,
 }

@@ -1,5 +1,5 @@
 /**
- * The separate roles: owner, receiver, worker, console, privacy. None of the last four owns anything;
+ * The separate roles: owner, receiver, worker, console, privacy, requests. Only the first owns anything;
  * each may do what its part of the product does and nothing else. One role is enough to run; then
  * reading a payload without a record of it is prevented by nothing (P9), and `adviseRoles` says so.
  */
@@ -13,11 +13,14 @@ import { describeDatabaseError, sqlstateOf } from '../sqlstate.ts'
 /** What a role is for. */
 export type RoleName = 'owner' | RuntimeRole
 
-/** Every role. */
-export const roleNames: readonly RoleName[] = ['owner', 'receiver', 'worker', 'console', 'privacy']
+/** A schema whose roles were made before 0.7.0 has only these, until `migrate --roles` runs again. */
+const processRoles: readonly RuntimeRole[] = ['receiver', 'worker', 'console', 'privacy']
 
 /** The roles that run things; the owner only owns. */
-const runtimeRoles: readonly RuntimeRole[] = ['receiver', 'worker', 'console', 'privacy']
+const runtimeRoles: readonly RuntimeRole[] = [...processRoles, 'requests']
+
+/** Every role. */
+export const roleNames: readonly RoleName[] = ['owner', ...runtimeRoles]
 
 /**
  * The name of a role of a schema: `<schema>_<role>`.
@@ -56,9 +59,12 @@ export function rolesSql(schemaName: string): string {
 /** What pg_has_role must be asked before SET ROLE: newer servers have members who may not. */
 export const mayActAs: string = `case when current_setting('server_version_num')::integer >= 160000 then 'set' else 'member' end`
 
-/** Whether every role of the schema exists and may use it. */
-export async function rolesExist(db: Database): Promise<boolean> {
-  const names = runtimeRoles.map((role) => roleName(db.schemaName, role))
+/** Whether these roles of the schema exist and may use it. */
+export async function rolesExist(
+  db: Database,
+  roles: readonly RuntimeRole[] = processRoles,
+): Promise<boolean> {
+  const names = roles.map((role) => roleName(db.schemaName, role))
   const [row] = await db.query<{ exist: boolean }>({
     text: `select count(*) = cardinality($1::text[]) as exist from pg_roles r
       where r.rolname = any ($1::text[]) and has_schema_privilege(r.oid, $2::text, 'usage')`,
@@ -78,7 +84,8 @@ export async function makeRoles(db: Database): Promise<void> {
 
 /** Gives the roles their rights anew, after a migration has made new tables. */
 export async function renewRights(db: Database): Promise<void> {
-  await applyStatements(db, rightsStatements(db.schemaName))
+  const roles = (await rolesExist(db, ['requests'])) ? runtimeRoles : processRoles
+  await applyStatements(db, rightsStatements(db.schemaName, roles))
 }
 
 async function applyStatements(db: Database, statements: readonly string[]): Promise<void> {
@@ -158,16 +165,16 @@ function handOver(schemaName: string, owner: string): string {
 end $$`
 }
 
-function rightsStatements(schemaName: string): string[] {
+function rightsStatements(schemaName: string, roles = runtimeRoles): string[] {
   const schema = `schema "${schemaName}"`
-  const all = runtimeRoles.map((role) => roleName(schemaName, role)).join(', ')
+  const all = roles.map((role) => roleName(schemaName, role)).join(', ')
   return [
     // anew from nothing: a right that was taken out of the lists must not stay
     ...['all tables in ', 'all sequences in ', 'all functions in ', ''].map(
       (what) => `revoke all on ${what}${schema} from ${all}`,
     ),
     `grant usage on ${schema} to ${all}`,
-    ...runtimeRoles.flatMap((role) =>
+    ...roles.flatMap((role) =>
       runtimeRights[role].map(
         ([right, kind, object]) =>
           `grant ${right} on ${kind} ${schemaPrefix(schemaName)}${object} to ${roleName(schemaName, role)}`,

@@ -17,7 +17,13 @@ import { createTestDatabase, databaseUrl, type TestDatabase } from '../../suppor
 export type LoginRole = Exclude<RoleName, 'owner'>
 
 /** Every role that can log in. */
-export const loginRoles: readonly LoginRole[] = ['receiver', 'worker', 'console', 'privacy']
+export const loginRoles: readonly LoginRole[] = [
+  'receiver',
+  'worker',
+  'console',
+  'privacy',
+  'requests',
+]
 
 /** A schema whose roles have log-ins. */
 export interface RoleBench {

@@ -3,7 +3,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { pendingMigrations } from '../../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../../src/postgres/connection/pool.ts'
 import { adviseRoles } from '../../../src/postgres/schema/role-advice.ts'
-import { makeRoles, roleName, rolesExist, rolesSql } from '../../../src/postgres/schema/roles.ts'
+import {
+  makeRoles,
+  renewRights,
+  roleName,
+  rolesExist,
+  rolesSql,
+} from '../../../src/postgres/schema/roles.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { createRoleBench, dropRoles, loginRoles, refusal, type RoleBench } from './role-logins.ts'
 
@@ -65,7 +71,7 @@ describe('makeRoles', () => {
       member: false,
     })
     expect(rows).toEqual(
-      ['console', 'owner', 'privacy', 'receiver', 'worker'].map((role) =>
+      ['console', 'owner', 'privacy', 'receiver', 'requests', 'worker'].map((role) =>
         row(role, role === 'owner'),
       ),
     )
@@ -120,6 +126,32 @@ describe('makeRoles', () => {
       await other.drop()
       await dropRoles(schema)
     }
+  })
+
+  it('lets the role for requests call them and read the views, and nothing else', async () => {
+    const views = `credit_balances credit_history current_entitlements decisions mirrored_objects
+      payments top_ups usage_sends usage_totals webhook_inbox`.split(/\s+/)
+    const allowed = [...views.map((view) => `select * from ${view}`), 'select state from outbox']
+    expect(await outcomes(bench.as.requests, allowed)).toEqual(all(allowed, 'done'))
+    const calls = ['refund', 'capture', 'cancel'].map((kind) => `select request_${kind}('9', 'a')`)
+    expect(await outcomes(bench.as.requests, calls)).toEqual(all(calls, 'P0002'))
+    const refused = [
+      'select request from outbox',
+      'select from order_requests',
+      `select insert_request('9', 'a', 'refund', null, null, 'repair', null)`,
+    ]
+    expect(await outcomes(bench.as.requests, refused)).toEqual(all(refused, '42501'))
+  })
+
+  it('renews the rights of a schema that has no role for requests yet', async () => {
+    const [worker, requests] = ['worker', 'requests'].map((role) => `${bench.schemaName}_${role}`)
+    await bench.admin.query(
+      `revoke select on orders from ${worker}; alter role ${requests} rename to ${requests}2`,
+    )
+    expect(await rolesExist(bench.db)).toBe(true)
+    await renewRights(bench.db)
+    await bench.admin.query(`alter role ${requests}2 rename to ${requests}`)
+    expect(await refusal(bench.as.worker, 'select from orders')).toBe('done')
   })
 
   it('tells a login that may not make roles what to do instead', async () => {

@@ -10,14 +10,10 @@ import type { OrdersSetup } from '../setup.ts'
 import { ownKeyPrefix, type Asked, type RequestKind } from './facts.ts'
 import type { OrderMoneyRequest, OrderRequestCalls } from './types.ts'
 
-type Retrying = { readonly retries?: string | null | undefined }
 type Stored = Promise<'added' | 'existed'>
 
-/** `changed` runs when a request ends, so a hook that invents a key each time would never stop. */
-const mostFromHooks = 20
-
 /**
- * Locks the row first, so that no worker can fulfill the order without seeing the request.
+ * Locks the row first, or the ledger's order if it has none, so that no worker can fulfill the order without seeing the request.
  *
  * @throws HookledgerError HKL_ORDER_REQUEST_INVALID, HKL_ORDER_REQUEST_UNSUPPORTED, HKL_ORDER_REQUEST_CHANGED or HKL_ORDER_UNKNOWN
  */
@@ -37,7 +33,7 @@ export async function storeRequest(
   const id = rows.canonical(typed)
   const hasRow = (await rows.lock(tx, [id], 'wait')).has(id)
   const [order] = await tx.query<{ workflow: string }>({
-    text: `select workflow from ${s}orders where order_id = $1`,
+    text: `select workflow from ${s}orders where order_id = $1 ${hasRow ? '' : 'for no key update'}`,
     values: [id],
   })
   // A payment whose row was deleted can still be refunded.
@@ -51,27 +47,17 @@ export async function storeRequest(
       'HKL_ORDER_UNKNOWN',
       `orders.refund: order ${JSON.stringify(id)} was paid before orders first started, so its payment is not recorded: refund it at the provider`,
     )
-  if ((await insertRequest(s, tx, id, asked)) === 'added') return 'added'
-  const known = await findRequest(s, tx, id, key)
-  if (known?.kind === kind && known.amount === asked.amount && known.payment === asked.payment)
-    return 'existed'
+  const outcome = await insertRequest(s, tx, id, asked)
+  if (outcome !== 'changed') return outcome
   throw new HookledgerError(
     'HKL_ORDER_REQUEST_CHANGED',
-    `orders.${kind}: order ${JSON.stringify(id)} already has a ${known?.kind} request with this key and other arguments: use another key for another request`,
+    `orders.${kind}: order ${JSON.stringify(id)} already has a request with this key and other arguments: use another key for another request`,
   )
 }
 
-async function findRequest(
-  s: string,
-  tx: Executor,
-  id: string,
-  key: string,
-): Promise<Pick<Asked, 'kind' | 'amount' | 'payment'> | undefined> {
-  const [known] = await tx.query<Pick<Asked, 'kind' | 'amount' | 'payment'>>({
-    text: `select kind, amount::text as amount, payment from ${s}order_requests where order_id = $1::text and key = $2::text`,
-    values: [id, key],
-  })
-  return known
+async function hasRequest(s: string, tx: Executor, id: string, key: string): Promise<boolean> {
+  const text = `select key from ${s}order_requests where order_id = $1::text and key = $2::text`
+  return (await tx.query({ text, values: [id, key] })).length > 0
 }
 
 /** The caller may already have closed the row, and a refund of nothing would then count as done. */
@@ -93,15 +79,11 @@ export function hookRequests(store: OrdersSetup, tx: Executor, id: string): Orde
       asked = checked(store, kind, given, [])
     } catch (error) {
       // A hook runs again after its request, and an amount that it computes can be zero by then.
-      if (isStorable(given?.key) && (await findRequest(s, tx, id, given.key))) return 'existed'
+      if (isStorable(given?.key) && (await hasRequest(s, tx, id, given.key))) return 'existed'
       throw error
     }
     const outcome = await insertRequest(s, tx, id, { ...asked, origin: 'hook' })
-    if (outcome !== 'refused') return outcome
-    throw new HookledgerError(
-      'HKL_ORDER_REQUEST_INVALID',
-      `${kind}: hooks may add at most ${mostFromHooks} requests to an order: derive each key from what it is for, such as the payment's id`,
-    )
+    return outcome === 'changed' ? 'existed' : outcome
   }
   return {
     refund: (request) => add('refund', request),
@@ -111,26 +93,21 @@ export function hookRequests(store: OrdersSetup, tx: Executor, id: string): Orde
 }
 
 /**
- * `refused` means that hooks have reached their limit, or that another transaction has just stored the key. It is
+ * `changed` means that the key is stored with other arguments. It is
  * one statement, which the engine waits for even if a hook does not, and binds only text, as every client can.
  */
 export async function insertRequest(
   s: string,
   tx: Executor,
   id: string,
-  { key, kind, amount, payment, origin, retries }: Asked,
-): Promise<'added' | 'existed' | 'refused'> {
-  const own = `${s}order_requests where order_id = $1::text`
-  const [row] = await tx.query<{ outcome: 'added' | 'existed' | 'refused' }>({
-    text: `with added as (insert into ${s}order_requests (order_id, key, kind, amount, payment, origin, retries)
-        select $1::text, $2::text, $3::text, $4::text::bigint, $5::text, $6::text, $7::text
-        where $6::text <> 'hook' or (select count(*) from ${own} and origin = 'hook') < ${mostFromHooks}
-        on conflict (order_id, key) do nothing returning key)
-      select case when exists (select from added) then 'added'
-        when exists (select from ${own} and key = $2::text) then 'existed' else 'refused' end as outcome`,
-    values: [id, key, kind, amount, payment, origin, retries ?? null],
+  { key, kind, amount, payment, origin, retries = null }: Asked,
+): Promise<'added' | 'existed' | 'changed'> {
+  const [{ outcome } = { outcome: 'nothing was stored' }] = await tx.query<{ outcome: string }>({
+    text: `select ${s}insert_request($1::text, $2::text, $3::text, $4::text::bigint, $5::text, $6::text, $7::text) as outcome`,
+    values: [id, key, kind, amount, payment, origin, retries],
   })
-  return row?.outcome ?? 'refused'
+  if (outcome === 'added' || outcome === 'existed' || outcome === 'changed') return outcome
+  throw new HookledgerError('HKL_ORDER_REQUEST_INVALID', `orders.${kind}: ${outcome}`)
 }
 
 function checked(
@@ -138,7 +115,7 @@ function checked(
   kind: RequestKind,
   given: OrderMoneyRequest,
   more: readonly string[],
-): Omit<Asked, 'origin'> & Retrying {
+): Omit<Asked, 'origin'> {
   const names = [...more, 'key', ...(kind === 'cancel' ? [] : ['amount', 'payment']), 'retries']
   const asked = argument('HKL_ORDER_REQUEST_INVALID', kind, () => {
     if (typeof given !== 'object' || given === null) throw new Error(`pass { ${names.join(', ')} }`)
