@@ -70,8 +70,9 @@ export interface CreateSessionInput {
   skipsCard?: boolean
   /** What happens if the trial ends without a payment method. Default: `create_invoice`. */
   withoutCard?: 'cancel' | 'pause' | 'create_invoice'
-  /** An embedded session has no URL. */
+  /** An embedded session has a client secret instead of a URL. */
   isEmbedded?: boolean
+  returnUrl?: string
   /** The id of the Payment Link that opened the session. */
   paymentLink?: string
 }
@@ -94,9 +95,9 @@ export function createSession(
       automatic_tax: { enabled: true, liability: null, provider: null, status: null },
     }),
     ...(input.isManaged && { managed_payments: { enabled: true } }),
-    ...(input.isEmbedded && { ui_mode: 'embedded_page', url: null }),
     ...defined({
       cancel_url: input.cancelUrl,
+      return_url: input.returnUrl,
       customer_creation: input.customerCreation,
       payment_link: input.paymentLink,
     }),
@@ -163,6 +164,11 @@ function buildSession(
     success_url: input.successUrl ?? null,
     total_details: { amount_discount: discount, amount_shipping: 0, amount_tax: 0 },
     url: `${tx.origin ?? 'https://checkout.stripe.com'}/c/pay/${id}`,
+    ...(input.isEmbedded && {
+      ui_mode: 'embedded_page',
+      url: null,
+      client_secret: `${id}_secret_simulated`,
+    }),
   }
 }
 

@@ -18,7 +18,7 @@ const known = {
     'id product currency unitAmount tiers tiersMode taxBehavior interval intervalCount metered meter lookupKey transferLookupKey nickname metadata',
   createCoupon: 'id percentOff amountOff duration months',
   createSession:
-    'amount discount currency clientReferenceId metadata paymentIntentMetadata description customer customerEmail price quantity expiresInSeconds successUrl cancelUrl lines mode subscriptionMetadata trialDays coupon customerCreation invoiceCreation manualCapture savesCard automaticTax isManaged skipsCard withoutCard isEmbedded paymentLink',
+    'amount discount currency clientReferenceId metadata paymentIntentMetadata description customer customerEmail price quantity expiresInSeconds successUrl cancelUrl lines mode subscriptionMetadata trialDays coupon customerCreation invoiceCreation manualCapture savesCard automaticTax isManaged skipsCard withoutCard isEmbedded returnUrl paymentLink',
   completeSession: 'outcome email name method',
   createPaymentIntent:
     'amount currency metadata customer description receiptEmail paymentMethodType captureMethod orderReference destination applicationFee',

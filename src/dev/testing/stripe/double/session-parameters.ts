@@ -76,6 +76,7 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
       automaticTax: flag(nested(parameters, 'automatic_tax'), 'enabled'),
       isEmbedded: isEmbedded(parameters) || undefined,
       currency: text(parameters, 'currency')?.toLowerCase(),
+      returnUrl: text(parameters, 'return_url'),
       cancelUrl: text(parameters, 'cancel_url'),
       expiresInSeconds: expiresAt === undefined ? undefined : expiresAt - tx.now,
       clientReferenceId: text(parameters, 'client_reference_id'),
