@@ -31,8 +31,8 @@ export function paymentCall<Request extends PaymentRequest>(
         return await send(request)
       } catch (error) {
         const refusal = refusalOf(failures, error)
-        // A wrong or revoked API key says nothing about an earlier attempt.
-        if (request.operationId === undefined || [401, 403, 404].includes(statusOf(error)))
+        // A key without access says nothing about an earlier attempt.
+        if (request.operationId === undefined || [403, 404].includes(statusOf(error)))
           throw new PermanentError(refusal)
         // An earlier attempt can be the cause, as in "already captured".
         const receipt = await find(request).catch(() => {
@@ -71,6 +71,10 @@ function refusalOf(failures: Failures, error: unknown): string {
       failure.retryAfterMs === null ? {} : { retryAfterMs: failure.retryAfterMs },
     )
   if (status < 400 || status >= 500 || [408, 409, 425].includes(status)) throw error
+  const { headers, code } = error as { headers?: Record<string, string>; code?: string }
+  // A key can be corrected while the request waits.
+  if (status === 401 || code === 'rate_limit' || headers?.['stripe-should-retry'] === 'true')
+    throw new NotDone(failure.text)
   return 'reason' in failure && failure.reason ? `${failure.text}: ${failure.reason}` : failure.text
 }
 

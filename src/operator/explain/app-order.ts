@@ -14,10 +14,10 @@ import {
   flawOf,
   holdOn,
   isExternal,
-  isOutdated,
   problemsOf,
   totalOf,
 } from '../../orders/rules/rules.ts'
+import { isOutdated } from '../../orders/rules/unnoticed.ts'
 import { isBrokenQuery } from '../../orders/rules/rows.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'

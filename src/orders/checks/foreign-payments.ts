@@ -1,11 +1,14 @@
 /** Records the payments that were refused for their account, once the app has put that account into the row. */
+import { readOrders } from '../../ledger/read-orders.ts'
 import { readPayments } from '../../reconciliation/compare/judge-records.ts'
 import { openFindings, type OpenFinding } from '../../reconciliation/findings/read.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import { KeyRefused, RecordsError } from '../../workflow/records.ts'
+import { authorizations } from '../rules/attempts.ts'
 import { commandEvent } from '../rules/events.ts'
+import { OrderFacts } from '../rules/facts.ts'
 import { fetchPayment } from '../rules/records.ts'
 import { payingAccounts } from './paying-accounts.ts'
 import type { WaitingDeps } from './waiting-orders.ts'
@@ -86,7 +89,16 @@ async function closeRecorded(
   run: SourceRun,
   foreign: readonly Foreign[],
 ): Promise<Foreign[]> {
-  const recorded = new Set<Foreign>()
+  const orders = await readOrders(db.schema, db, [...new Set(foreign.map(({ order }) => order))])
+  // The order may have it as an authorization, or from another merchant with the same account at the provider.
+  const recorded = new Set(
+    foreign.filter(({ order, payment }) => {
+      const facts = OrderFacts.of(orders.get(order))
+      return [...facts.captures, ...authorizations(facts)]
+        .flatMap((each) => facts.lineage(each))
+        .some((each) => each.payment === payment)
+    }),
+  )
   for (const source of new Set(foreign.map(({ sourceId }) => sourceId))) {
     const own = foreign.filter(({ sourceId }) => sourceId === source)
     const found = await readPayments(

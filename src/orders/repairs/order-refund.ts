@@ -4,7 +4,8 @@ import { HookledgerError } from '../../core/errors.ts'
 import { ownKeyPrefix } from '../rules/requests/facts.ts'
 import { requestDestination, requestOperationId } from '../rules/requests/operations.ts'
 import type { Command } from '../rules/events.ts'
-import { sum, type OrderFacts } from '../rules/facts.ts'
+import { least, sum, type OrderFacts } from '../rules/facts.ts'
+import { unrefundableOf } from '../rules/limits.ts'
 import { refundedOf } from '../rules/records.ts'
 import type { AppRow } from '../rules/rows.ts'
 import { countedCaptures, dueOf } from '../rules/rules.ts'
@@ -54,7 +55,8 @@ export function planRefund(
   )
   const most = isExcess ? staying - dueOf(facts, row) : kept
   if (most <= 0n) throw refused('the order keeps no more than its total')
-  const amount = most < kept ? most : kept
+  const amount = least(most, kept - unrefundableOf(facts, capture))
+  if (amount <= 0n) throw refused('the provider cannot return its rest, as for a voucher')
   const planned = { payment: id, account, amount, currency }
   const target = { source: sourceId, payment: id }
   if (isOlderPlan) {

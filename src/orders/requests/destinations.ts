@@ -9,7 +9,7 @@ import type { Destinations } from '../../outbox/outbox-port.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { OrderFacts } from '../rules/facts.ts'
-import type { PaymentCall, Payments, RefundRequest } from '../rules/payments.ts'
+import type { CaptureRequest, PaymentCall, Payments, RefundRequest } from '../rules/payments.ts'
 import { recordPayment } from '../rules/record.ts'
 import { canceledFirst, rowChanged } from '../rules/requests/automatic.ts'
 import { requestKinds, type RequestKind } from '../rules/requests/facts.ts'
@@ -99,10 +99,16 @@ async function send(
   return provider.call(request)
 }
 
-function requestOf({ body, key, operationId, signal }: CustomCall<RequestBody>): RefundRequest {
+function requestOf({
+  body,
+  key,
+  operationId,
+  signal,
+}: CustomCall<RequestBody>): RefundRequest & CaptureRequest {
   const { payment: id, account, params } = body
   const amount = money(body.amount, body.currency)
-  return { id, account, amount, params, key, operationId, signal }
+  const captured = body.captured && { captured: money(body.captured, body.currency) }
+  return { id, account, amount, ...captured, params, key, operationId, signal }
 }
 
 /**

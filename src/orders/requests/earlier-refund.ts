@@ -6,7 +6,7 @@ import type { Receipt } from '../../outbox/destination.ts'
 import { NotDone } from '../../outbox/destinations/not-done.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
-import type { RecordsError } from '../../workflow/records.ts'
+import { KeyRefused, type RecordsError } from '../../workflow/records.ts'
 import { sourceNames } from '../rules/details.ts'
 import { OrderFacts } from '../rules/facts.ts'
 import type {
@@ -79,7 +79,8 @@ export function fetchBeforeCall(
 ): Promise<ProviderPayment | null> {
   const limited = AbortSignal.any([signal, AbortSignal.timeout(checkMs)])
   return fetchPayment(payments, id, limited, account).catch((error: RecordsError) => {
-    if (error.trouble === 'refused') throw new PermanentError(error.message)
+    if (error.trouble === 'refused' && !(error instanceof KeyRefused && account === undefined))
+      throw new PermanentError(error.message)
     throw new NotDone(error.message, error.retryAfterMs ? { retryAfterMs: error.retryAfterMs } : {})
   })
 }

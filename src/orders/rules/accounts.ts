@@ -9,6 +9,7 @@ import { finding } from '../../workflow/finding-kinds.ts'
 import type { LedgerPayment } from '../../workflow/order.ts'
 import type { FindingDraft } from '../../workflow/outcome.ts'
 import { requestsOf } from './requests/facts.ts'
+import { authorizations } from './attempts.ts'
 import type { OrderInput } from './decide.ts'
 import type { Report } from './events.ts'
 import { OrderFacts, type PaymentKey } from './facts.ts'
@@ -112,7 +113,11 @@ export function decideForAccount(
   const decided = decide({ ...report, payment: kept, isForeign: true })
   const reason =
     row === undefined ? 'orders.rows has no row with this id' : 'the row names another account'
-  const findings = foreignFinding(input, payment, source, reason)
+  // Two merchants can share one account at the provider, and then both report each payment.
+  const isCounted = [...facts.captures, ...authorizations(facts)].some(
+    (each) => each.payment === payment.id && (each.source !== source || payment.status !== 'paid'),
+  )
+  const findings = isCounted ? [] : foreignFinding(input, payment, source, reason)
   if ('to' in decided && decided.to !== undefined)
     return withExtras(decided, { ...extrasOf(decided), findings })
   return withExtras(
@@ -162,7 +167,7 @@ function foreignFinding(
   source: number,
   reason: string,
 ): FindingDraft[] {
-  const { id, amount, metadata } = payment
+  const { id, amount = payment.authorized, metadata } = payment
   const refunded = refundedOf(payment, 'succeeded')
   if (amount === undefined || !metadata?.[tagKey] || refunded >= amount.amount) return []
   const figures = { order: order.id, payment: id, account: event.source.account, reason }

@@ -1,10 +1,10 @@
 /** The payments of an order that are not captured: attempts, authorizations and approvals. */
-import { isSame, type FactData, type OrderFacts, type PaymentKey } from './facts.ts'
+import { isSame, largest, sum, type FactData, type OrderFacts, type PaymentKey } from './facts.ts'
 import type { OrderPaymentStatus } from './options.ts'
 
 type Attempt = FactData['attempt']
 
-/** Money that a payment has reserved. */
+/** Money that a payment still reserves. */
 export interface Authorization extends PaymentKey {
   readonly amount: bigint
   readonly currency: string
@@ -36,16 +36,73 @@ export function debits(facts: OrderFacts): PaymentKey[] {
 
 /** The authorizations that can still be captured, oldest first. */
 export function authorizations(facts: OrderFacts): Authorization[] {
-  return authorizationsAmong(underWay(facts))
+  return authorizationsAmong(underWay(facts)).map((each) => ({
+    ...each,
+    amount: largest([each.amount - takenOf(facts, each)]),
+  }))
 }
 
-/** The same, and those whose capture is under way as a payment of its own. */
+/** What partial captures have taken of an authorization, under its id or their own. */
+export function takenOf(facts: OrderFacts, key: PaymentKey): bigint {
+  return capturedPart(facts, key) + sum(partsOf(facts, key).map(({ amount }) => amount))
+}
+
+/** What was captured under the authorization's own id. It becomes a payment only when the authorization ends. */
+export function capturedPart(facts: OrderFacts, key: PaymentKey): bigint {
+  return largest(facts.all('attempt', key).map(({ data }) => BigInt(data.captured ?? 0)))
+}
+
+/** Whether a newer authorization stands for the same money. */
+export function isRenewed(facts: OrderFacts, key: PaymentKey): boolean {
+  return !isSame(renewalsOf(facts, key).at(-1) ?? key, key)
+}
+
+/** Authorizations that replace the same payment, such as one PayPal order, renew each other. Oldest first. */
+function renewalsOf(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
+  const all = facts
+    .lineage(key)
+    .slice(1)
+    .flatMap((replaced) => facts.all('replacement', replaced))
+    .flatMap(({ data }) => facts.all('attempt', { ...key, payment: data.by }))
+    .flatMap(({ data }) => (data.authorized && !facts.payment(data) ? data : []))
+    .sort((a, b) => (a.createdMs ?? a.madeMs ?? 0) - (b.createdMs ?? b.madeMs ?? 0))
+  return all.some((each) => isSame(each, key)) ? groups(all).map(([first]) => first) : [key]
+}
+
+function replacementsOf(facts: OrderFacts, key: PaymentKey): FactData['replacement'][] {
+  return renewalsOf(facts, key).flatMap((each) =>
+    facts.all('replacement', each).map(({ data }) => data),
+  )
+}
+
+/** The partial captures with ids of their own that have not failed. */
+function partsOf(facts: OrderFacts, key: PaymentKey): Omit<Authorization, 'currency'>[] {
+  return replacementsOf(facts, key)
+    .flatMap(({ source, by, part }) => (part ? { source, payment: by, amount: BigInt(part) } : []))
+    .filter((each) => facts.all('attempt', each).every(({ data }) => data.status !== 'failed'))
+}
+
+function isCanceled(facts: OrderFacts, key: PaymentKey): boolean {
+  return renewalsOf(facts, key).some((each) =>
+    facts.all('attempt', each).some(({ data }) => data.canceled),
+  )
+}
+
+/** The authorized money that is not recorded as a payment yet, including captures that are under way. */
 export function reservations(facts: OrderFacts): Authorization[] {
   const running = underWay(facts)
   const isRunning = (key: PaymentKey): boolean => running.some((each) => isSame(each, key))
-  return authorizationsAmong(
-    unended(facts).filter((each) => successors(facts, each).every(isRunning)),
-  )
+  const paidParts = (key: PaymentKey): Omit<Authorization, 'currency'>[] =>
+    partsOf(facts, key).filter((each) => facts.payment(each))
+  const isOpen = (key: PaymentKey): boolean => {
+    const next = successors(facts, key)
+    const unpaid = next.filter((each) => !paidParts(key).some((part) => isSame(part, each)))
+    return next.length === 0 || (unpaid.length > 0 && unpaid.every(isRunning))
+  }
+  return authorizationsAmong(unended(facts).filter(isOpen)).map((each) => ({
+    ...each,
+    amount: largest([each.amount - sum(paidParts(each).map(({ amount }) => amount))]),
+  }))
 }
 
 /** The approvals that are neither captured nor withdrawn, oldest first. */
@@ -77,14 +134,17 @@ export function paymentStatus(facts: OrderFacts, key: PaymentKey): OrderPaymentS
   if (running.length > 0)
     return running.some(({ authorized }) => authorized !== undefined) ? 'authorized' : 'processing'
   const reports = facts.all('attempt', key).map(({ data }) => data)
-  if (reports.some(({ canceled }) => canceled)) return 'canceled'
+  if (isCanceled(facts, key)) return 'canceled'
   return reports.some(({ status }) => status === 'failed') ? 'failed' : 'open'
 }
 
+/** Empty while partial captures have left something of an authorization. */
 function successors(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
-  return facts
-    .all('replacement', key)
-    .map(({ data }) => ({ source: data.source, payment: data.by }))
+  const replacements = replacementsOf(facts, key)
+  const hasRest =
+    replacements.every(({ part }) => part) &&
+    facts.all('attempt', key).some(({ data }) => BigInt(data.authorized ?? 0) > takenOf(facts, key))
+  return hasRest ? [] : replacements.map(({ source, by }) => ({ source, payment: by }))
 }
 
 /** A failure ends its own attempt. A cancellation or a capture ends every attempt of its payment. */
@@ -92,13 +152,17 @@ function unended(facts: OrderFacts): Attempt[] {
   const hasEnded = (of: Attempt): boolean =>
     facts
       .all('attempt', of)
-      .some(
-        ({ data }) => data.status === 'failed' && (data.canceled ?? data.attempt === of.attempt),
-      )
+      .some(({ data }) => data.status === 'failed' && data.attempt === of.attempt)
   return facts
     .all('attempt')
     .map(({ data }) => data)
-    .filter((each) => !facts.payment(each) && !hasEnded(each))
+    .filter(
+      (each) =>
+        !facts.payment(each) &&
+        !hasEnded(each) &&
+        !isCanceled(facts, each) &&
+        !isRenewed(facts, each),
+    )
 }
 
 /** An authorization can only be raised, so its largest report is its newest. */

@@ -8,7 +8,7 @@ import { withExtras } from '../../workflow/extras.ts'
 import type { LedgerPayment } from '../../workflow/order.ts'
 import type { DecideInput } from '../../workflow/workflow.ts'
 import { advanceRequests } from './requests/advance.ts'
-import { requestAutomatically, wantedRequest } from './requests/automatic.ts'
+import { isApprovedAgain, requestAutomatically, wantedRequest } from './requests/automatic.ts'
 import { requestFindings } from './requests/findings.ts'
 import { noHistory } from './requests/history.ts'
 import { hasReturns, type Command, type Report } from './events.ts'
@@ -33,7 +33,6 @@ import {
   holdOn,
   isExternal,
   isHoldOutdated,
-  isOutdated,
   isShippedAndCaptured,
   moneyKinds,
   problemsOf,
@@ -45,6 +44,7 @@ import {
   totalOf,
   wasShipped,
 } from './rules.ts'
+import { isOutdated } from './unnoticed.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */
@@ -97,9 +97,9 @@ export function decideOrder(
 
   const wasPaused = hadPayments && order.state === 'processing'
   const hasNews = captured !== undefined || facts.added.length > 0 || command?.action === 'restore'
-  const isRetry = command?.retries === true
+  const isRetry = command?.retries === true || isApprovedAgain(facts, report, origin)
   const isReviewed =
-    command !== undefined &&
+    (command !== undefined || isRetry) &&
     (isOutdated(facts, row) || (autoCapture && wantedRequest(facts, row, isRetry) !== null))
   if (!hasNews && !wasPaused && !isReviewed) return nothingNew(facts, report, sourceId)
   if (isHoldOutdated(facts, row))
@@ -133,6 +133,9 @@ const untold: readonly string[] = [
   'refundOperation',
   'reversal',
   'replacement',
+  'expiry',
+  'unrefundable',
+  'release',
   'hold',
   'request',
   'requestPlan',

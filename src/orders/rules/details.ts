@@ -3,7 +3,7 @@ import type { Money } from '../../core/money.ts'
 import type { BuiltInSql } from '../../workflow/built-in.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
 import { requestsFor, requestsOf } from './requests/facts.ts'
-import { authorizations, paymentStatus, replacedBy } from './attempts.ts'
+import { authorizations, isRenewed, paymentStatus, replacedBy } from './attempts.ts'
 import {
   isSame,
   refundId,
@@ -66,7 +66,12 @@ function paymentKeys(facts: OrderFacts): PaymentKey[] {
     payment: id,
   }))
   for (const { data } of facts.all('attempt'))
-    if (!keys.some((key) => isSame(key, data)) && !replacedBy(facts, data)) keys.push(data)
+    if (
+      !keys.some((key) => isSame(key, data)) &&
+      !replacedBy(facts, data) &&
+      !isRenewed(facts, data)
+    )
+      keys.push(data)
   return keys
 }
 

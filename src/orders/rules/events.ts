@@ -142,6 +142,11 @@ function stageOf(given: ProviderPayment): Omit<ProviderPayment, 'id'> {
   const canReserve = status === 'processing' || status === 'paid'
   return {
     authorized: canReserve ? optionalAmount('reservation', authorized) : undefined,
+    captured: optionalAmount('captured part', given.captured),
+    expiresAt: dateOf('expiresAt', given.expiresAt),
+    part: optionalAmount('partial capture', given.part),
+    released: optionalAmount('released part', given.released),
+    unrefundable: optionalAmount('part that cannot be refunded', given.unrefundable),
     canceled: (status === 'failed' && canceled === true) || undefined,
     replaces: replaces?.map((id) => keyText(id, 'id of a replaced payment')),
     approved,

@@ -51,14 +51,20 @@ export interface FactData extends RequestFacts {
       readonly attempt: string
       readonly status: 'open' | 'processing' | 'failed'
       readonly authorized?: string
+      readonly captured?: string
+      readonly createdMs?: number
       readonly approved?: true
       readonly capturable?: string
       readonly currency?: string
       readonly canceled?: true
     }
   captured: PaymentKey & Sighting
-  /** The payment `by` has ended this one. */
-  replacement: PaymentKey & { readonly by: string }
+  /** The payment `by` has ended this one, or has taken only `part` of it. */
+  replacement: PaymentKey & { readonly by: string; readonly part?: string }
+  expiry: PaymentKey & { readonly expiresMs: number }
+  unrefundable: PaymentKey & { readonly amount: string }
+  /** The provider will report the uncaptured rest as a refund. A second fact names that refund. */
+  release: PaymentKey & { readonly amount: string; readonly atMs: number; readonly refund?: string }
   refund: PaymentKey & Partial<Refunded>
   /** A refund that arrived before its payment. It becomes a `refund` when the payment is recorded. */
   earlyRefund: PaymentKey & Refunded

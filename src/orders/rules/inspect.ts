@@ -9,6 +9,7 @@ import { OrderFacts } from './facts.ts'
 import { ordersWorkflowName } from './options.ts'
 import type { AppRow, AppRows } from './rows.ts'
 import { balanceOf, moneyKinds, problemsOf, refusalOf, rowDifference } from './rules.ts'
+import { expiryWarning } from './unnoticed.ts'
 
 export interface InspectedOrder {
   readonly id: string
@@ -52,7 +53,10 @@ export async function inspectOrders(
   await addUnseenRequests(db.schema, tx, factsById)
   for (const [id, facts] of factsById) {
     const [order, row] = [orders.get(id), found.get(id)]
-    const seen = rowDifference(facts, row, Date.now()) ?? (await canceledWork(db, tx, id, facts))
+    const seen =
+      rowDifference(facts, row, Date.now()) ??
+      expiryWarning(facts, row, Date.now()) ??
+      (await canceledWork(db, tx, id, facts))
     const isWorking = seen !== null && (await awaitsOperations(db, tx, id, facts))
     const awaitsPayment = row?.state === 'open' && underWay(facts).length === 0
     const approved = awaitsPayment && balanceOf(facts, row) > 0n ? approvals(facts) : []

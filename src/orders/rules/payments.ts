@@ -25,6 +25,16 @@ export interface ProviderPayment {
    * manually, because a capture can overtake its authorization.
    */
   readonly authorized?: Money | undefined
+  /** Beside `processing`: the part of `authorized` that has been captured under this id. The rest stays reserved. */
+  readonly captured?: Money | undefined
+  /** When the authorization can no longer be captured. */
+  readonly expiresAt?: Date | undefined
+  /** For a capture with its own id that is not final: what it takes of the authorization in `replaces`. */
+  readonly part?: Money | undefined
+  /** Beside `paid`: the uncaptured rest of the authorization, if the provider also reports it as a refund. */
+  readonly released?: Money | undefined
+  /** Beside `paid`: the part that the provider cannot refund, such as a voucher's. Default: none. */
+  readonly unrefundable?: Money | undefined
   /** True beside `failed` if the payment cannot be tried again. */
   readonly canceled?: boolean | undefined
   /** The ids of the payments that this one ends, such as a PayPal capture's order and authorization. */
@@ -103,8 +113,10 @@ export interface RefundRequest extends PaymentRequest {
   readonly params?: Readonly<Record<string, string | number | boolean>> | undefined
 }
 
-/** Requests the only capture of an authorization or an approval. The rest of an authorization is released. */
+/** Requests the final capture of an authorization or an approval. The rest of an authorization is released. */
 export interface CaptureRequest extends PaymentRequest {
+  /** What captures from elsewhere had taken when this one was planned. `amount` comes on top of it. */
+  readonly captured?: Money | undefined
   readonly amount: Money
 }
 

@@ -12,6 +12,7 @@ import {
   type PaymentKey,
   type Sighting,
 } from './facts.ts'
+import { recordIfRelease, recordLimits } from './limits.ts'
 import type { ProviderDispute, ProviderPayment } from './payments.ts'
 
 /** Where a payment's report came from. */
@@ -44,11 +45,18 @@ export function recordPayment(
   }
   if (!wasCaptured && !isNew) recordAttempt(facts, key, payment, origin)
   else if (facts.fulfillment === undefined) recordOvertaken(facts, key, payment)
-  for (const ended of wasCaptured && facts.fulfillment !== undefined ? [] : replaces) {
+  const part = payment.part && { part: String(payment.part.amount) }
+  for (const ended of replaces.filter((each) => each !== id)) {
     const replaced = { source, payment: ended }
-    if (ended !== id && !facts.all('replacement', replaced).some(({ data }) => data.by === id))
-      facts.append('replacement', { ...replaced, by: id })
+    const known = facts.all('replacement', replaced).filter(({ data }) => data.by === id)
+    // A partial capture is reported as final once the rest of its authorization has ended.
+    const isNews =
+      known.length === 0
+        ? !wasCaptured || facts.fulfillment === undefined
+        : !part && known.every(({ data }) => data.part)
+    if (isNews) facts.append('replacement', { ...replaced, by: id, ...part })
   }
+  recordLimits(facts, key, payment, timeOf(origin))
   recordRefunds(facts, key, payment, origin)
   recordDisputes(facts, key, payment, origin)
   restoreReversals(facts, key)
@@ -80,6 +88,7 @@ function recordAttempt(
   const { status, attempt = payment.id, authorized, approved, capturable, canceled } = payment
   if (status === undefined || status === 'paid') return
   const { account, isPresent } = origin
+  const created = authorized && payment.createdAt && { createdMs: payment.createdAt.getTime() }
   const isAgreed = status === 'processing' || approved === true
   addAttempt(
     facts,
@@ -88,11 +97,14 @@ function recordAttempt(
       attempt,
       status,
       ...(authorized && { authorized: String(authorized.amount), currency: authorized.currency }),
+      ...(payment.captured && { captured: String(payment.captured.amount) }),
       ...(approved && { approved }),
       ...(capturable && { capturable: String(capturable.amount), currency: capturable.currency }),
       ...(canceled && { canceled }),
     },
-    isAgreed ? sightingOf(origin, undefined) : { ...(account !== undefined && { account }) },
+    isAgreed
+      ? { ...sightingOf(origin, undefined), ...created }
+      : { ...(account !== undefined && { account }) },
   )
   if (!isPresent || status === 'processing') return
   // Nothing is under way now, so the failures of the earlier attempts were never delivered.
@@ -137,7 +149,10 @@ function recordRefunds(
   origin: Origin,
 ): void {
   const atMs = timeOf(origin)
-  for (const { id, amount, status, reversal, operationId } of refunds) {
+  for (const refund of refunds) {
+    if (recordIfRelease(facts, key, refund, origin.isPresent ? null : origin.event.occurredAt))
+      continue
+    const { id, amount, status, reversal, operationId } = refund
     // Anyone with access to the provider can write metadata, and only a UUID can be ours.
     const isNamed = operationId !== undefined && /^[\da-f-]{36}$/.test(operationId)
     if (isNamed && !facts.all('refundOperation', key).some((each) => each.data.refund === id))

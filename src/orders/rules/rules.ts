@@ -3,8 +3,14 @@ import { fingerprint } from '../../core/fingerprint.ts'
 import { formatMoney } from '../../core/money.ts'
 import type { Flag } from '../../workflow/decision.ts'
 import { isPending, requestsFor, requestsOf } from './requests/facts.ts'
-import { authorizations, reservations, underWay, wasAuthorized } from './attempts.ts'
-import { refundsOf } from './details.ts'
+import {
+  authorizations,
+  capturedPart,
+  reservations,
+  underWay,
+  wasAuthorized,
+  type Authorization,
+} from './attempts.ts'
 import { whyExcluded } from './exclusions.ts'
 import {
   largest,
@@ -88,7 +94,10 @@ export function balanceOf(facts: OrderFacts, row: AppRow | undefined): bigint {
   for (const capture of own)
     for (const { data } of facts.all('latePayment', capture))
       settled = largest([settled, least(recordedTotal(data, row), settled + capture.amount)])
-  return largest([total - largest([settled, sum(own.map(({ kept }) => kept))])])
+  const parts = usableFor(facts, row, authorizations(facts)).map((each) =>
+    capturedPart(facts, each),
+  )
+  return largest([total - sum(parts) - largest([settled, sum(own.map(({ kept }) => kept))])])
 }
 
 /** Whether the app has shipped on an authorization, and the captures now make up the total. */
@@ -233,27 +242,6 @@ export function hashOf(problems: readonly Flag[]): string {
   return problems.length === 0 ? '' : fingerprint(problems)
 }
 
-/** Whether the row has changed so that the last decision no longer holds. */
-export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean {
-  const last = facts.lastChange
-  if (last === undefined) return false
-  if (isHoldOutdated(facts, row) || hasUnnoticedFailure(facts)) return true
-  return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))
-}
-
-/** A worker of 0.5.0, as during a rollback, records a refund's failure without failing its request. */
-function hasUnnoticedFailure(facts: OrderFacts): boolean {
-  const done = requestsOf(facts).flatMap(({ key, status }) => (status === 'done' ? key : []))
-  return (
-    done.length > 0 &&
-    facts.captures.some((each) =>
-      refundsOf(facts, each).some(
-        ({ key, status }) => status === 'failed' && done.includes(key ?? ''),
-      ),
-    )
-  )
-}
-
 /** How the row contradicts the ledger, or null. A row that is gone may have been archived. */
 export function rowDifference(
   facts: OrderFacts,
@@ -326,7 +314,8 @@ function whyHeld(facts: OrderFacts, row: AppRow): string | null {
   const isAhead = isShipped(facts, row)
   if (row.state !== 'open' && !isAhead)
     return row.state === 'paid' ? 'the row is already paid' : 'the row is closed'
-  if (isCovered(facts, row, isAhead ? reservedFor(facts, row) : 0n)) return null
+  const isCapturing = requestsOf(facts).some((each) => each.kind === 'capture' && isPending(each))
+  if (isCovered(facts, row, isAhead || isCapturing ? reservedFor(facts, row) : 0n)) return null
   const kept = keptCaptures(facts)
   const exclusion = kept.map((each) => whyExcluded(facts, row, each)).find(Boolean)
   if (exclusion) return exclusion
@@ -346,10 +335,17 @@ function isCovered(facts: OrderFacts, row: AppRow, reserved = 0n): boolean {
 }
 
 function reservedFor(facts: OrderFacts, row: AppRow): bigint {
-  const own = reservations(facts).filter(
+  return sum(usableFor(facts, row, reservations(facts)).map(({ amount }) => amount))
+}
+
+export function usableFor(
+  facts: OrderFacts,
+  row: AppRow,
+  offers: readonly Authorization[],
+): Authorization[] {
+  return offers.filter(
     (each) => each.currency === row.currency && whyExcluded(facts, row, each) === null,
   )
-  return sum(own.map(({ amount }) => amount))
 }
 
 /** The payments that may pay the order. */

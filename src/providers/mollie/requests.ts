@@ -13,7 +13,13 @@ import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { decimalText } from '../decimal-amounts.ts'
 import { Inconclusive, paymentCall, refused } from '../payment-requests.ts'
 import { path, restCalls, RestError, type RestApi, type RestSettings } from '../seller/rest-api.ts'
-import { operationOf, translate, type MolliePayment, type MollieReturn } from './translate.ts'
+import {
+  moneyOf,
+  operationOf,
+  translate,
+  type MolliePayment,
+  type MollieReturn,
+} from './translate.ts'
 
 type Api = Pick<RestApi, 'get' | 'post'>
 
@@ -66,9 +72,7 @@ export function mollieRequests(
         if (outcome === 'none') throw new Inconclusive('Mollie has not finished the capture yet')
         if (outcome === 'failed') throw refused('Mollie reports that the capture failed')
         if (outcome === 'partial')
-          throw refused(
-            "part of the payment was captured elsewhere: finish it in Mollie's dashboard",
-          )
+          throw refused('part of the payment was captured elsewhere after this request was planned')
         return outcome
       },
       find: (request) =>
@@ -120,7 +124,7 @@ async function findRefund(
  */
 async function finishCapture(
   api: Api,
-  { id, operationId, signal }: CaptureRequest,
+  { id, operationId, signal, captured }: CaptureRequest,
 ): Promise<Receipt | 'none' | 'failed' | 'partial'> {
   for (const waitMs of pollsMs) {
     await sleep(waitMs, undefined, { signal })
@@ -136,7 +140,10 @@ async function finishCapture(
         throw new Inconclusive('the payment is captured, but its rest is not released yet')
       })
     if (own) return 'failed'
-    return captures.some(({ status }) => status === 'succeeded') ? 'partial' : 'none'
+    const taken = captures
+      .filter(({ status }) => status === 'succeeded')
+      .reduce((total, each) => total + moneyOf(each.amount).amount, 0n)
+    return taken > (captured?.amount ?? 0n) ? 'partial' : 'none'
   }
   throw new Inconclusive('the capture is still pending at Mollie')
 }

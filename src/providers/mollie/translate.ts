@@ -30,6 +30,9 @@ export interface MolliePayment {
   readonly amountCaptured?: Amount | null
   readonly amountRefunded?: Amount | null
   readonly amountChargedBack?: Amount | null
+  readonly amountRemaining?: Amount | null
+  readonly captureBefore?: string | null
+  readonly expiresAt?: string | null
   readonly captureMode?: string | null
   readonly metadata?: unknown
   readonly createdAt: string
@@ -45,11 +48,13 @@ export interface MolliePayment {
 
 export function translate(payment: MolliePayment): ProviderPayment {
   const { refunds = [], chargebacks = [] } = payment['_embedded'] ?? {}
+  const capture = captureOf(payment)
   return {
     id: payment.id,
     metadata: metadataOf(payment.metadata),
     createdAt: dateOfText(payment.createdAt),
-    ...captureOf(payment),
+    ...capture,
+    unrefundable: capture.amount && unrefundableOf(payment, capture.amount),
     refunds: refunds.map(({ id, amount, status, metadata }) => ({
       id,
       operationId: operationOf({ metadata }),
@@ -87,7 +92,13 @@ function captureOf(payment: MolliePayment): Omit<ProviderPayment, 'id'> {
   const paidAt = dateOfText(payment.paidAt)
   const isManual = captureMode === 'manual'
   // While a payment is authorized, further captures can raise the amount.
-  if (payment.status === 'authorized') return { status, authorized: moneyOf(amount) }
+  if (payment.status === 'authorized')
+    return {
+      status,
+      authorized: moneyOf(amount),
+      captured: isPositive(amountCaptured) ? moneyOf(amountCaptured) : undefined,
+      expiresAt: dateOfText(payment.captureBefore ?? payment.expiresAt),
+    }
   if (status !== 'processing' && isPositive(amountCaptured)) {
     const authorized = isManual ? moneyOf(amount) : undefined
     return { status: 'paid', amount: moneyOf(amountCaptured), paidAt, authorized }
@@ -98,6 +109,18 @@ function captureOf(payment: MolliePayment): Omit<ProviderPayment, 'id'> {
   if (isManual && amountCaptured && payment.authorizedAt)
     return { status: 'processing', authorized: moneyOf(amount) }
   return { status, amount: moneyOf(amount), paidAt }
+}
+
+/** What is neither returned nor part of `amountRemaining`. That can also exceed the payment, for return postage. */
+function unrefundableOf(payment: MolliePayment, paid: Money): Money | undefined {
+  const { amountRemaining, amountRefunded, amountChargedBack } = payment
+  if (!amountRemaining || Number(amountChargedBack?.value ?? 0) !== 0) return undefined
+  const listed = (payment['_embedded']?.refunds ?? [])
+    .filter(({ status }) => status !== 'failed' && status !== 'canceled')
+    .reduce((total, each) => total + moneyOf(each.amount).amount, 0n)
+  const stated = amountRefunded ? moneyOf(amountRefunded).amount : 0n
+  const amount = paid.amount - moneyOf(amountRemaining).amount - (listed > stated ? listed : stated)
+  return amount > 0n ? { ...paid, amount } : undefined
 }
 
 export function isPositive(amount: Amount | null | undefined): boolean {

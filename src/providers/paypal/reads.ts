@@ -14,6 +14,7 @@ import {
   eventRefund,
   isHeld,
   isHold,
+  moneyOf,
   orderIdOf,
   orderPayment,
   paymentIds,
@@ -43,8 +44,17 @@ export async function fetchPayment(api: Reader, id: string): Promise<ProviderPay
   if (authorization) {
     const unit = await unitOf(api, authorization)
     const capture = liveCapture(unit)
-    if (capture) return fetchCapture(api, capture.id)
-    return paymentOf('authorization', withPayee(authorization, unit), api.merchantId)
+    const status =
+      originalOf(authorization, unit).status === 'VOIDED' ? 'VOIDED' : authorization.status
+    if (!capture)
+      return paymentOf(
+        'authorization',
+        withPayee({ ...authorization, status }, unit),
+        api.merchantId,
+      )
+    const captured = await fetchCapture(api, capture.id)
+    const hasEnded = ['VOIDED', 'EXPIRED', 'CAPTURED'].includes(status)
+    return captured && hasEnded ? { ...captured, part: undefined } : captured
   }
   const order = await fetchOrder(api, id)
   const [unit] = order?.purchase_units ?? []
@@ -75,12 +85,29 @@ export async function unitOf(
   )
 }
 
-/** The capture that has taken money, or is about to. */
-export function liveCapture(unit: PurchaseUnit | undefined): Transaction | undefined {
-  const live = unit?.payments?.captures?.filter(
+/** The newest capture that has taken money or is about to, if the captures add up to more than `known`. */
+export function liveCapture(unit: PurchaseUnit | undefined, known = 0n): Transaction | undefined {
+  const live = oldestFirst(unit?.payments?.captures).filter(
     ({ status }) => !['DECLINED', 'FAILED'].includes(status),
   )
-  return live?.find(({ status }) => status === 'COMPLETED') ?? live?.at(-1)
+  if (known === 0n) return live.findLast(({ status }) => status === 'COMPLETED') ?? live.at(-1)
+  const taken = live.reduce((total, each) => total + moneyOf(each.amount).amount, 0n)
+  return taken > known ? live.at(-1) : undefined
+}
+
+/** The authorization that this one renews, or itself. PayPal voids only the original. */
+export function originalOf(
+  authorization: Transaction,
+  unit: PurchaseUnit | undefined,
+): Transaction {
+  const first = oldestFirst(unit?.payments?.authorizations).find(
+    ({ status }) => status !== 'DENIED',
+  )
+  return first === undefined || first.id === authorization.id ? authorization : first
+}
+
+function oldestFirst(all: readonly Transaction[] = []): Transaction[] {
+  return all.toSorted((a, b) => Date.parse(a.create_time ?? '') - Date.parse(b.create_time ?? ''))
 }
 
 /** The payee is optional in a capture or an authorization, but its purchase unit has it. */

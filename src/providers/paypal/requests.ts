@@ -10,8 +10,8 @@ import type { Receipt } from '../../outbox/destination.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { decimalText } from '../decimal-amounts.ts'
 import { Inconclusive, paymentCall, refused } from '../payment-requests.ts'
-import { path, type RestApi } from '../seller/rest-api.ts'
-import { fetchAuthorization, liveCapture, unitOf, type Reader } from './reads.ts'
+import { path, RestError, type RestApi } from '../seller/rest-api.ts'
+import { fetchAuthorization, liveCapture, originalOf, unitOf, type Reader } from './reads.ts'
 import {
   moneyOf,
   operationOf,
@@ -47,29 +47,43 @@ export function paypalRequests(
     }),
     capture: paymentCall<CaptureRequest>(failures, {
       contract: captureContract,
-      send: (request) => capture(api(request), request),
+      send: (request) =>
+        capture(api(request), request).catch((error: unknown) => {
+          const isRunning =
+            error instanceof RestError &&
+            ['ORDER_COMPLETION_IN_PROGRESS', 'PREVIOUS_REQUEST_IN_PROGRESS'].includes(error.reason)
+          throw isRunning ? new Inconclusive('PayPal is still capturing the payment') : error
+        }),
       async find(request) {
-        const { made } = await captureState(api(request), request.id)
+        const { made } = await captureState(api(request), request)
         return made ? receiptOf(made) : null
       },
     }),
     cancel: paymentCall(failures, {
       contract: paymentsContract,
       async send(request) {
-        await api(request).post(path`/v2/payments/authorizations/${request.id}/void`, {})
+        const { original } = await voidState(api(request), request.id)
+        await api(request).post(path`/v2/payments/authorizations/${original.id}/void`, {})
         return { id: request.id, status: 'VOIDED' }
       },
       async find(request) {
-        const to = path`/v2/payments/authorizations/${request.id}`
-        const authorization = await api(request).get<Transaction>(to)
-        if (!['VOIDED', 'EXPIRED', 'DENIED'].includes(authorization.status)) return null
+        const { original, isCaptured } = await voidState(api(request), request.id)
         // The rest of a partly captured authorization is voided too.
-        return liveCapture(await unitOf(api(request), authorization))
-          ? null
-          : receiptOf(authorization)
+        return ['VOIDED', 'EXPIRED', 'DENIED'].includes(original.status) && !isCaptured
+          ? receiptOf(original)
+          : null
       },
     }),
   }
+}
+
+async function voidState(
+  api: Reader,
+  id: string,
+): Promise<{ readonly original: Transaction; readonly isCaptured: boolean }> {
+  const authorization = await api.get<Transaction>(path`/v2/payments/authorizations/${id}`)
+  const unit = await unitOf(api, authorization)
+  return { original: originalOf(authorization, unit), isCaptured: liveCapture(unit) !== undefined }
 }
 
 async function findRefund(
@@ -90,25 +104,27 @@ async function findRefund(
   return null
 }
 
-/** `order` is set if the id is that of an order, and `made` if a capture exists. */
+/** `order` is set if the id is that of an order, and `made` if a capture exists that the plan did not know. */
 async function captureState(
   api: Reader,
-  id: string,
+  { id, captured }: CaptureRequest,
 ): Promise<{ readonly order?: Order; readonly made: Transaction | undefined }> {
   const authorization = await fetchAuthorization(api, id)
   if (authorization === null) {
     const order = await api.get<Order>(path`/v2/checkout/orders/${id}`)
     return { order, made: liveCapture(order.purchase_units?.[0]) }
   }
-  const made = liveCapture(await unitOf(api, authorization))
-  if (made === undefined && authorization.status.endsWith('CAPTURED'))
+  const made = liveCapture(await unitOf(api, authorization), captured?.amount)
+  const isExplained = captured !== undefined && authorization.status === 'PARTIALLY_CAPTURED'
+  if (made === undefined && !isExplained && authorization.status.endsWith('CAPTURED'))
     throw new Inconclusive('the authorization is captured, but its order lists no capture')
   return { made }
 }
 
 /** It reads first, because PayPal accepts several captures of one authorization, even above its amount. */
-async function capture(api: Writer, { id, amount }: CaptureRequest): Promise<Receipt> {
-  const { order, made } = await captureState(api, id)
+async function capture(api: Writer, request: CaptureRequest): Promise<Receipt> {
+  const { id, amount } = request
+  const { order, made } = await captureState(api, request)
   if (made) return receiptOf(made)
   const result = order
     ? await captureApproval(api, order, amount)

@@ -28,6 +28,8 @@ export interface Transaction extends Linked {
   readonly custom_id?: string
   readonly invoice_id?: string
   readonly create_time?: string
+  readonly expiration_time?: string
+  readonly final_capture?: boolean
   readonly payee?: { readonly merchant_id?: string } | undefined
   readonly seller_payable_breakdown?: { readonly total_refunded_amount?: Amount }
   readonly supplementary_data?: {
@@ -153,8 +155,12 @@ function isLegacy({ resource }: PayPalEvent): boolean {
 }
 
 /** A refund names its capture only in a link. */
-export function refundedCapture({ links = [] }: Transaction): string | undefined {
-  return links.map(({ href }) => /\/captures\/(\w+)$/.exec(href)?.[1]).find(Boolean)
+export function refundedCapture(refund: Transaction): string | undefined {
+  return linkedId(refund, 'captures')
+}
+
+function linkedId({ links = [] }: Linked, kind: string): string | undefined {
+  return links.map(({ href }) => new RegExp(`/${kind}/(\\w+)$`).exec(href)?.[1]).find(Boolean)
 }
 
 export function orderIdOf({ supplementary_data: data }: Transaction): string | undefined {
@@ -180,7 +186,8 @@ export function paymentOf(
   // The authorization of a declined capture can be captured again.
   const authorization =
     kind === 'capture' && status !== 'failed'
-      ? given.supplementary_data?.related_ids?.authorization_id
+      ? (given.supplementary_data?.related_ids?.authorization_id ??
+        linkedId(given, 'authorizations'))
       : undefined
   const isReserved =
     given.status === 'CREATED' || (status === 'paid' && authorization !== undefined)
@@ -191,6 +198,8 @@ export function paymentOf(
     createdAt,
     replaces: [order ?? [], authorization ?? []].flat(),
     ...(isReserved && { authorized: moneyOf(given.amount) }),
+    ...(given.status === 'CREATED' && { expiresAt: dateOfText(given.expiration_time) }),
+    ...(authorization && given.final_capture === false && { part: moneyOf(given.amount) }),
     ...(['VOIDED', 'EXPIRED'].includes(given.status) && { canceled: true }),
     ...(status === 'paid' && { amount: moneyOf(given.amount), paidAt: createdAt }),
   }

@@ -12,7 +12,7 @@ import { dateOfSeconds } from '../event-naming.ts'
 import { metadataIn, moneyIn, objectOf, required, unexpected } from './billing/fields.ts'
 import { fetchReturns, returnFacts, type Returns } from './billing/returns.ts'
 import { operationMetadata } from './destination/stripe-objects.ts'
-import { stripeRequests, type StripeAccess } from './payment-requests.ts'
+import { plainCaptureVersion, stripeRequests, type StripeAccess } from './payment-requests.ts'
 import { idIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
@@ -42,7 +42,7 @@ export const stripePaymentEvents: Payments = {
   read(event: AnyEvent) {
     const [type, object] = [String(event['type']), objectOf(event)]
     const at = event.occurredAt ?? undefined
-    if (type.startsWith('payment_intent.')) return intentPayment(object, at)
+    if (type.startsWith('payment_intent.')) return intentPayment(object, at, event['api_version'])
     const id = idIn(object, 'payment_intent')
     if (id === null) return null
     if (type.startsWith('checkout.')) return { id, ...sessionPayment(object, type, at) }
@@ -70,7 +70,7 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
       const intent = session ? recordIn(session, 'payment_intent') : record?.object
       if (!intent) return null
       const charge = chargeOf(intent) ?? {}
-      const payment = intentPayment(intent, dateOfSeconds(charge['created']))
+      const payment = intentPayment(intent, dateOfSeconds(charge['created']), records.apiVersion)
       const listed = recordIn(charge, 'refunds') ?? {}
       const returns =
         charge['disputed'] === true || listed['has_more'] === true
@@ -95,7 +95,7 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
 const awaitingActions =
   /^(?:display_bank_transfer_instructions|verify_with_microdeposits|\w+_display_details)$/
 
-function intentPayment(intent: Json, at: Date | undefined): ProviderPayment {
+function intentPayment(intent: Json, at: Date | undefined, version?: unknown): ProviderPayment {
   const isAwaited = awaitingActions.test(
     textIn(recordIn(intent, 'next_action') ?? {}, 'type') ?? '',
   )
@@ -124,12 +124,31 @@ function intentPayment(intent: Json, at: Date | undefined): ProviderPayment {
     status,
     createdAt: dateOfSeconds(intent['created']),
     ...(intent['status'] === 'canceled' && { canceled: true }),
-    ...(intent['status'] === 'requires_capture' && {
-      authorized: moneyIn(intent, 'amount_capturable'),
-    }),
-    ...(status === 'paid' && isManual && { authorized: moneyIn(intent, 'amount') }),
+    ...(intent['status'] === 'requires_capture' && reservationOf(intent)),
+    ...(status === 'paid' &&
+      isManual && { authorized: moneyIn(intent, 'amount'), ...releaseOf(intent, version) }),
     ...(status === 'paid' && { amount: moneyIn(intent, 'amount_received'), paidAt: at }),
   }
+}
+
+/** Only the charge has the deadline, so it is known after the first fetch. */
+function reservationOf(intent: Json): Omit<ProviderPayment, 'id'> {
+  const rest = moneyIn(intent, 'amount_capturable')
+  const captured = intent['amount_received'] ? moneyIn(intent, 'amount_received') : undefined
+  const details = recordIn(chargeOf(intent) ?? {}, 'payment_method_details') ?? {}
+  const method = recordIn(details, textIn(details, 'type') ?? 'card')
+  return {
+    authorized: { ...rest, amount: rest.amount + (captured?.amount ?? 0n) },
+    captured,
+    expiresAt: dateOfSeconds(method?.['capture_before']),
+  }
+}
+
+function releaseOf(intent: Json, version: unknown): Pick<ProviderPayment, 'released'> {
+  const whole = moneyIn(intent, 'amount')
+  const amount = whole.amount - moneyIn(intent, 'amount_received').amount
+  const isRefund = typeof version === 'string' && version < plainCaptureVersion
+  return isRefund && amount > 0n ? { released: { ...whole, amount } } : {}
 }
 
 /** A failure ends the attempt with its name. Without a name, that is the one that a session or a transfer began. */

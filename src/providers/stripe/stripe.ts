@@ -39,7 +39,7 @@ import {
 } from '../source-options.ts'
 import type { StripeEvents } from './stripe-event-types.ts'
 import { stripeBilling } from './billing/adapter.ts'
-import type { StripeAccess, StripeRefundParams } from './payment-requests.ts'
+import type { StripeAccess, StripeRefundParams, StripeCaptureParams } from './payment-requests.ts'
 import { stripePaymentEvents, stripePayments } from './payments.ts'
 import { RequestLimits } from './request-limits.ts'
 import { stripeCallsApi } from './stripe-calls.ts'
@@ -74,6 +74,8 @@ export interface StripeOptions extends SourceOptions {
   readonly endpoint?: string | undefined
   /** For refunds of `orders` on Connect: `reverse_transfer` and `refund_application_fee`. Default: neither. */
   readonly refundParams?: StripeRefundParams | undefined
+  /** For partial captures of `orders` on Connect: returns `application_fee_amount` or `transfer_data`. Default: those of the intent. */
+  readonly captureParams?: StripeCaptureParams | undefined
 }
 
 /** How to reach Stripe's API. */
@@ -110,6 +112,7 @@ export function stripe(options: StripeOptions): StripeSource {
     'connect',
     'endpoint',
     'refundParams',
+    'captureParams',
   ])
   const kept = {
     billing: stripeBilling,
@@ -168,7 +171,7 @@ function makeStripe(options: StripeOptions): StripeSource {
 }
 
 function paymentAccess(
-  { account: own, refundParams }: StripeOptions,
+  { account: own, refundParams, captureParams }: StripeOptions,
   admits: (account: string) => boolean,
 ): Omit<StripeAccess, 'calls'> {
   const names = ['reverse_transfer', 'refund_application_fee']
@@ -183,8 +186,11 @@ function paymentAccess(
       'refundParams',
       `can set only ${names.join(' and ')}, to true or false`,
     )
+  if (captureParams !== undefined && typeof captureParams !== 'function')
+    throw invalid('stripe()', 'captureParams', 'must be a function')
   return {
     refundParams,
+    captureParams,
     accountOf(account = '') {
       if (account === own || !account.startsWith('acct_')) return ''
       // Without its `Stripe-Account` header, the request would go to the platform.

@@ -139,6 +139,7 @@ async function recheckMoney(
   const row = order?.payments.find(({ id, sourceId }) => id === payment && sourceId === at.sourceId)
   if (kind !== 'overpaid' && row?.applied === true) return 'agrees'
   const fact = await factOf(judge, at, payment)
+  if (kind === 'foreign_account' && fact?.standing === 'failed') return 'agrees'
   if (fact === null || fact.standing !== 'paid') return 'unknown'
   if (kind !== 'overpaid') return fact.refunded >= fact.amount ? 'agrees' : 'differs'
   const expected = order?.expected ?? null

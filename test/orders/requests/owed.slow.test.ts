@@ -1,7 +1,9 @@
 /** What a request asks for happens once or is reported, judged by the provider's books. */
 import { describe, expect, it } from 'vitest'
+import { signed } from '../../providers/payments/account.ts'
+import { stripeAccount } from '../../providers/payments/stripe-account.ts'
 import { useOwnShop } from '../own-scene.ts'
-import { shopOrders } from '../own-shop.ts'
+import { rowsQuery, shopOrders } from '../own-shop.ts'
 import { openWith, providers } from './scene.ts'
 
 const openShop = useOwnShop()
@@ -31,7 +33,42 @@ async function sold(create, sales: object[] = [{}], orders = {}) {
   return { ...shop, ids, webhooks }
 }
 
-describe.each(Object.entries(providers))('%s', (_, create) => {
+describe.each(Object.entries(providers))('%s', (name, create) => {
+  it('captures the rest after a partial capture from elsewhere', async () => {
+    const {
+      account,
+      ids: [id],
+      ...shop
+    } = await sold(create, [{ outcome: 'authorized' }])
+    await shop.play(`status = 'paid'`)
+    if (name === 'stripe') account.double.capturePaymentIntent(id, 3000, false)
+    else account.state.capture(id, 3000, name === 'paypal' ? false : null)
+    await shop.deliverAll()
+    expect(await shop.hookledger.orders.get(1)).toMatchObject({
+      due: { amount: 1900n },
+      authorized: { amount: 1900n },
+    })
+    await shop.ask('capture', {})
+    await shop.send().then(shop.deliverAll)
+    expect(account.books().captures.reduce((a, b) => a + b)).toBe(4900)
+    expect([
+      await shop.statuses(),
+      await shop.summary(),
+      await shop.column('select kind from findings'),
+    ]).toEqual([['done'], 'paid', []])
+  })
+
+  it('captures two authorizations that cover the total together, without a finding', async () => {
+    const sales = [3900, 1500].map((cents) => ({ outcome: 'authorized', cents }))
+    const shop = await sold(create, sales, { autoCapture: true })
+    await shop.send()
+    expect(shop.account.books().captures.sort()).toEqual([1000, 3900])
+    expect([await shop.summary(), await shop.column('select kind from findings')]).toEqual([
+      'paid fulfilled',
+      [],
+    ])
+  })
+
   it('reports a failed refund beside an equal one, until the repair retries it', async () => {
     const shop = await sold(create)
     for (const key of ['a', 'b']) await shop.refund({ key, amount: 1500 })
@@ -161,4 +198,129 @@ it('adds no second review while the first is queued', async () => {
   const [job] = (await shop.parts.features('configured')).flatMap(({ jobs }) => jobs())
   for (let look = 0; look < 5; look++) await shop.hurry().then(() => job.turn(Infinity))
   expect(await shop.column('select count(*) from inbox_ready')).toEqual(['1'])
+})
+
+it('reports an authorization on another account, and records it once the row names that account', async () => {
+  const rows = rowsQuery.replace('select', 'select buyer as account,')
+  const shop = await sold(providers.stripe, [], { accounts: true, rows })
+  await shop.play(`buyer = 'another'`)
+  shop.account.start({ outcome: 'authorized' })
+  expect(await shop.deliverAll().then(shop.summary)).toBe('foreign_account')
+  await shop.play('buyer = null')
+  expect(await shop.reconcile().then(shop.summary)).toBe('processing')
+})
+
+describe('PayPal', () => {
+  it.each([
+    ['capture', 'paid fulfilled'],
+    ['cancel', 'unpaid'],
+  ] as const)('counts a renewed authorization once, until its %s', async (kind, summary) => {
+    const shop = await sold(providers.paypal, [{ outcome: 'authorized' }])
+    const authorized = async () => (await shop.hookledger.orders.get(1)).authorized.amount
+    shop.account.state.reauthorize(shop.ids[0])
+    expect(await shop.deliverAll().then(authorized)).toBe(4900n)
+    await shop.ask(kind, {}).then(shop.send)
+    expect([await authorized(), await shop.statuses(), await shop.summary()]).toEqual([
+      0n,
+      ['done'],
+      summary,
+    ])
+  })
+
+  it('warns before the only authorization of a shipped order expires', async () => {
+    const shop = await sold(providers.paypal, [])
+    for (const [hours, summary] of [
+      [12, 'processing row_differs'],
+      [72, 'processing'],
+    ] as const) {
+      shop.account.pay('authorized', {
+        expiration_time: new Date(Date.now() + hours * 3_600_000).toISOString(),
+      })
+      await shop.deliverAll()
+      await shop.play(`status = 'paid'`)
+      expect(await shop.reconcile().then(shop.summary)).toBe(summary)
+    }
+  })
+
+  it.each([
+    ['ORDER_NOT_APPROVED', 2],
+    ['ORDER_COMPLETION_IN_PROGRESS', 1],
+  ])('captures an approval after %s', async (issue, requests) => {
+    const { account, ...shop } = await sold(providers.paypal, [{ outcome: 'approved' }], {
+      autoCapture: true,
+    })
+    account.refuse(issue)
+    await shop.send()
+    account.emit('CHECKOUT.ORDER.APPROVED', account.state.held.orders[shop.ids[0]])
+    await shop.deliverAll()
+    await shop.hurry().then(shop.send)
+    expect([account.books().captures, await shop.summary()]).toEqual([[4900], 'paid fulfilled'])
+    expect(await shop.statuses()).toHaveLength(requests)
+  })
+})
+
+describe('Mollie', () => {
+  it.each([
+    ['34.00', 3400, 'paid fulfilled request_failed'],
+    ['74.00', 4900, 'refunded fulfilled'],
+  ])('refunds at most the payment and an amountRemaining of %s', async (value, cents, summary) => {
+    const shop = await sold(providers.mollie, [])
+    shop.account.pay('paid', { amountRemaining: { currency: 'EUR', value } })
+    await shop.deliverAll()
+    await shop.refund()
+    expect([shop.account.books().refunds, await shop.summary()]).toEqual([[cents], summary])
+  })
+
+  it('refunds a captured part once the rest is released', async () => {
+    const shop = await sold(providers.mollie, [{ outcome: 'authorized' }])
+    shop.account.state.capture(shop.ids[0], 3000)
+    await shop.deliverAll()
+    await shop.refund()
+    expect(await shop.statuses()).toEqual(['pending'])
+    await shop.ask('cancel', {}).then(shop.send)
+    expect([shop.account.books().refunds, await shop.summary()]).toEqual([[3000], 'refunded'])
+  })
+})
+
+describe('Stripe', () => {
+  it('does not count the released rest that an old API version reports as a refund', async () => {
+    const {
+      account,
+      ids: [id],
+      ...shop
+    } = await sold(providers.stripe, [{ outcome: 'authorized', cents: 6000 }])
+    account.capture(id, 4900)
+    account.refund(id, 1100)
+    for (const { body } of account.webhooks.splice(0))
+      await shop.post(
+        'pay',
+        signed(account.source, { ...JSON.parse(body), api_version: '2025-02-24.acacia' }),
+      )
+    await shop.decide()
+    expect(await shop.hookledger.orders.get(1)).toMatchObject({
+      state: 'paid',
+      kept: { amount: 4900n },
+    })
+    expect(await shop.reconcile().then(shop.summary)).toBe('paid fulfilled')
+  })
+
+  it('sends the fee of a partial capture, also after Stripe-Should-Retry', async () => {
+    const captureParams = ({ amount }) => ({ application_fee_amount: amount / 10 })
+    const { account, ...shop } = await sold(
+      () => stripeAccount({ captureParams }),
+      [{ outcome: 'authorized', cents: 6000 }],
+      { autoCapture: true },
+    )
+    const respond = {
+      status: 400,
+      headers: { 'stripe-should-retry': 'true' },
+      body: { error: { type: 'invalid_request_error' } },
+    }
+    account.double.fault({ match: { method: 'POST' }, phase: 'before', respond, once: true })
+    await shop.send()
+    await shop.hurry().then(shop.send)
+    expect(account.double.all('payment_intent')).toMatchObject([
+      { amount_received: 4900, application_fee_amount: 490 },
+    ])
+  })
 })

@@ -267,6 +267,36 @@ describe('a refund', () => {
     )
   })
 
+  it('does not fail after a discard while its payment cannot be read', async () => {
+    const call = () => Promise.reject(new Error('reset'))
+    const shop = await open({ refunds: { contract: { idempotency: 'none' }, call } })
+    await shop.play(paid())
+    await shop.ask('refund', {})
+    for (let round = 0; round < 3; round++) await shop.hurry().then(shop.send)
+    await (await shop.parts.outboxActs()).discard(await shop.operation(), by)
+    shop.provider.held.get = () => {
+      throw new Error('503')
+    }
+    await shop.hurry().then(shop.send)
+    expect(await shop.statuses()).toEqual(['pending'])
+    delete shop.provider.held.get
+    await shop.hurry().then(shop.send)
+    expect(await shop.statuses()).toEqual(['failed: an operator discarded its operation'])
+  })
+
+  it('fails at reconciliation if an older worker recorded only the failure of its refund', async () => {
+    const shop = await open()
+    await shop.play(paid())
+    await shop.ask('refund', { amount: 700 }).then(shop.send)
+    await shop.play(own(1, 700), own(1, 700, 'failed'))
+    await shop.rows(`set local session_replication_role = replica; delete from findings;
+      delete from fulfillment_effects where effect_type = 'requestEnd' and data ->> 'status' = 'failed'`)
+    expect(await shop.statuses()).toEqual(['done'])
+    shop.provider.held.clear()
+    await shop.reconcile()
+    expect(await shop.statuses()).toEqual([expect.stringMatching(/^failed/)])
+  })
+
   it('does not fail if an operator retries its dead operation first', async () => {
     let calls = 0
     const call = async () => {

@@ -108,12 +108,23 @@ export class PayPalState {
   capture = (id: string, cents?: number, isFinal = true, status = 'COMPLETED') => {
     const authorization = this.held.authorizations[id]
     const order = authorization?.supplementary_data.related_ids.order_id ?? id
-    const fields = { id: `C${++this.#serial}`, status, ...(cents && { amount: eur(cents) }) }
+    const fields = {
+      id: `C${++this.#serial}`,
+      status,
+      final_capture: isFinal,
+      ...(cents && { amount: eur(cents) }),
+    }
     const made = this.#add('captures', order, fields, authorization && { authorization_id: id })
     if (authorization && isLive(made))
       authorization.status = isFinal ? 'CAPTURED' : 'PARTIALLY_CAPTURED'
     return this.emit(`PAYMENT.CAPTURE.${status}`, made)
   }
+
+  reauthorize = (id: string) =>
+    this.emit(
+      'PAYMENT.AUTHORIZATION.CREATED',
+      this.#add('authorizations', `O${id}`, { id: `A${++this.#serial}`, status: 'CREATED' }),
+    )
 
   /** PayPal drops an approved order without an event. */
   release = (id: string) =>
@@ -250,6 +261,8 @@ export class PayPalState {
       return unprocessable(
         action === 'void' ? 'PREVIOUSLY_CAPTURED' : 'AUTHORIZATION_ALREADY_CAPTURED',
       )
+    if (action === 'void' && this.#unitOfPayment(object).payments.authorizations[0] !== object)
+      return unprocessable('CANNOT_BE_VOIDED')
     if (action === 'void') return this.release(id) && new Status(204)
     if (centsOf(body) > centsOf(object) * 1.15) return unprocessable('MAX_CAPTURE_AMOUNT_EXCEEDED')
     return this.held.captures[

@@ -146,6 +146,27 @@ describe('Stripe Connect', () => {
     )
   })
 
+  it("waits with a refund until the charge's transfer exists", async () => {
+    const { source, double, pay } = await stripeAccount({
+      refundParams: { reverse_transfer: true },
+    })
+    const { call, params } = source.payments.refund
+    const request = { ...requestOf(pay('paid', { destination: 'acct_seller' }), 900), params }
+    const body = {
+      ...double.all('payment_intent')[0],
+      latest_charge: { transfer: null, balance_transaction: null },
+    }
+    double.fault({
+      match: { method: 'GET' },
+      phase: 'before',
+      respond: { status: 200, body },
+      once: true,
+    })
+    await expect(call(request)).rejects.toThrow('not created')
+    await call(request)
+    expect(double.all('refund')).toHaveLength(1)
+  })
+
   it('reverses a transfer and a fee only where the charge has them', async () => {
     const refundParams = { reverse_transfer: true, refund_application_fee: true }
     const { source, double, pay } = await stripeAccount({ refundParams })

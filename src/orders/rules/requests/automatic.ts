@@ -1,6 +1,8 @@
 /** `autoCapture`: what to capture or release without being asked. Pure. */
 import { authorizations, debits, type Authorization } from '../attempts.ts'
-import type { OrderFacts } from '../facts.ts'
+import type { Report } from '../events.ts'
+import { sum, type OrderFacts } from '../facts.ts'
+import type { Origin } from '../record.ts'
 import type { AppRow } from '../rows.ts'
 import { balanceOf, flawOf, holdOn, isExternal, isShipped } from '../rules.ts'
 import { isPending, ownKeyPrefix, requestsFor, requestsOf, type Request } from './facts.ts'
@@ -49,15 +51,33 @@ export function wantedRequest(
   if (!awaitsMoney || due === 0n || isUnsettled(facts, row)) return null
   const allowsAnother = (tried: readonly Request[]): boolean =>
     tried.length < mostCaptures && (isRetry || tried.every(({ reason }) => reason === rowChanged))
-  const chosen = capturable(facts, row).findLast(
+  const offers = capturable(facts, row).filter(
     (each) =>
       each.currency === row.currency &&
-      covers(facts, each, due) &&
       isUntouched(each) &&
       !isWithdrawn(each) &&
       allowsAnother(requestsFor(requests, 'capture', each)),
   )
-  return chosen === undefined ? null : { kind: 'capture', targets: [{ ...chosen, amount: due }] }
+  const whole = offers.findLast((each) => covers(facts, each, due))
+  if (whole !== undefined) return { kind: 'capture', targets: [{ ...whole, amount: due }] }
+  // Several authorizations are captured one after another. An approval is left out, because it can be declined.
+  const parts = offers.filter((each) => each.amount > 0n && !isApproval(facts, each))
+  return sum(parts.map(({ amount }) => amount)) < due
+    ? null
+    : { kind: 'capture', targets: parts.slice(0, 1) }
+}
+
+/** Whether a webhook reports a later approval, or one whose capture was refused as not approved yet. */
+export function isApprovedAgain(
+  facts: OrderFacts,
+  { payment }: Report,
+  { event, sourceId, isPresent }: Origin,
+): boolean {
+  if (payment?.approved !== true || isPresent) return false
+  const key = { source: sourceId, payment: payment.id }
+  const reason = requestsFor(requestsOf(facts), 'capture', key).at(-1)?.reason
+  const isLater = (event.occurredAt?.getTime() ?? 0) > (facts.madeMs(key) ?? Infinity)
+  return reason != null && (isLater || /approved/i.test(reason))
 }
 
 export function requestAutomatically(

@@ -56,7 +56,7 @@ function receiptOf(
 
 function refundEnd(
   facts: OrderFacts,
-  { receipt, amount, payment, status, retries }: Request,
+  { receipt, amount, payment, status, retries, plan }: Request,
   target: Target,
   progress: Progress,
 ): End | null {
@@ -76,7 +76,13 @@ function refundEnd(
       return failed(
         `refund ${receipt} with this key is for payment ${target.payment}, not ${payment}`,
       )
-    return refund.status === 'succeeded' ? done : null
+    if (refund.status !== 'succeeded') return null
+    if (plan?.withheld === undefined) return done
+    const rest = formatMoney({ ...asked, amount: BigInt(plan.withheld) })
+    return {
+      ...failed(`the provider cannot refund the other ${rest}: return it in another way`),
+      status: 'done',
+    }
   }
   const refusal = refusalOf(progress, 0)
   if (refusal === null) return null
@@ -97,8 +103,12 @@ function captureEnd(
   const result = request.receipt
     ? { source: target.source, payment: request.receipt }
     : (replacedBy(facts, target) ?? target)
-  const captured = captureOf(facts, target) ?? captureOf(facts, result)
-  if (captured?.amount === plannedAmount(request)) return state === 'pending' ? null : done
+  const captured =
+    captureOf(facts, result, request.plan?.known) ?? captureOf(facts, target, request.plan?.known)
+  // A payment under the authorization's own id includes the earlier parts.
+  const earlier = captured && isSame(captured, target) ? BigInt(target.captured ?? 0) : 0n
+  if (captured?.amount === plannedAmount(request) + earlier)
+    return state === 'pending' ? null : done
   if (refusal === null && state !== 'sent') return null
   // Another amount proves a capture elsewhere. Klarna allows several, so it may include this request's.
   if (captured !== undefined)
@@ -117,11 +127,12 @@ function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End
   const ends = (plan?.targets ?? []).map((target, index) => {
     const state = progress.operations[index]?.state
     const refusal = refusalOf(progress, index)
-    if (captureOf(facts, target) ?? replacedBy(facts, target))
+    const successor = captureOf(facts, target, plan?.known) ?? replacedBy(facts, target)
+    if (successor && !plan?.known?.includes(successor.payment))
       return refusal === null && state !== 'sent'
         ? null
         : failed(`payment ${target.payment} was captured first`, origin === 'auto')
-    if (isReleased(facts, target)) return state === 'pending' ? null : done
+    if (successor || isReleased(facts, target)) return state === 'pending' ? null : done
     return refusal === null ? null : failed(refusal)
   })
   const late = capturedDespite(facts, request).find((each) => wasAuthorized(facts, each))
@@ -138,8 +149,14 @@ function refusalOf({ operations, isFollowUp, isUnread }: Progress, index: number
   return operation.state === 'discarded' && !isUnread ? 'an operator discarded its operation' : null
 }
 
-export function captureOf(facts: OrderFacts, key: PaymentKey): Capture | undefined {
-  return facts.captures.find((each) => facts.lineage(each).some((one) => isSame(one, key)))
+export function captureOf(
+  facts: OrderFacts,
+  key: PaymentKey,
+  except: readonly string[] = [],
+): Capture | undefined {
+  return facts.captures.find(
+    (each) => !except.includes(each.payment) && facts.lineage(each).some((one) => isSame(one, key)),
+  )
 }
 
 export function isReleased(facts: OrderFacts, key: PaymentKey): boolean {

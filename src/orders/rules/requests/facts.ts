@@ -25,6 +25,8 @@ export type Target = {
   readonly account?: string
   readonly amount: string
   readonly currency: string
+  /** For a capture: what partial captures had taken before it. */
+  readonly captured?: string
 }
 
 /**
@@ -45,12 +47,14 @@ export interface RequestFacts {
     readonly kind: RequestKind
     /** Only a cancellation can have several. */
     readonly targets: readonly Target[]
-    /** The payment's refunds at this time, none of which can be this one. */
+    /** The payment's refunds, or else the order's payments, at this time. None of them is this request's result. */
     readonly known?: readonly string[]
     /** An automatic capture starts only while the row still has this hash. */
     readonly rowHash?: string
     /** The refund already exists, so nothing is sent. This replaces an earlier plan. */
     readonly isFound?: true
+    /** What a refund of everything leaves, because the provider cannot return it. */
+    readonly withheld?: string
   }
   /** The provider's id of the refund, or of the captured payment. */
   requestReceipt: { readonly name: string; readonly id: string }

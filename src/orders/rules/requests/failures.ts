@@ -7,8 +7,9 @@ import { askedAmount, plannedAmount, requestsOf, triesOf, type Request } from '.
 import type { RequestHistory } from './history.ts'
 import { capturedDespite } from './plan.ts'
 
-export function hasFailed({ status, isExpected }: Request): boolean {
-  return status === 'failed' && !isExpected
+/** A refund that is `done` counts too if the provider could return only a part. */
+function hasFailed({ status, needsRetry, isExpected }: Request): boolean {
+  return (status === 'failed' || needsRetry) && !isExpected
 }
 
 /** Oldest first. */

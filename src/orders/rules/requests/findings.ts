@@ -7,7 +7,7 @@ import { isSame, refundId, sum, type OrderFacts } from '../facts.ts'
 import type { Command } from '../events.ts'
 import type { AppRow } from '../rows.ts'
 import { isPending, requestsOf, type Request } from './facts.ts'
-import { hasFailed, openFailures, similarRequests } from './failures.ts'
+import { openFailures, similarRequests } from './failures.ts'
 import { noHistory, type RequestHistory } from './history.ts'
 
 /** When a request is overdue: if nothing shows that it is under way, and if the provider says that it is. */
@@ -42,10 +42,7 @@ export function requestFindings(
   if (requests.length === 0) return { flags, settles }
   const ends = facts.all('requestEnd')
   const failures = openFailures(facts, row, history)
-  if (
-    failures.length === 0 &&
-    (requests.some(hasFailed) || ends.some(({ data }) => data.status === 'failed'))
-  )
+  if (failures.length === 0 && ends.some(({ data }) => data.status === 'failed' || data.needsRetry))
     settles.push('request_failed')
   // A failure of 0.6.0 does not reopen its finding by itself.
   const failure = failures.findLast(({ needsRetry }) => needsRetry)

@@ -1,9 +1,17 @@
 /** Chooses the payment and the amount of a request, from the order's facts and its locked row. Pure. */
 import { formatMoney } from '../../../core/money.ts'
-import { approvals, authorizations, debits, type Authorization } from '../attempts.ts'
+import {
+  approvals,
+  authorizations,
+  capturedPart,
+  debits,
+  takenOf,
+  type Authorization,
+} from '../attempts.ts'
 import { refundsOf } from '../details.ts'
 import { whyExcluded } from '../exclusions.ts'
 import { isSame, numbered, type Capture, type OrderFacts, type PaymentKey } from '../facts.ts'
+import { unrefundableOf } from '../limits.ts'
 import type { OrderRefund } from '../options.ts'
 import type { AppRow } from '../rows.ts'
 import { balanceOf, flawOf, isExternal } from '../rules.ts'
@@ -20,7 +28,10 @@ import {
 
 export type End = Omit<RequestFacts['requestEnd'], 'name' | 'discards'>
 
-type Verdict = { readonly targets: readonly Authorization[] } | End | 'wait'
+type Verdict =
+  | { readonly targets: readonly Authorization[]; readonly withheld?: string }
+  | End
+  | 'wait'
 
 interface Situation {
   readonly row: AppRow | undefined
@@ -41,7 +52,8 @@ export function planRequests(
       isBehind: isBehind(asked.key),
     })
     if (verdict === 'wait') continue
-    if ('targets' in verdict) addPlan(facts, asked, verdict.targets)
+    if ('targets' in verdict)
+      addPlan(facts, asked, verdict.targets, verdict.withheld ? { withheld: verdict.withheld } : {})
     else facts.append('requestEnd', { name: asked.key, ...verdict, discards: [] })
   }
 }
@@ -50,13 +62,24 @@ export function addPlan(
   facts: OrderFacts,
   { key, kind }: Pick<Asked, 'key' | 'kind'>,
   chosen: readonly Authorization[],
-  more: Pick<RequestFacts['requestPlan'], 'rowHash' | 'isFound'> = {},
+  more: Pick<RequestFacts['requestPlan'], 'rowHash' | 'isFound' | 'withheld'> = {},
 ): void {
   const targets = chosen.map(({ source, payment, amount, currency }): Target => {
     const account = facts.accountOf({ source, payment })
-    return { source, payment, amount: String(amount), currency, ...(account && { account }) }
+    const taken = kind === 'capture' ? takenOf(facts, { source, payment }) : 0n
+    return {
+      source,
+      payment,
+      amount: String(amount),
+      currency,
+      ...(account && { account }),
+      ...(taken > 0n && { captured: String(taken) }),
+    }
   })
-  const known = chosen.flatMap((each) => refundsOf(facts, each).map(({ id }) => id))
+  const known =
+    kind === 'refund'
+      ? chosen.flatMap((each) => refundsOf(facts, each).map(({ id }) => id))
+      : facts.payments.map(({ id }) => id)
   facts.append('requestPlan', {
     name: key,
     kind,
@@ -121,8 +144,13 @@ function refund(
   const isNamed = (each: PaymentKey): boolean => (payment ?? each.payment) === each.payment
   const named = facts.captures.filter(isNamed)
   const chosen = newestFirst(facts, named).find(({ left }) => left >= BigInt(amount ?? 1))
-  if (chosen !== undefined)
-    return { targets: [{ ...chosen, amount: BigInt(amount ?? chosen.left) }] }
+  if (chosen !== undefined) {
+    const withheld = amount === null ? unrefundableOf(facts, chosen) : 0n
+    return withheld > 0n && withheld < chosen.left
+      ? { targets: [{ ...chosen, amount: chosen.left - withheld }], withheld: String(withheld) }
+      : { targets: [{ ...chosen, amount: BigInt(amount ?? chosen.left) }] }
+  }
+  if (partlyCaptured(facts).some(isNamed)) return 'wait'
   if (isBehind && (amount === null || named.length === 0)) return 'wait'
   if (amount === null && debits(facts).some(isNamed)) return 'wait'
   if (payment !== null && named.length === 0)
@@ -149,6 +177,7 @@ function capture(facts: OrderFacts, asked: Asked, { row, isBehind }: Situation):
   const flaw = row === undefined ? 'orders.rows has no row with this id' : flawOf(row)
   if (flaw !== null) return failed(flaw)
   const amount = BigInt(asked.amount ?? balanceOf(facts, row))
+  if (amount === 0n && partlyCaptured(facts).length > 0) return 'wait'
   if (amount === 0n) return { status: 'done', reason: 'nothing was captured: nothing is due' }
   const currency = row?.currency ?? ''
   const named = capturable(facts, row).filter(
@@ -193,6 +222,10 @@ export function capturedDespite(facts: OrderFacts, { captured }: Request): Payme
     .filter((key) =>
       facts.lineage(key).every((each) => requestsFor(wanted, 'capture', each).length === 0),
     )
+}
+
+function partlyCaptured(facts: OrderFacts): Authorization[] {
+  return authorizations(facts).filter((each) => capturedPart(facts, each) > 0n)
 }
 
 /** By the provider's time, because webhooks arrive in any order. */

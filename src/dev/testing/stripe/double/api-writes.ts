@@ -77,10 +77,18 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
     })
     return (tx) => updatePaymentIntent(tx, id, fields)
   }),
-  endpoint('POST /v1/payment_intents/:id/capture', 'amount_to_capture', (parameters, id) => {
-    const amount = optionalAmount(parameters, 'amount_to_capture')
-    return (tx) => capturePayment(tx, id, amount)
-  }),
+  endpoint(
+    'POST /v1/payment_intents/:id/capture',
+    'amount_to_capture application_fee_amount final_capture transfer_data',
+    (parameters, id) => {
+      const amount = optionalAmount(parameters, 'amount_to_capture')
+      const fee = optionalAmount(parameters, 'application_fee_amount')
+      return (tx) => {
+        const intent = capturePayment(tx, id, amount, parameters['final_capture'] !== 'false')
+        return fee === undefined ? intent : tx.change(intent, { application_fee_amount: fee })
+      }
+    },
+  ),
   endpoint(
     'POST /v1/payment_intents/:id/cancel',
     'cancellation_reason',

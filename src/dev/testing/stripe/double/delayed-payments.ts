@@ -30,10 +30,15 @@ export function captureSession(
 }
 
 /** Captures an authorized intent, and marks its session as paid if it has one. */
-export function capturePayment(tx: Transaction, id: string, amount?: number): Stripe.PaymentIntent {
-  const paid = capturePaymentIntent(tx, id, amount)
+export function capturePayment(
+  tx: Transaction,
+  id: string,
+  amount?: number,
+  isFinal = true,
+): Stripe.PaymentIntent {
+  const paid = capturePaymentIntent(tx, id, amount, isFinal)
   const session = tx.list('checkout.session').find(({ payment_intent }) => payment_intent === id)
-  if (session) markPaid(tx, session)
+  if (session && paid.status === 'succeeded') markPaid(tx, session)
   return paid
 }
 

@@ -65,7 +65,11 @@ export function buildCharge(
     receipt_url: null,
     status,
     ...(status === 'failed' && declined),
-    ...(intent.transfer_data && { transfer_data: { amount: null, ...intent.transfer_data } }),
+    ...(intent.transfer_data && {
+      transfer_data: { amount: null, ...intent.transfer_data },
+      transfer: `tr_${intent.id}`,
+    }),
+    ...(intent.application_fee_amount && { application_fee: `fee_${intent.id}` }),
   }
 }
 

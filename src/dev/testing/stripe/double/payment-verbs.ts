@@ -158,13 +158,18 @@ export function capturePaymentIntent(
   tx: Transaction,
   id: string,
   amount?: number,
+  isFinal = true,
 ): Stripe.PaymentIntent {
   const intent = tx.get('payment_intent', id)
   if (intent.status !== 'requires_capture') throw unexpectedState(intent)
-  const captured = amount ?? intent.amount
+  const captured = amount === undefined ? intent.amount : intent.amount_received + amount
   if (captured > intent.amount) throw refused('The amount is larger than the authorized one.')
   const charge = tx.get('charge', latestCharge(intent))
   tx.emit('charge.captured', tx.change(charge, { captured: true, amount_captured: captured }))
+  if (!isFinal && captured < intent.amount) {
+    const rest = { amount_capturable: intent.amount - captured, amount_received: captured }
+    return tx.emit('payment_intent.amount_capturable_updated', tx.change(intent, rest))
+  }
   const paid = tx.change(intent, {
     status: 'succeeded',
     amount_capturable: 0,

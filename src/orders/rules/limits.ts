@@ -1,0 +1,61 @@
+/** Records what limits a payment's capture and its refunds. */
+import type { OrderFacts, PaymentKey } from './facts.ts'
+import type { ProviderPayment, ProviderRefund } from './payments.ts'
+import { requestsFor, requestsOf } from './requests/facts.ts'
+
+/** A release is reported with its capture, so a later refund of the same amount is a real one. */
+const releaseMs = 60_000
+
+export function recordLimits(
+  facts: OrderFacts,
+  key: PaymentKey,
+  payment: ProviderPayment,
+  atMs: number | undefined,
+): void {
+  const { status, expiresAt, unrefundable, released } = payment
+  const expiresMs = expiresAt?.getTime()
+  if (
+    expiresMs !== undefined &&
+    facts.all('expiry', key).every(({ data }) => data.expiresMs < expiresMs)
+  )
+    facts.append('expiry', { ...key, expiresMs })
+  const amount = unrefundable?.amount ?? 0n
+  if (status === 'paid' && amount !== unrefundableOf(facts, key))
+    facts.append('unrefundable', { ...key, amount: String(amount) })
+  const isNew = facts.added.some(({ type }) => type === 'captured')
+  if (released === undefined || !isNew) return
+  // Hookledger's own captures are sent so that they cause no such refund.
+  const isOwn = requestsFor(requestsOf(facts), 'capture', key).some(
+    (each) => each.status !== 'failed',
+  )
+  if (!isOwn) facts.append('release', { ...key, amount: String(released.amount), atMs: atMs ?? 0 })
+}
+
+/** The part of a payment that its provider cannot return, by the newest report. */
+export function unrefundableOf(facts: OrderFacts, key: PaymentKey): bigint {
+  const reports = facts
+    .all('unrefundable', key)
+    .sort((a, b) => a.reference.localeCompare(b.reference, 'en', { numeric: true }))
+  return BigInt(reports.at(-1)?.data.amount ?? 0)
+}
+
+/** Returns true if the refund is only the uncaptured rest of an authorization. A payment has at most one. */
+export function recordIfRelease(
+  facts: OrderFacts,
+  key: PaymentKey,
+  { id, amount, operationId }: ProviderRefund,
+  madeAt: Date | null,
+): boolean {
+  const releases = facts.all('release', key).map(({ data }) => data)
+  const [expected, another] = releases
+  if (expected === undefined || another !== undefined)
+    return releases.some(({ refund }) => refund === id)
+  const isReal =
+    operationId !== undefined ||
+    String(amount.amount) !== expected.amount ||
+    (madeAt?.getTime() ?? 0) > expected.atMs + releaseMs ||
+    facts.hasEnded(key, id) ||
+    facts.all('pendingRefund', key).some(({ data }) => data.refund === id)
+  if (!isReal) facts.append('release', { ...expected, refund: id })
+  return !isReal
+}
