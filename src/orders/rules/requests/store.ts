@@ -100,11 +100,11 @@ export async function insertRequest(
   s: string,
   tx: Executor,
   id: string,
-  { key, kind, amount, payment, origin, retries = null }: Asked,
+  { key, kind, amount, payment, origin, retries }: Asked,
 ): Promise<'added' | 'existed' | 'changed'> {
   const [{ outcome } = { outcome: 'nothing was stored' }] = await tx.query<{ outcome: string }>({
     text: `select ${s}insert_request($1::text, $2::text, $3::text, $4::text::bigint, $5::text, $6::text, $7::text) as outcome`,
-    values: [id, key, kind, amount, payment, origin, retries],
+    values: [id, key, kind, amount, payment, origin, retries ?? null],
   })
   if (outcome === 'added' || outcome === 'existed' || outcome === 'changed') return outcome
   throw new HookledgerError('HKL_ORDER_REQUEST_INVALID', `orders.${kind}: ${outcome}`)
