@@ -153,6 +153,10 @@ describe('hookledger findings', () => {
       evidence: { payment: 'pi_2' },
     })
     expect((await hookledger('findings', 'show', id)).stdout).toContain('hookledger explain 1001')
+    for (const line of [['findings', 'show'], ['explain'], ['repair', 'plan']]) {
+      const { stdout, stderr } = await hookledger(...line, id)
+      expect(stdout + stderr).toContain('what to do: Refund or cancel one of the two.')
+    }
     expect(await jsonRows('findings', 'list', '--overdue')).toEqual([])
     expect((await hookledger('findings', 'show', 'ffffff')).code).toBe(1)
   })

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { finding, findingKinds } from '../../src/workflow/finding-kinds.ts'
+import { wordings } from '../../src/operator/findings/wording.ts'
 import { page, section, tableRows } from './pages.ts'
 
 const rows = tableRows(section(page('docs/reference/findings.md').text, 'Kinds'))
@@ -7,6 +8,11 @@ const rows = tableRows(section(page('docs/reference/findings.md').text, 'Kinds')
 describe('docs/reference/findings.md', () => {
   it('lists every kind that the engine makes, and no other', () => {
     expect(rows.map(([kind]) => kind).sort()).toEqual([...findingKinds].sort())
+  })
+
+  it('asks for no action exactly for the kinds that status counts as automatic', () => {
+    const none = rows.filter((row) => row.at(-1)?.startsWith('None')).map(([kind]) => kind)
+    expect(findingKinds.filter((kind) => wordings.get(kind)?.resolvesItself)).toEqual(none)
   })
 
   it.each(findingKinds.map((kind) => [kind, finding(kind, '', {})] as const))(

@@ -3,6 +3,7 @@
  */
 import type { CommandDef } from 'citty'
 import { nearest } from '../../core/nearest.ts'
+import { adviceFor } from '../../operator/findings/wording.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
   knownFindingKinds,
@@ -138,10 +139,9 @@ function endOf(row: FindingView): string[] {
   ]
 }
 
-/** A lag mostly ends by itself; what is contradictory waits for somebody. */
 function nextOf(row: FindingView): string[] {
   const plan = `preview a fix: hookledger repair plan ${row.finding_id.slice(0, 8)}`
-  return row.class === 'contradiction' ? [plan] : []
+  return [`what to do: ${adviceFor(row)}`, ...(row.class === 'contradiction' ? [plan] : [])]
 }
 
 function aboutOf(row: FindingView): string {

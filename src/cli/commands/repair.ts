@@ -11,6 +11,7 @@ import {
   type GivenPlan,
   type Repairs,
 } from '../../repair/findings/create-repairs.ts'
+import { adviceFor } from '../../operator/findings/wording.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
@@ -48,6 +49,8 @@ const planCommand: CommandDef = command(
   async ({ args, out, world }) =>
     withRepairs(world, args, out, async (repairs, finding) => {
       const { choice, to } = args
+      // It comes first, because it matters most when no repair is possible.
+      if (finding.state === 'open') out.note(`what to do: ${adviceFor(finding)}`)
       const plan = await repairs.plan(finding.finding_id, { choice, to })
       if (plan === null) {
         out.result({ finding_id: finding.finding_id, plan: null }, () => agreedText(finding))

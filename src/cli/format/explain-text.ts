@@ -1,5 +1,6 @@
 /** An explanation as a person reads it: what it is now, then the story, then what is still open. */
 import { unlimited } from '../../billing/rules/catalogue.ts'
+import { adviceFor } from '../../operator/findings/wording.ts'
 import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
 import type { CustomerProblem } from '../../operator/customers/problems.ts'
 import {
@@ -348,11 +349,14 @@ function openLines(record: ExplainedRecord, style: Style): string[] {
       .map((operation) => openOperation(operation, style)),
     ...record.findings
       .filter((finding) => finding.state === 'open' || finding.state === 'repairing')
-      .map((finding) => {
+      .flatMap((finding) => {
         const due = finding.overdue
           ? style.bad(`was due ${relative(finding.due_at)}`)
           : `due ${relative(finding.due_at)}`
-        return `finding ${finding.kind} (${finding.severity} severity, owner: ${finding.owner}), ${due}: hookledger findings show ${finding.finding_id.slice(0, 8)}`
+        return [
+          `finding ${finding.kind} (${finding.severity} severity, owner: ${finding.owner}), ${due}: hookledger findings show ${finding.finding_id.slice(0, 8)}`,
+          `  what to do: ${adviceFor(finding)}`,
+        ]
       }),
   ]
 }

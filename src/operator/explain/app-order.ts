@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
+import { externalRowAdvice } from '../findings/wording.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
@@ -144,9 +145,7 @@ function viewOf({
     )
   if (difference !== null) problems.push(`The row and the ledger disagree: ${difference}.`)
   if (difference !== null && row?.state === 'paid' && facts.lastChange === undefined)
-    problems.push(
-      'If it was settled without Hookledger, have orders.rows return the state external for it, or run hookledger rescan for all such rows.',
-    )
+    problems.push(externalRowAdvice)
   if (uncaptured.length > 0)
     problems.push(`The buyer approved ${uncaptured.join(' and ')}, but nobody has captured it.`)
   if (isOutdated(facts, row))

@@ -6,7 +6,7 @@ import { causeOf } from '../customers/problems.ts'
 import { text, type View } from '../shared/columns.ts'
 import { textIn } from '../shared/row-values.ts'
 import type { FindingView } from './findings.ts'
-import { findingWording, type FindingWording } from './wording.ts'
+import { adviceFor, wordings } from './wording.ts'
 
 export const findingSummary = z.strictObject({
   happened: text,
@@ -15,25 +15,19 @@ export const findingSummary = z.strictObject({
   action: text,
 })
 
-const wordings = new Map<string, FindingWording>(Object.entries(findingWording))
-
 export async function summaryOf(
   db: Database,
   finding: Pick<FindingView, 'kind' | 'evidence' | 'order_id'>,
 ): Promise<View<typeof findingSummary>> {
   const { kind, evidence } = finding
   const wording = wordings.get(kind)
-  const fix = textIn(evidence, 'fix')
   return {
     happened:
       causeOf(kind, Object(evidence) as Record<string, unknown>) ??
       wording?.cause ??
       `Your workflow flagged this as "${kind.replaceAll('_', ' ')}".`,
     concerns: await concernsOf(db, finding),
-    action:
-      fix === null
-        ? (wording?.action ?? 'Read the evidence, and then repair or dismiss this.')
-        : `${fix.charAt(0).toUpperCase()}${fix.slice(1)}.`,
+    action: adviceFor(finding),
   }
 }
 

@@ -1,13 +1,20 @@
 /** What support staff are told about each kind of finding. */
 import type { FindingKind } from '../../workflow/finding-kinds.ts'
+import { textIn } from '../shared/row-values.ts'
 
-export interface FindingWording {
+interface FindingWording {
   /** What happened. A kind that a customer's page also shows has its cause in customers/problems.ts. */
   readonly cause?: string
   readonly action: string
+  /** Set if it normally closes without a person. The class `lag` does not imply that. */
+  readonly resolvesItself?: true
 }
 
-export const findingWording: Readonly<Record<FindingKind | 'unknown_price', FindingWording>> = {
+/** What to do about a paid row that has no recorded payment. */
+export const externalRowAdvice =
+  'If it was settled without Hookledger, have orders.rows return the state external for it, or run hookledger rescan for all such rows.'
+
+const findingWording: Readonly<Record<FindingKind | 'unknown_price', FindingWording>> = {
   paid_twice: { action: 'Refund or cancel one of the two.' },
   underpaid: { action: 'Plan a repair to refund the payment or to accept it.' },
   overpaid: { action: 'Refund the difference, unless it was intended.' },
@@ -34,8 +41,7 @@ export const findingWording: Readonly<Record<FindingKind | 'unknown_price', Find
       'Cancel a refund in the provider’s dashboard if it is still pending. Otherwise settle it with the buyer, and dismiss this.',
   },
   row_differs: {
-    action:
-      'Correct the order in your app, or plan a repair. If it was paid without Hookledger, have a developer mark it as external.',
+    action: `Correct the order in your app, or plan a repair. ${externalRowAdvice}`,
   },
   approval_uncaptured: { action: 'Have the payment captured, or cancel the order in your app.' },
   reversal_unreturned: {
@@ -96,6 +102,7 @@ export const findingWording: Readonly<Record<FindingKind | 'unknown_price', Find
     action: 'Check with its receiver, and then resolve or retry the operation.',
   },
   event_missing: {
+    resolvesItself: true,
     action:
       'Nothing, because the event was recovered. If this happens often, have a developer check the endpoint.',
   },
@@ -156,7 +163,7 @@ export const findingWording: Readonly<Record<FindingKind | 'unknown_price', Find
   fetch_overdue: {
     action: 'Check the provider’s status page, and have a developer check the API key.',
   },
-  mirror_differs: { action: 'Nothing, unless this stays open.' },
+  mirror_differs: { resolvesItself: true, action: 'Nothing, unless this stays open.' },
   api_version_differs: {
     cause:
       'The provider sends events in another API version than the app expects. They are still processed.',
@@ -205,4 +212,20 @@ export const findingWording: Readonly<Record<FindingKind | 'unknown_price', Find
     cause: 'The database was restored or failed over, and may have lost recent changes.',
     action: 'Have a developer follow the runbook for a database that went back.',
   },
+}
+
+/** By kind. A kind that a workflow flags has no entry. */
+export const wordings = new Map<string, FindingWording>(Object.entries(findingWording))
+
+/** How to end a finding. Every command and the console show this text, so that they cannot disagree. */
+export function adviceFor({
+  kind,
+  evidence,
+}: {
+  readonly kind: string
+  readonly evidence: unknown
+}): string {
+  const fix = textIn(evidence, 'fix')
+  if (fix !== null) return `${fix.charAt(0).toUpperCase()}${fix.slice(1)}.`
+  return wordings.get(kind)?.action ?? 'Read the evidence, and then repair or dismiss this.'
 }

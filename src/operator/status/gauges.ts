@@ -184,7 +184,7 @@ const families: readonly Omit<GaugeFigures, 'values'>[] = [
   { name: 'reconcile_differences', help: 'Open findings by kind.', labels: ['kind'] },
   {
     name: 'findings',
-    help: 'Open findings: lag resolves automatically, a contradiction needs an operator.',
+    help: 'Open findings: a lag is late work, a contradiction is a mismatch. Most of both need an operator.',
     labels: ['class'],
   },
   {

@@ -81,7 +81,7 @@ export function stagesStatement(s: string): string {
 
 const kindCount = z.strictObject({ class: text, kind: text, open: count, overdue: count })
 
-/** Open findings. A lag resolves automatically; a contradiction needs an operator. */
+/** Open findings. A lag is late work, and a contradiction is a mismatch. */
 export const findingCountsView = z.strictObject({
   open: count,
   overdue: count,
