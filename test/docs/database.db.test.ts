@@ -30,6 +30,16 @@ async function rows<R>(sql: string, values: unknown[] = []): Promise<R[]> {
 }
 
 describe('docs/reference/database.md', () => {
+  it("prints each function's arguments under the names that it has", async () => {
+    const known = await rows<{ call: string }>(
+      `select proname || '(' || coalesce(array_to_string(proargnames[1:pronargs], ', '), '') || ')' as call
+       from pg_proc where pronamespace = 'hookledger'::regnamespace`,
+    )
+    const printed = [...text.matchAll(/^\| `(\w+\([^)]*\))`/gm)].map(([, call]) => call)
+    expect(printed.length).toBeGreaterThan(4)
+    expect(printed.filter((each) => !known.some(({ call }) => call === each))).toEqual([])
+  })
+
   it.each(queried)('describes %s with the columns and types that it has', async (relation) => {
     const columns = await rows<{ name: string; type: string }>(
       `select a.attname as name, format_type(a.atttypid, null) as type
