@@ -102,6 +102,16 @@ describe('one account that cannot be read', () => {
     expect([shop.seen, await shop.findings()]).toEqual([['acct_m1'], ['account_unreadable']])
   })
 
+  it('is reported on a small platform after it has disconnected', async () => {
+    const shop = await platform('connect', 2)
+    await shop.run('deep')
+    shop.double.disconnect('acct_m0')
+    for (const how of ['scheduled', 'deep'] as const) {
+      expect((await shop.run(how)).state).toBe('complete')
+      expect(await shop.findings()).toEqual(['account_unreadable'])
+    }
+  })
+
   it('is overtaken by the others while it does not respond', async () => {
     const shop = await platform('keys', 3)
     const overtaken = vi.waitUntil(() => shop.seen.includes('m1'), { timeout: 60_000 })
@@ -133,4 +143,30 @@ it('reports no gap for the time before a merchant joined', async () => {
   await shop.run('scheduled')
   await shop.rows(`update installation set created_at = now() - interval '2 days'`)
   expect([shop.seen, await shop.findings()]).toEqual([['late'], []])
+})
+
+it("reconciles an account that has sent an event, although Stripe's list omits it", async () => {
+  const shop = await platform('connect', 1)
+  shop.verbs('acct_m0').createCustomer({})
+  await shop.simulated.settle()
+  shop.lose('acct_m0')
+  const body = { object: 'list', data: [], has_more: false }
+  shop.double.fault({ path: '/v1/accounts', respond: { status: 200, body } })
+  await shop.run('deep')
+  expect([shop.seen, await shop.findings()]).toEqual([['acct_m0', 'acct_m0'], []])
+})
+
+it('reports either disabled endpoint of a platform, although both have one URL', async () => {
+  const shop = await platform('connect', 1)
+  for (const off of [true, null, false]) {
+    shop.double.setWebhookEndpoints(
+      [true, false].map((connect) => ({
+        url: 'https://shop.example/hook',
+        connect,
+        status: connect === off ? 'disabled' : 'enabled',
+      })),
+    )
+    await shop.run('deep')
+    expect(await shop.findings()).toEqual(off === null ? [] : ['endpoint_unfit'])
+  }
 })

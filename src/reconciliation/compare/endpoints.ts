@@ -4,7 +4,12 @@
  */
 import { isSameRelease } from '../../core/api-release.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import { KeyRefused, RecordsError, type EndpointState } from '../../workflow/records.ts'
+import {
+  KeyRefused,
+  RecordsError,
+  type EndpointState,
+  type Records,
+} from '../../workflow/records.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import { accountSource, type ConfiguredSourceLike } from '../provider/sources.ts'
 import type { CompareDeps } from './judge-records.ts'
@@ -26,7 +31,7 @@ export async function checkEndpoints(
   let problem: string | null
   try {
     const endpoints = await records.endpoints(source.account, signal)
-    problem = endpointProblem(endpoints, handled, records.apiVersion ?? null)
+    problem = problemOfEachKind(endpoints, handled, records)
   } catch (error) {
     // A key that may not read endpoints must not stop the comparison.
     if (!(error instanceof RecordsError)) throw error
@@ -38,6 +43,28 @@ export async function checkEndpoints(
   const figures = { source: source.name, account: source.account, problem }
   const draft = finding('endpoint_unfit', `endpoints:${source.account}`, figures)
   return [discrepancy(draft, { source: at.text, sourceId: at.sourceId })]
+}
+
+/** An account's own endpoints and its Connect endpoints get different events, so neither replaces the other. */
+function problemOfEachKind(
+  endpoints: readonly EndpointState[],
+  handled: readonly string[],
+  records: Records,
+): string | null {
+  const check = (some: readonly EndpointState[]): string | null =>
+    endpointProblem(some, handled, records.apiVersion ?? null)
+  const own = endpoints.filter(({ isConnect }) => !isConnect)
+  const connect = endpoints.filter(({ isConnect }) => isConnect)
+  if (own.length === 0 || connect.length === 0) return check(endpoints)
+  if (records.connectEndpoints === undefined) return check(own)
+  // A handled type may be meant for only one kind, so the types are checked across both.
+  const alone = (label: string, some: readonly EndpointState[]): string | null => {
+    const problem = check(some.map((each) => ({ ...each, types: null })))
+    return problem && `for ${label}, ${problem}`
+  }
+  return (
+    check(endpoints) ?? alone("the platform's account", own) ?? alone('connected accounts', connect)
+  )
 }
 
 /** Null if every handled type is delivered. */

@@ -6,7 +6,7 @@ import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { openFindings } from '../findings/read.ts'
 import type { ProviderClient } from '../provider/client.ts'
-import { sourceIds, type ApiSource } from '../provider/sources.ts'
+import { sourceIds, type ApiSource, type ConfiguredSourceLike } from '../provider/sources.ts'
 import type { UnreadableAccounts } from '../provider/unreadable-accounts.ts'
 import { readByTime } from '../read-by-time.ts'
 import type { RunOptions } from '../report.ts'
@@ -31,7 +31,7 @@ export interface Selection {
 export interface SelectDeps {
   readonly db: Database
   readonly settings: ReconcileSettings
-  readonly sources: readonly { readonly account: string }[]
+  readonly sources: readonly ConfiguredSourceLike[]
 }
 
 export interface SelectRun {
@@ -112,7 +112,14 @@ async function knownAccounts({ db, sources }: SelectDeps, run: SelectRun): Promi
   const hasOwn = stored.some(({ account }) => account === source.account)
   if (usesStored && hasOwn && options.how === 'scheduled') return stored
   const listed = await client.accounts()
-  const ids = await retryTransient(() => sourceIds(db, source, listed))
+  // The list omits a seller who has disconnected, and may omit one of Accounts v2. Reading it shows which.
+  const peers = sources.filter(
+    (each) => each.name !== source.name && each.source.provider === source.source.provider,
+  )
+  const ours = stored
+    .map(({ account }) => account)
+    .filter((account) => !peers.some((each) => each.source.allowsAccount(account)))
+  const ids = await retryTransient(() => sourceIds(db, source, [...new Set([...listed, ...ours])]))
   if (!usesStored)
     for (const account of unreadable.earlier.keys())
       if (!ids.has(account)) unreadable.hasLeft(account)

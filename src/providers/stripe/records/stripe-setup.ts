@@ -37,7 +37,7 @@ export async function connectEndpoints(
   signal: AbortSignal,
 ): Promise<readonly EndpointState[]> {
   const found = await readAll(api, '/v1/webhook_endpoints', signal)
-  return found.filter((endpoint) => textIn(endpoint, 'application') !== null).map(stateOf)
+  return found.map(stateOf).filter(({ isConnect }) => isConnect)
 }
 
 function stateOf(endpoint: Json): EndpointState {
@@ -49,6 +49,7 @@ function stateOf(endpoint: Json): EndpointState {
     enabled: textIn(endpoint, 'status') === 'enabled',
     types: types.includes('*') ? null : types,
     apiVersion: textIn(endpoint, 'api_version'),
+    ...(textIn(endpoint, 'application') !== null && { isConnect: true }),
   }
 }
 
