@@ -32,7 +32,7 @@ const nestedQueue = new AsyncLocalStorage<Queue>()
 
 /**
  * An entity manager whose queries commit or roll back with the event. Its transactions are
- * savepoints. Subscribers get `afterTransactionCommit` once, after the real commit.
+ * savepoints. Subscribers get `afterTransactionCommit` after the real commit, once per handler or hook.
  *
  * @example await typeorm(db, dataSource).update(Order, order.id, { status: 'paid' })
  */

@@ -56,6 +56,15 @@ it.each([
   expect(counts).toEqual(expected)
 })
 
+it('creates a row once with findCreateFind', async () => {
+  const created = []
+  await applyOnce(scene, async (input) => {
+    const options = { where: { id: 1 }, transaction: transactionOf(input) }
+    for (let n = 0; n < 2; n++) created.push((await Team.findCreateFind(options))[1])
+  })
+  expect([created, await Team.count()]).toEqual([[true, false], 1])
+})
+
 describeInApp('Sequelize', scene, () => ({
   root: sequelize,
   transaction: (work) => sequelize.transaction(work),
