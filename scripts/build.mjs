@@ -10,7 +10,7 @@ import { build } from 'rolldown'
 import { isolatedDeclarationSync } from 'rolldown/experimental'
 import { buildConsoleIfOlder } from './build-console.mjs'
 import { bundleHttpClient } from './bundle-http-client.mjs'
-import { isBundled, licenseNotices } from './bundled-packages.mjs'
+import { billOfMaterials, isBundled, licenseNotices } from './bundled-packages.mjs'
 
 const root = join(import.meta.dirname, '..')
 const source = (name) => join(root, 'src', `${name}.ts`)
@@ -121,6 +121,8 @@ write('cjs/package.json', '{ "type": "commonjs" }\n')
 for (const folder of ['.', 'cjs']) write(`${folder}/optional-packages.cjs`, optionalPackages)
 const httpClient = await bundleHttpClient(join(dist, 'http-client.cjs'))
 const consoleNotices = fs.readFileSync(join(await buildConsoleIfOlder(), 'licenses.md'), 'utf8')
-write('THIRD-PARTY-LICENSES.md', `${consoleNotices}\n${licenseNotices([...output, ...httpClient])}`)
+const notices = `${consoleNotices}\n${licenseNotices([...output, ...httpClient])}`
+write('THIRD-PARTY-LICENSES.md', notices)
+write('bundled.cdx.json', billOfMaterials(notices))
 declare()
 fs.chmodSync(join(dist, 'cli/main.js'), 0o755)

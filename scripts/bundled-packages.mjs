@@ -23,7 +23,24 @@ export function licenseNotices(chunks) {
     )
     const file = readdirSync(folder).find((each) => /^licen[cs]e/i.test(each))
     if (file === undefined) throw new Error(`${name} has no license file: do not bundle it`)
-    return `## ${name} - ${version} (${license})\n\n${readFileSync(join(folder, file), 'utf8').trim()}\n`
+    const text = readFileSync(join(folder, file), 'utf8').trim()
+    const notice = `## ${name} - ${version} (${license})\n\n${text}\n`
+    if (name !== 'undici') return notice
+    // undici contains llhttp as WebAssembly, but omits its notice. Both have the MIT license.
+    const llhttp = text.replace(/^Copyright .*/m, 'Copyright Fedor Indutny, 2018.')
+    return `${notice}\n## llhttp (MIT), a part of undici\n\n${llhttp}\n`
   })
   return notices.sort().join('\n')
+}
+
+/** A CycloneDX list of the packages in these notices, because scanners cannot find them in a lock file. */
+export function billOfMaterials(notices) {
+  const headings = new Set(notices.match(/^## \S+ - \S+ \(.+\)$/gm))
+  const components = [...headings].sort().map((heading) => {
+    const [, name, version, expression] = /^## (\S+) - (\S+) \((.+)\)$/.exec(heading)
+    const purl = `pkg:npm/${name.replace('@', '%40')}@${version}`
+    return { type: 'library', name, version, purl, licenses: [{ expression }] }
+  })
+  const bill = { bomFormat: 'CycloneDX', specVersion: '1.5', version: 1, components }
+  return `${JSON.stringify(bill, null, 2)}\n`
 }

@@ -55,8 +55,11 @@ try {
   const broken = brokenLinks(join(dir, 'node_modules/hookledger'))
   if (broken.length > 0) throw new Error(`the package has broken links:\n${broken.join('\n')}`)
   const notices = readFileSync(join(dir, 'node_modules/hookledger/dist/THIRD-PARTY-LICENSES.md'))
-  for (const name of ['csv-parse', 'qs', 'side-channel', 'react', 'zod'])
+  for (const name of ['csv-parse', 'qs', 'side-channel', 'react', 'zod', 'llhttp'])
     if (!notices.includes(`## ${name} `)) throw new Error(`the license of ${name} is missing`)
+  const bill = readFileSync(join(dir, 'node_modules/hookledger/dist/bundled.cdx.json'))
+  for (const name of ['react', 'undici', 'zod'])
+    if (!bill.includes(`pkg:npm/${name}@`)) throw new Error(`bundled.cdx.json lacks ${name}`)
   writeFileSync(
     join(dir, 'hookledger.config.mjs'),
     `import { createHookledger, defineWorkflow, fulfill, orderId, money, stripe } from 'hookledger'
