@@ -1,47 +1,47 @@
 /**
- * P6 as a table: what is to be done with an operation that is due, and what the outcome of an attempt
- * means for it. Pure; every rule about uncertainty is here and nowhere else.
+ * The outbox's rules, as pure functions. `planOf` chooses the action for a due operation, and `stepAfter`
+ * maps an attempt's outcome to the next state. An operation that may have happened never counts as failed.
  */
 import { backoffMs } from '../core/backoff.ts'
 import type { CallOutcome, DestinationContract, LookupOutcome, Receipt } from './destination.ts'
 import { windowMsOf } from './promise.ts'
 
-/** Where an operation stands, as far as the next step depends on it. */
+/** The facts about an operation that decide its next step. */
 export interface OperationStanding {
-  /** Whether an earlier call may have been done without anybody knowing. */
+  /** Whether an earlier call has an unknown outcome. */
   readonly uncertain: boolean
   readonly generation: number
   /** Milliseconds since the first call under the present key; null before it. */
   readonly keyAgeMs: number | null
-  /** Calls that came to nothing so far, and lookups in a row without an answer. */
+  /** The numbers of unsuccessful calls, and of consecutive lookups without a result. */
   readonly calls: number
   readonly lookups: number
 }
 
-/** What is to be done with an operation that is due. */
+/** The action for a due operation. */
 export type Plan =
-  /** Call it; `newWindow`: nothing is unknown of it, and the key's retention counts from this call. */
+  /** With `newWindow`, the key's lifetime counts from this call. */
   | { readonly act: 'call'; readonly newWindow: boolean }
   | { readonly act: 'lookup' }
-  /** Nothing before so many milliseconds, when its key is forgotten and a lookup can prove something. */
+  /** Wait until every call with the expired key has ended, so that a lookup is conclusive. */
   | { readonly act: 'wait'; readonly forMs: number }
-  /** Nothing more can be done without a person. */
+  /** Only an operator can resolve it. */
   | { readonly act: 'ask'; readonly reason: string }
 
-/** What a plan depends on, beside where the operation stands. */
+/** The facts about a destination that decide a plan. */
 export interface DestinationTraits {
   readonly contract: DestinationContract
   readonly canLookUp: boolean
 }
 
-/** How long after the window's end the last call of it is surely over, at the destination too. */
+/** The longest that a destination may still work on a call after the key's window has ended. */
 const longestGraceMs = 600_000
 
 function graceMsOf({ marginMs }: DestinationContract): number {
   return Math.min(marginMs, longestGraceMs)
 }
 
-/** What is to be done with an operation that is due. */
+/** The action for a due operation. */
 export function planOf(
   { uncertain, keyAgeMs, calls, lookups }: OperationStanding,
   { contract, canLookUp }: DestinationTraits,
@@ -55,7 +55,7 @@ export function planOf(
       : { act: 'ask', reason: `the outcome is still unknown after ${lookups} lookups` }
   const exhausted = calls >= contract.maxAttempts
   if (contract.idempotency === 'none') {
-    // it may be done twice: that is what at least once means, and a lookup comes first where there is one
+    // Without a key, another call can repeat the effect, so a lookup comes first.
     if (canLookUp) return lookup
     if (!exhausted) return { act: 'call', newWindow: true }
     return {
@@ -63,48 +63,48 @@ export function planOf(
       reason: `none of ${calls} calls had a known outcome, and there is no lookup`,
     }
   }
-  // inside the window the same call again is safe, and the only thing that can still tell: however often
+  // While the key is valid, repeating the call is safe, so `maxAttempts` does not apply.
   if (age < windowMs) return { act: 'call', newWindow: keyAgeMs === null }
   if (!canLookUp)
     return {
       act: 'ask',
       reason: 'its idempotency key has expired at the destination, and there is no lookup',
     }
-  // a call from just before the end may still be worked on: what a lookup does not find then proves nothing,
-  // and under a new key it would be done twice
+  // The destination may still be working on the last call. A lookup would miss it, and a new key
+  // would then repeat the effect.
   const provesAtMs = windowMs + (contract.replaysFailures ? graceMsOf(contract) : 0)
   return age < provesAtMs ? { act: 'wait', forMs: provesAtMs - age } : lookup
 }
 
-/** Set where the attempt never left this process: it says nothing of the destination, and is not counted. */
+/** Marks an attempt that never left this process, and so does not count toward the limit. */
 export interface NeverCalled {
   readonly called?: false
 }
 
-/** What an attempt came to; `died`: its lease ran out, and its dispatcher said nothing. */
+/** An attempt's outcome. `died` means that its lease expired without a result. */
 export type AttemptOutcome =
   | (CallOutcome & NeverCalled)
   | (LookupOutcome & NeverCalled)
   | { readonly kind: 'died'; readonly error: string }
 
-/** What follows from an outcome: everything that is written for the operation. */
+/** The values that are written to an operation after an attempt. */
 export interface Step {
   readonly state: 'pending' | 'sent' | 'uncertain' | 'dead'
-  /** Milliseconds until the next attempt; null where there is none. */
+  /** Milliseconds until the next attempt, or null if there is none. */
   readonly nextInMs: number | null
   readonly receipt: Receipt | null
   readonly error: string | null
-  /** The window begins anew with the next call, under a new key where `newGeneration`. */
+  /** Whether the next call starts a new window. With `newGeneration`, it also gets a new key. */
   readonly newWindow: boolean
   readonly newGeneration: boolean
   readonly lookups: number
   /** Calls that were counted at the lease and never made. */
   readonly uncalled: number
-  /** The finding that a person gets. */
+  /** The finding to open. */
   readonly finding: 'operation_dead' | 'operation_uncertain' | null
 }
 
-/** The step for an outcome. `random` in [0, 1) spreads what failed together. */
+/** The step for an outcome. `random`, in [0, 1), adds jitter to the retry. */
 export function stepAfter(
   leased: OperationStanding,
   outcome: AttemptOutcome,
@@ -133,21 +133,21 @@ function stepOf(
       return sentStep(outcome.receipt)
     case 'refused':
       if (standing.uncertain && !outcome.settlesEarlier)
-        return stillUncertain(standing, outcome, traits, random)
-      return { ...nothing, state: 'dead', error: outcome.error, finding: 'operation_dead' }
+        return uncertainStep(standing, outcome, traits, random)
+      return { ...emptyStep, state: 'dead', error: outcome.error, finding: 'operation_dead' }
     case 'retry':
-      if (standing.uncertain) return stillUncertain(standing, outcome, traits, random)
-      return tryAgain(standing, outcome, traits, random)
+      if (standing.uncertain) return uncertainStep(standing, outcome, traits, random)
+      return retryStep(standing, outcome, traits, random)
     case 'absent':
-      return provenAbsent(standing, traits)
+      return absentStep(standing, traits)
     case 'uncertain':
     case 'died':
     case 'no_answer':
-      return stillUncertain(standing, outcome, traits, random)
+      return uncertainStep(standing, outcome, traits, random)
   }
 }
 
-const nothing: Omit<Step, 'state'> = {
+const emptyStep: Omit<Step, 'state'> = {
   nextInMs: null,
   receipt: null,
   error: null,
@@ -160,7 +160,7 @@ const nothing: Omit<Step, 'state'> = {
 
 /** The step of an operation that was done. */
 export function sentStep(receipt: Receipt): Step {
-  return { ...nothing, state: 'sent', receipt }
+  return { ...emptyStep, state: 'sent', receipt }
 }
 
 interface Failure {
@@ -170,8 +170,8 @@ interface Failure {
   readonly needsOperator?: boolean
 }
 
-/** Certainly not done: again, as long as a person need not be asked. */
-function tryAgain(
+/** The call certainly had no effect, so it is retried up to `maxAttempts`. */
+function retryStep(
   standing: OperationStanding,
   failure: Failure,
   { contract }: DestinationTraits,
@@ -179,59 +179,63 @@ function tryAgain(
 ): Step {
   if (standing.calls >= contract.maxAttempts) {
     const error = `gave up after ${standing.calls} calls: ${failure.error}`
-    return { ...nothing, state: 'dead', error, finding: 'operation_dead' }
+    return { ...emptyStep, state: 'dead', error, finding: 'operation_dead' }
   }
   const nextInMs = delayOf(standing.calls, failure, contract, random)
-  return { ...nothing, state: 'pending', nextInMs, error: failure.error }
+  return { ...emptyStep, state: 'pending', nextInMs, error: failure.error }
 }
 
-/** The destination's complete record does not have it: nothing is unknown any more. */
-function provenAbsent({ calls }: OperationStanding, { contract }: DestinationTraits): Step {
+/** A lookup proved that no call had an effect, so it is safe to call again. */
+function absentStep({ calls }: OperationStanding, { contract }: DestinationTraits): Step {
   const newGeneration = contract.idempotency === 'key' && contract.replaysFailures
-  const anew = { ...nothing, newWindow: true, newGeneration }
+  const restarted = { ...emptyStep, newWindow: true, newGeneration }
   if (calls >= contract.maxAttempts) {
     const error = `gave up after ${calls} calls: a lookup proved that none of them was done`
-    return { ...anew, state: 'dead', error, finding: 'operation_dead' }
+    return { ...restarted, state: 'dead', error, finding: 'operation_dead' }
   }
-  return { ...anew, state: 'pending', nextInMs: 0, error: 'a lookup proved that it was not done' }
+  return {
+    ...restarted,
+    state: 'pending',
+    nextInMs: 0,
+    error: 'a lookup proved that it was not done',
+  }
 }
 
-/** Nobody knows whether it was done. It is never dead and never canceled: what is next, the plan says. */
-function stillUncertain(
+/** The operation may have happened, so it stays uncertain, and `planOf` decides what comes next. */
+function uncertainStep(
   standing: OperationStanding,
   failure: Failure,
   traits: DestinationTraits,
   random: number,
 ): Step {
   const { contract } = traits
-  const tries = failure.kind === 'no_answer' ? standing.lookups : standing.calls
-  const refusedAtDoor = failure.kind === 'refused'
-  // one that died was not turned away: nothing is gained by waiting
-  const pause = failure.kind === 'died' ? 0 : delayOf(tries, failure, contract, random)
-  const then = standing.keyAgeMs === null ? null : standing.keyAgeMs + pause
-  const plan = planOf({ ...standing, uncertain: true, keyAgeMs: then }, traits)
+  const attempts = failure.kind === 'no_answer' ? standing.lookups : standing.calls
+  const isRefused = failure.kind === 'refused'
+  // The destination did not cause an expired lease, so that needs no backoff.
+  const pause = failure.kind === 'died' ? 0 : delayOf(attempts, failure, contract, random)
+  const keyAgeMs = standing.keyAgeMs === null ? null : standing.keyAgeMs + pause
+  const plan = planOf({ ...standing, uncertain: true, keyAgeMs }, traits)
   const lookups = failure.kind === 'no_answer' || failure.kind === 'died' ? standing.lookups : 0
-  const step = { ...nothing, state: 'uncertain' as const, error: failure.error, lookups }
+  const step = { ...emptyStep, state: 'uncertain' as const, error: failure.error, lookups }
   if (failure.needsOperator === true) return { ...step, finding: 'operation_uncertain' }
   if (plan.act === 'ask')
     return { ...step, error: `${plan.reason}: ${failure.error}`, finding: 'operation_uncertain' }
   if (plan.act === 'wait')
     return { ...step, nextInMs: pause + plan.forMs, finding: 'operation_uncertain' }
-  // a door that is shut (401, 403) is for a person to open, and one who waits for long is to be told;
-  // meanwhile it is tried as before
-  const tells = refusedAtDoor || standing.calls >= contract.maxAttempts
-  return { ...step, nextInMs: pause, finding: tells ? 'operation_uncertain' : null }
+  // Retries continue, but a refusal such as 401, or many failures, also needs an operator.
+  const opensFinding = isRefused || standing.calls >= contract.maxAttempts
+  return { ...step, nextInMs: pause, finding: opensFinding ? 'operation_uncertain' : null }
 }
 
 /** Backoff with jitter, or what the destination asked for, never longer than the contract allows. */
 function delayOf(
-  tries: number,
+  attempts: number,
   { retryAfterMs }: Failure,
   { firstRetryMs, maxRetryMs }: DestinationContract,
   random: number,
 ): number {
-  const own = backoffMs(Math.max(1, tries), random, { firstMs: firstRetryMs, maxMs: maxRetryMs })
+  const own = backoffMs(Math.max(1, attempts), random, { firstMs: firstRetryMs, maxMs: maxRetryMs })
   if (retryAfterMs === undefined || !(retryAfterMs >= 0)) return own
-  // spread past the moment that was named: everybody was told the same one
+  // Many operations get the same Retry-After, so add jitter to it.
   return Math.min(maxRetryMs, Math.max(own, retryAfterMs + Math.round(random * firstRetryMs)))
 }

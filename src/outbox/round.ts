@@ -1,6 +1,6 @@
 /**
- * One round of a destination: results in, operations out, in one transaction under the destination's lock.
- * It holds no connection while a call is under way.
+ * One round of a destination: a transaction that locks its row, writes the results of finished attempts,
+ * and leases due operations. The calls run between rounds, so they hold no lock and no connection.
  */
 import { reach } from '../core/failpoints.ts'
 import type { Executor } from '../postgres/executor.ts'
@@ -23,16 +23,16 @@ import type { RoundReport, RoundRequest } from './round-report.ts'
 import { runUsualRound } from './usual-round.ts'
 import { literal } from '../postgres/literal.ts'
 
-/** Runs a round. An error means that nothing of it stands, but for a COMMIT of which nobody knows. */
+/** Runs a round. After an error it has written nothing, unless only the commit's response was lost. */
 export async function runRound(ctx: DispatchContext, request: RoundRequest): Promise<RoundReport> {
-  return (await runUsualRound(ctx, request)) ?? runAnyRound(ctx, request)
+  return (await runUsualRound(ctx, request)) ?? runFullRound(ctx, request)
 }
 
-/** The longer way, for whatever came in and whatever is due. */
-function runAnyRound(ctx: DispatchContext, request: RoundRequest): Promise<RoundReport> {
+/** Handles every case, including those that the fast path of `runUsualRound` declines. */
+function runFullRound(ctx: DispatchContext, request: RoundRequest): Promise<RoundReport> {
   const { db, lockTimeoutMs } = ctx
   const hasResults = request.finished.length > 0
-  return db.transaction((tx) => roundIn(ctx, tx, request), {
+  return db.transaction((tx) => settleAndLease(ctx, tx, request), {
     setup: dispatchSetup(lockTimeoutMs),
     ...(hasResults
       ? { beforeCommit: async () => reach('D5'), afterCommit: async () => reach('D6') }
@@ -40,22 +40,16 @@ function runAnyRound(ctx: DispatchContext, request: RoundRequest): Promise<Round
   })
 }
 
-async function roundIn(
+async function settleAndLease(
   ctx: DispatchContext,
   tx: Executor,
-  { finished, wanted, sweeps, from }: RoundRequest,
+  request: RoundRequest,
 ): Promise<RoundReport> {
   const { db, name, destination } = ctx
   const { contract } = destination
+  const { finished, wanted, from } = request
   const figures = await lockFigures(db.schema, tx, name)
-  // whose result is here at last is not given up: nobody else has taken the lease
-  const here = new Set(finished.map(({ operation }) => holding(operation)))
-  const lost = sweeps ? await lockExpired(ctx, tx) : []
-  const expired = lost.filter(({ operation }) => !here.has(holding(operation)))
-  const underWayBefore = sweeps ? await countSending(db.schema, tx, name) : figures.underWay
-  const settled = await settleAttempts(ctx, tx, [...finished, ...expired])
-  const held = settled.filter((each) => each.held).length
-  const underWay = Math.max(0, underWayBefore - held)
+  const { settled, underWay, hasMoreExpired } = await settle(ctx, tx, request, figures.underWay)
   const breaker = breakerAfter(
     figures,
     figures.paused ? [] : finished.map((each) => each.outcome),
@@ -69,29 +63,48 @@ async function roundIn(
   })
   const most = Math.min(wanted, budget.most, ctx.batch)
   const lease = await leaseWithin(ctx, tx, most, from, after)
+  // The statement that leases also updates the destination's row.
   if (lease.leased.length === 0) {
     const text = figuresUpdate(db.schema, 0)
     await tx.query({ text, repeated: true, values: figuresValues(name, after(0)) })
   }
-  const opens = isAhead(breaker.closedForMs) && !isAhead(figures.closedForMs)
-  const shuts = breaker.closedForMs === null && figures.closedForMs !== null
   return {
     settled,
     ...lease,
-    more: lease.more || lost.length === ctx.batch,
+    more: lease.more || hasMoreExpired,
     waitMs: budget.most === 0 ? budget.waitMs : null,
-    breaker: opens ? 'opened' : shuts ? 'shut' : null,
+    breaker: breakerChange(figures.closedForMs, breaker.closedForMs),
     failures: breaker.failures,
     others: false,
   }
 }
 
-function isAhead(ms: number | null): boolean {
-  return ms !== null && ms > 0
+/** Writes the results of finished attempts. A sweep also ends expired leases, and recounts the running calls. */
+async function settle(
+  ctx: DispatchContext,
+  tx: Executor,
+  { finished, sweeps }: RoundRequest,
+  storedUnderWay: number,
+): Promise<{ settled: RoundReport['settled']; underWay: number; hasMoreExpired: boolean }> {
+  const expired = sweeps ? await lockExpired(ctx, tx) : []
+  // A late result still counts, because no other dispatcher has taken its lease.
+  const withResult = new Set(finished.map(({ operation }) => holding(operation)))
+  const lost = expired.filter(({ operation }) => !withResult.has(holding(operation)))
+  const before = sweeps ? await countSending(ctx.db.schema, tx, ctx.name) : storedUnderWay
+  const settled = await settleAttempts(ctx, tx, [...finished, ...lost])
+  const underWay = Math.max(0, before - settled.filter(({ held }) => held).length)
+  return { settled, underWay, hasMoreExpired: expired.length === ctx.batch }
+}
+
+/** Compares how long the circuit breaker blocks calls before and after the round. */
+function breakerChange(beforeMs: number | null, afterMs: number | null): RoundReport['breaker'] {
+  if (afterMs === null) return beforeMs === null ? null : 'shut'
+  return afterMs > 0 && (beforeMs ?? 0) <= 0 ? 'opened' : null
 }
 
 type Lease = Pick<RoundReport, 'leased' | 'sorted' | 'more' | 'until'>
 
+/** Locks up to `most` due operations, cancels or postpones those that cannot run, and leases the rest. */
 async function leaseWithin(
   ctx: DispatchContext,
   tx: Executor,
@@ -115,7 +128,7 @@ async function leaseWithin(
   return { leased, sorted, more: isFull, until: isFull ? (due.at(-1)?.dueAt ?? null) : null }
 }
 
-/** Whether there is anything for a round to do: read without a lock, for a dispatcher that is idle. */
+/** Whether a round would have work. It takes no lock, so an idle dispatcher can poll with it. */
 export async function isAnythingDue(ctx: DispatchContext): Promise<boolean> {
   const [row] = await ctx.db.query<{ due: boolean }>({
     text: `${keyedPlans}; select ${dueCondition(ctx)} as due`,
