@@ -78,6 +78,7 @@ describe('hookledger status', () => {
     const { code, stdout, stderr } = await hookledger('status')
     expect([code, stderr]).toEqual([0, ''])
     expect(stdout).toContain('6 events in 8 deliveries, 2 duplicates')
+    expect(stdout).toContain('0 lag (resolves automatically), 1 lag (needs an operator)')
     expect(stdout).toContain('1 dead event: hookledger dead list')
   })
 })

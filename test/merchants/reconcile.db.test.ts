@@ -151,7 +151,7 @@ it("reconciles an account that has sent an event, although Stripe's list omits i
   await shop.simulated.settle()
   shop.lose('acct_m0')
   const body = { object: 'list', data: [], has_more: false }
-  shop.double.fault({ path: '/v1/accounts', respond: { status: 200, body } })
+  shop.double.fault({ match: { path: '/v1/accounts' }, respond: { status: 200, body } })
   await shop.run('deep')
   expect([shop.seen, await shop.findings()]).toEqual([['acct_m0', 'acct_m0'], []])
 })

@@ -1,5 +1,6 @@
 /** TypeORM in both directions. `load` gives a package of the project that has it installed. */
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { fulfill } from '../../src/workflow/decision.ts'
 import { applyOnce, describeInApp, describeInHandler, processed } from './conformance.ts'
 
 export function describeTypeOrm(scene, load) {
@@ -59,6 +60,22 @@ export function describeTypeOrm(scene, load) {
         expect(heard).toEqual([])
       })
       expect(heard).toEqual(['commit of [1,2]'])
+    })
+
+    it("announces each of an event's hooks once, with that hook's own data", async () => {
+      const sent = []
+      source.subscribers.push({
+        afterTransactionCommit: ({ queryRunner }) => sent.push(queryRunner.data.mail),
+      })
+      scene.hooks.decide = () => fulfill({ effects: [{ type: 'grant' }, { type: 'note' }] })
+      onTestFinished(() => {
+        source.subscribers.pop()
+        delete scene.hooks.decide
+      })
+      await applyOnce(scene, async ({ db, effect }) => {
+        open(db).queryRunner.data.mail = effect.type
+      })
+      expect(sent.toSorted()).toEqual(['grant', 'note'])
     })
 
     it('announces a rollback and no commit if the event fails later', async () => {

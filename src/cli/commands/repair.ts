@@ -49,9 +49,12 @@ const planCommand: CommandDef = command(
   async ({ args, out, world }) =>
     withRepairs(world, args, out, async (repairs, finding) => {
       const { choice, to } = args
-      // It comes first, because it matters most when no repair is possible.
-      if (finding.state === 'open') out.note(`what to do: ${adviceFor(finding)}`)
-      const plan = await repairs.plan(finding.finding_id, { choice, to })
+      const plan = await repairs
+        .plan(finding.finding_id, { choice, to })
+        .catch((error: unknown) => {
+          if (finding.state === 'open' && !out.json) out.note(`what to do: ${adviceFor(finding)}`)
+          throw error
+        })
       if (plan === null) {
         out.result({ finding_id: finding.finding_id, plan: null }, () => agreedText(finding))
         return 0

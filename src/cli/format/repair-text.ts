@@ -6,6 +6,7 @@ import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
 import { moment } from './table.ts'
 import { planAnswer, reportAnswer } from '../../operator/findings/repair-views.ts'
+import { adviceFor } from '../../operator/findings/wording.ts'
 
 /** A plan with the keys that `--json` prints. */
 export function planJson(plan: RepairPlan): object {
@@ -32,6 +33,7 @@ export function planText(given: RepairPlan, finding: FindingView, style: Style):
   const chosen = chosenText(given)
   const lines = [
     `${style.strong(finding.kind)} (${finding.class}, ${finding.severity}), owner ${finding.owner}, ${finding.state}`,
+    `what to do: ${printableData(adviceFor(finding))}`,
     `planned changes (${plan.choice}):`,
     ...plan.summary.map((line) => `  ${line}`),
   ]

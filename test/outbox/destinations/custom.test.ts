@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { hookDestinations } from '../../../src/billing/rules/hooks.ts'
 import { PermanentError, RetryAfter } from '../../../src/core/errors.ts'
 import {
   custom,
@@ -183,4 +184,16 @@ it.each([
 ])('takes the result %j as %s', async (result, kind) => {
   const destination = custom({ contract, call: () => Promise.resolve(result) })
   expect(await callWith(destination, {})).toMatchObject({ kind })
+})
+
+it.each([
+  [
+    { data: null, error: { statusCode: 429 } },
+    { kind: 'uncertain', error: 'the function threw FailedResult with status 429' },
+  ],
+  [{ email: 'buyer@example.com' }, { kind: 'sent', receipt: {} }],
+])("checks an afterCommit hook's result %j, and stores none of it", async (result, outcome) => {
+  const catalogue = { products: new Map(), afterCommit: { topUpStopped: () => result } }
+  const [destination] = Object.values(hookDestinations(catalogue as never, null as never))
+  expect(await callWith(destination!, { hook: 'topUpStopped' })).toEqual(outcome)
 })
