@@ -16,6 +16,7 @@ beforeAll(async () => {
   fixture = database.committing()
   await fixture.cleanHistory()
   await fixture.put(await fixture.event({ id: 'evt_dead', type: 'refund.created' }), 'dead')
+  await fixture.sql(`update hookledger.findings set class = 'lag' where kind = 'dead_event'`)
   await fixture.put(
     await fixture.event({ id: 'evt_gone', type: 'refund.updated', body: null }),
     'ignored',
