@@ -71,6 +71,7 @@ serve('/v1/payment_methods', byFields('payment_method', ['customer', 'type']))
 serve('/v1/subscription_schedules', byFields('subscription_schedule', ['customer']))
 serve('/v1/billing/meters', byFields('billing.meter', ['status']))
 serve('/v1/test_helpers/test_clocks', byFields('test_helpers.test_clock', []))
+serve('/v1/payment_links', byFields('payment_link', ['active']))
 serve('/v1/products', byFields('product', ['active']))
 
 serve('/v1/promotion_codes', {
@@ -85,11 +86,19 @@ serve('/v1/promotion_codes', {
 
 serve('/v1/checkout/sessions', {
   kind: 'checkout.session',
-  filters: ['customer', 'customer_details', 'payment_intent', 'status', 'subscription'],
+  filters: [
+    'customer',
+    'customer_details',
+    'payment_intent',
+    'payment_link',
+    'status',
+    'subscription',
+  ],
   filter: (parameters, view) => {
     const fields = byFields('checkout.session', [
       'customer',
       'payment_intent',
+      'payment_link',
       'status',
       'subscription',
     ])

@@ -25,6 +25,8 @@ import { noPortalSettings } from './portal-sessions.ts'
 import { finishAdvance } from './timeline.ts'
 import { bindVerbs } from './verbs.ts'
 import type { Work } from './write-parameters.ts'
+import { isOlder, olderShape } from './older-shapes.ts'
+import type { StripeBehavior } from './behavior.ts'
 
 /** What the API serves. */
 export interface ApiOptions extends Omit<ReadView & SetupView, 'account'> {
@@ -171,7 +173,7 @@ export class ApiServer {
       readLines(context, call.path, parameters) ??
       readSetup(view, call.path, parameters)
     if (!found) throw unknownUrl(call)
-    const body = render(call, withInvoicePages(found, call.origin), context)
+    const body = render(call, withInvoicePages(found, call.origin), context, state.behavior)
     // A test clock reports `advancing` once, so that a caller has to wait for it.
     const clock = /^\/v1\/test_helpers\/test_clocks\/(\w+)$/.exec(call.path)?.[1]
     if (clock) finishAdvance(bindVerbs(state, call.account), clock)
@@ -205,7 +207,7 @@ export class ApiServer {
           done ??
           (object instanceof StripeApiError
             ? errorAnswer(object)
-            : { status: 200, body: render(call, object!, tx) })
+            : { status: 200, body: render(call, object!, tx, state.behavior) })
         const stored = keep(answer)
         if (stored) tx.storeAnswer(stored)
         return { ...answer, executed: during === undefined }
@@ -244,9 +246,16 @@ export class ApiServer {
   }
 }
 
-function render(call: Call, found: object, context: ExpandContext): string {
+function render(
+  call: Call,
+  found: object,
+  context: ExpandContext,
+  behavior: StripeBehavior,
+): string {
   const paths = textList(call.parameters, 'expand') ?? []
-  return JSON.stringify(expandPaths(context, found, paths), null, 2)
+  const isOld = isOlder(behavior.endpointApiVersion) && isOlder(call.version)
+  const expanded = expandPaths(context, found, paths)
+  return JSON.stringify(isOld ? olderShape(context, expanded) : expanded, null, 2)
 }
 
 /** The JSON with a text in the place of every amount that is not zero. */

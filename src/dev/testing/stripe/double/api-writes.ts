@@ -33,6 +33,8 @@ import {
   type Work,
   type WriteEndpoint,
 } from './write-parameters.ts'
+import { paymentLinkEndpoints } from './payment-links.ts'
+import { withStoredFields } from './stored-fields.ts'
 
 /** Parameters that only older API versions accept. */
 export const removedIn: Readonly<Record<string, string>> = { payment_method_types: '2026-09-30' }
@@ -124,7 +126,8 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
   ...subscriptionEndpoints,
   ...invoiceEndpoints,
   ...billingEndpoints,
-]
+  ...paymentLinkEndpoints,
+].map(withStoredFields)
 
 /**
  * Reads the parameters of a writing request; undefined when there is no such endpoint.

@@ -22,6 +22,11 @@ export interface StripeBehavior {
   readonly managedPayments?: boolean
   /** A card that is saved in the portal also replaces each subscription's own. Stripe does not document that. Default: false. */
   readonly portalReplacesCards?: boolean
+  /**
+   * The API version of events. One before 2025-03-31 gives them the shapes of that time, and also the responses to
+   * requests in such a version. Default: the newest.
+   */
+  readonly endpointApiVersion?: string
 }
 
 /** The customers of a test clock always get all of it. */

@@ -5,6 +5,7 @@ import { declines } from './cards.ts'
 import { defined } from './parameter-readers.ts'
 import { openInvoices } from './timeline.ts'
 import type { StripeVerbs } from './verbs.ts'
+import type { ShippingInput } from './shipping.ts'
 
 /** A PaymentIntent's captured charge, and what became of it. */
 export interface PaymentState {
@@ -24,6 +25,10 @@ export interface CheckoutState extends PaymentState {
 export interface ActionInput {
   /** For `pay`: the address that the buyer enters. */
   readonly email?: string | undefined
+  /** For `pay`: the buyer's name. */
+  readonly name?: string | undefined
+  /** For `pay`, if the checkout collects a shipping address. Default: an example in its first country. */
+  readonly shipping?: ShippingInput | undefined
   /** For `refund`, `capture` and `dispute`, in minor units. Default: all that is left. */
   readonly amount?: number | undefined
 }
@@ -92,7 +97,8 @@ export function possibleActions(stripe: StripeVerbs, state: CheckoutState): Acti
       ...(subscription && subscriptionActions(stripe, subscription)),
     }
   return {
-    pay: ({ email }) => stripe.completeSession(session.id, defined({ email })),
+    pay: ({ email, name, shipping }) =>
+      stripe.completeSession(session.id, defined({ email, name, shipping })),
     decline: () => stripe.declineSession(session.id),
   }
 }
@@ -103,18 +109,20 @@ export function intentActions(stripe: StripeVerbs, id: string): Actions {
   if (!state.intent) throw missing('payment_intent', id, 'id')
   if (state.intent.status !== 'requires_payment_method') return paymentActions(stripe, state)
   return {
-    pay: ({ email }) => stripe.payPaymentIntent(id, defined({ email })),
+    pay: ({ email, name }) => stripe.payPaymentIntent(id, defined({ email, name })),
     decline: () => stripe.payPaymentIntent(id, { outcome: 'failed' }),
   }
 }
 
-/** `id` is that of a checkout or a PaymentIntent. @throws StripeApiError if the action is not possible now, naming those that are. */
+/** `id` is that of a checkout, a Payment Link or a PaymentIntent. @throws StripeApiError if the action is not possible now, naming those that are. */
 export function runAction(
   stripe: StripeVerbs,
   id: string,
   action: string,
   input: ActionInput = {},
 ): void {
+  if (id.startsWith('plink_'))
+    return runAction(stripe, stripe.openPaymentLink(id).id, action, input)
   const isIntent = id.startsWith('pi_')
   const actions = isIntent
     ? intentActions(stripe, id)

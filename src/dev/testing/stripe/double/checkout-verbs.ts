@@ -22,6 +22,7 @@ import { amountFor, inCurrency } from './price-amounts.ts'
 import { planId } from './session-lines.ts'
 import type { NewItem } from './subscription-items.ts'
 import type { Transaction } from './transaction.ts'
+import { collectShipping, type ShippingInput } from './shipping.ts'
 
 /** What a new session sells. */
 export interface CreateSessionInput {
@@ -73,6 +74,8 @@ export interface CreateSessionInput {
   /** An embedded session has a client secret instead of a URL. */
   isEmbedded?: boolean
   returnUrl?: string
+  /** `shipping_address_collection.allowed_countries`. */
+  shippingCountries?: string[]
   /** The id of the Payment Link that opened the session. */
   paymentLink?: string
 }
@@ -100,6 +103,9 @@ export function createSession(
       return_url: input.returnUrl,
       customer_creation: input.customerCreation,
       payment_link: input.paymentLink,
+      shipping_address_collection: input.shippingCountries && {
+        allowed_countries: [...input.shippingCountries] as never,
+      },
     }),
   })
   const coupon = tx.find('coupon', input.coupon ?? '')
@@ -223,6 +229,7 @@ export interface CompleteSessionInput {
   /** What the customer typed; else the session's or customer's own address. */
   email?: string
   name?: string
+  shipping?: ShippingInput
   /** How a purchase is paid. Default: `card`. */
   method?: 'card' | 'ideal'
 }
@@ -257,6 +264,7 @@ export function completeSession(
   const done = tx.change(session, {
     ...(subscribes && subscribe(tx, buying, attempt === 'processing')),
     ...(attempt === 'succeeded' && invoicePurchase(tx, buying, intent?.id ?? null)),
+    ...collectShipping(session, input.shipping),
     status: 'complete',
     payment_status: isAuthorized ? 'unpaid' : outcome,
     payment_intent: intent?.id ?? null,

@@ -19,9 +19,11 @@ import { amountText, priceText } from './page-text.ts'
 import { invoicePage, portalPage, runPortalAction } from './portal-page.ts'
 import { planId, sessionLines } from './session-lines.ts'
 import type { StripeVerbs } from './verbs.ts'
+import { defined } from './parameter-readers.ts'
+import { defaultShipping } from './shipping.ts'
 
 /** Matches the request targets that are pages rather than API calls. */
-export const pagePath: RegExp = /^\/(?:c\/pay\/|p\/session\/|i\/|\?|$)/
+export const pagePath: RegExp = /^\/(?:c\/pay\/|p\/session\/|[bi]\/|\?|$)/
 
 /** Renders the list of checkouts, a checkout, a PaymentIntent, an invoice or a portal session, or runs a page's action. */
 export function hostedPage(
@@ -32,6 +34,15 @@ export function hostedPage(
   const [, kind, ...rest] = url.pathname.split('/')
   const id = rest.at(-1) ?? ''
   if (kind === '') return { title: 'Checkouts', body: checkoutList(stripe, () => true) }
+  if (kind === 'b') {
+    const [clientReferenceId, customerEmail] = ['client_reference_id', 'prefilled_email'].map(
+      (name) => url.searchParams.get(name) ?? undefined,
+    )
+    return new URL(
+      `/c/pay/${stripe.openPaymentLink(id, defined({ clientReferenceId, customerEmail })).id}`,
+      url,
+    )
+  }
   if (kind === 'i') {
     const invoice = stripe.find('invoice', id)
     if (!invoice) throw missing('invoice', id, 'id')
@@ -62,7 +73,11 @@ export function hostedPage(
       : { title: 'Payment', body: intentPage(stripe, id, isDeclined) }
   const action = form.get('action') ?? ''
   const amount = form.get('amount')
+  const shipping = [...form].flatMap(([name, value]) =>
+    name.startsWith('shipping_') ? [[name.slice(9), value] as const] : [],
+  )
   runAction(stripe, id, action, {
+    shipping: shipping.length > 0 ? Object.fromEntries(shipping) : undefined,
     email: form.get('email') || undefined,
     amount: amount ? Number(amount) : undefined,
   })
@@ -113,7 +128,7 @@ function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boole
     </table>
     ${trialDays && html`<p>Free trial of ${trialDays} days. The first payment is due when it ends.</p>`}
     <p role="status">${statusText(state)}</p>
-    ${actionForm(id, actions, { declined, email })}
+    ${actionForm(id, actions, { declined, email, shipping: defaultShipping(state.session) })}
     ${backLink(webUrl(actions.pay ? cancel_url : success_url, id))}`
 }
 
@@ -134,13 +149,27 @@ function actionForm(
     declined,
     email,
     payLabel = actionLabels.pay,
-  }: { declined: boolean; email: string | null | undefined; payLabel?: string },
+    shipping = {},
+  }: {
+    declined: boolean
+    email: string | null | undefined
+    payLabel?: string
+    shipping?: Record<string, string> | undefined
+  },
 ): Markup {
   const buttons = (Object.keys(actions) as CheckoutAction[]).map(
     (name) =>
       html`<button name="action" value="${name}">
         ${name === 'pay' ? payLabel : actionLabels[name]}
       </button>`,
+  )
+  const address = Object.entries(shipping).map(
+    ([name, value]) =>
+      html`<p>
+        <label
+          >Shipping ${name.replace('_', ' ')} <input name="shipping_${name}" value="${value}"
+        /></label>
+      </p>`,
   )
   return html`${declined && actions.pay && html`<p role="alert">Your card was declined. You can try again.</p>`}
     <form method="post" action="/c/pay/${id}">
@@ -162,7 +191,7 @@ function actionForm(
           /></label>
         </p>`
       }
-      ${buttons}
+      ${actions.pay && address} ${buttons}
     </form>`
 }
 

@@ -222,6 +222,31 @@ export function createInvoice(tx: Transaction, input: CreateInvoiceInput): Strip
   return createManualInvoice(tx, input, lines)
 }
 
+/** Counts a succeeded PaymentIntent toward an open invoice: `invoice_payment.paid`, and `invoice.paid` once it is covered. */
+export function attachPayment(tx: Transaction, id: string, intent: string): Stripe.Invoice {
+  const [invoice, { amount_received: amount }] = [
+    tx.get('invoice', id),
+    tx.get('payment_intent', intent),
+  ]
+  if (invoice.status !== 'open' || amount === 0 || amount > invoice.amount_remaining)
+    throw refused(
+      'The invoice must be open, and the payment must have succeeded for at most what remains.',
+    )
+  const payment = tx.create<Stripe.InvoicePayment>({
+    ...buildInvoicePayment(tx, invoice, intent),
+    amount_paid: amount,
+    amount_requested: amount,
+    is_default: false,
+    status: 'paid',
+    status_transitions: { canceled_at: null, paid_at: tx.now },
+  })
+  tx.emit('invoice_payment.paid', payment)
+  const rest = invoice.amount_remaining - amount
+  return rest === 0
+    ? markPaid(tx, invoice)
+    : tx.change(invoice, { amount_paid: invoice.amount_paid + amount, amount_remaining: rest })
+}
+
 function createManualInvoice(
   tx: Transaction,
   input: Omit<CreateInvoiceInput, 'lines'>,

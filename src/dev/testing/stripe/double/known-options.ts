@@ -4,9 +4,9 @@ import { warnUnknown } from '../../../../core/unknown-options.ts'
 /** Verbs that store any field, such as `updateInvoice`, have no list. */
 const known = {
   createStripeDouble:
-    'account connectedAccounts signingSecret seed dataDir clock listLagMs apiKey livemode hasPortal accountApiVersion webhookEndpoints retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards',
+    'account connectedAccounts signingSecret seed dataDir clock listLagMs apiKey livemode hasPortal accountApiVersion webhookEndpoints retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards endpointApiVersion',
   configure:
-    'retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards',
+    'retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards endpointApiVersion',
   fault: 'match phase delayMs respond reset list garble once',
   'fault.match': 'method path account idempotencyKey continued',
   setKey: 'account permissions',
@@ -18,8 +18,9 @@ const known = {
     'id product currency unitAmount tiers tiersMode taxBehavior interval intervalCount metered meter lookupKey transferLookupKey nickname metadata',
   createCoupon: 'id percentOff amountOff duration months',
   createSession:
-    'amount discount currency clientReferenceId metadata paymentIntentMetadata description customer customerEmail price quantity expiresInSeconds successUrl cancelUrl lines mode subscriptionMetadata trialDays coupon customerCreation invoiceCreation manualCapture savesCard automaticTax isManaged skipsCard withoutCard isEmbedded returnUrl paymentLink',
-  completeSession: 'outcome email name method',
+    'shippingCountries amount discount currency clientReferenceId metadata paymentIntentMetadata description customer customerEmail price quantity expiresInSeconds successUrl cancelUrl lines mode subscriptionMetadata trialDays coupon customerCreation invoiceCreation manualCapture savesCard automaticTax isManaged skipsCard withoutCard isEmbedded returnUrl paymentLink',
+  completeSession: 'outcome email name method shipping',
+  openPaymentLink: 'clientReferenceId customerEmail',
   createPaymentIntent:
     'amount currency metadata customer description receiptEmail paymentMethodType captureMethod orderReference destination applicationFee',
   payPaymentIntent: 'outcome email name',

@@ -23,6 +23,7 @@ const shapes = {
   meter: ['mtr_test_', 32],
   meter_event: ['mev_', 24],
   payment_intent: ['pi_3', 23],
+  payment_link: ['plink_1', 23],
   payment_method: ['pm_1', 23],
   portal_session: ['bps_1', 23],
   price: ['price_1', 23],

@@ -29,6 +29,9 @@ export interface ObjectKinds {
   'billing.meter': Stripe.Billing.Meter
   'billing.meter_event': Stripe.Billing.MeterEvent & { id: string }
   'test_helpers.test_clock': Stripe.TestHelpers.TestClock
+  payment_link: Stripe.PaymentLink
+  /** The options of a link's sessions. The id is `plan_<link>`. */
+  link_plan: { id: string; object: 'link_plan'; session: object }
   session_plan: SessionPlan
   invoice_plan: InvoicePlan
   /** The id is `card_<customer or payment method>`. Older data directories have `declines` instead of `state`. */

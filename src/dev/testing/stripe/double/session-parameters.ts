@@ -16,6 +16,7 @@ import {
   oneOf,
   requiredText,
   text,
+  textList,
 } from './parameter-readers.ts'
 import { requireActive } from './price-amounts.ts'
 import type { Transaction } from './transaction.ts'
@@ -77,6 +78,10 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
       isEmbedded: isEmbedded(parameters) || undefined,
       currency: text(parameters, 'currency')?.toLowerCase(),
       returnUrl: text(parameters, 'return_url'),
+      shippingCountries: textList(
+        nested(parameters, 'shipping_address_collection'),
+        'allowed_countries',
+      ),
       cancelUrl: text(parameters, 'cancel_url'),
       expiresInSeconds: expiresAt === undefined ? undefined : expiresAt - tx.now,
       clientReferenceId: text(parameters, 'client_reference_id'),
@@ -173,6 +178,7 @@ function readLine(
       ? tx.create({
           ...buildProduct(tx, { name: requiredText(nested(data, 'product_data'), 'name') }),
           active: false,
+          description: text(nested(data, 'product_data'), 'description') ?? null,
         })
       : tx.get('product', known, 'product')
   const price = buildPrice(tx, product.id, {

@@ -8,6 +8,7 @@ import { onTestClock, type StripeBehavior } from './behavior.ts'
 import { objectId, type IdKind } from './object-ids.ts'
 import { apiVersion, type ObjectKind, type ObjectKinds, type StoredObject } from './object-kinds.ts'
 import { freezeJson } from '../../../../workflow/any-event.ts'
+import { isOlder, olderShape } from './older-shapes.ts'
 
 /** The API request that causes a change; both null for what the provider does by itself. */
 export interface Cause {
@@ -49,6 +50,8 @@ export class Transaction {
   readonly now: number
   readonly livemode: boolean
   readonly origin: string | undefined
+  /** Added to each object of that kind that this transaction writes. */
+  storedFields: Partial<Record<ObjectKind, object>> = {}
   readonly #base: TransactionBase
   /** Objects in the order of their first write, then events as they were made. */
   readonly #puts = new Map<string, StoredObject>()
@@ -120,7 +123,8 @@ export class Transaction {
   }
 
   /** Adds an object. */
-  create<T extends StoredObject>(object: T): T {
+  create<T extends StoredObject>(given: T): T {
+    const object = { ...given, ...this.storedFields[given.object] }
     this.#puts.set(object.id, freezeJson(object))
     return object
   }
@@ -128,7 +132,7 @@ export class Transaction {
   /** Writes fields of an object; returns it as it is then. */
   change<T extends StoredObject>(object: T, fields: Partial<T>): T {
     const current = (this.#puts.get(object.id) ?? object) as T
-    const next = freezeJson({ ...current, ...fields })
+    const next = freezeJson({ ...current, ...fields, ...this.storedFields[object.object] })
     this.#puts.set(object.id, next)
     return next
   }
@@ -140,19 +144,23 @@ export class Transaction {
   createEvent(type: string, object: { id?: string; object: string }): Stripe.Event {
     const before = object.id === undefined ? undefined : this.#base.findAny(object.id)
     const previous = type.endsWith('updated') && before ? difference(before, object) : undefined
+    const version = this.#base.behavior.endpointApiVersion ?? apiVersion
     const event = {
       id: this.id('event'),
       object: 'event',
       ...(this.#base.isConnected && { account: this.#base.account }),
-      api_version: apiVersion,
+      api_version: version,
       created: this.now,
-      data: { object, ...(previous && { previous_attributes: previous }) },
+      data: {
+        object: isOlder(version) ? olderShape(this, object) : object,
+        ...(previous && { previous_attributes: previous }),
+      },
       livemode: this.livemode,
       pending_webhooks: 1,
       request: { id: this.#base.cause.requestId, idempotency_key: this.#base.cause.idempotencyKey },
       type,
     } as unknown as Stripe.Event
-    return this.create(event)
+    return isOlder(version) && object.object === 'invoice_payment' ? event : this.create(event)
   }
 
   /** Makes the event of a change, and returns the object that it is about. */

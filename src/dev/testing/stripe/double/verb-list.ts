@@ -53,6 +53,7 @@ export {
 export {
   createInvoice,
   payInvoice,
+  attachPayment,
   voidInvoice,
   markUncollectible,
   missDueDate,
@@ -63,6 +64,7 @@ export { createCreditNote, voidCreditNote } from './credit-note-verbs.ts'
 export { updateInvoice, advanceInvoice } from './invoice-drafts.ts'
 export { createSchedule, updateSchedule, releaseSchedule, endPhase } from './schedule-verbs.ts'
 export { createMeter, deactivateMeter, createMeterEvent } from './meters.ts'
+export { createPaymentLink, openPaymentLink } from './payment-links.ts'
 export { setTestClock } from './test-clocks.ts'
 
 /** Makes an event of any type about any object: what the provider invents, or what nobody handles. */
