@@ -13,7 +13,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/cases\/polar-lives\./,
   ],
   releases: [
-    /^test\/compatibility\/(reads|harmed-customers|(actions|billing|requests|usage)-upgrade)\./,
+    /^test\/compatibility\/(reads|created-orders|harmed-customers|(actions|billing|requests|usage)-upgrade)\./,
   ],
   default: [
     // These guard money and access.
@@ -37,6 +37,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/campaign\/judge\.db/,
     /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
     /^test\/app\//,
+    /^test\/orders\/sales\/lives\./,
     /^test\/operator\/lists\/plans\.db/,
   ],
 }

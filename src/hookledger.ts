@@ -47,6 +47,7 @@ import type { Opening as OpenOrder, OpeningAnswer as OpenOrderResult } from './w
 import type { AppOperation } from './workflow/outbox-port.ts'
 import { defineUntypedWorkflow, type DefineWorkflow } from './workflow/define-workflow.ts'
 import { load } from './runtime/load.ts'
+import type { SaleOrdersOptions } from './orders/rules/options.ts'
 
 /**
  * Defines a workflow whose events are typed by their provider where the source is named after it.
@@ -203,8 +204,10 @@ export function partsOf(hookledger: Hookledger): HookledgerParts {
 export function createHookledger<
   const P extends Products = Products,
   const F extends FreePlan = DefaultFreePlan<P>,
+  Rows extends string | undefined = string | undefined,
+  FetchSale extends boolean = boolean,
 >(
-  options: HookledgerOptions<P, F>,
+  options: HookledgerOptions<P, F, SaleOrdersOptions<Rows, FetchSale>>,
 ): Hookledger<
   Billing<
     keyof P & string,
@@ -213,7 +216,11 @@ export function createHookledger<
     MeterNames<P>
   >
 >
-export function createHookledger(options: HookledgerOptions): Hookledger {
+export function createHookledger(options: object): Hookledger {
+  return assemble(options as HookledgerOptions)
+}
+
+function assemble(options: HookledgerOptions): Hookledger {
   const parts = new HookledgerParts(options)
   if (options.log !== undefined) logSignals(parts.signals, options.log)
   let worker: Awaited<ReturnType<HookledgerParts['worker']>> | undefined

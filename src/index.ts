@@ -45,7 +45,13 @@ export { RecordsError, type Fact, type ProviderRecord } from './workflow/records
 export type { RecordQuery, RecordReference, Records } from './workflow/records.ts'
 export type { PaymentPage, PaymentQuery, Payments, RefundRequest } from './orders/rules/payments.ts'
 export type { CaptureRequest, PaymentCall, PaymentRequest } from './orders/rules/payments.ts'
-export type { ProviderDispute, ProviderPayment, ProviderRefund } from './orders/rules/payments.ts'
+export type {
+  ProviderDispute,
+  ProviderPayment,
+  ProviderRefund,
+  ProviderSale,
+  SaleNotice,
+} from './orders/rules/payments.ts'
 export type { Source, EventNames, EventBody } from './providers/provider.ts'
 export { contradict, defer, effect, fulfill, move } from './workflow/decision.ts'
 export { linkedCustomer, mirrored, operation, reverse, skip, state } from './workflow/decision.ts'
@@ -138,6 +144,9 @@ export type {
   OrdersOptions,
   OrderState,
   OrderStatus,
+  SaleHookContext,
+  SaleOrdersOptions,
 } from './orders/rules/options.ts'
+export type { Sale, SaleAddress, SaleConditions, SaleItem } from './orders/rules/sales/sale.ts'
 export { hold } from './orders/rules/hold.ts'
 export type { OrderConfirmation, OrderConfirmRequest, Orders } from './orders/calls/orders-api.ts'

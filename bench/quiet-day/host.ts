@@ -19,6 +19,8 @@ export interface Site {
   readonly simulated: SimulatedStripe
   /** Whether the app has its own table of orders instead of a catalogue. */
   readonly hasOrders?: boolean
+  /** With `hasOrders`: whether sales without a row create orders too. */
+  readonly creates?: boolean
 }
 
 const products = {
@@ -35,6 +37,15 @@ function ownOrders(table: string): OrdersOptions {
   }
 }
 
+function createdOrders(table: string): OrdersOptions {
+  return {
+    ...ownOrders(table),
+    creates: () => true,
+    createsFrom: new Date(0),
+    fulfill: ({ db, order }) => db.query(`insert into ${table} values ($1, 'paid')`, [order.id]),
+  }
+}
+
 /** One instance of the app, with a pool of its own. */
 export class Host {
   /** Writes to a connection that followed a response. Opening a connection is not counted. */
@@ -43,7 +54,7 @@ export class Host {
   readonly hookledger: Hookledger
   readonly #secret: string
 
-  constructor({ url, schema, simulated, hasOrders }: Site) {
+  constructor({ url, schema, simulated, hasOrders, creates }: Site) {
     this.#secret = simulated.double.signingSecret
     this.pool = createBenchPool(url, 10).on('connect', (client) => this.#count(client))
     this.hookledger = createHookledger({
@@ -57,7 +68,7 @@ export class Host {
         }),
       ],
       ...(hasOrders === true
-        ? { orders: ownOrders(`${schema}_app.orders`) }
+        ? { orders: (creates ? createdOrders : ownOrders)(`${schema}_app.orders`) }
         : { billing: { products } }),
     }) as Hookledger
   }

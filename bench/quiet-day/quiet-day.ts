@@ -59,11 +59,11 @@ export async function benchQuietDay({ server, options, log }: BenchContext): Pro
 
 /** The site that `work` gets is `delayMs` from the database. */
 async function withShop<T>(
-  { url, delayMs = 0, hasOrders = false }: { url: string; delayMs?: number; hasOrders?: boolean },
+  { url, delayMs = 0, ...kind }: Pick<Site, 'url' | 'hasOrders' | 'creates'> & { delayMs?: number },
   work: (site: Site, shop: Shop) => Promise<T>,
 ): Promise<T> {
   const schema = `quiet_${process.pid}`
-  const site = { url, schema, hasOrders, simulated: await simulateStripe() }
+  const site = { url, schema, ...kind, simulated: await simulateStripe() }
   const proxy = await startDelayProxy(url, delayMs)
   try {
     return await withHost(site, async (office) => {
@@ -83,6 +83,7 @@ async function counts(url: string): Promise<Result[]> {
   const all = [
     ...(await withShop({ url }, countScenes)),
     ...(await withShop({ url, hasOrders: true }, countScenes)),
+    ...(await withShop({ url, hasOrders: true, creates: true }, countScenes)),
   ]
   return all.map((each) => {
     const [warm, cold] = budgets[each.name]

@@ -1,5 +1,5 @@
 /** What happens on a quiet day, and the round trips that each thing costs. */
-import { strictEqual } from 'node:assert'
+import { ok, strictEqual } from 'node:assert'
 import { randomUUID } from 'node:crypto'
 import type Stripe from 'stripe'
 import { partsOf } from '../../src/hookledger.ts'
@@ -109,6 +109,22 @@ export class Shop {
     }
   }
 
+  sale(): Scene {
+    const { double } = this.#site.simulated
+    const { id } = double.createSession()
+    const { events } = double.hold(() => double.completeSession(id))
+    const requests = (): number => double.log.entries('api_call').length
+    const before = requests()
+    const text = `select from ${this.#site.schema}_app.orders where id = $1`
+    return {
+      invocations: this.#deliveries(events),
+      check: async () => {
+        strictEqual((await this.#office.pool.query(text, [id])).rowCount, 1)
+        ok(requests() - before <= 4, `the sale took ${requests() - before} requests`)
+      },
+    }
+  }
+
   async #buy(product: string): Promise<Scene & Record<'subject' | 'id', string>> {
     const { double } = this.#site.simulated
     const subject = `user:${randomUUID()}`
@@ -141,6 +157,7 @@ export const budgets = {
   subscriber: [80, 90],
   renewal: [28, 34],
   order: [9, 19],
+  sale: [36, 42],
 } as const
 
 /** The name of a scene. */
@@ -166,8 +183,10 @@ export async function countScenes(
   site: Site,
   shop: Shop,
 ): Promise<{ name: SceneName; warm: number; cold: number }[]> {
-  const names = (Object.keys(budgets) as SceneName[]).filter(
-    (name) => (name === 'order') === (site.hasOrders === true),
+  const names = (Object.keys(budgets) as SceneName[]).filter((name) =>
+    site.hasOrders
+      ? name === (site.creates ? 'sale' : 'order')
+      : name !== 'order' && name !== 'sale',
   )
   return withHost(site, async (host) => {
     await play(site, shop.idle(), host)

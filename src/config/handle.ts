@@ -1,11 +1,14 @@
 /** Plain handlers, typed by the provider's events where the source is named after it. */
+import type Stripe from 'stripe'
 import type { StripeEvents } from '../providers/stripe/stripe-event-types.ts'
-import type { EventsOf } from '../workflow/define-workflow.ts'
+import type { ApiOf, EventsOf } from '../workflow/define-workflow.ts'
 import type { ReceivedEvent } from '../workflow/event.ts'
 import type { HandlerOutbox } from '../workflow/outbox-port.ts'
 import type { PlainHandler } from '../workflow/registry.ts'
 import type { Resolution } from '../workflow/resolution.ts'
 import type { OnCommit, TransactionClient } from '../workflow/transaction-client.ts'
+import type { GatherInput } from '../workflow/gathering.ts'
+import { invalid, requireKnown } from './config-problem.ts'
 
 type Events<SourceName extends string> = EventsOf<{ readonly stripe: StripeEvents }, SourceName>
 
@@ -18,6 +21,9 @@ type Events<SourceName extends string> = EventsOf<{ readonly stripe: StripeEvent
 export function handle<
   const SourceName extends string,
   const Type extends keyof Events<SourceName> & string,
+  // TypeScript types `run` before an inline `gather`, so it infers this only from one with a typed parameter.
+  // oxlint-disable-next-line typescript/no-explicit-any
+  Evidence = any,
 >(
   source: SourceName,
   types: Type | readonly Type[],
@@ -26,9 +32,29 @@ export function handle<
     readonly db: TransactionClient
     readonly outbox: HandlerOutbox
     readonly onCommit: OnCommit
+    readonly evidence: Evidence
   }) => Promise<Resolution | void>,
+  options: {
+    /** Reads from the provider before the transaction. It may run several times, and must return JSON data. */
+    readonly gather?: (
+      input: Omit<
+        GatherInput<
+          ReceivedEvent<Events<SourceName>[Type]>,
+          string,
+          null,
+          ApiOf<{ readonly stripe: Stripe }, SourceName>
+        >,
+        'order' | 'state' | 'isSuspect'
+      >,
+    ) => Promise<Evidence>
+  } = {},
 ): PlainHandler {
+  for (const key of Object.keys(options)) requireKnown('option of handle', key, ['gather'])
+  const { gather } = options
+  if (gather !== undefined && typeof gather !== 'function')
+    throw invalid("a handler's gather must be a function")
   return {
+    ...(gather && { gather: gather as unknown as PlainHandler['gather'] }),
     source,
     types: typeof types === 'string' ? [types] : [...types],
     run: run as unknown as PlainHandler['run'],

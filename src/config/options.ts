@@ -57,11 +57,13 @@ import {
   type NotificationOptions,
   type ResolvedNotifications,
 } from './notification-options.ts'
+import { handlersWorkflow } from '../workflow/handler-fetches.ts'
 
 /** The options of `createHookledger`. */
 export interface HookledgerOptions<
   P extends Products = Products,
   F extends FreePlan = DefaultFreePlan<P>,
+  O = OrdersOptions,
 > {
   /** A `pg.Pool` of the app, or a connection string. Without it DATABASE_URL, or a running `hookledger dev`. */
   readonly database?: PoolLike | string | undefined
@@ -77,7 +79,7 @@ export interface HookledgerOptions<
   /** What you sell. Payments, refunds and disputes then grant and revoke it. */
   readonly billing?: BillingOptions<P, F> | undefined
   /** Fulfills the orders in your own table, from the payments of every source. */
-  readonly orders?: OrdersOptions | undefined
+  readonly orders?: O | undefined
   readonly workflows?: readonly Workflow[] | undefined
   readonly handlers?: readonly PlainHandler[] | undefined
   /**
@@ -250,6 +252,7 @@ export function resolveOptions(
     (each) => (inShadow.has(each.name) ? shadowed(each) : each),
   )
   const handlers = [...(options.handlers ?? [])]
+  workflows.push(...handlersWorkflow(handlers))
   const notifications = resolveNotifications(options)
   const destinations = resolveDestinations({
     ...orders?.destinations,

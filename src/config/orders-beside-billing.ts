@@ -9,6 +9,8 @@ import { namedOrder } from '../orders/rules/routing.ts'
 import type { Source } from '../providers/provider.ts'
 import type { ResolvedOrders } from './orders.ts'
 import { joinableWorkflow } from '../billing/rules/joined-transaction.ts'
+import { createsFromMs, fetchSale, judgeSale } from '../orders/rules/sales/fetch.ts'
+import { RetryAfter } from '../core/errors.ts'
 
 /** Stored in place of what billing gathered. */
 interface Marked {
@@ -89,6 +91,17 @@ async function marked(
   if (payments === undefined || (opens !== undefined && (subscription ?? tag) !== undefined))
     return fetched
   const { sale, payment } = events.facts(event, fetched)
+  const listed = orders.catalogueIds(source)
+  const mayBeCreated =
+    (event.occurredAt ?? event.receivedAt).getTime() >= createsFromMs(orders) &&
+    sale?.lines.every(({ ids }) => !ids.some((id) => listed.includes(id)))
+  if (sale !== undefined && mayBeCreated && payments.sale !== undefined) {
+    const found = await fetchSale(orders, { source, id: sale.id }, signal)
+    // A checkout completes a moment after its first invoice.
+    if (found === 'unpaid') throw new RetryAfter(1000)
+    if (found !== null && (await judgeSale(orders, found, event.occurredAt)).parts.length > 0)
+      return { ownOrder: { id: sale.id, of: `${found.sale.id} in your orders` } } satisfies Marked
+  }
   if (sale === undefined || payment === undefined || sale.subscription !== undefined) return fetched
   const orderOf = (paid: ProviderPayment | null): string | null | undefined =>
     paid && namedOrder(orders, paid, source)

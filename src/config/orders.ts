@@ -4,7 +4,7 @@ import { payersSql } from '../orders/rules/accounts.ts'
 import { ordersWorkflowName, type OrdersOptions } from '../orders/rules/options.ts'
 import type { Payments } from '../orders/rules/payments.ts'
 import { withPaymentRecords } from '../orders/rules/records.ts'
-import { AppRows } from '../orders/rules/rows.ts'
+import { AppRows, noRows } from '../orders/rules/rows.ts'
 import type { OrdersSetup, PayingSource } from '../orders/rules/setup.ts'
 import { ordersWorkflow } from '../orders/rules/workflow.ts'
 import type { Destination } from '../outbox/destination.ts'
@@ -29,6 +29,13 @@ export interface RefundBody {
 
 interface Given {
   readonly orders?: OrdersOptions | undefined
+  readonly billing?:
+    | {
+        readonly products?: Readonly<
+          Record<string, { readonly ids?: Readonly<Record<string, unknown>> }>
+        >
+      }
+    | undefined
   readonly shadow?: readonly string[] | undefined
   readonly limits?: { readonly deferralMs?: number } | undefined
   readonly reconcile?: { readonly lagMs?: number } | false | undefined
@@ -53,9 +60,9 @@ export function resolveOrders(
   configured: ReadonlyMap<string, ConfiguredSource>,
   schema: string,
 ): ResolvedOrders | null {
-  const { orders: options } = given
-  if (options === undefined) return null
-  checkOptions(options)
+  if (given.orders === undefined) return null
+  checkOptions(given.orders)
+  const options = { ...given.orders, rows: given.orders.rows ?? noRows }
   if (given.shadow?.includes(ordersWorkflowName) === true)
     throw invalid(
       'orders cannot run in shadow mode, because it would record fulfillments that never happened',
@@ -98,8 +105,21 @@ export function resolveOrders(
     nameOf: (stored) => lookup.identify(stored).identity.name ?? stored.provider,
     rows: new AppRows(options, schema, options.accounts ? payersSql(sources, schema) : undefined),
     rowWaitMs: rowWaitOf(given),
+    catalogueIds: (source) =>
+      Object.values(given.billing?.products ?? {}).flatMap(({ ids }) => ids?.[source] ?? []),
   }
   return { ...setup, destinations, workflow: ordersWorkflow(setup) }
+}
+
+/** Only a start checks this, because commands that read must work without an API key. */
+export function requireSales({ options, sources }: ResolvedOrders): void {
+  const lacking = [...sources].flatMap(([name, { payments }]) => (payments.sale ? [] : name))
+  if (options.creates && lacking.length === sources.size)
+    throw invalid('orders.creates needs a source that can fetch sales: use stripe() with an apiKey')
+  if (options.fetchSale && lacking.length > 0)
+    throw invalid(
+      `orders.fetchSale needs every source to fetch sales, but "${lacking[0]}" cannot: only stripe() with an apiKey can`,
+    )
 }
 
 /** The wait for a missing row ends before reconciliation would take its payment for a lost one. */
@@ -127,6 +147,10 @@ const optionNames = [
   'changed',
   'idOf',
   'autoCapture',
+  'acceptPaidRows',
+  'creates',
+  'createsFrom',
+  'fetchSale',
 ]
 
 function isAppName(name: unknown): boolean {
@@ -141,8 +165,9 @@ function checkOptions(options: OrdersOptions): void {
     throw invalid(
       "orders.app must be a name of 1 to 40 letters, digits, dots, - or _, such as 'shop'",
     )
-  if (typeof (options.accounts ?? false) !== 'boolean')
-    throw invalid('orders.accounts must be true or false')
+  for (const flag of ['accounts', 'autoCapture', 'acceptPaidRows', 'fetchSale'] as const)
+    if (typeof (options[flag] ?? false) !== 'boolean')
+      throw invalid(`orders.${flag} must be true or false`)
   const { aliases = [], columns = {} } = options
   if (!Array.isArray(aliases) || !aliases.every(isAppName))
     throw invalid("orders.aliases must be a list of app names, such as ['shop']")
@@ -153,11 +178,17 @@ function checkOptions(options: OrdersOptions): void {
     if (name !== undefined && (typeof name !== 'string' || name === ''))
       throw invalid(`orders.columns.${key} must be the name of a column of orders.rows`)
   }
-  if (typeof (options.autoCapture ?? false) !== 'boolean')
-    throw invalid('orders.autoCapture must be true or false')
-  if (typeof options.rows !== 'string' || options.rows.trim() === '')
-    throw invalid('orders.rows must be an SQL query that returns id, total, currency and state')
-  for (const hook of ['fulfill', 'changed', 'idOf'] as const)
+  const { creates, createsFrom } = options
+  if (creates !== undefined && !(createsFrom instanceof Date && createsFrom.getTime() >= 0))
+    throw invalid(
+      `orders.creates needs createsFrom, the fixed time from which sales are fulfilled here, such as new Date('${new Date().toISOString().slice(0, 19)}Z')`,
+    )
+  const rows = options.rows ?? (options.creates && noRows)
+  if (typeof rows !== 'string' || rows.trim() === '')
+    throw invalid(
+      'orders.rows must be an SQL query that returns id, total, currency and state; without a table of orders, set orders.creates',
+    )
+  for (const hook of ['fulfill', 'changed', 'idOf', 'creates'] as const)
     if (typeof options[hook] !== 'function' && (hook === 'fulfill' || options[hook] !== undefined))
       throw invalid(`orders.${hook} must be a function`)
 }

@@ -75,6 +75,7 @@ export const errorCodes = {
   HKL_CREDIT_KEY: false,
   HKL_ADOPT_INVALID: false,
   HKL_CONFIRM_INVALID: false,
+  HKL_ORDER_CREATES_FAILED: true,
   HKL_ORDER_UNKNOWN: false,
   HKL_ORDER_REQUEST_INVALID: false,
   HKL_ORDER_REQUEST_CHANGED: false,

@@ -1,7 +1,7 @@
 /** Everything that `orders` adds to the generic code, beside its workflow. */
 import type { Feature } from '../app/feature.ts'
 import type { ResolvedConfig } from '../config/options.ts'
-import type { ResolvedOrders } from '../config/orders.ts'
+import { requireSales, type ResolvedOrders } from '../config/orders.ts'
 import type { Database } from '../postgres/executor.ts'
 import { load } from '../runtime/load.ts'
 import { unexpectedEvents } from './checks/unexpected-events.ts'
@@ -16,12 +16,20 @@ export function ordersFeature(
 ): Feature {
   return {
     start: {
-      check: async (db, isLazy) => (requireCapture(orders), startOrders(db, orders, isLazy)),
+      check: async (db, isLazy) => (
+        requireCapture(orders),
+        requireSales(orders),
+        startOrders(db, orders, isLazy)
+      ),
     },
     jobs: () => [requestsJob({ db: parts.database(), orders, sources: parts.config.sources })],
     destinations: () => requestDestinations(parts.database(), orders),
     checks: {
-      first: async ({ db }) => void (await recordEarlierRows(db, orders.rows)),
+      async first(setup, run) {
+        await recordEarlierRows(setup.db, orders.rows)
+        if (orders.options.creates || orders.options.fetchSale)
+          await (await load(import('./checks/missed-sales.ts'))).catchUpSales(setup, run)
+      },
       async last(setup, run) {
         if (orders.options.accounts)
           await (

@@ -36,7 +36,7 @@ export async function reconcile(
       ),
     }))
     for (const { checks } of setup.features)
-      await runs[0]?.guard(async () => checks?.first?.(setup))
+      await runs[0]?.guard(async () => checks?.first?.(setup, runs[0] as SourceRun))
     // `guard` keeps a failure in its own source's report, so that the other sources finish.
     await Promise.all(
       sources.map(({ run, recovery }) => run.guard(() => reconcileSource(setup, run, recovery))),

@@ -27,7 +27,7 @@ import { noRecords } from '../workflow/records.ts'
 export interface ReconcileFeature {
   readonly checks?: FeatureChecks & {
     /** Runs before any source is read. */
-    first?(setup: ReconcileSetup): Promise<void>
+    first?(setup: ReconcileSetup, run: SourceRun): Promise<void>
     /** Runs for each source, after its comparison. */
     source?(setup: ReconcileSetup, run: SourceRun): Promise<void>
     /** Runs after the findings of the other checks are written. */

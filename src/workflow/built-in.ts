@@ -1,6 +1,8 @@
 /** Database access that the engine gives to built-in workflows. It is not part of the public API. */
 import type { OrderLedger } from './order.ts'
 import type { Outcome } from './outcome.ts'
+import type { SourceIdentity } from './event.ts'
+import type { MadeEvent } from './records.ts'
 
 /** The deciding transaction. */
 export interface BuiltInSql {
@@ -76,3 +78,15 @@ export type Projection = (
     readonly order: OrderLedger
   }[],
 ) => Promise<void>
+
+/** Derives an internal event from a provider's. It is stored with that event's decision, whoever makes it. */
+export interface FollowUps {
+  readonly types: ReadonlySet<string>
+  /** Whether those decisions record that they were followed, so that the others can be found later. */
+  readonly marksDecisions: boolean
+  /** Pure, and never throws. */
+  of(
+    source: Pick<SourceIdentity, 'name' | 'account'>,
+    event: Pick<MadeEvent, 'body' | 'occurredAt'>,
+  ): MadeEvent | undefined
+}

@@ -5,7 +5,7 @@ import type { Name } from './order.ts'
 import type { FindingDraft, Outcome } from './outcome.ts'
 
 /** Applied whether or not the decision changes the order, unless it is contradicted. */
-export interface Extras {
+export interface Extras extends Pick<Outcome, 'followUps'> {
   /** Names to bind to the order. None may belong to another order. */
   readonly learn?: readonly Name[]
   /** Findings about the order. */
@@ -49,6 +49,7 @@ export function applyExtras(outcome: Outcome, extras: Extras): Outcome {
     ...outcome,
     unopened: extras.unopened,
     ...(extras.rebinds && { rebinds: true }),
+    ...(extras.followUps && { followUps: extras.followUps }),
     learned: [...outcome.learned, ...learn],
     findings: [...outcome.findings, ...flagged, ...(extras.findings ?? [])],
     settles: [...(outcome.settles ?? []), ...settles],

@@ -5,6 +5,7 @@ import type { Figures } from './decision.ts'
 import type { InboxEvent } from './event.ts'
 import type { LedgerEffect, Name, Payment } from './order.ts'
 import type { OperationDraft } from './outbox-port.ts'
+import type { MadeEvent } from './records.ts'
 
 /** What became of an event. The first seven are final. */
 export type OutcomeKind =
@@ -99,6 +100,8 @@ export interface Outcome {
   readonly unopened?: boolean | undefined
   /** Whether the order takes the account of this event. */
   readonly rebinds?: boolean
+  /** Events that a batch stores in the same commit. Their source defaults to this event's. */
+  readonly followUps?: readonly { readonly sourceId?: number; readonly event: MadeEvent }[]
 }
 
 /** The parts of an outcome that most kinds leave empty. */

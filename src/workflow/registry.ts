@@ -7,6 +7,7 @@ import type { HandlerOutbox } from './outbox-port.ts'
 import { isBilling, type AnyEvent, type AnyHandler, type Workflow } from './workflow.ts'
 import type { Resolution } from './resolution.ts'
 import type { OnCommit, TransactionClient } from './transaction-client.ts'
+import type { FollowUps } from './built-in.ts'
 
 /** A plain function for an event that concerns no order. It counts as one workflow. */
 export interface PlainHandler {
@@ -22,7 +23,10 @@ export interface PlainHandler {
     readonly outbox: HandlerOutbox
     /** The engine always passes it. It is optional for tests that call `run` themselves. */
     readonly onCommit?: OnCommit
+    readonly evidence?: unknown
   }) => Promise<Resolution | void>
+  /** Runs before the transaction, and `run` receives its result as `evidence`. */
+  readonly gather?: AnyHandler['gather']
 }
 
 /** One workflow that looks at a type. */
@@ -43,6 +47,7 @@ export interface Registry {
   candidates(source: string, type: string): Candidates | null
   /** Every type that something handles, by source. */
   readonly types: ReadonlyMap<string, ReadonlySet<string>>
+  readonly followUps?: FollowUps | undefined
 }
 
 /**
@@ -106,6 +111,7 @@ export function createRegistry(
   return {
     workflows: byName,
     types,
+    followUps: workflows.map(({ builtIn }) => builtIn?.followUps).find(Boolean),
     candidates: (source, type) => byType.get(`${source}\n${type}`) ?? null,
   }
 }

@@ -40,6 +40,8 @@ export interface Companion {
   readonly event: InboxEvent
   readonly body: AnyEvent
   readonly handler: PlainHandler
+  /** The result of the handler's `gather`. */
+  readonly evidence?: unknown
 }
 
 /** The event belongs to this order. */
@@ -52,6 +54,8 @@ export interface Claim {
   readonly learned: readonly Name[]
   /** What was read beside the order: answers of the provider, a linked customer. */
   readonly inputs?: ClaimInputs | undefined
+  /** The claim only fetches for this handler. With `isShared`, a workflow decides the event afterwards. */
+  readonly fetchesFor?: Companion & { readonly isShared: boolean }
   readonly companion?: Companion | undefined
 }
 

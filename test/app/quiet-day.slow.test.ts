@@ -4,12 +4,12 @@ import { budgets, countScenes, play, Shop } from '../../bench/quiet-day/scenes.t
 import { simulateStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 
-async function open(hasOrders = false) {
+async function open(kind = {}) {
   const database = await createHookledgerDatabase()
   const site = {
     url: database.url,
     schema: 'hookledger',
-    hasOrders,
+    ...kind,
     simulated: await simulateStripe(),
   }
   const office = new Host(site)
@@ -24,10 +24,10 @@ async function open(hasOrders = false) {
   return { site, shop, office }
 }
 
-it.each([false, true])(
-  'stays within the budgets of round trips (own orders: %s)',
-  async (hasOrders) => {
-    const { site, shop } = await open(hasOrders)
+it.each([{}, { hasOrders: true }, { hasOrders: true, creates: true }])(
+  'stays within the budgets of round trips %j',
+  async (kind) => {
+    const { site, shop } = await open(kind)
     for (const { name, warm, cold } of await countScenes(site, shop)) {
       expect.soft(warm, `${name}, warm`).toBeLessThanOrEqual(budgets[name][0])
       expect.soft(cold, `${name}, cold`).toBeLessThanOrEqual(budgets[name][1])

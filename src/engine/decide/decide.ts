@@ -22,6 +22,7 @@ import type { ClaimedEvent, DecidedBatch } from '../shared/batch-data.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 import { dueCompanions, withCompanion } from './companions.ts'
 import { moveEarly } from './early-events.ts'
+import { handlersFirst, hasGather, withGathered } from './gathering-handlers.ts'
 import { OrderLoader } from './lock-orders.ts'
 import { sortResults, withWaits, type ClaimedOf } from './outcomes.ts'
 import { foldClaims, routeEvents, type DecideContext, type LoadedBatch } from './route-and-fold.ts'
@@ -58,17 +59,23 @@ export async function decideBatch(
   const { db, registry, limits } = ctx
   const byEvent = new Map(claimed.open.map((each) => [each.event, each]))
   const claimedOf: ClaimedOf = (event) => byEvent.get(event) as ClaimedEvent
-  const isOptimistic = claimed.rows.length === 1 && openNew && !checkPayers && broken === undefined
+  const events = [...byEvent.keys()]
+  const isLone = claimed.rows.length === 1 && !events.some((event) => hasGather(event, registry))
+  const isOptimistic = isLone && openNew && !checkPayers && broken === undefined
   const loader = new OrderLoader(ctx, tx, openNew)
 
   // Find each event's order, and set aside the events that cannot run in this batch.
-  const events = [...byEvent.keys()]
   const [{ resolved, names, bound }] = await routeEvents(ctx, tx, [events], {
     mayIgnore: events.some((event) => !isKnown(event, registry)) && (await ctx.mayIgnore(tx)),
     meanwhile: isOptimistic ? (early) => loader.guess(early) : undefined,
   })
   const moved = await moveEarly(db.schema, tx, claimed.selection, resolved)
-  const staying = resolved.filter(({ event }) => !moved.has(event.key))
+  const staying = await handlersFirst(
+    registry,
+    db.schema,
+    tx,
+    resolved.filter(({ event }) => !moved.has(event.key)),
+  )
   const unbound = openNew ? [] : staying.flatMap((each) => unboundOf(each, bound))
   const unboundKeys = new Set(unbound.map(({ key }) => key))
   const present = staying
@@ -92,7 +99,9 @@ export async function decideBatch(
   await reach('W2')
   return {
     claimed,
-    settled: settled.map((each) => withCompanion(each, companions.get(each.outcome.event))),
+    settled: settled.map((each) =>
+      withCompanion(withGathered(each, loaded.claims), companions.get(each.outcome.event)),
+    ),
     retried,
     fetching,
     plain: present

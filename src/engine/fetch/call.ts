@@ -2,10 +2,11 @@
  * Makes one request to the provider, without locks or retries. It returns by the deadline, even if the
  * workflow's code hangs.
  */
-import type { RetryAfter } from '../../core/errors.ts'
+import { HookledgerError, type RetryAfter } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import type { FetchOutcome, GatherContext, LeasedFetch } from './context.ts'
+import { RecordsError } from '../../workflow/records.ts'
 
 /** After the deadline a request that ignores its signal is no longer waited for, in milliseconds. */
 const graceMs = 250
@@ -231,6 +232,9 @@ function meaningOf(
     const failure: unknown = api.failureOf(error)
     return isFailure(failure) ? failure : unreadable
   }
+  if (error instanceof RecordsError && error.trouble === 'unavailable') return later(error.message)
+  if (error instanceof RecordsError || error instanceof HookledgerError)
+    return { kind: 'unknown', text: error.message }
   const name = error instanceof Error && /^\w{1,60}$/.test(error.name) ? error.name : 'error'
   // fetch() of Node says no more than this of a connection that failed
   if (error instanceof TypeError && error.message === 'fetch failed') return later('no connection')

@@ -85,12 +85,18 @@ async function overdueError(tx: Executor, db: UserSession, withinMs: number): Pr
 /** Runs a plain handler. Returns the reason if it ignores the event. */
 export async function runPlainHandler(
   scope: FunctionScope,
-  { event, body, handler }: Plain,
+  { event, body, handler, evidence }: Plain,
 ): Promise<string | null> {
   const name = `the handler of ${event.eventType}`
   const result = await callFunction(scope, event.key, name, async (db) => {
     const outbox = handlerOutbox(db, scope.ctx.addOperation)
-    return handler.run({ event: body, db: db.client, outbox, onCommit: db.onCommit })
+    return handler.run({
+      event: body,
+      db: db.client,
+      outbox,
+      onCommit: db.onCommit,
+      ...(handler.gather && { evidence }),
+    })
   })
   const refused = typeof result === 'object' && result !== null && result.kind === 'not_ours'
   return refused ? printable(result.reason) : null

@@ -23,6 +23,7 @@ import type { DecidedBatch, Settled } from '../shared/batch-data.ts'
 import type { ClaimedEvent, Retried, Selection } from '../shared/batch-data.ts'
 import type { ApiVersions } from './api-versions.ts'
 import { fetchParts, stopFetchingPart } from './fetch-parts.ts'
+import { storeFollowUps } from './follow-ups.ts'
 import { inboxParts } from './inbox-parts.ts'
 import { deadBatch, ledgerBatch, newNames, wakesOf, type LearnedName } from './ledger-parts.ts'
 
@@ -49,6 +50,7 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
     const learned = newNames(part)
     await writeNames(ledger, tx, part, learned)
     await awaitCustomers(db, tx, settled)
+    const recorded = await storeFollowUps(ctx.registry, db.schema, tx, settled)
     await reach('W3')
     const mistakes = versions.found(all ?? [])
     if (mistakes.length > 0) onEnd?.((end) => end === 'committed' && versions.reported(mistakes))
@@ -67,7 +69,7 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
     await reach('W4')
     await ledger.apply(
       tx,
-      ledgerBatch(part, ledger, ctx.worker, mistakes),
+      ledgerBatch({ ...part, settled: recorded }, ledger, ctx.worker, mistakes),
       parts,
       part.isOptimistic,
     )
@@ -80,7 +82,7 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
 
 /** Records that an event made its batch fail. It is retried later or becomes a dead letter. */
 export async function writeFailure(
-  { db, ledger, limits, worker }: WriteContext,
+  { db, ledger, limits, registry, worker }: WriteContext,
   tx: Executor,
   selection: Selection,
   { row, event, decisionId }: ClaimedEvent,
@@ -96,7 +98,8 @@ export async function writeFailure(
   const writes = { selection, taken: [row], settled, retried, defaultDeferralMs: limits.deferralMs }
   const parts = inboxParts(db.schema, writes)
   if (verdict.dead) parts.push(stopFetchingPart(db.schema, [row.key.toString()]))
-  const dead = settled.map(({ outcome }) => ({ outcome, attempts: row.attempts + 1 }))
+  const recorded = await storeFollowUps(registry, db.schema, tx, settled)
+  const dead = recorded.map(({ outcome }) => ({ outcome, attempts: row.attempts + 1 }))
   await ledger.apply(tx, deadBatch(dead, worker, ledger), parts)
   return { settled, retried }
 }

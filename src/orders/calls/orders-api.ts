@@ -7,9 +7,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import { checkAction, warnUnknown } from '../../core/unknown-options.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
-import { accountToFetch } from '../rules/accounts.ts'
 import { detailsOf, sourceNames } from '../rules/details.ts'
-import { fetchedEvent } from '../rules/events.ts'
 import { OrderFacts, statusOf } from '../rules/facts.ts'
 import {
   ordersWorkflowName,
@@ -17,8 +15,7 @@ import {
   type OrderDetails,
   type OrderStatus,
 } from '../rules/options.ts'
-import { fetchPayment } from '../rules/records.ts'
-import { idText, namedOrder } from '../rules/routing.ts'
+import { idText } from '../rules/routing.ts'
 import { standingOf } from '../rules/rules.ts'
 import {
   awaitCapture,
@@ -38,15 +35,19 @@ import { keyText } from '../../workflow/checked-text.ts'
 import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
 import { unfinishedAmong } from '../../app/confirm/confirm-reads.ts'
 import type { ConfirmParts } from '../../app/confirm/create-confirm.ts'
+import { fetchConfirmed, isFetchFailure } from './fetch-confirmed.ts'
+import { rowOf } from '../rules/sales/row.ts'
 
 /** The argument of `orders.confirm`. */
 export interface OrderConfirmRequest {
-  /** The row's id. Check first that the order belongs to the signed-in user. */
+  /** The row's id. Check first that the order belongs to the signed-in user. For `creates`, the same as `payment`. */
   readonly id: string | number | bigint
   /** The source's name in the configuration. */
   readonly source: string
   /** The provider's id of the payment. It is not trusted: a payment for another order gives `unknown`. */
   readonly payment: string
+  /** For `creates`: the merchant's account that has the sale. Default: the source's own. */
+  readonly account?: string | null | undefined
   /** Default: 5000. */
   readonly timeoutMs?: number | undefined
 }
@@ -136,14 +137,14 @@ export function createOrders(parts: CaptureParts): Orders {
       return readDetails(orders, tx === undefined ? parts.database() : appExecutor(tx), id)
     },
     async confirm(request) {
-      checkAction('orders.confirm()', request, ['id', 'source', 'payment', 'timeoutMs'])
+      checkAction('orders.confirm()', request, ['id', 'source', 'payment', 'account', 'timeoutMs'])
       const orders = configured()
       return confirm(
         parts,
         orders,
         argument('HKL_CONFIRM_INVALID', 'confirm', () => checked(orders, request)),
       ).catch((error: unknown) => {
-        if (!(error instanceof RecordsError) && sqlstateOf(error) !== '55P03') throw error
+        if (!isFetchFailure(error) && sqlstateOf(error) !== '55P03') throw error
         report(parts, error)
         return { outcome: 'pending' }
       })
@@ -167,7 +168,7 @@ async function readDetails(
   const last = order?.workflow === ordersWorkflowName ? facts.lastChange : undefined
   if (last === undefined) return null
   await addUnseenRequests(schema, on, new Map([[id, facts]]))
-  const standing = standingOf(facts, (await rows.read(on, [id])).get(id))
+  const standing = standingOf(facts, rowOf(rows, id, facts, (await rows.read(on, [id])).get(id)))
   const names = await sourceNames({ schema, query: on.query.bind(on) }, nameOf, facts)
   const reason = last.standing?.reason ?? standing.reason
   return detailsOf(id, facts, last, { ...standing, reason }, names)
@@ -197,30 +198,24 @@ async function confirm(
   // The webhook came first, or the page was reloaded.
   if (
     known.lastChange?.state === 'paid' &&
-    known.payments.some((each) => each.id === request.payment)
+    (known.payments.some((each) => each.id === request.payment) ||
+      (id === request.payment && known.last('sale') !== undefined))
   )
     return resultOf(id, known)
-  const account = await accountToFetch(db, orders, name, id)
-  if (account === null) return { outcome: 'unknown' }
-  const fetching = fetchPayment(
-    configured.source.payments,
-    request.payment,
-    AbortSignal.timeout(timeoutMs),
-    account,
-  )
-  const payment = await withTimeout(timeoutMs, fetching, () => {
+  const fetching = fetchConfirmed(db, orders, { ...request, id }, AbortSignal.timeout(timeoutMs))
+  const fetched = await withTimeout(timeoutMs, fetching, () => {
     throw new RecordsError('unavailable', 'the provider timed out')
   })
-  if (payment === null || namedOrder(orders, payment, name, account) !== id)
-    return { outcome: 'unknown' }
+  if (typeof fetched === 'string') return { outcome: fetched }
+  const { account, events } = fetched
   const namespace = {
     provider: configured.source.provider,
     account: account ?? configured.account,
     environment: configured.environment,
   }
   const onError = (error: unknown): void => report(parts, error)
-  const decide = async (event: MadeEvent): Promise<OrderFacts | null> => {
-    const keys = await storeMadeEvents(db, 'confirm', namespace, [event])
+  const decide = async (...made: MadeEvent[]): Promise<OrderFacts | null> => {
+    const keys = await storeMadeEvents(db, 'confirm', namespace, made)
     for (;;) {
       const working = parts.workOff(keys).catch(onError)
       await within(Math.max(0, until - performance.now()), working)
@@ -229,7 +224,7 @@ async function confirm(
       await sleep(pollMs)
     }
   }
-  let facts = await decide(fetchedEvent(payment))
+  let facts = await decide(...events)
   const retry = facts && orders.options.autoCapture === true && retryEvent(id, known, facts)
   if (retry) facts = await decide(retry)
   if (facts !== null && isCapturing(facts))
@@ -238,23 +233,30 @@ async function confirm(
 }
 
 function resultOf(id: string, { lastChange }: OrderFacts): OrderConfirmation {
+  if (lastChange?.awaitsSale) return { outcome: 'pending' }
   return lastChange === undefined
     ? { outcome: 'unknown' }
     : { outcome: 'decided', ...statusOf(id, lastChange) }
 }
 
 function report({ signals }: ConfirmParts, error: unknown): void {
-  const message = error instanceof RecordsError ? error.message : describeDatabaseError(error)
+  const message = isFetchFailure(error) ? error.message : describeDatabaseError(error)
   signals.emit('worker.loop.failed', { loop: 'confirm', message })
 }
 
 function checked(
   { sources }: ResolvedOrders,
-  { id, source, payment, timeoutMs = 5000 }: OrderConfirmRequest,
+  { id, source, payment, account, timeoutMs = 5000 }: OrderConfirmRequest,
 ): Checked {
   if (!sources.has(source))
     throw new Error(`source must be one of ${[...sources.keys()].join(', ')}`)
   if (!Number.isSafeInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > 60_000)
     throw new Error('timeoutMs must be a whole number from 1 to 60000')
-  return { id: idText(id), source, payment: keyText(payment, 'payment'), timeoutMs }
+  return {
+    id: idText(id),
+    source,
+    payment: keyText(payment, 'payment'),
+    account: account == null ? null : keyText(account, 'account'),
+    timeoutMs,
+  }
 }

@@ -14,6 +14,7 @@ import { tagKey } from '../rules/options.ts'
 import type { ProviderPayment } from '../rules/payments.ts'
 import { fetchPayment } from '../rules/records.ts'
 import { isOutdated } from '../rules/unnoticed.ts'
+import { isPaidAndCovered } from '../rules/rules.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { RecordsError } from '../../workflow/records.ts'
 import { createThrottle } from '../../reconciliation/provider/client.ts'
@@ -92,7 +93,10 @@ export class WaitingOrders {
       )
       if (fetchable.length > 0) this.#underWay.set(id, fetchable)
       const isAutomatic = this.#deps.orders?.options.autoCapture === true
-      if (!isOutdated(facts, row) && !(isAutomatic && wantedRequest(facts, row))) continue
+      const isAccepted =
+        this.#deps.orders?.options.acceptPaidRows && row && isPaidAndCovered(facts, row)
+      if (!isOutdated(facts, row) && !isAccepted && !(isAutomatic && wantedRequest(facts, row)))
+        continue
       // An earlier review that is unfinished or dead has the same id, so it is not repeated.
       const [decisions] = await db.query<{ count: string }>({
         text: `select count(*)::text from ${db.schema}ledger_decisions where order_id = $1 and final`,

@@ -22,9 +22,14 @@ import type { OrderPayment } from './fetch-payments.ts'
 import { orderOffers } from './order-choices.ts'
 import { planRefund } from './order-refund.ts'
 import { planRetry } from './order-retry.ts'
+import { repairSales } from '../rules/sales/for-fulfill.ts'
+import { rowOf } from '../rules/sales/row.ts'
+import type { Sale } from '../rules/sales/sale.ts'
 
 interface Input extends DraftInput {
   readonly payments: readonly OrderPayment[]
+  /** For `fulfill`, if it receives one, or why it could not be fetched. */
+  readonly sale: Sale | Error | undefined
 }
 
 interface Repair extends Input {
@@ -47,6 +52,11 @@ export async function chooseOrderRepair(
   input: Input,
 ): Promise<Chosen> {
   const { change, ...chosen } = await choose(context, orders, tx, input)
+  const { data } = change?.effects.find(({ type }) => type === 'fulfillment') ?? {}
+  if (data !== undefined && !data['isShipped'] && input.sale !== undefined) {
+    if (input.sale instanceof Error) throw input.sale
+    repairSales.set(data, input.sale)
+  }
   const hooks: string[] = (change?.effects ?? []).flatMap(({ type, data }) => {
     if (type === 'fulfillment') return data['isShipped'] ? [] : runsFulfill
     return data['runsHook'] === true && orders.options.changed ? 'runs your changed hook' : []
@@ -104,7 +114,7 @@ async function choose(
   const { name, about } = checkedChoice(typed, choices)
   const held = await orderAsItIs(context, tx, id, writes)
   if (writes) await rows.lock(tx, [id], 'wait')
-  const row = (await rows.read(tx, [id])).get(id)
+  const row = rowOf(rows, id, OrderFacts.of(held?.before), (await rows.read(tx, [id])).get(id))
   const repair = { ...input, context, tx, held, choices, row }
   const chosen = { choice: name, refund: null, choices }
   switch (name) {
@@ -266,7 +276,11 @@ async function command(
   return change
 }
 
-function fold(repair: Repair, events: readonly MadeEvent[]): Promise<ProviderChange> {
+function fold(repair: Repair, made: readonly MadeEvent[]): Promise<ProviderChange> {
+  // The decision needs to know only that the sale is at hand.
+  const events = repair.sale
+    ? made.map((each) => ({ ...each, body: { ...each.body, sale: true } }))
+    : made
   const answers = { ...repair.answers, events }
   return providerChange(repair.context, repair.tx, { ...repair, answers, lenient: false })
 }

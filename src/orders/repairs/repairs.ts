@@ -10,12 +10,14 @@ import { isPending, requestsOf } from '../rules/requests/facts.ts'
 import { replayDeadPayments } from './dead-payments.ts'
 import { fetchOrderPayments } from './fetch-payments.ts'
 import { chooseOrderRepair, requireRestored } from './order-draft.ts'
+import { fetchRepairSale } from './fetch-sale.ts'
 
 export const orderRepairs: FeatureRepairs = {
   async ask(context, finding) {
     const { orders, installationId } = context
     const payments = await fetchOrderPayments(context, finding)
     if (orders === null || payments === null) return null
+    const sale = await fetchRepairSale(context, orders, finding.orderId ?? '', payments)
     return {
       asked: payments.flatMap(({ id, source: { account }, fetched }) =>
         fetched === undefined
@@ -26,7 +28,7 @@ export const orderRepairs: FeatureRepairs = {
             },
       ),
       async draft(tx, input) {
-        const chosen = await chooseOrderRepair(context, orders, tx, { ...input, payments })
+        const chosen = await chooseOrderRepair(context, orders, tx, { ...input, payments, sale })
         const standing = await standingOf(context, tx, chosen.change)
         return plannedDraft(installationId, { ...input, ...chosen, standing, isRestore: false })
       },

@@ -68,17 +68,26 @@ export function payersSql(sources: Sources, schema: string): string {
  */
 export async function accountToFetch(
   db: Database,
-  { options, rows, sources }: OrdersSetup,
+  setup: OrdersSetup,
   name: string,
   id: string,
 ): Promise<string | null | undefined> {
+  if (setup.options.accounts !== true) return undefined
+  const row = (await db.transaction((tx) => setup.rows.read(tx, [id]))).get(id)
+  return allowedAccount(setup, name, row?.account)
+}
+
+/** The same for an account that the app names. */
+export function allowedAccount(
+  { options, sources }: OrdersSetup,
+  name: string,
+  named: string | null | undefined,
+): string | null | undefined {
   const source = sources.get(name)
-  if (options.accounts !== true || source === undefined) return undefined
-  const named =
-    (await db.transaction((tx) => rows.read(tx, [id]))).get(id)?.account ?? source.account
-  const account = otherAccount(sources, { name, account: named })
-  const isAllowed = account === undefined ? !source.hasMerchants : source.allowsAccount(account)
-  return isAllowed ? account : null
+  if (source === undefined) return undefined
+  const account = otherAccount(sources, { name, account: named ?? source.account })
+  if (account === undefined) return source.hasMerchants ? null : undefined
+  return options.accounts && source.allowsAccount(account) ? account : null
 }
 
 /** Beyond this, an account could slow down another's order by sending it refunds. */

@@ -33,6 +33,7 @@ import {
   holdOn,
   isExternal,
   isHoldOutdated,
+  isPaidAndCovered,
   isShippedAndCaptured,
   moneyKinds,
   problemsOf,
@@ -45,10 +46,15 @@ import {
   wasShipped,
 } from './rules.ts'
 import { isOutdated } from './unnoticed.ts'
+import { saleToFetch, withSaleFetch } from './sales/for-fulfill.ts'
+import { isFree, missedHook } from './sales/row.ts'
+import type { OrdersSetup } from './setup.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */
   readonly context?: RowContext
+  /** The order's facts, with those that its sale has just added. */
+  readonly facts?: OrderFacts
 }
 
 const noRow: RowContext = {
@@ -66,19 +72,16 @@ const noRow: RowContext = {
   wasBlocked: false,
 }
 
-/** @param rowWaitMs how long an event waits for a row that the app may not have committed yet */
-export function decideOrder(
-  input: OrderInput,
-  report: Report,
-  rowWaitMs: number,
-  autoCapture: boolean,
-): Decision {
+export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetup): Decision {
+  const { rowWaitMs } = setup
+  const { autoCapture = false, acceptPaidRows = false } = setup.options
   const { event, order, context = noRow } = input
   const { row, sourceId, ageMs, lostPeriods } = context
   const { payment, command, isPresent, account } = report
-  const facts = new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
+  const facts =
+    input.facts ?? new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
   const hadPayments = facts.payments.length > 0
-  if (!hadPayments && command === undefined) {
+  if (!hadPayments && command === undefined && facts.last('sale') === undefined) {
     if (isFromBefore(input, report, facts))
       return withExtras(skip('the order was settled before Hookledger took over'), {
         unopened: true,
@@ -95,33 +98,45 @@ export function decideOrder(
   advanceRequests(facts, report, context, event.receivedAt.getTime())
   if (command !== undefined) applyCommand(facts, command, row)
 
-  const wasPaused = hadPayments && order.state === 'processing'
+  const wasPaused = (hadPayments || isFree(facts)) && order.state === 'processing'
   const hasNews = captured !== undefined || facts.added.length > 0 || command?.action === 'restore'
   const isRetry = command?.retries === true || isApprovedAgain(facts, report, origin)
+  const isAccepted = acceptPaidRows && row !== undefined && isPaidAndCovered(facts, row)
   const isReviewed =
     (command !== undefined || isRetry) &&
-    (isOutdated(facts, row) || (autoCapture && wantedRequest(facts, row, isRetry) !== null))
+    (isOutdated(facts, row) ||
+      isAccepted ||
+      (autoCapture && wantedRequest(facts, row, isRetry) !== null))
   if (!hasNews && !wasPaused && !isReviewed) return nothingNew(facts, report, sourceId)
   if (isHoldOutdated(facts, row))
     facts.append('hold', { reason: holdOn(facts, row), rowHash: row.hash })
   if (row !== undefined && isShippedAndCaptured(facts, row)) addFulfillment(facts, row)
+  if (isAccepted) addFulfillment(facts, row, true)
   if (context.wasBlocked && row?.state === 'paid' && facts.fulfillment === undefined)
     facts.append('hold', { reason: blockedReason, rowHash: row.hash })
   const isDue = facts.fulfillment === undefined && stateOf(facts, row) === 'paid'
   // A refund that overtook its payment is decided right after this commit, and must find nothing shipped.
-  const isPaused = isDue && (wasPaused ? context.isFollowed : context.isAwaited)
+  const isOvertaken = isDue && (wasPaused ? context.isFollowed : context.isAwaited)
+  const missing =
+    isDue && !isOvertaken && !report.hasSale ? saleToFetch(setup, order.id, facts, row) : undefined
+  if (missing && !hasNews && facts.lastChange?.awaitsSale)
+    return withSaleFetch(nothingNew(facts, report, sourceId), input, facts, missing)
+  const isPaused = isOvertaken || missing !== undefined
   const isTried = isDue && !isPaused && row !== undefined
   if (isTried) fulfillOrHold(facts, row, context.holds)
   if (autoCapture && !isPaused) requestAutomatically(facts, row, isRetry)
-  return change(input, facts, {
+  const decision = change(input, facts, {
     captured,
     hasNews:
       isTried ||
+      missedHook(facts, row) ||
       captured !== undefined ||
       facts.added.some(({ type }) => !report.isForeign && !untold.includes(type)),
     isPaused,
+    awaitsSale: missing !== undefined,
     action: command?.action,
   })
+  return missing ? withSaleFetch(decision, input, facts, missing) : decision
 }
 
 const blockedReason =
@@ -174,13 +189,14 @@ interface Change {
   readonly captured: PaymentClaim | undefined
   readonly hasNews: boolean
   readonly isPaused: boolean
+  readonly awaitsSale: boolean
   readonly action: Command['action'] | undefined
 }
 
 function change(
   { order, payments, context }: OrderInput,
   facts: OrderFacts,
-  { captured, hasNews, isPaused, action }: Change,
+  { captured, hasNews, isPaused, awaitsSale, action }: Change,
 ): Decision {
   const row = context?.row
   const snapshot = { ...snapshotOf(facts, row), ...(isPaused && { state: 'processing' as const }) }
@@ -188,6 +204,7 @@ function change(
   // The app can do nothing about an opened payment page, or a refund whose payment has not arrived.
   const isNotable =
     facts.payments.length > 0 ||
+    isFree(facts) ||
     facts.added.some(({ type }) => type === 'requestEnd') ||
     facts.added.some(({ type, data }) => type === 'attempt' && data?.['status'] !== 'open')
   const isHookDue =
@@ -195,12 +212,15 @@ function change(
     !isExternal(facts, row) &&
     ((hasNews && isNotable) || snapshot.state !== order.state)
   const hook = hookOf(facts, context, snapshot, { isHookDue, action })
-  facts.append('change', { ...snapshot, problems: hashOf(flags), ...hook })
+  const hadRow = row !== undefined && facts.last('sale') !== undefined
+  const marks = { ...(awaitsSale && { awaitsSale }), ...(hadRow && { hadRow }) }
+  facts.append('change', { ...snapshot, problems: hashOf(flags), ...hook, ...marks })
   const refusal = hook.refused ? refusalOf(facts)?.reason : undefined
   const isFulfilling = facts.added.some(({ type }) => type === 'fulfillment')
-  const why = isPaused
-    ? 'earlier events about the payment are decided first'
-    : (flags[0]?.figures?.['reason'] ?? refusal)
+  const pause = awaitsSale
+    ? 'its sale is fetched first'
+    : 'earlier events about the payment are decided first'
+  const why = isPaused ? pause : (flags[0]?.figures?.['reason'] ?? refusal)
   if (refusal !== undefined) flags.push({ kind: 'row_differs', figures: { reason: refusal } })
   const subject = row?.subject ?? ''
   const decision: Decision = {
@@ -213,7 +233,7 @@ function change(
     evidence: row && { row_state: row.state, row_total: row.total, row_currency: row.currency },
   }
   const settles =
-    payments.length === 0
+    payments.length === 0 && !isFree(facts)
       ? []
       : moneyKinds.filter((kind) => !flags.some((flag) => flag.kind === kind))
   const requests = requestFindings(facts, row, context?.history)
@@ -258,17 +278,19 @@ function applyCommand(
   const flaw = row === undefined ? 'orders.rows has no row with this id' : flawOf(row)
   if (row === undefined || flaw !== null) throw new PermanentError(`${flaw}: correct that first`)
   const kept = facts.captures.filter((each) => each.kept > each.leaving)
-  if (kept.length === 0)
+  if (kept.length === 0 && !isFree(facts))
     throw new PermanentError(
       'no payment is left to accept: each is refunded, being refunded or lost',
     )
   for (const { source, payment } of kept)
     if (facts.all('acceptance', { source, payment }).length === 0)
       facts.append('acceptance', { source, payment })
+  const sale = kept.length === 0 ? facts.last('sale') : undefined
+  if (sale) facts.append('acceptance', { source: sale.source, payment: row.id })
   addFulfillment(facts, row)
 }
 
-function addFulfillment(facts: OrderFacts, row: AppRow): void {
+function addFulfillment(facts: OrderFacts, row: AppRow, isDone = false): void {
   if (facts.fulfillment !== undefined) return
   recordExclusions(facts, row, facts.captures)
   const snapshot = snapshotOf(facts, row)
@@ -279,7 +301,7 @@ function addFulfillment(facts: OrderFacts, row: AppRow): void {
     fulfilled: true,
     total: String(totalOf(row)),
     rowHash: row.hash,
-    ...(wasShipped(facts, row) && { isShipped: true }),
+    ...((isDone || wasShipped(facts, row)) && { isShipped: true }),
   })
 }
 

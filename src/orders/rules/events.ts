@@ -8,6 +8,7 @@ import type { AnyEvent } from '../../workflow/workflow.ts'
 import type { FactData, PaymentKey } from './facts.ts'
 import type { Payments, ProviderPayment } from './payments.ts'
 import type { Asked } from './requests/facts.ts'
+import type { Terms } from './sales/events.ts'
 
 /** A payment as it was fetched or listed. */
 export const fetchedType = 'hookledger.payment'
@@ -40,6 +41,10 @@ export interface Command {
 export interface Report {
   readonly payment: ProviderPayment | null
   readonly command?: Command | undefined
+  /** Set for the event of a sale that creates its order. */
+  readonly terms?: Terms | undefined
+  /** Whether `fulfill` can get the sale without a fetch. */
+  readonly hasSale?: boolean
   /** It is the payment's state when the event was stored, not a webhook that may be out of date. */
   readonly isPresent: boolean
   /** The row does not name the payment's account, so what is left of the report runs no hook. */
@@ -61,6 +66,8 @@ export function readReport(
   return {
     payment: read == null ? null : checkedPayment(read),
     command: isOwn ? (event['command'] as Command | undefined) : undefined,
+    terms: isOwn ? (event['terms'] as Terms | undefined) : undefined,
+    hasSale: isOwn && event['sale'] !== undefined,
     isPresent: isOwn || (event.synthetic && String(event['id']).startsWith('object:')),
   }
 }
@@ -107,6 +114,7 @@ export function checkedPayment(given: ProviderPayment): ProviderPayment {
   return {
     id: keyText(given.id, "payment's id"),
     metadata: metadata ?? undefined,
+    ...(given.followsCheckout === true && { followsCheckout: true }),
     attempt: attempt == null ? undefined : keyText(attempt, "payment's attempt"),
     status:
       status == null

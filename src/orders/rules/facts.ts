@@ -65,6 +65,14 @@ export interface FactData extends RequestFacts {
   unrefundable: PaymentKey & { readonly amount: string }
   /** The provider will report the uncaptured rest as a refund. A second fact names that refund. */
   release: PaymentKey & { readonly amount: string; readonly atMs: number; readonly refund?: string }
+  /** The sale that created the order: what it had to collect, and in how many payments. */
+  sale: {
+    readonly source: number
+    readonly account?: string
+    readonly total: string
+    readonly currency: string
+    readonly payments: number
+  }
   refund: PaymentKey & Partial<Refunded>
   /** A refund that arrived before its payment. It becomes a `refund` when the payment is recorded. */
   earlyRefund: PaymentKey & Refunded
@@ -117,6 +125,10 @@ export interface FactData extends RequestFacts {
     readonly problems: string
     readonly runsHook: boolean
     readonly restoring?: true
+    /** The order is due for its fulfillment, and waits for the fetch of its sale. */
+    readonly awaitsSale?: true
+    /** Set for a created order, unless a configuration without `creates` found no row for it. */
+    readonly hadRow?: true
     /** A repair leaves it out, and its hooks read the row. */
     readonly standing?: Standing
     /** The reason of a hold in `changed`. Null in the `restore` that ends it. */

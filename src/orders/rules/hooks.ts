@@ -12,22 +12,27 @@ import { aboutOf, reasonOfHold, type HoldNote } from './hold.ts'
 import type { OrderHookContext, OrderState } from './options.ts'
 import { differenceText, standingOf } from './rules.ts'
 import type { OrdersSetup } from './setup.ts'
+import { saleForHook } from './sales/for-fulfill.ts'
+import { derivedHash, rowOf } from './sales/row.ts'
 
 export async function runFulfill(setup: OrdersSetup, input: BuiltInApplyInput): Promise<void> {
   const { rows, schema, options } = setup
   const { id } = input.order
   const { rowHash, isShipped, state } = input.effect.data as FactData['fulfillment']
-  input.ahead(rows.guard({ id, hash: rowHash }, noNewRequestSql(schema, id, input.ledger)))
+  const isDerived = rowHash === derivedHash
+  if (!isDerived)
+    input.ahead(rows.guard({ id, hash: rowHash }, noNewRequestSql(schema, id, input.ledger)))
   if (isShipped) return
   let hasOperations = false
   const send: typeof input.send = (...given) => ((hasOperations = true), input.send(...given))
   try {
-    await options.fulfill(await hookInput(setup, { ...input, send }, ['paid', 'disputed']))
+    const context = await hookInput(setup, { ...input, send }, ['paid', 'disputed'])
+    await options.fulfill({ ...context, sale: saleForHook(setup, input) })
   } catch (error) {
     const reason = reasonOfHold(error)
     throw reason === undefined ? error : held(input, { hook: 'fulfill', reason, rowHash })
   }
-  if (state !== 'paid') return
+  if (state !== 'paid' || (isDerived && !rows.hasTextIds)) return
   // The receiver of an operation may be what marks the row, so reconciliation judges it after they have ended.
   if (hasOperations)
     return input.beforeCommit(`insert into ${schema}waiting_orders (order_id, fetched_at)
@@ -71,7 +76,7 @@ function held(input: BuiltInApplyInput, note: HoldNote): Error {
     : new DecideAgain(answer, note)
 }
 
-function isRepair({ event }: BuiltInApplyInput): boolean {
+function isRepair({ event }: Pick<BuiltInApplyInput, 'event'>): boolean {
   return event.eventType.startsWith('repair.')
 }
 
@@ -87,8 +92,10 @@ async function hookInput(
     query: async ({ text, values }) => (await db.query(text, values)).rows as never,
   }
   const standing =
-    facts.lastChange?.standing ?? standingOf(facts, (await rows.read(sql, [id])).get(id))
-  const known = new Map(event.source.name === null ? [] : [[event.sourceId, event.source.name]])
+    facts.lastChange?.standing ??
+    standingOf(facts, rowOf(rows, id, facts, (await rows.read(sql, [id])).get(id)))
+  const own = isRepair({ event }) ? null : event.source.name
+  const known = new Map(own === null ? [] : [[event.sourceId, own]])
   const names = await sourceNames(sql, nameOf, facts, known)
   return {
     db,

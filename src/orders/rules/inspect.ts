@@ -10,6 +10,7 @@ import { ordersWorkflowName } from './options.ts'
 import type { AppRow, AppRows } from './rows.ts'
 import { balanceOf, moneyKinds, problemsOf, refusalOf, rowDifference } from './rules.ts'
 import { expiryWarning } from './unnoticed.ts'
+import { rowOf } from './sales/row.ts'
 
 export interface InspectedOrder {
   readonly id: string
@@ -52,7 +53,7 @@ export async function inspectOrders(
   const factsById = new Map(ids.map((id) => [id, OrderFacts.of(orders.get(id))]))
   await addUnseenRequests(db.schema, tx, factsById)
   for (const [id, facts] of factsById) {
-    const [order, row] = [orders.get(id), found.get(id)]
+    const [order, row] = [orders.get(id), rowOf(rows, id, facts, found.get(id))]
     const seen =
       rowDifference(facts, row, Date.now()) ??
       expiryWarning(facts, row, Date.now()) ??

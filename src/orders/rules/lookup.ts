@@ -78,6 +78,7 @@ export function rowLookup(
       // The hook of an order's first event may change the row, so the next one must read it again.
       const isUnsure = !locked.has(orderId) || ids.indexOf(orderId) < index
       if (isBatch && found.has(orderId) && isUnsure) return 'leave'
+      if (isBatch && rows.derives && ids.indexOf(orderId) < index) return 'leave'
       // A recovered payment is not new, so its row has had time to commit.
       const { paidAt } = (event.synthetic && reportOf(event).payment) || {}
       const sinceMs = Math.min(event.receivedAt.getTime(), paidAt?.getTime() ?? Infinity)

@@ -4,6 +4,7 @@ import type { HandlerOutbox } from '../../workflow/outbox-port.ts'
 import type { OnCommit, TransactionClient } from '../../workflow/transaction-client.ts'
 import type { OrderRequestCalls } from './requests/types.ts'
 import type { ProviderPayment } from './payments.ts'
+import type { Sale, SaleConditions } from './sales/sale.ts'
 
 /** The state of one of your orders. It follows from the order's payments and its row. */
 export type OrderState =
@@ -110,6 +111,13 @@ export interface OrderHookContext extends OrderHookInput, OrderRequestCalls {
   readonly order: OrderDetails
   /** Registers a function to run in this process after the commit, at most once. */
   readonly onCommit: OnCommit
+  /** Only `fulfill` receives it. Null unless the sale has created the order, or `fetchSale` is set. */
+  readonly sale?: Sale | null
+}
+
+/** What `fulfill` receives with `fetchSale`, or without `rows`. */
+export interface SaleHookContext extends OrderHookContext {
+  readonly sale: Sale
 }
 
 /** Fulfills the orders in your own table. */
@@ -145,6 +153,16 @@ export interface OrdersOptions {
    * authorizations of a closed one. Default: false.
    */
   readonly autoCapture?: boolean | undefined
+  /** Records a `paid` row that its payments cover as fulfilled, without running `fulfill`. Default: false, which holds it. */
+  readonly acceptPaidRows?: boolean | undefined
+  /** Whether a paid sale without a tag becomes an order. It runs outside any transaction, and can run several times. */
+  readonly creates?:
+    | ((sale: Sale) => boolean | SaleConditions | Promise<boolean | SaleConditions>)
+    | undefined
+  /** A fixed time, which `creates` requires. Sales that were paid earlier are ignored, and those that only began earlier are held. */
+  readonly createsFrom?: Date | undefined
+  /** Fetches the sale for the `fulfill` of a row's order too. Default: false. */
+  readonly fetchSale?: boolean | undefined
   /** Names the order of a payment without a tag. Return nothing for a payment that is not an order's. */
   readonly idOf?:
     | ((
@@ -156,6 +174,27 @@ export interface OrdersOptions {
         },
       ) => string | number | bigint | null | undefined)
     | undefined
+}
+
+/**
+ * {@link OrdersOptions} as `createHookledger` takes them. `rows` is optional with `creates`, and the sale of `fulfill`
+ * is never null without `rows` or with `fetchSale`.
+ */
+export interface SaleOrdersOptions<
+  Rows extends string | undefined = string | undefined,
+  FetchSale extends boolean = boolean,
+> extends Omit<OrdersOptions, 'rows' | 'fetchSale' | 'fulfill'> {
+  /** A lockable query that returns `id`, `total`, `currency` and `state`. See {@link OrdersOptions.rows}. */
+  readonly rows?: Rows
+  readonly fetchSale?: FetchSale | undefined
+  /** Runs once per order, when it is paid. If the order has a row, it must mark that row as paid. */
+  readonly fulfill: (
+    input: undefined extends Rows
+      ? SaleHookContext
+      : false extends FetchSale
+        ? OrderHookContext
+        : SaleHookContext,
+  ) => Promise<unknown>
 }
 
 /** The name of the generated workflow. */

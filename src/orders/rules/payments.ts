@@ -4,12 +4,15 @@ import type { LookupOutcome } from '../../outbox/destination.ts'
 import type { CustomOptions } from '../../outbox/destinations/custom.ts'
 import type { EventMeta } from '../../workflow/event.ts'
 import type { EndpointState } from '../../workflow/records.ts'
+import type { Sale } from './sales/sale.ts'
 
 /** What a provider reports about one payment. A missing member is unknown, and changes nothing. */
 export interface ProviderPayment {
   readonly id: string
   /** Holds the order's tag. Without `metadata`, the order is found by the payment's id. */
   readonly metadata?: Readonly<Record<string, string>> | undefined
+  /** True if only its checkout may have the tag. Its id then finds the order, whatever other metadata it has. */
+  readonly followsCheckout?: boolean | undefined
   /** Identifies one attempt of a payment that can be tried again. Default: `id`. */
   readonly attempt?: string | undefined
   /** `processing` is authorized or under way. A captured payment stays `paid` after a refund. */
@@ -132,6 +135,32 @@ export interface PaymentCall<Request> {
   lookup?(request: Request): Promise<LookupOutcome>
 }
 
+/** What an event says about the sale that it may complete. */
+export interface SaleNotice {
+  /** What to pass to `sale`. */
+  readonly id: string
+  /** The payment, if `read` reports it for the same event. */
+  readonly payment?: string | undefined
+  readonly metadata: Readonly<Record<string, string>>
+  /** True if the provider has collected nothing. */
+  readonly isFree: boolean
+}
+
+/** A paid sale, as its provider reports it. */
+export interface ProviderSale {
+  readonly sale: Omit<Sale, 'source' | 'account'>
+  /** When its checkout, invoice or payment was created. */
+  readonly createdAt: Date
+  /** What `payments` must cover: the total without credit, and without money that was paid elsewhere. */
+  readonly due: Money
+  /** As `fetch` returns them. */
+  readonly payments: readonly ProviderPayment[]
+  /** What may name the order of those payments. A subscription's metadata must not, or all renewals would share one. */
+  readonly metadata: Readonly<Record<string, string>>
+  /** All ids under which billing's catalogue could list one of its lines. */
+  catalogueIds(): Promise<readonly string[]>
+}
+
 /** Translates a provider's payments for `orders`. `Body` is the type of its events. */
 export interface Payments<Body = unknown> {
   /** The event types that `read` receives. */
@@ -148,6 +177,15 @@ export interface Payments<Body = unknown> {
    * return that checkout's payment. `account` is that of {@link PaymentRequest}.
    */
   fetch?(id: string, signal: AbortSignal, account?: string): Promise<ProviderPayment | null>
+  /** The event types that can complete a sale. */
+  readonly saleTypes?: readonly string[] | undefined
+  /** Pure, and must not throw. Return null for an event that completes no sale. */
+  saleOf?(event: Readonly<Record<string, unknown>>): SaleNotice | null
+  /**
+   * With `saleOf`, enables `creates` and `fetchSale`. `id` is that of a sale, a payment, a notice or its event.
+   * Return null if it does not exist.
+   */
+  sale?(id: string, signal: AbortSignal, account?: string): Promise<ProviderSale | 'unpaid' | null>
   /** Together with `fetch`, enables reconciliation. */
   list?(query: PaymentQuery): Promise<PaymentPage>
   /** With `list`: the provider's webhook endpoints, so that reconciliation can report a missing event type. */

@@ -127,7 +127,7 @@ function malformed(id: string, error: unknown): MalformedRecord {
 }
 
 /** Only the name of the user's error is passed on, because its message may quote a response. */
-function failure(call: string, error: unknown): RecordsError {
+export function failure(call: string, error: unknown): RecordsError {
   if (error instanceof RecordsError) return error
   if (isPermanent(error))
     return new RecordsError('garbage', `payments.${call}: ${(error as Error).message}`)

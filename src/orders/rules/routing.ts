@@ -10,6 +10,8 @@ import type { AppRows } from './rows.ts'
 /** Until it is captured, a payment can be tagged for another order. So it has one name before, and one after. */
 export const capturedName = 'order_payment'
 const attemptName = 'order_attempt'
+/** The checkout or invoice of a created order. */
+export const saleName = 'order_sale'
 
 export interface Routing {
   readonly options: OrdersOptions
@@ -53,10 +55,16 @@ export function idText(id: unknown): string {
 
 export function route(
   routing: Routing,
-  { payment, command, account }: Report,
+  { payment, command, account, terms }: Report,
   source: string,
 ): Resolution {
   if (command !== undefined) return { kind: 'order', id: routing.rows.canonical(command.order) }
+  if (terms !== undefined) {
+    if (!routing.rows.derives) return notOurs('orders.creates is not set')
+    if (terms.isForeign) return { kind: 'order', id: terms.order }
+    const names = learnedNames({ payment, terms })
+    return { kind: 'wait', names, precedence: { rank: 'first', opens: terms.order } }
+  }
   if (payment === null) return notOurs('it reports no payment')
   const opens = namedOrder(routing, payment, source, account)
   const captured = name(capturedName, payment.id)
@@ -64,14 +72,20 @@ export function route(
   if (opens === null && hasReturns(payment))
     return { kind: 'wait', names: [captured], precedence: { rank: 'first' } }
   if (opens === null) return notOurs("it has another app's tag")
-  if (opens === undefined && payment.metadata !== undefined && !hasReturns(payment))
+  if (
+    opens === undefined &&
+    payment.metadata !== undefined &&
+    !hasReturns(payment) &&
+    !payment.followsCheckout
+  )
     return notOurs(`it has no ${tagKey} tag`)
-  const [own = captured] = learnedNames(payment)
+  const [own = captured] = learnedNames({ payment })
   const names = opens === undefined ? [captured, name(attemptName, payment.id)] : [own]
   return { kind: 'wait', names, precedence: { rank: 'first', opens } }
 }
 
-export function learnedNames(payment: ProviderPayment | null): Name[] {
-  if (payment?.status === undefined) return []
-  return [name(payment.status === 'paid' ? capturedName : attemptName, payment.id)]
+export function learnedNames({ payment, terms }: Pick<Report, 'payment' | 'terms'>): Name[] {
+  const ofSale = (terms?.names ?? []).map((id) => name(saleName, id))
+  if (payment?.status === undefined) return ofSale
+  return [name(payment.status === 'paid' ? capturedName : attemptName, payment.id), ...ofSale]
 }

@@ -64,10 +64,16 @@ const idTests: Readonly<Record<string, (id: string) => boolean>> = {
 export const idHashSql = 'hashtextextended(r.id::text collate "C", 0)'
 export const bucketMask = 8191
 
+/** Stands in for `orders.rows` in an app that has no table. */
+export const noRows =
+  'select null::text as id, 0 as total, null::text as currency, null::text as state, null::text as account where false'
+
 /** The app's table. Call its methods inside a transaction. */
 export class AppRows {
   /** The query as an item of FROM, named `r`. */
   readonly from: string
+  /** Whether an order that a sale created has a derived row in place of a missing one. */
+  readonly derives: boolean
   readonly #schema: string
   readonly #columns: NonNullable<OrdersOptions['columns']>
   readonly #payersSql: string | undefined
@@ -76,11 +82,12 @@ export class AppRows {
   #isReadable = false
 
   constructor(
-    { rows, columns = {} }: Pick<OrdersOptions, 'rows' | 'columns'>,
+    { rows, columns = {}, creates }: Pick<OrdersOptions, 'rows' | 'columns' | 'creates'>,
     schema: string,
     payersSql?: string,
   ) {
     this.#payersSql = payersSql
+    this.derives = creates !== undefined
     this.#hashSql = `hashtextextended(row(r.total, r.currency, r.state${payersSql ? ', r.account' : ''})::text, 0)`
     this.from = `(${rows.trim().replace(/;$/, '')}\n) r`
     this.#schema = schema
@@ -90,6 +97,11 @@ export class AppRows {
   /** False until the query's columns are known, and after it has failed, as when the app has altered its table. */
   get isReadable(): boolean {
     return this.#isReadable
+  }
+
+  /** Whether a row can have the id of a sale. Call `shape` first. */
+  get hasTextIds(): boolean {
+    return this.#shape?.idType === 'text'
   }
 
   /** Makes the next call read the query's columns again. */

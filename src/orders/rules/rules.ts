@@ -24,6 +24,7 @@ import {
 } from './facts.ts'
 import type { OrderState } from './options.ts'
 import type { AppRow } from './rows.ts'
+import { isFree } from './sales/row.ts'
 
 /** The findings about an order's money. Decisions open and close them, under the order's lock. */
 export const moneyKinds: readonly string[] = [
@@ -42,6 +43,8 @@ const rowStates: readonly (string | null)[] = ['open', 'paid', 'closed', 'extern
 /** The first rule that matches wins. An order that is `paid` and has no fulfillment is due for one. */
 export function stateOf(facts: OrderFacts, row: AppRow | undefined): OrderState {
   const { captures } = facts
+  if (isFree(facts))
+    return facts.fulfillment || (row && whyHeld(facts, row) === null) ? 'paid' : 'held'
   if (captures.length === 0) return underWay(facts).length > 0 ? 'processing' : 'unpaid'
   if (captures.every(({ kept }) => kept === 0n))
     return captures.some(({ isLost }) => isLost) ? 'lost' : 'refunded'
@@ -102,10 +105,19 @@ export function balanceOf(facts: OrderFacts, row: AppRow | undefined): bigint {
 
 /** Whether the app has shipped on an authorization, and the captures now make up the total. */
 export function isShippedAndCaptured(facts: OrderFacts, row: AppRow): boolean {
-  if (flawOf(row) !== null || !isShipped(facts, row)) return false
+  return isShipped(facts, row) && isPaidAndCovered(facts, row)
+}
+
+/** Whether the app has marked the row as paid itself, and the captures make up its total. */
+export function isPaidAndCovered(facts: OrderFacts, row: AppRow): boolean {
+  if (flawOf(row) !== null || row.state !== 'paid' || facts.fulfillment || isExternal(facts, row))
+    return false
   // A refund that overtook the capture does not undo the shipment.
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row.currency)
-  return own.length > 0 && sum(own.map(({ amount }) => amount)) >= (totalOf(row) ?? 0n)
+  return (
+    (own.length > 0 || isFree(facts)) &&
+    sum(own.map(({ amount }) => amount)) >= (totalOf(row) ?? 0n)
+  )
 }
 
 /** Whether the app has marked the row as paid on the strength of an authorization. */
@@ -184,7 +196,7 @@ export function problemsOf(facts: OrderFacts, row: AppRow | undefined): Flag[] {
 
 function keptProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   const kept = keptCaptures(facts)
-  if (kept.length === 0) return []
+  if (kept.length === 0 && !isFree(facts)) return []
   if (facts.fulfillment === undefined) {
     if (row === undefined)
       return [problem('payment_without_order', kept, 'orders.rows has no row with this id')]
@@ -325,13 +337,15 @@ function whyHeld(facts: OrderFacts, row: AppRow): string | null {
   const total = formatMoney({ amount: totalOf(row) ?? 0n, currency: row.currency ?? '' })
   if (kept.some(({ currency }) => currency !== row.currency))
     return `the total of ${total} is in another currency`
-  return row.installments && !isAhead ? null : `the payments do not cover the total of ${total}`
+  return row.installments && !isAhead && !isFree(facts)
+    ? null
+    : `the payments do not cover the total of ${total}`
 }
 
 function isCovered(facts: OrderFacts, row: AppRow, reserved = 0n): boolean {
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row.currency)
   const staying = sum(own.map(({ kept, leaving, pending }) => kept - largest([leaving, pending])))
-  return staying + reserved > 0n && staying + reserved >= (totalOf(row) ?? 0n)
+  return (staying + reserved > 0n || isFree(facts)) && staying + reserved >= (totalOf(row) ?? 0n)
 }
 
 function reservedFor(facts: OrderFacts, row: AppRow): bigint {

@@ -21,5 +21,8 @@ export interface OrdersSetup extends Routing {
   readonly sources: ReadonlyMap<string, PayingSource>
   /** The configured name of a stored source, or its provider if it is no longer configured. */
   readonly nameOf: (source: StoredSource) => string
+  /** How long an event waits for a row that the app may not have committed yet. */
   readonly rowWaitMs: number
+  /** The ids that billing's catalogue lists for a source. */
+  readonly catalogueIds: (source: string) => readonly unknown[]
 }

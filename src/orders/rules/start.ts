@@ -4,7 +4,7 @@ import type { Database } from '../../postgres/executor.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import { checkRows } from './check-query.ts'
 import { appNames, type Routing } from './routing.ts'
-import { bucketMask, idHashSql, isBrokenQuery, type AppRows } from './rows.ts'
+import { bucketMask, idHashSql, isBrokenQuery, noRows, type AppRows } from './rows.ts'
 
 /** How long a statement may take that reads the app's whole table. */
 export const wholePassMs = 600_000
@@ -46,7 +46,7 @@ async function hasRun(db: Database, { name, version }: Workflow): Promise<boolea
 
 /** Changes nothing, and returns warnings. @throws HookledgerError HKL_CONFIG_INVALID */
 export async function checkOrders(db: Database, { options, rows }: Routing): Promise<string[]> {
-  const warnings = await checkRows(db, rows)
+  const warnings = options.rows === noRows ? [] : await checkRows(db, rows)
   const [former] = await db.query<{ name: string }>({
     text: `select name from ${db.schema}check_rotations where starts_with(name, $1) and name <> all ($2::text[]) limit 1`,
     values: [usedName, appNames(options).map((name) => usedName + name)],

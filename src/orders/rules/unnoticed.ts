@@ -13,6 +13,7 @@ import {
   stateOf,
   usableFor,
 } from './rules.ts'
+import { missedHook } from './sales/row.ts'
 
 /** A day, and an hour for the pause between two reconciliation runs. */
 const warningMs = 25 * 3_600_000
@@ -21,7 +22,8 @@ const warningMs = 25 * 3_600_000
 export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean {
   const last = facts.lastChange
   if (last === undefined) return false
-  if (isHoldOutdated(facts, row) || hasUnnoticedFailure(facts)) return true
+  if (isHoldOutdated(facts, row) || missedHook(facts, row) || hasUnnoticedFailure(facts))
+    return true
   return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))
 }
 

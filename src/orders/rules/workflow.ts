@@ -20,6 +20,9 @@ import { rowLookup } from './lookup.ts'
 import { ordersWorkflowName, type OrderState } from './options.ts'
 import { learnedNames, route } from './routing.ts'
 import type { OrdersSetup } from './setup.ts'
+import { announcementHandler, announcer } from './sales/announce.ts'
+import { announcedType, saleType } from './sales/events.ts'
+import { decideWithSale } from './sales/open.ts'
 
 const states: readonly OrderState[] = [
   'unpaid',
@@ -39,11 +42,14 @@ const registeredEffects: readonly (keyof FactData)[] = [
 ]
 
 export function ordersWorkflow(setup: OrdersSetup): Workflow {
+  const { creates, createsFrom, fetchSale } = setup.options
   const sources = [...setup.sources].map(([name, { payments }]) => ({
     name,
-    types: payments.types,
+    types: creates
+      ? [...new Set([...payments.types, ...(payments.saleTypes ?? [])])]
+      : payments.types,
   }))
-  const { app, rows, aliases, columns, autoCapture, accounts } = setup.options
+  const { app, rows, aliases, columns, autoCapture, accounts, acceptPaidRows } = setup.options
   const base = defineUntypedWorkflow(ordersWorkflowName, {
     sources: [...setup.sources.keys()],
     opens: 'event',
@@ -59,10 +65,18 @@ export function ordersWorkflow(setup: OrdersSetup): Workflow {
       rows,
       sources,
       ...[aliases, columns, autoCapture, accounts && 'accounts'].filter(Boolean),
+      ...[
+        creates && createsFrom?.toISOString(),
+        fetchSale && 'fetchSale',
+        acceptPaidRows && 'acceptPaidRows',
+      ].filter(Boolean),
     ]),
   })
   const handlerOf = handlerMaker(setup)
-  const handlers = new Map([fetchedType, commandType].map((type) => [type, handlerOf(true)]))
+  const handlers = new Map(
+    [fetchedType, commandType, saleType].map((type) => [type, handlerOf(true)]),
+  )
+  handlers.set(announcedType, announcementHandler(setup))
   for (const type of sources.flatMap(({ types }) => types)) {
     const senders = sources.filter(({ types }) => types.includes(type)).map(({ name }) => name)
     handlers.set(type, { ...handlerOf(false), sources: senders })
@@ -70,7 +84,7 @@ export function ordersWorkflow(setup: OrdersSetup): Workflow {
   return Object.freeze({
     ...base,
     handlers,
-    builtIn: { feature: 'orders', registeredEffects } as const,
+    builtIn: { feature: 'orders', registeredEffects, followUps: announcer(setup) } as const,
   })
 }
 
@@ -95,14 +109,14 @@ function handlerMaker(setup: OrdersSetup): (isInternal: boolean) => AnyHandler {
       reports.set(event, { ...readReport(event, source?.payments, isInternal), account })
       return route(setup, reportOf(event), name ?? '')
     },
-    learn: ({ event }) => learnedNames(reportOf(event).payment),
+    learn: ({ event }) => learnedNames(reportOf(event)),
     lookup,
-    decide(input: OrderInput) {
-      const { accounts, autoCapture = false } = setup.options
-      const decide = (report: Report): Decision =>
-        decideOrder(input, report, setup.rowWaitMs, autoCapture)
-      const report = reportOf(input.event)
-      return accounts ? decideForAccount(input, report, decide) : decide(report)
+    decide(given: OrderInput) {
+      const report = reportOf(given.event)
+      return decideWithSale(setup.rows, given, report, (input) => {
+        const decide = (kept: Report): Decision => decideOrder(input, kept, setup)
+        return setup.options.accounts ? decideForAccount(input, report, decide) : decide(report)
+      })
     },
   })
 }
@@ -111,6 +125,7 @@ function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
   return {
     attempt: {},
     captured: {},
+    sale: {},
     replacement: {},
     expiry: {},
     unrefundable: {},

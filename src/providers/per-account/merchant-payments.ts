@@ -16,6 +16,12 @@ export function merchantPayments(
     if (payments?.fetch === undefined) throw noKey(account)
     return payments.fetch(id, signal)
   }
+  const fetchSale: Payments['sale'] = async (id, signal, account) => {
+    const { payments } = await readerOf(merchants, account)
+    if (payments?.sale === undefined) throw noKey(account)
+    return payments.sale(id, signal)
+  }
+  const { saleTypes, saleOf, sale } = template
   const listPage: Payments['list'] = async ({ account, ...query }) => {
     const { payments } = await readerOf(merchants, account)
     if (payments?.list === undefined) throw noKey(account)
@@ -26,6 +32,8 @@ export function merchantPayments(
     optionalTypes,
     read,
     ...(fetch && { fetch: fetchOne }),
+    ...(saleOf && { saleTypes, saleOf }),
+    ...(sale && { sale: fetchSale }),
     ...(list && isListed && { list: listPage }),
     refund: refund && { ...refund, ...delegated(refund, merchants, (own) => own.refund) },
     capture: capture && delegated(capture, merchants, (own) => own.capture),

@@ -16,6 +16,10 @@ import { plainCaptureVersion, stripeRequests, type StripeAccess } from './paymen
 import { idIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
+import { fetchSaleObjects } from './sales/fetch.ts'
+import { saleOf, saleTypes } from './sales/notice.ts'
+import { catalogueIds, translateSale } from './sales/translate.ts'
+import { tagKey } from '../../orders/rules/options.ts'
 
 /** The part that needs no API key. */
 export const stripePaymentEvents: Payments = {
@@ -39,6 +43,8 @@ export const stripePaymentEvents: Payments = {
     'charge.dispute.closed',
   ],
   optionalTypes: ['payment_intent.requires_action'],
+  saleTypes,
+  saleOf,
   read(event: AnyEvent) {
     const [type, object] = [String(event['type']), objectOf(event)]
     const at = event.occurredAt ?? undefined
@@ -59,6 +65,9 @@ export const stripePaymentEvents: Payments = {
 
 export function stripePayments(records: Records, access: StripeAccess): Payments {
   const { calls, accountOf } = access
+  const failed = (error: unknown): never => {
+    throw readFailure(calls, error)
+  }
   return {
     ...stripePaymentEvents,
     ...stripeRequests(access),
@@ -69,26 +78,44 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
       const session = kind === 'checkout.session' ? record?.object : undefined
       const intent = session ? recordIn(session, 'payment_intent') : record?.object
       if (!intent) return null
-      const charge = chargeOf(intent) ?? {}
-      const payment = intentPayment(intent, dateOfSeconds(charge['created']), records.apiVersion)
-      const listed = recordIn(charge, 'refunds') ?? {}
-      const returns =
-        charge['disputed'] === true || listed['has_more'] === true
-          ? await fetchReturns(calls.client(account, signal) as Stripe, [payment.id]).catch(
-              (error: unknown) => {
-                throw readFailure(calls, error)
-              },
-            )
-          : { refunds: recordsIn(listed, 'data') }
+      const payment = await wholePayment(
+        () => calls.client(account, signal) as Stripe,
+        intent,
+        records,
+      ).catch(failed)
       const metadata = { ...(session && sessionMetadata(session)), ...payment.metadata }
       // An intent without metadata may have been tagged through its session.
+      return { ...payment, metadata: isEmpty(metadata) ? undefined : metadata }
+    },
+    async sale(id, signal, account) {
+      const api = calls.client(accountOf(account), signal) as Stripe
+      const objects = await fetchSaleObjects(api, id).catch(failed)
+      if (objects === null || objects === 'unpaid') return objects
+      const fetching = objects.intents.map((intent) => wholePayment(() => api, intent, records))
+      const payments = await Promise.all(fetching).catch(failed)
       return {
-        ...payment,
-        ...returnsOf(returns),
-        metadata: isEmpty(metadata) ? undefined : metadata,
+        ...translateSale(objects),
+        payments,
+        catalogueIds: () => catalogueIds(api, objects).catch(failed),
       }
     },
   }
+}
+
+/** A fetched intent with all its refunds and disputes. */
+async function wholePayment(
+  api: () => Stripe,
+  intent: Json,
+  { apiVersion }: Records,
+): Promise<ProviderPayment> {
+  const charge = chargeOf(intent) ?? {}
+  const payment = intentPayment(intent, dateOfSeconds(charge['created']), apiVersion)
+  const listed = recordIn(charge, 'refunds') ?? {}
+  const returns =
+    charge['disputed'] === true || listed['has_more'] === true
+      ? await fetchReturns(api(), [payment.id])
+      : { refunds: recordsIn(listed, 'data') }
+  return { ...payment, ...returnsOf(returns) }
 }
 
 /** The buyer has instructions for a transfer, a voucher or microdeposits, and the money can take days. */
@@ -119,6 +146,7 @@ function intentPayment(intent: Json, at: Date | undefined, version?: unknown): P
     id,
     // A capture has no Checkout event. If only the session is tagged, the intent's id must find the order.
     metadata: isManual && isEmpty(metadata) ? undefined : metadata,
+    ...(isManual && !isEmpty(metadata) && !metadata[tagKey] && { followsCheckout: true }),
     // An awaited payment has no charge yet, so `latest_charge` would be that of an earlier attempt.
     attempt: isAwaited ? undefined : attemptOf(id, intent),
     status,

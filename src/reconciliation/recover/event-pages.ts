@@ -32,6 +32,9 @@ export function eventPages(
   const { records: api } = source.source
   const isHandled = ({ eventType }: MadeEvent): boolean =>
     registry.candidates(source.name, eventType) !== null
+  const isFollowed = (event: MadeEvent): boolean =>
+    registry.followUps?.types.has(event.eventType) === true &&
+    registry.followUps.of({ name: source.name, account: list.account }, event) !== undefined
   const upgrade = (event: MadeEvent): Promise<MadeEvent> | MadeEvent =>
     api.upgradeEvent !== undefined && isHandled(event)
       ? api.upgradeEvent(event, (kind, id) => client.fetch({ kind, id, account: list.account }))
@@ -39,7 +42,7 @@ export function eventPages(
   return async (records) => {
     const listed = records
       .flatMap((record) => api.eventsOf(record))
-      .filter((event) => settings.events === 'all' || isHandled(event))
+      .filter((event) => settings.events === 'all' || isHandled(event) || isFollowed(event))
     listed.forEach(requireStorable)
     const ids = listed.map(({ eventId }) => eventId)
     const known = await knownEvents(db, db.schema, list.sourceId, ids)

@@ -55,9 +55,18 @@ export function objectPages(
       absent.map(({ made }) => made),
     )
     events.forEach(requireStorable)
+    // Most of these are stored already. The others have no event in the inbox, as after a gap of over 30 days.
+    const { followUps } = deps.registry
+    const following = (followUps?.marksDecisions ? records : [])
+      .flatMap((record) => source.source.records.eventsOf(record))
+      .filter(({ occurredAt }) => occurredAt !== null && occurredAt < settledBefore)
+      .flatMap((event) => followUps?.of({ name: source.name, account: list.account }, event) ?? [])
     return recovered.page(list, {
-      events,
-      findingFor: (event) => staleMirrors.get(event.eventId) ?? eventMissing(source, list, event),
+      events: [...events, ...following],
+      findingFor: (event) =>
+        following.includes(event)
+          ? null
+          : (staleMirrors.get(event.eventId) ?? eventMissing(source, list, event)),
       count: (injected) => ({ records: records.length, injected, known }),
     })
   }

@@ -21,10 +21,11 @@ import { pagePath } from './double/hosted-pages.ts'
 import { serveStripeDouble } from './double/serve.ts'
 import { createStripeDouble, type StripeDouble } from './double/stripe-double.ts'
 import { SharedClock } from './shared-clock.ts'
+import { announcedType, saleType } from '../../../orders/rules/sales/events.ts'
 
 type Actions = Record<CheckoutAction, (checkoutId: string, input?: ActionInput) => Promise<void>>
 
-/** A running simulation. Its actions take the id of a checkout or of a PaymentIntent. */
+/** A running simulation. Its actions take the id of a checkout or of a PaymentIntent, and `pay` also that of a Payment Link. */
 export interface SimulatedStripe extends Actions {
   /** The options for `stripe()`. */
   readonly options: { signingSecrets: string[]; apiKey: string; apiBase: string }
@@ -109,7 +110,7 @@ export async function simulateStripe(behavior: StripeBehavior = {}): Promise<Sim
   const actions = Object.keys(actionLabels).map((name) => [
     name,
     async (id: string, input?: ActionInput) => {
-      warnUnknown(`${name}()`, input, ['email', 'amount'])
+      warnUnknown(`${name}()`, input, ['email', 'name', 'shipping', 'amount'])
       await readClock()
       runAction(double.ownerOf(id), id, name, input)
       await settle()
@@ -210,7 +211,9 @@ export async function deliver(
     const { idle } = await hookledger.runOnce({ budgetMs: settleMs, checks: false })
     const [left] = await db.query<{ event_type: string; last_error: string | null }>({
       text: `select event_type, last_error from ${db.schema}webhook_inbox
-        where event_id = any ($1::text[]) and state in ('pending', 'dead') order by last_error limit 1`,
+        where (event_id = any ($1::text[]) or event_type in ('${announcedType}', '${saleType}')
+            and received_at >= (select min(received_at) from ${db.schema}inbox_events where event_id = any ($1::text[])))
+          and state in ('pending', 'dead') order by last_error limit 1`,
       values: [events.map(({ id }) => id)],
     })
     if (idle && !left) return

@@ -65,7 +65,7 @@ export function chargeOf(intent: Json): Json | null {
 }
 
 /** Older versions name the invoice on top, newer ones as the reference of what is paid. */
-function invoiceOf(intent: Json): string | null {
+export function invoiceOf(intent: Json): string | null {
   const named =
     idIn(intent, 'invoice') ?? textIn(recordIn(intent, 'payment_details') ?? {}, 'order_reference')
   return named !== null && kindOfId(named) === 'invoice' ? named : null

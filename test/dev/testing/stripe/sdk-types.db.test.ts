@@ -30,6 +30,17 @@ const scenes: Record<string, (store: Store) => unknown> = {
     }
     await billing.portal({ subject: 'ada', returnUrl: request.successUrl })
   },
+  async 'the sales of orders'(store) {
+    const { stripe } = store
+    store.buy('pack', { invoiceCreation: true, shippingCountries: ['DE'] })
+    stripe.completeSession(
+      (await store.billing.checkout({ ...request, subject: 'member', product: 'solo' })).id,
+    )
+    stripe.payPaymentIntent(stripe.createPaymentIntent({ amount: 500 }).id)
+    const { payments } = store.parts.config.sources.get('stripe').source
+    for (const { id } of stripe.all('event').filter(payments.saleOf))
+      await (await payments.sale(id, new AbortController().signal)).catalogueIds()
+  },
   'refunds, disputes and delayed payments'(store) {
     const { stripe } = store
     stripe.failRefund(stripe.refund(store.buy('pack', { invoiceCreation: true })).id)

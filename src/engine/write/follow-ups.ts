@@ -1,0 +1,34 @@
+/** Stores the internal events that follow from a batch's decisions, in their commit. */
+import { priority } from '../../core/priority.ts'
+import { injectEvents, type InjectedEvent } from '../../inbox/inject.ts'
+import type { Executor } from '../../postgres/executor.ts'
+import type { Outcome } from '../../workflow/outcome.ts'
+import type { Registry } from '../../workflow/registry.ts'
+
+/** Returns the decisions to record. Those that a workflow wants marked have `followed` in their evidence. */
+export async function storeFollowUps<Decided extends { readonly outcome: Outcome }>(
+  { followUps }: Registry,
+  schema: string,
+  tx: Executor,
+  settled: readonly Decided[],
+): Promise<readonly Decided[]> {
+  if (followUps === undefined) return settled
+  const events: InjectedEvent[] = []
+  const marked = settled.map((decided) => {
+    const { outcome } = decided
+    const { sourceId, source, eventType, content, occurredAt, accountAllowed } = outcome.event
+    for (const each of outcome.followUps ?? []) events.push({ sourceId, ...each })
+    if (!followUps.types.has(eventType) || !content.readable || !accountAllowed) return decided
+    const event = followUps.of(source, { body: content.value, occurredAt })
+    if (event !== undefined) events.push({ sourceId, event })
+    if (!followUps.marksDecisions) return decided
+    return {
+      ...decided,
+      outcome: { ...outcome, evidence: { ...outcome.evidence, followed: true } },
+    }
+  })
+  const query: Executor['query'] = (statement) =>
+    tx.query({ ...statement, repeated: true, later: (error) => error })
+  await injectEvents({ query }, schema, events, 'confirm', priority.change)
+  return marked
+}

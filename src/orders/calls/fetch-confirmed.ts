@@ -1,0 +1,69 @@
+/** Fetches what `orders.confirm` names, and makes the events that decide its order. */
+import { HookledgerError, RetryAfter } from '../../core/errors.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
+import { accountToFetch, allowedAccount } from '../rules/accounts.ts'
+import { fetchedEvent, paymentJson } from '../rules/events.ts'
+import { fetchPayment } from '../rules/records.ts'
+import { namedOrder } from '../rules/routing.ts'
+import { saleEvents } from '../rules/sales/events.ts'
+import { fetchSale, judgeSale } from '../rules/sales/fetch.ts'
+import type { OrdersSetup, PayingSource } from '../rules/setup.ts'
+
+type Request = Readonly<Record<'id' | 'source' | 'payment', string>> & {
+  readonly account?: string | null | undefined
+}
+type Fetched =
+  | { readonly account: string | undefined; readonly events: MadeEvent[] }
+  | 'unknown'
+  | 'pending'
+
+export async function fetchConfirmed(
+  db: Database,
+  setup: OrdersSetup,
+  request: Request,
+  signal: AbortSignal,
+): Promise<Fetched> {
+  const { id, source } = request
+  const { payments } = setup.sources.get(source) as PayingSource
+  const mayCreate = setup.options.creates && payments.sale && id === request.payment
+  const created = mayCreate ? await fetchCreated(setup, request, signal) : 'unknown'
+  // `idOf` may give a row the id of its payment too.
+  if (mayCreate && (typeof created === 'object' || setup.options.idOf === undefined)) return created
+  const account = await accountToFetch(db, setup, source, id)
+  if (account === null) return created
+  const payment = await fetchPayment(payments, request.payment, signal, account)
+  if (payment === null || namedOrder(setup, payment, source, account) !== id) return created
+  const needsSale = setup.options.fetchSale && payment.status === 'paid'
+  const found = needsSale
+    ? await fetchSale(setup, { source, account, id: request.payment }, signal)
+    : null
+  if (found === null || found === 'unpaid') return { account, events: [fetchedEvent(payment)] }
+  return {
+    account,
+    events: saleEvents({
+      sale: paymentJson(found.sale),
+      parts: [{ payment: paymentJson(payment) }],
+    }),
+  }
+}
+
+/** The browser may choose the account, because `creates` still names the seller. */
+async function fetchCreated(
+  setup: OrdersSetup,
+  { id, source, account: given }: Request,
+  signal: AbortSignal,
+): Promise<Fetched> {
+  const account = allowedAccount(setup, source, given)
+  if (account === null) return 'unknown'
+  const found = await fetchSale(setup, { source, account, id }, signal)
+  if (found === 'unpaid') return 'pending'
+  const judged = found?.sale.id === id ? await judgeSale(setup, found, null) : undefined
+  return judged?.parts[0]?.terms ? { account, events: saleEvents(judged) } : 'unknown'
+}
+
+/** After such an error, the webhook still finishes the order. */
+export function isFetchFailure(error: unknown): error is Error {
+  const isOfCreates = error instanceof HookledgerError && error.code === 'HKL_ORDER_CREATES_FAILED'
+  return isOfCreates || error instanceof RecordsError || error instanceof RetryAfter
+}

@@ -1,0 +1,99 @@
+/**
+ * Catches up on what a configuration without `creates` has decided, as during a rolling deploy or a rollback. It
+ * keeps a position of its own, because that configuration's runs have moved all the others.
+ */
+import type { InjectedEvent } from '../../inbox/inject.ts'
+import { inSlices } from '../../reconciliation/in-slices.ts'
+import { readByTime } from '../../reconciliation/read-by-time.ts'
+import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
+import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import { replayKeys } from '../../repair/replay/replay.ts'
+import { commandEvent } from '../rules/events.ts'
+import { ordersWorkflowName } from '../rules/options.ts'
+import { announcedEvent, announcedType, saleType } from '../rules/sales/events.ts'
+import { createsFromMs } from '../rules/sales/fetch.ts'
+import { payingAccounts } from './paying-accounts.ts'
+import type { WaitingDeps } from './waiting-orders.ts'
+
+/** A decision's time is that of its transaction's start, so it can become visible this much later. */
+const overlapMs = 300_000
+
+interface Missed {
+  /** A provider's event that announced nothing, an internal event that was ignored, or a created order. */
+  readonly what: 'event' | 'internal' | 'order'
+  readonly id: string
+  readonly source_id: number
+  readonly key: string
+  readonly ms: string
+}
+
+/** Run it before the scan, so that a sale is held before another of its events is recovered and fulfills it. */
+export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<void> {
+  const { db, orders, settings } = deps
+  if (orders === null) return
+  // With only `fetchSale`, there are only ignored internal events to replay.
+  const { creates } = orders.options
+  const fromMs = creates ? createsFromMs(orders) : run.now.getTime() - 86_400_000
+  const name = creates ? `sales:${fromMs}` : 'sales'
+  const [position] = await db.query<{ ms: string }>({
+    text: `select after_order as ms from ${db.schema}check_rotations where name = $1`,
+    values: [name],
+  })
+  const selling = [...(await payingAccounts(deps))].filter(([, { payments }]) => payments.saleOf)
+  const values = [
+    new Date(Number(position?.ms ?? fromMs - overlapMs)).toISOString(),
+    new Date(fromMs).toISOString(),
+    selling.map(([id]) => id),
+    creates ? [...new Set(selling.flatMap(([, { payments }]) => payments.saleTypes ?? []))] : [],
+    orders.workflow.version,
+  ]
+  const missed: Missed[] = []
+  await readByTime<Missed>(db, missedSql(db.schema), values, (rows) => missed.push(...rows) > 0)
+  const recovered = new RecoveredEvents(deps, run)
+  for (const slice of inSlices(missed, 500)) {
+    const keys = slice.flatMap(({ what, key }) => (what === 'internal' ? key : []))
+    const by = { reason: 'a deployment without creates ignored it', actor: 'reconciliation' }
+    if (keys.length > 0) await replayKeys(db, 'ignored', keys, by)
+    recovered.announce(await db.transaction((tx) => recovered.insert(tx, slice.flatMap(eventFor))))
+  }
+  await db.query({
+    text: `insert into ${db.schema}check_rotations values ($1, $2) on conflict (name) do update set after_order = excluded.after_order`,
+    values: [name, String(run.now.getTime() - overlapMs)],
+  })
+  await recovered.waitUntilDecided(
+    Math.min(settings.settleMs, (run.options.listUntil ?? Infinity) - performance.now()),
+  )
+}
+
+/** A worker may not read the payload of a finished event, so the provider is asked by the event's id. */
+function eventFor({ what, id, source_id: sourceId, key, ms }: Missed): InjectedEvent[] {
+  if (what === 'internal') return []
+  const event =
+    what === 'order'
+      ? commandEvent({ order: id, action: 'review' }, `after decision ${key}`)
+      : announcedEvent({ object: id, isLate: true }, new Date(Number(ms)))
+  return [{ sourceId, event }]
+}
+
+/** Final and other decisions have separate indexes, so each kind is searched on its own. */
+function missedSql(s: string): string {
+  const isMarked = (kind: string): string => `exists (select from ${s}ledger_decisions m
+    where m.event_key = d.event_key and ${kind} and m.evidence ? 'followed' offset 0)`
+  return `select m.* from ${s}ledger_decisions d cross join lateral (
+      select case when e.event_type = any ($4::text[]) then 'event' else 'internal' end as what,
+        e.event_id as id, e.source_id, e.event_key::text as key,
+        floor(extract(epoch from coalesce(e.occurred_at, e.received_at)) * 1000)::text as ms
+      from ${s}inbox_events e
+      where e.event_key = d.event_key and d.workflow is distinct from '${ordersWorkflowName}' and e.source_id = any ($3::integer[])
+        and (e.event_type = any ($4::text[]) and coalesce(e.occurred_at, e.received_at) >= $2::timestamptz
+            and not ${isMarked('m.final')} and not ${isMarked('not m.final')}
+          or e.event_type in ('${announcedType}', '${saleType}') and e.via <> 'webhook' and d.kind = 'ignored')
+      union all select 'order', x.order_id, (x.data ->> 'source')::integer, d.decision_id::text, null
+      from ${s}fulfillment_effects x
+      where d.workflow = '${ordersWorkflowName}' and d.workflow_version is distinct from $5::text
+        and x.order_id = d.order_id and x.effect_type = 'sale'
+        and exists (select from ${s}fulfillment_effects c where c.order_id = d.order_id and c.effect_type = 'change'
+          and c.decision_id = d.decision_id and not c.data ? 'hadRow' offset 0)
+      offset 0) m
+    where d.decided_at >= $1::timestamptz`
+}

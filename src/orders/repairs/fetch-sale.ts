@@ -1,0 +1,47 @@
+/** Fetches the sale that `fulfill` needs, before a repair's transaction. */
+import type { ResolvedOrders } from '../../config/orders.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { RepairContext } from '../../repair/findings/ports.ts'
+import { otherAccount } from '../rules/accounts.ts'
+import type { StoredSource } from '../rules/details.ts'
+import { inspectNow } from '../rules/inspect.ts'
+import { fetchSale } from '../rules/sales/fetch.ts'
+import { saleToFetch } from '../rules/sales/for-fulfill.ts'
+import type { Sale } from '../rules/sales/sale.ts'
+import type { OrderPayment } from './fetch-payments.ts'
+
+/** Undefined if none is needed. A failure is returned, because it must not block a refund. */
+export async function fetchRepairSale(
+  { db, callMs }: RepairContext,
+  orders: ResolvedOrders,
+  id: string,
+  [newest]: readonly OrderPayment[],
+): Promise<Sale | HookledgerError | undefined> {
+  if (!orders.options.creates && !orders.options.fetchSale) return undefined
+  const [order] = await inspectNow(db, orders.rows, [id])
+  if (order === undefined || order.facts.fulfillment !== undefined) return undefined
+  const unrecorded = orders.options.fetchSale &&
+    newest && { source: newest.source.sourceId, payment: newest.id }
+  const wanted = saleToFetch(orders, id, order.facts, order.row) ?? unrecorded
+  if (!wanted) return undefined
+  const [stored] = (await db.query<StoredSource>({
+    text: `select provider, provider_account as account, environment from ${db.schema}sources where source_id = $1`,
+    values: [wanted.source],
+  })) as [StoredSource]
+  const source = orders.nameOf(stored)
+  const account = otherAccount(orders.sources, { name: source, account: stored.account })
+  const failed = (why: string): HookledgerError =>
+    new HookledgerError(
+      'HKL_RECONCILE_UNAVAILABLE',
+      `fetching the sale of order ${id} from source "${source}" failed: ${why}; nothing was changed, try again`,
+    )
+  return fetchSale(
+    orders,
+    { source, account, id: wanted.payment },
+    AbortSignal.timeout(callMs),
+  ).then(
+    (found) =>
+      found === null || found === 'unpaid' ? failed('it has no such paid sale') : found.sale,
+    (error: Error) => failed(error.message),
+  )
+}

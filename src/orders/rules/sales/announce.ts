@@ -1,0 +1,136 @@
+/** Announces the sales that a provider's events complete, and handles those announcements. */
+import { RetryAfter } from '../../../core/errors.ts'
+import { NotYet, type FollowUps } from '../../../workflow/built-in.ts'
+import { skip, type Decision } from '../../../workflow/decision.ts'
+import { withExtras, type Extras } from '../../../workflow/extras.ts'
+import { finding } from '../../../workflow/finding-kinds.ts'
+import { RecordsError } from '../../../workflow/records.ts'
+import { name, notOurs } from '../../../workflow/resolution.ts'
+import type { AnyEvent, AnyHandler, DecideInput } from '../../../workflow/workflow.ts'
+import { otherAccount } from '../accounts.ts'
+import { paymentJson } from '../events.ts'
+import { tagKey } from '../options.ts'
+import { appNames, capturedName, saleName } from '../routing.ts'
+import type { OrdersSetup } from '../setup.ts'
+import { announcedEvent, saleEvents, type Announcement, type SaleParts } from './events.ts'
+import { createsFromMs, fetchSale, judgeSale } from './fetch.ts'
+
+/** The provider's event is not claimed, because billing or a handler may need it. */
+export function announcer(setup: OrdersSetup): FollowUps {
+  const { sources, options } = setup
+  const prefixes = appNames(options).map((app) => `${app}:`)
+  return {
+    types: new Set([...sources.values()].flatMap(({ payments }) => payments.saleTypes ?? [])),
+    marksDecisions: options.creates !== undefined,
+    of(source, { body, occurredAt }) {
+      if (otherAccount(sources, source) !== undefined && options.accounts !== true) return undefined
+      const notice = sources.get(source.name ?? '')?.payments.saleOf?.(body)
+      if (notice == null) return undefined
+      const { id: object, payment, metadata } = notice
+      const tag = metadata[tagKey]
+      if (!tag) {
+        const isOurs = (occurredAt?.getTime() ?? Date.now()) >= createsFromMs(setup)
+        return isOurs ? announcedEvent({ object, payment }, occurredAt) : undefined
+      }
+      // An event that names its payment pays the tagged order itself.
+      const prefix = prefixes.find((each) => tag.startsWith(each))
+      if (prefix === undefined || payment !== undefined || notice.isFree) return undefined
+      return announcedEvent({ object, tagged: tag.slice(prefix.length) }, occurredAt)
+    },
+  }
+}
+
+/** A fetch needs an order's id, so an announcement has a placeholder that it never opens. */
+export function announcementHandler(setup: OrdersSetup): AnyHandler {
+  const { creates, fetchSale: fetches } = setup.options
+  const order: AnyHandler['order'] = ({ event }) => {
+    if (!event.synthetic) return notOurs('only Hookledger makes this type')
+    const { object, payment, order, tagged } = bodyOf(event)
+    // Reconciliation replays it once a configuration has the option again.
+    if (!creates && tagged === undefined && !(fetches && order !== undefined))
+      return notOurs('orders.creates or fetchSale is not set')
+    const opens = `sale:${object}`
+    if (order !== undefined) return { kind: 'order', id: opens }
+    const known = payment === undefined ? name(saleName, object) : name(capturedName, payment)
+    return { kind: 'wait', names: [known], precedence: { rank: 'first', opens } }
+  }
+  if (!creates && !fetches) return { isInternal: true, order, ...reportingHandler(setup) }
+  return {
+    isInternal: true,
+    order,
+    shortcut: {
+      applies: () => true,
+      decide: ({ effects }: DecideInput) =>
+        effects.length > 0 ? skip('the order already has this sale') : undefined,
+    },
+    gather: ({ event, signal }) => gatherSale(setup, event, signal),
+    decide: ({ evidence }: { readonly evidence: SaleParts }) =>
+      unopened(evidence.reason, { followUps: saleEvents(evidence).map((event) => ({ event })) }),
+  }
+}
+
+async function gatherSale(
+  setup: OrdersSetup,
+  event: AnyEvent,
+  signal: AbortSignal,
+): Promise<SaleParts> {
+  const { object: id, order, isLate } = bodyOf(event)
+  const account = otherAccount(setup.sources, event.source)
+  const found = await fetchSale(setup, { source: event.source.name ?? '', account, id }, signal)
+  if (found === null)
+    throw new RecordsError(
+      'garbage',
+      `the provider does not know ${id}: check that the API key is of the account that sent the event`,
+    )
+  if (order === undefined)
+    return found === 'unpaid'
+      ? { reason: 'the sale is not complete, and a later event announces it', parts: [] }
+      : judgeSale(setup, found, event.occurredAt, isLate)
+  // A checkout completes a moment after its payment.
+  if (found === 'unpaid') throw new RetryAfter(1000)
+  const parts = [{ command: { order, action: 'review' }, occasion: event['id'] }]
+  return { reason: `order ${order} needs its sale`, sale: paymentJson(found.sale), parts }
+}
+
+/** Without the options for sales nothing is fetched, so a tagged invoice cannot be counted. It is reported instead. */
+function reportingHandler({ rows, rowWaitMs }: OrdersSetup): Pick<AnyHandler, 'lookup' | 'decide'> {
+  return {
+    async lookup(sql, inputs) {
+      await rows.shape(sql)
+      const ids = inputs.map(({ event }) => rows.canonical(bodyOf(event).tagged ?? ''))
+      const found = await rows.read(sql, ids)
+      const paid = await sql.query<{ order_id: string }>({
+        text: `select order_id from ${sql.schema}ledger_payments where order_id = any ($1::text[])`,
+        values: [ids],
+      })
+      return ids.map((id) => {
+        const state = found.get(id)?.state
+        const hasPayment = paid.some((each) => each.order_id === id)
+        return {
+          isSettled: state === 'paid' || state === 'external' || (hasPayment && state !== 'open'),
+        }
+      })
+    },
+    decide({ event, context }: DecideInput & { readonly context?: { isSettled: boolean } }) {
+      const { object, tagged = '' } = bodyOf(event)
+      if (context?.isSettled === true) return unopened('the order was paid in another way')
+      // The invoice may be the receipt of a checkout whose own event is still under way.
+      const leftMs = event.receivedAt.getTime() + rowWaitMs - Date.now()
+      if (leftMs > 0) throw new NotYet(`waits for a payment of order ${tagged}`, leftMs)
+      const reason =
+        'a paid invoice has the tag, but its payment does not: settle the row yourself, and set orders.fetchSale to count such payments'
+      const figures = { row: tagged, sale: object, reason }
+      return unopened(reason, {
+        findings: [finding('payment_without_order', `sale:${object}`, figures)],
+      })
+    },
+  }
+}
+
+function bodyOf(event: AnyEvent): Announcement {
+  return event as unknown as Announcement
+}
+
+export function unopened(reason: string, extras: Extras = {}): Decision {
+  return withExtras(skip(reason), { ...extras, unopened: true })
+}

@@ -1,0 +1,77 @@
+/**
+ * The two internal events of a sale. A provider's event does not say which order it belongs to, so it only leads
+ * to an announcement. That one's fetch leads to a sale event for each payment, which the order decides.
+ */
+import { hash } from 'node:crypto'
+import { money, type Money } from '../../../core/money.ts'
+import type { MadeEvent } from '../../../workflow/records.ts'
+import type { Sale } from './sale.ts'
+
+export const announcedType = 'hookledger.announced'
+export const saleType = 'hookledger.sale'
+
+/** The body of an announcement. */
+export interface Announcement {
+  /** What to pass to `Payments.sale`. */
+  readonly object: string
+  /** If the ledger has this payment, nothing is fetched. */
+  readonly payment?: string | undefined
+  /** The order that the object's tag names. */
+  readonly tagged?: string | undefined
+  /** A configuration without `creates` has decided the provider's event. */
+  readonly isLate?: true
+  /** An existing order needs the sale for `fulfill`, so `creates` is not asked. */
+  readonly order?: string
+}
+
+/** What the decision of a sale event reads. It has no personal data. */
+export interface Terms {
+  readonly order: string
+  /** The ids of its invoice and its checkout. */
+  readonly names: readonly string[]
+  /** What its payments must cover, and how many there are. */
+  readonly total: string
+  readonly currency: string
+  readonly payments: number
+  readonly paidMs: number
+  /** Why the sale is held. */
+  readonly refusal?: string | undefined
+  /** Why other code may have fulfilled it. It is held for this only if no row says what happened. */
+  readonly doubt?: string | undefined
+  readonly isForeign: boolean
+}
+
+/** A fetched sale as plain data. The parts become events, which share the sale. */
+export interface SaleParts {
+  readonly reason: string
+  readonly sale?: object
+  readonly parts: readonly { readonly terms?: Terms; readonly [member: string]: unknown }[]
+}
+
+/** An object is announced once, or once per `occasion`. `paidAt` is the time of the provider's event. */
+export function announcedEvent(body: Announcement, paidAt: Date | null, occasion = ''): MadeEvent {
+  const id = `announced:${body.object}${occasion && `:${occasion}`}`
+  return madeEvent(announcedType, id, paidAt, body)
+}
+
+/** The same facts give the same ids, so they are stored once. */
+export function saleEvents({ sale, parts }: Omit<SaleParts, 'reason'>): MadeEvent[] {
+  return parts.map((part) => {
+    const id = `sale:${hash('sha256', JSON.stringify(part)).slice(0, 32)}`
+    return madeEvent(saleType, id, part.terms ? new Date(part.terms.paidMs) : null, {
+      ...part,
+      sale,
+    })
+  })
+}
+
+function madeEvent(type: string, id: string, occurredAt: Date | null, body: object): MadeEvent {
+  return { eventId: id, eventType: type, occurredAt, apiVersion: null, body: { id, type, ...body } }
+}
+
+/** Restores the amounts and the date of a sale that was stored as JSON. */
+export function readSale(stored: Sale): Sale {
+  const exact = ({ amount, currency }: Money): Money => money(amount, currency)
+  const items = stored.items.map((item) => ({ ...item, total: exact(item.total) }))
+  return { ...stored, total: exact(stored.total), paidAt: new Date(stored.paidAt), items }
+}

@@ -1,0 +1,52 @@
+/** Gives a decision the facts and the row that follow from a sale. Pure. */
+import { skip, type Decision } from '../../../workflow/decision.ts'
+import { finding } from '../../../workflow/finding-kinds.ts'
+import type { LedgerPayment } from '../../../workflow/order.ts'
+import type { OrderInput } from '../decide.ts'
+import type { Report } from '../events.ts'
+import { OrderFacts } from '../facts.ts'
+import type { AppRows } from '../rows.ts'
+import { unopened } from './announce.ts'
+import { derivedHash, rowOf } from './row.ts'
+
+const lostInRestore =
+  'the sale is from the period that a restore has lost, so it may have been fulfilled'
+
+export function decideWithSale(
+  rows: AppRows,
+  input: OrderInput,
+  { terms, payment, account }: Report,
+  decide: (input: OrderInput) => Decision,
+): Decision {
+  const { event, order, context } = input
+  if (!rows.derives || context === undefined) return decide(input)
+  const { sourceId: source, lostPeriods } = context
+  const facts = new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
+  const isNew =
+    terms !== undefined && facts.last('sale') === undefined && facts.payments.length === 0
+  // Holding it would let a stranger's refund reach `changed`.
+  if (terms?.isForeign || (terms && context.row?.payers?.includes(source) === false)) {
+    if (!isNew) return skip('the order already has this sale')
+    const reason = `${terms.isForeign ? 'creates' : 'the row'} names another account`
+    const figures = {
+      sale: order.id,
+      payment: payment?.id ?? null,
+      account: event.source.account,
+      reason,
+    }
+    const draft = finding('foreign_account', `sale:${source}:${order.id}`, figures)
+    return unopened(reason, { findings: [{ ...draft, source: 'app' }] })
+  }
+  if (isNew) {
+    const { total, currency, payments, paidMs } = terms
+    facts.append('sale', { source, ...(account && { account }), total, currency, payments })
+    const isLost = lostPeriods.some(([from, to]) => paidMs >= from && paidMs <= to)
+    const doubt = isLost ? lostInRestore : terms.doubt
+    const reason = terms.refusal ?? (context.row === undefined ? doubt : undefined)
+    if (reason !== undefined)
+      facts.append('hold', { reason, rowHash: context.row?.hash ?? derivedHash })
+  }
+  const adds = payment?.status === 'paid' && !facts.payment({ source, payment: payment.id })
+  const row = rowOf(rows, order.id, facts, context.row, facts.payments.length + Number(adds))
+  return decide({ ...input, facts, context: { ...context, row } })
+}

@@ -1,0 +1,55 @@
+/** A sale, as the app and a source see it. It holds personal data, so it is stored only in payloads and evidence. */
+import type { Money } from '../../../core/money.ts'
+
+/** A paid checkout, invoice or payment. What the provider does not know is null. Its texts come from the buyer. */
+export interface Sale {
+  /** The id of the checkout, or else of the invoice or payment. An order that it creates has the same id. */
+  readonly id: string
+  /** The source's name in the configuration. */
+  readonly source: string
+  /** The merchant's account, or null for the source's own. */
+  readonly account: string | null
+  /** After discounts, and with taxes and shipping. It can be zero. */
+  readonly total: Money
+  /** For a debit or a manual capture without an invoice, this is when the buyer agreed to pay. */
+  readonly paidAt: Date
+  /** That of the subscription, invoice, checkout and a single payment, merged in this order. */
+  readonly metadata: Readonly<Record<string, string>>
+  readonly buyer: Readonly<Record<'email' | 'name' | 'customer', string | null>>
+  readonly shipping: SaleAddress | null
+  /** Without prorations and negative lines. A bare payment has no items. */
+  readonly items: readonly SaleItem[]
+  readonly checkout: string | null
+  readonly invoice: string | null
+  readonly subscription: string | null
+  /** True for the invoice of a subscription's next period. */
+  readonly isRenewal: boolean
+  /** The provider's objects, in the source's API version. */
+  readonly raw: {
+    readonly session: Readonly<Record<string, unknown>> | null
+    readonly invoice: Readonly<Record<string, unknown>> | null
+    readonly intents: readonly Readonly<Record<string, unknown>>[]
+  }
+}
+
+/** One line of a {@link Sale}. `price` and `product` are the provider's ids. */
+export interface SaleItem {
+  readonly price: string | null
+  readonly product: string | null
+  readonly description: string | null
+  readonly quantity: number
+  readonly total: Money
+}
+
+/** Where a {@link Sale} is to be shipped. */
+export type SaleAddress = Readonly<
+  Record<'name' | 'line1' | 'line2' | 'city' | 'state' | 'postalCode' | 'country', string | null>
+>
+
+/** A result of `creates` that accepts the sale on conditions. */
+export interface SaleConditions {
+  /** The only seller who may take the sale. Default: null, which is the source's own account. */
+  readonly account?: string | null | undefined
+  /** A sale for less, or in another currency, is held. */
+  readonly minimum?: Money | undefined
+}

@@ -1,0 +1,29 @@
+/** Which of Stripe's events complete a sale. */
+import type { SaleNotice } from '../../../orders/rules/payments.ts'
+import { metadataIn } from '../billing/fields.ts'
+import { idIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
+import { invoiceOf } from '../records/stripe-facts.ts'
+import { kindOfId } from '../records/stripe-kinds.ts'
+
+export const saleTypes: readonly string[] = [
+  'checkout.session.completed',
+  'checkout.session.async_payment_succeeded',
+  'invoice.paid',
+  'payment_intent.succeeded',
+]
+
+export function saleOf(event: Json): SaleNotice | null {
+  const object = recordIn(recordIn(event, 'data') ?? {}, 'object') ?? {}
+  const [type, id] = [textIn(event, 'type') ?? '', textIn(object, 'id') ?? '']
+  if (!saleTypes.includes(type) || id.length > 200 || kindOfId(id) === undefined) return null
+  const metadata = metadataIn(object)
+  if (type === 'invoice.paid') return { id, metadata, isFree: object['amount_paid'] === 0 }
+  if (type === 'payment_intent.succeeded') {
+    // An invoice has its own event. A session with manual capture completes as unpaid, and has no later one.
+    const isInvoices = invoiceOf(object) !== null && object['capture_method'] !== 'manual'
+    return isInvoices ? null : { id, metadata, payment: id, isFree: false }
+  }
+  if (object['mode'] === 'setup' || object['payment_status'] === 'unpaid') return null
+  const payment = idIn(object, 'payment_intent') ?? undefined
+  return { id, metadata, payment, isFree: object['amount_total'] === 0 }
+}
