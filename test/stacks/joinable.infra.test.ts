@@ -10,7 +10,7 @@ beforeAll(async () => {
 }, 300_000)
 afterAll(() => project?.remove())
 
-it.each(['pg', 'Drizzle', 'Kysely', 'Knex'])(
+it.each(['pg', 'Drizzle', 'Kysely', 'Knex', 'Prisma 8'])(
   'keeps handlers and requests apart on a joinable pool in %s',
   (library) => expectEveryStatementInPlace(project, library),
 )

@@ -2,6 +2,7 @@
 import type { Pool } from 'pg'
 import { HookledgerError } from '../../core/errors.ts'
 import { currentScope, withoutScope } from '../../runtime/call-scope.ts'
+import { adaptToPrisma8 } from './prisma-8.ts'
 
 export type Method = (...args: unknown[]) => unknown
 
@@ -38,8 +39,10 @@ export function joinPool(pool: Pool, waits = false): Pool {
   const members = Object.assign(Object.create(prototype) as object, {
     [originalKey]: pool,
     connect(callback?: Method): unknown {
-      const client = currentScope()?.connect(pool, waits)
-      if (client === undefined) return outside('connect', callback ? [callback] : [])
+      const scope = currentScope()
+      if (scope === undefined) return outside('connect', callback ? [callback] : [])
+      const client = scope.connect(pool, waits)
+      adaptToPrisma8(client, pool, scope)
       if (callback === undefined) return Promise.resolve(client)
       return queueMicrotask(() => callback(undefined, client, () => client.release()))
     },

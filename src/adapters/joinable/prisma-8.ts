@@ -1,0 +1,30 @@
+/** Prisma 8 keeps records of a pool's connections, and inside a function every connection is new to it. */
+import type { Pool, QueryConfig } from 'pg'
+import type { CallScope } from '../../runtime/call-scope.ts'
+import type { TransactionClient } from '../../workflow/transaction-client.ts'
+
+const sentSettings = new WeakMap<CallScope['call'], unknown>()
+const discardingPools = new WeakSet<Pool>()
+
+export function adaptToPrisma8(client: TransactionClient, pool: Pool, { call }: CallScope): void {
+  const query = client.query.bind(client) as (...args: unknown[]) => unknown
+  const release = client.release.bind(client)
+  let isUsed = false
+  // After one failed health check, Prisma discards every connection that it has never seen released.
+  if (discardingPools.has(pool)) pool.emit('release', undefined, client)
+  Object.assign(client, {
+    release(error: unknown) {
+      if (error && !isUsed) discardingPools.add(pool)
+      release()
+    },
+    query(config: Partial<QueryConfig>, ...rest: unknown[]) {
+      isUsed = true
+      const isSettings =
+        config.text?.startsWith('SELECT set_config($1') && config.values?.includes('DateStyle')
+      if (!isSettings || !call.isOpen) return query(config, ...rest)
+      // Once is enough. Beside a nested transaction, a repetition would count as a write.
+      if (!sentSettings.has(call)) sentSettings.set(call, query(config))
+      return sentSettings.get(call)
+    },
+  })
+}
