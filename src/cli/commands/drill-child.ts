@@ -2,7 +2,8 @@
 import type { CommandDef } from 'citty'
 import { runDrillChild } from '../../dev/drill/child.ts'
 import type { ChildOrder, ChildReport, DrillWorld } from '../../dev/drill/messages.ts'
-import { refuseOtherConnections } from '../../dev/drill/own-connections.ts'
+import { watchOutsideWrites } from '../../dev/drill/outside-writes.ts'
+import { asStartup, isStartup, refuseOtherConnections } from '../../dev/drill/own-connections.ts'
 import { command, usageError } from '../command.ts'
 import { openProject } from '../project.ts'
 
@@ -28,9 +29,10 @@ export const drillChildCommand: CommandDef = command(
     // before the configuration is loaded: it may connect while it is
     refuseOtherConnections(drilled, (where) => {
       refused.add(where)
-      send({ kind: 'refused', where })
+      send({ kind: isStartup() ? 'refused_at_startup' : 'refused', where })
     })
-    const { loaded } = await openProject(world, args.config)
+    const { loaded, parts } = await asStartup(() => openProject(world, args.config))
+    watchOutsideWrites(parts.config.schemaName, (detail) => send({ kind: 'outside_write', detail }))
     runDrillChild(loaded, drilled, {
       refused,
       send,

@@ -6,6 +6,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { HookledgerError } from '../../core/errors.ts'
+import { watchOutsideWrites } from '../../dev/drill/outside-writes.ts'
 import { createLog } from '../../observe/create-log.ts'
 import type { LogLevel } from '../../observe/log.ts'
 import { acquireDirectoryLock } from '../../dev/postgres/directory-lock.ts'
@@ -122,6 +123,10 @@ export class DevSession {
     provideSimulated(environment, provider.url, mail.url)
     if (this.#shutdown.signal.aborted) return
     const project = await this.#openProject(options)
+    const unwatch = watchOutsideWrites(project.parts.config.schemaName, (text) =>
+      this.#out.warn(text),
+    )
+    this.#closing.add('write watch', unwatch)
     const databaseUrl = environment.databaseUrl ?? ''
     const hasStore = await provider.openStore(project)
     if (!hasStore && (project.parts.config.billing ?? project.parts.config.orders))

@@ -83,6 +83,7 @@ export async function runAppCase(
     await processes.stop()
     await account.close()
   }
+  violations.unshift(...processes.outsideWrites())
   violations.push(...processes.failures(), ...processes.blockedConnections())
   const tookMs = Math.round(performance.now() - from)
   const explained = violations.map((each) => processes.explain(each))

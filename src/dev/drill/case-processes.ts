@@ -24,6 +24,7 @@ export class CaseProcesses {
   #kept: Promise<void> = Promise.resolve()
   #port = 0
   #lastError: string | null = null
+  #outsideWrite: string | null = null
   /** Ends that no fault explains. */
   readonly died: string[] = []
   /** What it said when it could not start. */
@@ -107,6 +108,7 @@ export class CaseProcesses {
   #hear(child: DrillProcess): void {
     for (const where of child.takeRefused()) this.elsewhere.add(where)
     this.#lastError = child.lastError ?? this.#lastError
+    this.#outsideWrite ??= child.outsideWrite
   }
 
   /** Deaths that no planned fault explains, and a restart that failed. */
@@ -118,6 +120,12 @@ export class CaseProcesses {
     }))
     if (this.refused === null) return found
     return [...found, { fault: 'did_not_start', promise: 'P5', detail: this.refused }]
+  }
+
+  /** One violation if a handler or hook wrote on a connection of its own, even if the tables ended up right. */
+  outsideWrites(): Violation[] {
+    const detail = this.#outsideWrite
+    return detail === null ? [] : [{ fault: 'apply_outside_transaction', promise: 'P3', detail }]
   }
 
   /** One violation if a process tried to connect to anything but the drill. */

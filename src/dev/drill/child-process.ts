@@ -54,6 +54,7 @@ export class ChildGone extends Error {
 export class DrillProcess {
   readonly #child: ChildProcess
   readonly #wake: (role: DrillRole) => void
+  readonly #refusedAtStartup: Set<string>
   readonly ready: Promise<void>
   /** How it ended. */
   readonly exited: Promise<string>
@@ -67,9 +68,16 @@ export class DrillProcess {
   lastRole: DrillRole | null = null
   /** Why an event last failed, since the process was last opened. */
   lastError: string | null = null
+  /** The first write outside an event's transaction, since the process was last opened. */
+  outsideWrite: string | null = null
 
-  constructor(program: ChildProgram, wake: (role: DrillRole) => void) {
+  constructor(
+    program: ChildProgram,
+    wake: (role: DrillRole) => void,
+    refusedAtStartup: Set<string>,
+  ) {
     this.#wake = wake
+    this.#refusedAtStartup = refusedAtStartup
     this.#child = fork(program.module, [...program.args], {
       env: program.env,
       ...(program.cwd !== undefined && { cwd: program.cwd }),
@@ -122,7 +130,7 @@ export class DrillProcess {
   async open(role: DrillRole, plan = ''): Promise<number> {
     this.#fault = null
     this.lastRole = role
-    this.lastError = null
+    this.lastError = this.outsideWrite = null
     await this.ready
     const report = await this.#expect({ kind: 'open', role, plan }, 'opened')
     return report.kind === 'opened' ? report.port : 0
@@ -178,6 +186,8 @@ export class DrillProcess {
       // one that is stopped while it starts says nothing more until it is continued
       if (report.action === 'stop') this.#waiting?.stopped()
     } else if (report.kind === 'refused') this.#refused.push(report.where)
+    else if (report.kind === 'refused_at_startup') this.#refusedAtStartup.add(report.where)
+    else if (report.kind === 'outside_write') this.outsideWrite ??= report.detail
     else if (report.kind === 'retried') this.lastError = report.error
     else if (report.kind === 'wake') this.#wake(report.role)
     else this.#waiting?.take(report)
@@ -235,6 +245,8 @@ export class DrillProcess {
  * process plays the same role case after case, with whatever the app remembers in it, until it is told to forget.
  */
 export class ChildPool {
+  /** Where the app's imports and `prepare` tried to connect to. */
+  readonly refusedAtStartup: Set<string> = new Set()
   readonly #program: ChildProgram
   #idle: DrillProcess[] = []
   readonly #all = new Set<DrillProcess>()
@@ -289,7 +301,11 @@ export class ChildPool {
   }
 
   #start(): DrillProcess {
-    const child = new DrillProcess(this.#program, (role) => this.#open.get(role)?.wake())
+    const child = new DrillProcess(
+      this.#program,
+      (role) => this.#open.get(role)?.wake(),
+      this.refusedAtStartup,
+    )
     this.#all.add(child)
     return child
   }

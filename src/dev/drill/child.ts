@@ -10,6 +10,8 @@ import { money } from '../../core/money.ts'
 import { drilledOptions } from './drilled-options.ts'
 import { drillConfigOf, type DrillConfig } from './drill-config.ts'
 import type { AppActs, ChildOrder, ChildReport, DrillRole, DrillWorld } from './messages.ts'
+import { asStartup } from './own-connections.ts'
+import { userFunctionsOf } from '../../runtime/user-functions.ts'
 import { withHistories } from './played-history.ts'
 import { checkInMemory } from './pure/check-in-memory.ts'
 import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
@@ -110,6 +112,7 @@ class DrillChild {
     const product = createHookledger(drilledOptions(options, config, this.#drill, this.#world))
     this.#product = product
     await this.#requireScratch(product)
+    if (role !== 'receive') await asStartup(() => userFunctionsOf(partsOf(product)).prepared())
     switch (role) {
       case 'receive':
         return this.#receive(product)

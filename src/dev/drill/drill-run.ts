@@ -130,7 +130,10 @@ export class DrillRun {
     // The case ran in a worker that remembered the reference run.
     if (this.#pool.forgets !== forgets) return this.#play({ played, drillCase })
     const differing = await this.#references.compare(played, drillCase, result.end)
-    return { ...result, violations: [...result.violations, ...differing] }
+    const further = differing.filter(
+      ({ fault }) => !result.violations.some((each) => each.fault === fault),
+    )
+    return { ...result, violations: [...result.violations, ...further] }
   }
 
   /** For each fault the smallest schedule that still shows it. */

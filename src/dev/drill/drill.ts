@@ -182,7 +182,12 @@ async function withWorld(
       scratch === null || proxy === null
         ? null
         : { config: options.config, world, scratch, proxy, provider, destination, pool }
-    return await work(new DrillRun(options, pool, shared))
+    const report = await work(new DrillRun(options, pool, shared))
+    const blocked = [...pool.refusedAtStartup].map(
+      (where) =>
+        `whatever is sent to ${where}, because an import or prepare connects there, which the drill blocks`,
+    )
+    return { ...report, not_covered: [...report.not_covered, ...blocked] }
   } finally {
     for (const close of closing.reverse()) await close().catch(() => {})
   }

@@ -33,7 +33,14 @@ export interface AppActs {
 /** A call of `hookledger.billing`. */
 export interface AppCall {
   readonly method:
-    'refund' | 'cancel' | 'change' | 'reserve' | 'settle' | 'balance' | 'grantCredits' | 'report'
+    | 'refund'
+    | 'cancel'
+    | 'change'
+    | 'reserve'
+    | 'settle'
+    | 'balance'
+    | 'grantCredits'
+    | 'report'
   readonly args: readonly unknown[]
 }
 
@@ -109,7 +116,9 @@ export type ChildReport =
   | { readonly kind: 'failed'; readonly code: string; readonly message: string }
   | { readonly kind: 'fault'; readonly step: string; readonly action: FaultAction }
   /** Something wanted to connect to what is not the drill's. */
-  | { readonly kind: 'refused'; readonly where: string }
+  | { readonly kind: 'refused' | 'refused_at_startup'; readonly where: string }
+  /** A handler or hook wrote on a connection of its own. */
+  | { readonly kind: 'outside_write'; readonly detail: string }
   /** An event failed, and will be retried. */
   | { readonly kind: 'retried'; readonly error: string }
   /** Another role has something to do. */

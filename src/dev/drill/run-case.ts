@@ -169,6 +169,7 @@ class CaseRun {
       await this.#processes.stop()
       this.#armed?.disarm()
     }
+    this.#violations.unshift(...this.#processes.outsideWrites())
     this.#violations.push(...this.#processes.blockedConnections())
     return {
       name: nameOf(this.#case),

@@ -1,5 +1,13 @@
 /** A shop on a provider without a simulator. `SHOP` selects how it is built, and `SHOP_FAULT` what is wrong with it. */
-import { createHookledger, customRecords, handle, http, type TransactionClient } from 'hookledger'
+import { connect } from 'node:net'
+import {
+  createHookledger,
+  customRecords,
+  handle,
+  http,
+  joinable,
+  type TransactionClient,
+} from 'hookledger'
 import { perAccount, razorpay } from 'hookledger/providers'
 import pg from 'pg'
 
@@ -11,9 +19,20 @@ const unreachable = (): never => {
   throw new Error("the drill called the provider's API")
 }
 
+const pool = new pg.Pool({ connectionString }).on('error', () => {})
+const { QUEUE_PORT, HOOKLEDGER_DRILL } = process.env
+
+/** Like the client of a job queue, it never stops trying. */
+function connectToQueue(): void {
+  connect(Number(QUEUE_PORT), '127.0.0.1').on('error', () => setTimeout(connectToQueue, 15))
+}
+if (QUEUE_PORT && HOOKLEDGER_DRILL) connectToQueue()
+
 async function addStock(db: TransactionClient, count: number): Promise<void> {
   const text = 'update stock set count = count + $1'
   if (fault === 'hangs') return new Promise(() => {})
+  if (fault === 'own pool') return void (await pool.query('update stock set count = 5'))
+  if (QUEUE_PORT) return void (await joinable(pool).query(text, [count]))
   if (fault !== 'own connection') return void (await db.query(text, [count]))
   const own = new pg.Client({ connectionString })
   await own.connect()
@@ -39,6 +58,7 @@ const api =
       }
 
 export const hookledger = createHookledger({
+  ...(QUEUE_PORT && { prepare: connectToQueue }),
   // The secret is unset, as in a CI job.
   sources: {
     razorpay: isPlatform

@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
 import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
 import { runDrillCommand } from './spawned-drill.ts'
 
@@ -38,14 +40,37 @@ test("a platform's orders are paid by the row's merchant, and not by a copied ta
   )
 })
 
-test("a handler's lost event is recovered from custom records, and its own connection is caught", async () => {
-  const expected = {
-    'reconcile/lost/handlers-razorpay/payment-captured/0': '',
-    'kill/W6.throw/handlers-razorpay/payment-captured/0': 'apply_outside_transaction',
-  }
-  const report = await drill('handlers', 'own connection', '--case', Object.keys(expected).join())
-  expect(resultsOf(report)).toEqual(expected)
+test('a joinable pool survives a kill and a lost event, and connections at startup are no fault', async () => {
+  const queue = createServer().listen(0, '127.0.0.1')
+  onTestFinished(() => void queue.close())
+  await once(queue, 'listening')
+  const QUEUE_PORT = `${queue.address().port}`
+  const cases = ['reconcile/lost', 'kill/W6.kill'].map(
+    (each) => `${each}/handlers-razorpay/payment-captured/0`,
+  )
+  const args = ['--config', 'test/dev/drill/own-table.config.ts', '--json', '--case', cases.join()]
+  const report = JSON.parse((await runDrillCommand(args, { SHOP: 'handlers', QUEUE_PORT })).stdout)
+  expect([report.faults, report.no_go]).toEqual([[], null])
+  expect(report.not_covered.at(-1)).toContain(`127.0.0.1:${QUEUE_PORT}, because an import`)
 })
+
+// The write through the pool leaves the same rows however often it runs.
+test.each(['own connection', 'own pool'])(
+  'a handler that writes through its %s is named',
+  async (fault) => {
+    const report = await drill(
+      'handlers',
+      fault,
+      '--case',
+      'kill/W6.throw/handlers-razorpay/payment-captured/0',
+    )
+    const detail = expect.stringMatching(/handler of payment.captured ran "update stock".*joinable/)
+    expect(report).toMatchObject({
+      go: false,
+      faults: [{ fault: 'apply_outside_transaction', detail, cases: 1 }],
+    })
+  },
+)
 
 test('a handler that cannot use an empty event is no pass, and the report asks for a sample', async () => {
   const { go, faults, cases } = await drill('handlers without samples', '')

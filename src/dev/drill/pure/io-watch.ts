@@ -5,6 +5,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { watchOutgoingSockets } from '../../testing/outgoing-sockets.ts'
+import { isStartup } from '../own-connections.ts'
 
 /** What Node tells of before it happens. */
 const channels = [
@@ -20,18 +21,19 @@ const afterMs = 20
 export async function watchIo(run: () => void): Promise<ReadonlySet<string>> {
   const seen = new Set<string>()
   const listeners = channels.map(([name, what]) => {
-    const listener = (): void => void seen.add(what)
+    const listener = (): void => void (isStartup() || seen.add(what))
     subscribe(name, listener)
     return () => unsubscribe(name, listener)
   })
   // whatever connects, drivers of databases too; it reaches nobody
   const unwatch = watchOutgoingSockets((socket) => {
+    if (isStartup()) return
     seen.add('a connection')
     socket.destroy()
   })
   const { fetch } = globalThis
   globalThis.fetch = () => {
-    seen.add('fetch()')
+    if (!isStartup()) seen.add('fetch()')
     return Promise.resolve(new Response('{}', { headers: { 'content-type': 'application/json' } }))
   }
   try {
