@@ -13,6 +13,7 @@ import { benchHotSubject } from './hot-subject/hot-subject.ts'
 import { benchImportRows } from './import-rows.ts'
 import { benchLatency } from './latency.ts'
 import { benchLockedAccount } from './locked-account.ts'
+import { benchPrisma } from './prisma.ts'
 import { benchProcess } from './process.ts'
 import { benchQuietDay } from './quiet-day/quiet-day.ts'
 import { benchReconcile } from './reconcile.ts'
@@ -37,6 +38,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   accept: benchAccept,
   sources: benchSources,
   process: benchProcess,
+  prisma: benchPrisma,
   latency: benchLatency,
   'slow-handler': benchSlowHandler,
   backlog: benchBacklog,
@@ -61,6 +63,7 @@ const smaller: Readonly<
   Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds', string>>>
 > = {
   'end-to-end': { events: '1000', rounds: '5' },
+  prisma: { events: '300', rounds: '5' },
   suspects: { events: '1000' },
   workers: { events: '3000' },
   'renewal-day': { events: '2000', rounds: '1' },

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { drizzle } from 'drizzle-orm/node-postgres'
 import { createHookledger, stripe } from 'hookledger'
+import { db } from '@/lib/db'
 import * as plans from '@/lib/plans'
 import { notices } from '@/lib/schema'
 
@@ -48,12 +48,11 @@ export const hookledger = createHookledger({
     },
     // A notice commits together with its cause, so it appears exactly once.
     inTransaction: {
-      trialEnding: ({ db, subject }) =>
-        drizzle({ client: db }).insert(notices).values({ subject, text: 'Your trial ends soon.' }),
-      pastDue: ({ db, subject }) =>
-        drizzle({ client: db }).insert(notices).values({ subject, text: 'A payment failed.' }),
-      refunded: ({ db, subject }) =>
-        drizzle({ client: db }).insert(notices).values({ subject, text: 'We issued a refund.' }),
+      trialEnding: ({ subject }) =>
+        db.insert(notices).values({ subject, text: 'Your trial ends soon.' }),
+      pastDue: ({ subject }) => db.insert(notices).values({ subject, text: 'A payment failed.' }),
+      refunded: ({ subject }) =>
+        db.insert(notices).values({ subject, text: 'We issued a refund.' }),
     },
   },
 })
@@ -69,6 +68,6 @@ export const simulatedPrices = {
   credit_pack: { amount: 900 },
 }
 
-export async function setup(db: { query(text: string): Promise<unknown> }) {
-  await db.query(readFileSync('schema.sql', 'utf8'))
+export async function setup(client: { query(text: string): Promise<unknown> }) {
+  await client.query(readFileSync('schema.sql', 'utf8'))
 }

@@ -92,6 +92,6 @@ it('asks for the build if it is given the source', async () => {
 
 it('is what the guide prints', () => {
   const printed = blocks(page('docs/guides/nestjs.md')).filter(({ file }) => file)
-  expect(printed).toHaveLength(3)
+  expect(printed).toHaveLength(4)
   for (const { file, text } of printed) expect(project.read(file)).toContain(text)
 })

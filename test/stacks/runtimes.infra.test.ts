@@ -66,7 +66,7 @@ const offline = {
   CLOUDFLARE_CF_FETCH_ENABLED: 'false',
 }
 
-async function openShop(runtime: keyof typeof commands) {
+async function openShop(runtime: keyof typeof commands, more = {}) {
   const database = await createHookledgerDatabase()
   onTestFinished(() => database.drop())
   const double = createStripeDouble({ signingSecret: secret })
@@ -81,6 +81,7 @@ async function openShop(runtime: keyof typeof commands) {
     STRIPE_API_BASE: stripe.url,
     STRIPE_WEBHOOK_SECRET: secret,
     EMAIL_URL: mail.url,
+    ...more,
   }
   const [command, ...args] = await commands[runtime](variables)
   const { dir } = project
@@ -148,6 +149,8 @@ async function expectMerchantsApart({ url, database }: Shop) {
   await expect
     .poll(async () => (await pool.query(counts)).rows, patience)
     .toEqual([{ customers: 1 }, { customers: 0 }])
+  const states = `select state from hookledger.webhook_inbox where event_id = 'evt_1'`
+  expect((await pool.query(states)).rows).toEqual([{ state: 'processed' }])
 }
 
 async function expectActionAndCalls(shop: Shop, runBackgroundWork: () => Promise<unknown>) {
@@ -205,6 +208,10 @@ describe.each(['Bun', 'Deno'] as const)('on %s', (runtime) => {
     expect(calls).toBe(0)
     expect(await call(host, { allow: [host], ca })).toMatchObject({ kind: 'sent' })
   })
+})
+
+it("runs a handler on Workers with the app's pool as its database", async () => {
+  await expectMerchantsApart(await openShop('Workers', { SHARES_POOL: '1' }))
 })
 
 it('does the same on Workers, refuses a host that is not listed, and keeps no connection', async () => {

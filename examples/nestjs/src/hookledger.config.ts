@@ -2,15 +2,12 @@
 import type { INestApplicationContext } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { createHookledger, hold, stripe, type TransactionClient } from 'hookledger'
-import { typeorm } from 'hookledger/typeorm'
-import { DataSource } from 'typeorm'
 import { OrdersService, ShopModule } from './shop.js'
 
 const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env
 
 let app: INestApplicationContext
 export const useApp = (running: INestApplicationContext) => (app = running)
-const managerOn = (db: TransactionClient) => typeorm(db, app.get(DataSource))
 
 export const hookledger = createHookledger({
   environment: 'auto',
@@ -26,15 +23,14 @@ export const hookledger = createHookledger({
     rows: `select id, total, 'EUR' as currency,
              case status when 'pending' then 'open' when 'paid' then 'paid' else 'closed' end as state
            from public.orders`,
-    async fulfill({ db, order }) {
-      if (!(await app.get(OrdersService).fulfill(managerOn(db), order.id))) throw hold('sold out')
+    async fulfill({ order }) {
+      if (!(await app.get(OrdersService).fulfill(order.id))) throw hold('sold out')
     },
-    async changed({ db, order: { id, state, fulfilled }, restoring }) {
+    async changed({ order: { id, state, fulfilled }, restoring }) {
       const orders = app.get(OrdersService)
       if (fulfilled && (state === 'refunded' || state === 'lost'))
-        await orders.setStatus(managerOn(db), id, 'refunded')
-      else if (restoring)
-        await orders.setStatus(managerOn(db), id, state === 'paid' ? 'paid' : 'pending')
+        await orders.setStatus(id, 'refunded')
+      else if (restoring) await orders.setStatus(id, state === 'paid' ? 'paid' : 'pending')
     },
   },
 })

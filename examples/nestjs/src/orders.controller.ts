@@ -28,7 +28,7 @@ export class OrdersController {
     const product = await this.manager.findOneBy(Product, { sku })
     if (product === null) throw new NotFoundException()
     // The row commits before the payment exists.
-    const { id, total } = await this.orders.place(this.manager, product)
+    const { id, total } = await this.orders.place(product)
     const price_data = { currency: 'eur', unit_amount: total, product_data: { name: sku } }
     const { url } = await stripe.checkout.sessions.create({
       mode: 'payment',

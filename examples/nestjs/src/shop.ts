@@ -1,13 +1,15 @@
-/** The shop's own entities and services, which know nothing of Hookledger. */
+/** The shop's own entities and services, of which only the data source knows of Hookledger. */
 import { Injectable, Module } from '@nestjs/common'
-import { TypeOrmModule } from '@nestjs/typeorm'
+import { InjectRepository, TypeOrmModule } from '@nestjs/typeorm'
+import { joinable } from 'hookledger'
 import {
   Column,
+  DataSource,
   Entity,
   MoreThan,
   PrimaryColumn,
   PrimaryGeneratedColumn,
-  type EntityManager,
+  type Repository,
 } from 'typeorm'
 
 @Entity('products')
@@ -27,32 +29,36 @@ export class Order {
 
 @Injectable()
 export class StockService {
+  constructor(@InjectRepository(Product) private readonly products: Repository<Product>) {}
+
   /** Takes one unit, and returns false if none is left. */
-  async take(manager: EntityManager, sku: string): Promise<boolean> {
-    const { affected } = await manager.decrement(Product, { sku, units: MoreThan(0) }, 'units', 1)
+  async take(sku: string): Promise<boolean> {
+    const { affected } = await this.products.decrement({ sku, units: MoreThan(0) }, 'units', 1)
     return affected === 1
   }
 }
 
-/** Each method writes through the manager that it is given, so that the caller owns the transaction. */
 @Injectable()
 export class OrdersService {
-  constructor(private readonly stock: StockService) {}
+  constructor(
+    @InjectRepository(Order) private readonly orders: Repository<Order>,
+    private readonly stock: StockService,
+  ) {}
 
-  place(manager: EntityManager, { sku, price }: Product): Promise<Order> {
-    return manager.save(manager.create(Order, { sku, total: price, status: 'pending' }))
+  place({ sku, price }: Product): Promise<Order> {
+    return this.orders.save(this.orders.create({ sku, total: price, status: 'pending' }))
   }
 
   /** Returns false if the product is sold out. */
-  async fulfill(manager: EntityManager, id: string): Promise<boolean> {
-    const { sku } = await manager.findOneByOrFail(Order, { id })
-    if (!(await this.stock.take(manager, sku))) return false
-    await this.setStatus(manager, id, 'paid')
+  async fulfill(id: string): Promise<boolean> {
+    const { sku } = await this.orders.findOneByOrFail({ id })
+    if (!(await this.stock.take(sku))) return false
+    await this.setStatus(id, 'paid')
     return true
   }
 
-  async setStatus(manager: EntityManager, id: string, status: Order['status']): Promise<void> {
-    await manager.update(Order, id, { status })
+  async setStatus(id: string, status: Order['status']): Promise<void> {
+    await this.orders.update(id, { status })
   }
 }
 
@@ -66,7 +72,9 @@ export class OrdersService {
         entities: [Product, Order],
         installExtensions: false,
       }),
+      dataSourceFactory: async (options) => joinable(new DataSource(options!)),
     }),
+    TypeOrmModule.forFeature([Product, Order]),
   ],
   providers: [OrdersService, StockService],
   exports: [OrdersService],

@@ -1,4 +1,5 @@
 import { drizzle } from 'drizzle-orm/node-postgres'
+import { joinable } from 'hookledger'
 import pg from 'pg'
 
 // Kept on globalThis so that a hot reload reuses the pool.
@@ -8,4 +9,5 @@ shared.pool ??= new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 3
   console.error,
 )
 
-export const db = drizzle({ client: shared.pool })
+// Inside a hook, a joinable pool uses the event's transaction.
+export const db = drizzle({ client: joinable(shared.pool) })
