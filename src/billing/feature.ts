@@ -12,6 +12,7 @@ import { checkSubjects } from './checks/subjects.ts'
 import { compareUsage } from './checks/usage/compare-usage.ts'
 import { checkUnsentUsage } from './checks/usage/unsent.ts'
 import { billingJobs } from './jobs/jobs.ts'
+import { recoverMeters } from './jobs/open-meters.ts'
 import { createCutoverFilter } from './recovery/cutover.ts'
 import { examineLateSales } from './recovery/late-sales.ts'
 import { checkListedSubscriptions } from './recovery/listed-subscriptions.ts'
@@ -44,6 +45,7 @@ export function billingFeature(parts: AttemptParts & { readonly isDev: boolean }
         billing &&
         run.steps.attempt('fetching sales', async () => {
           const { sourceId } = await accountSource(setup.db, run.source, run.source.account)
+          await recoverMeters(setup.db, config, sourceId, recovered)
           await examineLateSales(setup, run, sourceId, recovered)
           await releaseRefunded(setup, run, sourceId)
         }),

@@ -1,8 +1,9 @@
 /** After a deploy that adds a meter or brings one back, fetches the subscriptions that have its price. */
 import type { ResolvedConfig } from '../../config/options.ts'
 import { priority } from '../../core/priority.ts'
-import { injectEvents } from '../../inbox/inject.ts'
+import { injectEvents, type InjectedEvent } from '../../inbox/inject.ts'
 import type { Database } from '../../postgres/executor.ts'
+import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { Job } from '../../runtime/jobs.ts'
 import { workflowName } from '../rules/routing.ts'
 import { newestMemoFirst } from '../rules/subscription/memo.ts'
@@ -15,33 +16,57 @@ import { meteredIds, unopenedSql } from '../rules/usage/unopened.ts'
 export function openMetersJob(db: Database, config: ResolvedConfig): Job | undefined {
   const ids = config.billing === null ? undefined : meteredIds(config.billing.catalogue)
   if (ids === undefined) return undefined
-  const recent = `from ${db.schema}workflow_versions where workflow like 'billing-%-sale'
-    and greatest(seen_at, last_registered_at) > now() - interval '25 hours'`
   let searchedFor: string | null = null
   return {
     name: 'meters',
     phase: 'periodic',
-    condition: `(select count(distinct version) > 1 ${recent})`,
+    condition: `(select count(distinct version) > 1 ${recentSql(db.schema)})`,
     async turn() {
-      const [other] = await db.query<{ at: string | null }>({
-        text: `select max(greatest(seen_at, last_registered_at))::text as at ${recent}
-          and not coalesce(meters, '[]') @> (select jsonb_agg(m - 'product') from jsonb_array_elements($1::text::jsonb) m)`,
-        values: [ids],
-      })
-      if (other === undefined || other.at === null || other.at === searchedFor) return false
-      const queued = await queueFetches(db, config, ids)
-      searchedFor = other.at
-      return queued > 0
+      const at = await lastRunWithout(db, ids)
+      if (at === null || at === searchedFor) return false
+      const events = await fetchEvents(db, config, ids)
+      const queued = await injectEvents(db, db.schema, events, 'reconciliation', priority.change)
+      searchedFor = at
+      return queued.length > 0
     },
   }
 }
 
-/** One for each decision that lacks a meter, however many processes search. Returns how many are new. */
-async function queueFetches(
+/** The same as a step of reconciliation, which can run before any worker has. */
+export async function recoverMeters(
+  db: Database,
+  config: ResolvedConfig,
+  sourceId: number,
+  recovered: RecoveredEvents,
+): Promise<void> {
+  const ids = config.billing === null ? undefined : meteredIds(config.billing.catalogue)
+  if (ids === undefined || (await lastRunWithout(db, ids)) === null) return
+  const events = (await fetchEvents(db, config, ids)).filter((each) => each.sourceId === sourceId)
+  if (events.length > 0)
+    recovered.announce(await db.transaction((tx) => recovered.insert(tx, events)))
+}
+
+function recentSql(s: string): string {
+  return `from ${s}workflow_versions where workflow like 'billing-%-sale'
+    and greatest(seen_at, last_registered_at) > now() - interval '25 hours'`
+}
+
+/** When a recent catalogue without these meters last ran. */
+async function lastRunWithout(db: Database, ids: string): Promise<string | null> {
+  const [other] = await db.query<{ at: string | null }>({
+    text: `select max(greatest(seen_at, last_registered_at))::text as at ${recentSql(db.schema)}
+      and not coalesce(meters, '[]') @> (select jsonb_agg(m - 'product') from jsonb_array_elements($1::text::jsonb) m)`,
+    values: [ids],
+  })
+  return other?.at ?? null
+}
+
+/** One for each decision that lacks a meter, with the same id however many processes search. */
+async function fetchEvents(
   db: Database,
   { sources }: ResolvedConfig,
   ids: string,
-): Promise<number> {
+): Promise<InjectedEvent[]> {
   const s = db.schema
   const hints = new Map(
     [...sources.values()].flatMap(({ source: { provider, billing: adapter } }) =>
@@ -60,12 +85,11 @@ async function queueFetches(
       values: [ids, [...hints.keys()]],
     },
   )
-  const events = rows.flatMap(({ id, workflow, sourceId, decision }) => {
+  return rows.flatMap(({ id, workflow, sourceId, decision }) => {
     const made = hints.get(workflow)?.hint?.(id)
     if (made === undefined) return []
     const eventId = `object:subscription:meters-after:${decision}`
     const body = { ...made.body, id: eventId }
     return { sourceId, event: { ...made, eventId, body, occurredAt: null, apiVersion: null } }
   })
-  return (await injectEvents(db, s, events, 'reconciliation', priority.change)).length
 }

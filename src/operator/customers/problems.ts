@@ -124,7 +124,7 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   usage_late: { cause: '{units} {meter} were not sent in time for the invoice.', fix: null },
   usage_withheld: {
     cause:
-      '{units} {meter} were not billed, because two subscriptions have this meter, the customer is not linked, or the subscription was recorded without the meter.',
+      '{units} {meter} were not billed, because two subscriptions have this meter, the customer is not linked, or the subscription was sold or recorded without the meter.',
     fix: null,
   },
   mirror_differs: {

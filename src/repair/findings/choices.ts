@@ -105,7 +105,7 @@ const elsewhere: Readonly<Record<string, string>> = {
   usage_late:
     'it closes if the invoice has the units; otherwise invoice them, then: hookledger findings dismiss',
   usage_withheld:
-    'cancel the second subscription, link the customer or run billing sync, invoice the units, then: hookledger findings dismiss',
+    'cancel the second subscription, link the customer, add the metered price or run billing sync, invoice the units, then: hookledger findings dismiss',
   beyond_reach: "compare manually with the provider's reports, then: hookledger findings dismiss",
 }
 

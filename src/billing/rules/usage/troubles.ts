@@ -2,7 +2,7 @@
 import type { Catalogue } from '../catalogue.ts'
 import type { Queryable } from '../credits/call.ts'
 import { mergedSubjectsSql } from '../overview.ts'
-import { meteredIds, unopenedSql } from './unopened.ts'
+import { meteredIds, planMeters, unopenedSql, unsoldSql } from './unopened.ts'
 
 /** Units of one period. */
 export interface UsageTrouble {
@@ -40,7 +40,7 @@ export function withheldUsage(s: string, q: Queryable): Promise<UsageTrouble[]> 
   })
 }
 
-/** Units that counted as free while the subject had a metered subscription that was recorded without its meter. */
+/** Units that counted as free while the subject had a metered subscription that was sold or recorded without its meter. */
 export async function unmeteredUsage(
   s: string,
   q: Queryable,
@@ -57,12 +57,12 @@ export async function unmeteredUsage(
           from ${s}ledger_decisions where order_id = o.order_id and (evidence ? 'memo' or to_state = 'ended')) d
         where o.subject = any (${mergedSubjectsSql(s, 'a.subject')}) and o.workflow like 'billing-%-subscription'
           and d.state in ('active', 'past_due') and d.until > p.starts_at
-          and exists (select from (${unopenedSql(s)}) u where u.meter = p.meter and (u.is_sure
-            or exists (select from ${s}usage_periods x where x.order_id = o.order_id and x.meter = p.meter))) offset 0) gap
+          and (${unsoldSql(s)} or exists (select from (${unopenedSql(s)}) u where u.meter = p.meter and (u.is_sure
+            or exists (select from ${s}usage_periods x where x.order_id = o.order_id and x.meter = p.meter)))) offset 0) gap
       cross join lateral (select amount from ${s}usage_records where account_id = p.account_id and meter = p.meter
         and period_id = p.period_id and recorded_at >= gap.since and recorded_at < gap.until offset 0) r
       where p.order_id is null and p.ends_at > ${s}billing_time() - interval '7 days' group by p.period_id order by p.period_id`,
-    values: [ids],
+    values: [ids, planMeters(catalogue)],
   })
 }
 

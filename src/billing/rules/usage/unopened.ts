@@ -25,3 +25,27 @@ export function unopenedSql(s: string): string {
         and v.meters @> jsonb_build_array(jsonb_build_object('id', m.id, 'meter', m.meter)))
     group by m.meter`
 }
+
+/** The value of `$2` in {@link unsoldSql}: each plan with the meters that it is sold with. */
+export function planMeters({ products }: Catalogue): string {
+  return JSON.stringify(
+    [...products.values()].flatMap(({ name: product, with: others = [] }) =>
+      others.map((other) => ({ product, meter: products.get(other)?.meter })),
+    ),
+  )
+}
+
+/**
+ * SQL for whether the order `o` lacks its plan's metered price for `p.meter`, because it was sold while a
+ * deploy had dropped that meter. A subscriber from before the meter first existed rightly has none.
+ */
+export function unsoldSql(s: string): string {
+  const meter = `jsonb_build_array(jsonb_build_object('meter', p.meter))`
+  return `exists (select from jsonb_array_elements(d.memo -> 'items') i
+      where $2::text::jsonb @> jsonb_build_array(jsonb_build_object('product', i -> 'product', 'meter', p.meter)))
+    and not coalesce(d.memo #> '{metered,items}', '[]') @> ${meter}
+    and (select bool_or(v.first_registered_at < coalesce((d.memo ->> 'createdAt')::timestamptz, o.opened_at))
+        and not bool_or(v.version = (select workflow_version from ${s}ledger_decisions
+          where order_id = o.order_id and evidence ? 'memo' order by decision_id limit 1))
+      from ${s}workflow_versions v where v.meters @> ${meter})`
+}
