@@ -57,6 +57,34 @@ export function accessMismatches(terms: Terms, of: Subscription, nowMs: number):
   return [
     ...(unpaid ? [{ kind: 'access_unpaid', key, ...unpaid } as const] : []),
     ...(missing ? [{ kind: 'access_missing', key, ...missing } as const] : []),
+    ...longPause(facts),
+  ]
+}
+
+/** Sellers pause collection to give a month or two away. A longer pause may have been forgotten. */
+const longPausePeriods = 3
+
+/** The key and the figures stay the same as the pause goes on, so that one dismissal lasts. */
+function longPause({ of, bills, held }: Facts): Mismatch[] {
+  if (of.state !== 'active' || of.memo.pause === undefined || held.length === 0) return []
+  const endOf = ({ lines }: Bill): number =>
+    Math.max(...lines.filter(buysTime).map(({ period }) => Date.parse(period?.end ?? '') || 0))
+  const periods = bills
+    .filter((bill) => bill.reason === 'period' && endOf(bill) > 0)
+    .sort((a, b) => endOf(a) - endOf(b))
+  const free = periods.slice(
+    periods.findLastIndex(({ status }) => status === 'paid' || status === 'failed') + 1,
+  )
+  if (free[0] === undefined || free.length < longPausePeriods) return []
+  return [
+    {
+      kind: 'access_unpaid',
+      severity: 'low',
+      key: `pause:${free[0].id}`,
+      has: describe(held),
+      paidFor: `nothing since ${free[0].createdAt}: collection is paused, and billing.pausedBy lets access continue`,
+      fix: `resume collection at the provider, add '${of.memo.pause}' to billing.pausedBy so that such a pause ends access, or dismiss this finding if the access is a gift`,
+    },
   ]
 }
 

@@ -74,6 +74,7 @@ export interface Bill {
   readonly status: 'paid' | 'pending' | 'failed' | 'waived'
   readonly createdAt: string
   readonly dueAt?: string
+  readonly reason?: string
   readonly lines: readonly Line[]
   readonly isReturned?: boolean
   readonly isEstimate?: boolean
