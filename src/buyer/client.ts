@@ -25,7 +25,7 @@ export type Sent<T> = T extends readonly (infer Item)[]
 /** What a page renders. A part is undefined until it has loaded. */
 export interface BillingSnapshot {
   /** Null for a visitor. */
-  readonly account?: (Account & { readonly canManage: boolean }) | null | undefined
+  readonly account?: PageAccount | null | undefined
   /** At list prices, which a subscriber may not pay. Show `shelf` instead. */
   readonly offers?: Sent<OfferList> | undefined
   /** The offers as this buyer would pay for them. While that is unknown, they have no amounts and `isPriced` is false. */
@@ -33,7 +33,7 @@ export interface BillingSnapshot {
   /** Only for a manager, and for a listener that needs it. */
   readonly statement?: Sent<PageStatement> | undefined
   /** All pages that were loaded, and the latest one-time purchases. */
-  readonly invoices?: Sent<InvoicePage & Partial<Pick<BillingOverview, 'purchases'>>> | undefined
+  readonly invoices?: Sent<InvoicePage & { readonly purchases?: readonly Purchase[] }> | undefined
   readonly upcoming?: Sent<UpcomingInvoice> | null | undefined
   /** Set once the buyer has returned from a checkout. */
   readonly checkout?: 'pending' | 'confirmed' | undefined
@@ -41,6 +41,12 @@ export interface BillingSnapshot {
   readonly errors: { readonly [Name in Part]?: string | undefined }
 }
 
+type PageAccount = Account & {
+  readonly canManage: boolean
+  /** For a manager: by offer, the quantities that the server decides. */
+  readonly quantities?: Readonly<Record<string, number>>
+}
+type Purchase = BillingOverview['purchases'][number] & { readonly returned?: number }
 type Part = 'account' | 'offers' | 'statement' | 'invoices' | 'upcoming'
 type Needs = { readonly [Name in 'statement' | 'invoices']?: boolean }
 type Link = { readonly url: string }

@@ -5,12 +5,16 @@ import type { ResumeRequest } from '../billing/calls/actions.ts'
 import type { PlanChange } from '../billing/calls/commands/change-request.ts'
 import { findSubscription } from '../billing/calls/commands/subscription-commands.ts'
 import { ownPrices, type OwnPrices } from '../billing/calls/reads/own-prices.ts'
+import { billingOf } from '../billing/calls/sellers.ts'
+import { runningStates, subscriptionsOf } from '../billing/rules/overview.ts'
 import type { Account } from '../billing/rules/account/account.ts'
 import { invalid } from '../config/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { partsOf, type Hookledger } from '../hookledger.ts'
 import { badInput, choose, lowers, type Chosen, type Plan } from './choices.ts'
-import type { Buyer, BuyerOptions, ChangeChoice, Choice } from './options.ts'
+import { familyOf } from './families.ts'
+import type { ListedOffer, OfferList } from './offers.ts'
+import type { Buyer, BuyerOptions, ChangeChoice, Choice, Offer } from './options.ts'
 import type { Shelf, Shelves } from './shelves.ts'
 
 /** One request of a signed-in buyer. */
@@ -60,6 +64,39 @@ export async function pricesOf({ hookledger, buyer }: Visit, { order }: Plan): P
   return ownPrices(parts, found)
 }
 
+/** Undefined unless the offer's quantity is a function. */
+export async function decidedQuantity(
+  offer: Offer | undefined,
+  buyer: Buyer,
+): Promise<number | undefined> {
+  if (typeof offer?.quantity !== 'function') return undefined
+  const decided = await offer.quantity(buyer)
+  if (Number.isSafeInteger(decided) && decided > 0) return decided
+  throw invalid(`the quantity of the offer "${offer.product}" must return a positive integer`)
+}
+
+/** Returns a function that says how a product stands beside the plan, or undefined if it can replace the plan. */
+export async function besidePlan(
+  { hookledger, buyer }: Visit,
+  list: OfferList,
+  plan: Plan,
+): Promise<(product: string) => ListedOffer['beside']> {
+  const parts = partsOf(hookledger)
+  const { catalogue } = billingOf(parts.config)
+  const db = parts.database()
+  const held = (await subscriptionsOf(db.schema, db, buyer.subject, catalogue))
+    .filter(({ state }) => runningStates.includes(state))
+    .flatMap(({ items }) => items.map(({ product }) => product))
+  const family = (product: string): string => familyOf(catalogue, list, product)
+  return (product) => {
+    // A plan that has left the catalogue has no known group, so nothing is sold beside it.
+    if (!catalogue.products.has(plan.product) || family(product) === family(plan.product))
+      return undefined
+    if (held.includes(product)) return 'held'
+    return held.map(family).includes(family(product)) ? 'alternative' : 'available'
+  }
+}
+
 /** Checks a choice against the offers and the app's own rule. */
 export async function chosenBy(
   { options, buyer }: Visit,
@@ -68,11 +105,9 @@ export async function chosenBy(
   plan?: Plan,
 ): Promise<Chosen & { readonly choice: Choice }> {
   const { product } = given
-  const rule = options.offers.find((each) => each.product === product)?.quantity
-  const decided = typeof rule === 'function' ? await rule(buyer) : 1
-  if (!Number.isSafeInteger(decided) || decided < 1)
-    throw invalid(`the quantity of the offer "${product}" must return a positive integer`)
-  const chosen = choose(shelf, given, plan, decided)
+  const offer = options.offers.find((each) => each.product === product)
+  const chosen = choose(shelf, given, plan, await decidedQuantity(offer, buyer))
+  if ((given.shownQuantity ?? chosen.quantity) !== chosen.quantity) throw stale()
   const choice = {
     product,
     price: chosen.price.price,
@@ -99,6 +134,11 @@ export async function changeOf(
   const shelf = await visit.shelf(own)
   const chosen = await chosenBy(visit, shelf, given, plan)
   const { offer, price, quantity } = chosen
+  if ((await besidePlan(visit, shelf, plan))(offer.product) !== undefined)
+    throw new HookledgerError(
+      'HKL_BUYER_REFUSED',
+      `"${offer.name}" is sold separately, and cannot replace your plan.`,
+    )
   const isMetered = offer.meter !== null && price.amount === null && quantity === 1
   const waits = plan.state !== 'trialing' && (await isLowered(visit, shelf, plan, chosen))
   return {

@@ -29,7 +29,12 @@ export interface PricedProduct {
 /** An entry of `GET /offers`. */
 export interface ListedOffer
   extends PricedProduct, Pick<CatalogueProduct, 'entitlements' | 'flat' | 'credits'> {
-  /** Null if the server decides. */
+  /**
+   * Only in a subscriber's statement, for an offer that cannot replace the plan. It is `available` as a
+   * further subscription, already `held`, or an `alternative` to a product that is held.
+   */
+  readonly beside?: 'available' | 'held' | 'alternative' | undefined
+  /** Null if the server decides. A manager's account then has it in `quantities`. */
   readonly quantity: { readonly min: number; readonly max: number } | null
   readonly addOns: readonly (PricedProduct & { readonly max: number })[]
   /** The products that come with it, such as metered usage. */

@@ -3,7 +3,7 @@ import type { PricedItem } from '../billing/calls/reads/own-prices.ts'
 import type { Statement } from '../billing/calls/reads/statement.ts'
 import { sellersOf } from '../billing/calls/sellers.ts'
 import { partsOf } from '../hookledger.ts'
-import type { Visit } from './consent.ts'
+import { besidePlan, type Visit } from './consent.ts'
 import { nameIn, type OfferList } from './offers.ts'
 import { shownTo } from './own-offers.ts'
 
@@ -32,6 +32,8 @@ export async function pageStatement(visit: Visit): Promise<PageStatement> {
   // A subscription that was never paid is replaced by a checkout, at list prices.
   const isListed = plan === null || can.checkout
   const { prices, ...list } = await shelf(isListed ? undefined : statement)
+  const beside = isListed ? undefined : await besidePlan(visit, list, plan)
+  const offers = list.offers.map((offer) => ({ ...offer, beside: beside?.(offer.product) }))
   const own = prices.filter((each) => isListed || each.isOwn)
   const seller = sellersOf(partsOf(hookledger).config).find(({ name }) => name === items[0]?.source)
   const hasCodes = seller?.adapter.actions?.promotion !== undefined
@@ -39,7 +41,11 @@ export async function pageStatement(visit: Visit): Promise<PageStatement> {
     ...statement,
     items: items.map((item) => ({ ...item, name: nameIn(own, item.product) })),
     isDiscounted: isDiscounted && !isListed,
-    offers: isListed ? list : currency === null ? null : shownTo(list, prices, currency),
+    offers: isListed
+      ? list
+      : currency === null
+        ? null
+        : shownTo({ ...list, offers }, prices, currency),
     takesPromotionCode: Boolean(options.promotionCodes) && hasCodes && !isDiscounted,
   }
 }

@@ -1,6 +1,7 @@
 /** The routes of a signed-in buyer. Each body is an allow list, and none names a subject, a URL or a timing. */
 import * as z from 'zod'
 import type { Action } from '../billing/calls/action-operations.ts'
+import { withReturns } from '../billing/calls/reads/invoices.ts'
 import { topUpCost } from '../billing/calls/reads/statement.ts'
 import { sellersOf } from '../billing/calls/sellers.ts'
 import { HookledgerError } from '../core/errors.ts'
@@ -10,8 +11,10 @@ import { badInput } from './choices.ts'
 import {
   actorOf,
   agreedAccount,
+  besidePlan,
   changeOf,
   chosenBy,
+  decidedQuantity,
   once,
   planIn,
   pricesOf,
@@ -56,6 +59,7 @@ const choice = {
   product: name,
   price: name.optional(),
   quantity: z.int().min(1, 'must be at least 1: to stop paying, cancel the plan').optional(),
+  shownQuantity: z.int().min(1).optional(),
   addOns: z.record(name, z.int().min(0)).optional(),
 }
 
@@ -71,10 +75,7 @@ const topUpSwitch = agreed.extend({
 /** By method and path. */
 export const routes: Readonly<Record<string, Route | undefined>> = {
   'GET /account': {
-    ...route(nothing, async ({ hookledger, buyer }) => ({
-      ...(await hookledger.billing.account(buyer.subject)),
-      canManage: buyer.canManage === true,
-    })),
+    ...route(nothing, pageAccount),
     admitsMembers: true,
     isLocal: true,
   },
@@ -148,21 +149,40 @@ const mostPurchases = 20
 
 type Agreed = z.infer<typeof agreed>
 
+/** A quantity whose function fails is left out, so that the buyer can still pay or cancel. Choosing it reports the error. */
+async function pageAccount({ hookledger, options, buyer }: Visit): Promise<unknown> {
+  const canManage = buyer.canManage === true
+  const decided = options.offers
+    .filter(({ quantity }) => canManage && typeof quantity === 'function')
+    .map(async (offer) => [offer.product, await decidedQuantity(offer, buyer).catch(() => {})])
+  return {
+    ...(await hookledger.billing.account(buyer.subject)),
+    canManage,
+    ...(decided.length > 0 && { quantities: Object.fromEntries(await Promise.all(decided)) }),
+  }
+}
+
 /** A one-time checkout usually has no invoice, so the first page also lists the latest purchases. */
 async function invoices(
-  { hookledger: { billing }, buyer: { subject } }: Visit,
+  { hookledger, buyer: { subject } }: Visit,
   { cursor }: { readonly cursor?: string | undefined },
 ): Promise<unknown> {
-  const page = await billing.invoices({ subject, cursor })
+  const page = await hookledger.billing.invoices({ subject, cursor })
   if (cursor !== undefined) return page
-  return { ...page, purchases: (await billing.overview(subject)).purchases.slice(0, mostPurchases) }
+  const latest = (await hookledger.billing.overview(subject)).purchases.slice(0, mostPurchases)
+  return {
+    ...page,
+    purchases: await withReturns(partsOf(hookledger), latest, ({ order }) => order),
+  }
 }
 
 async function checkout(visit: Visit, body: Agreed & Choice): Promise<unknown> {
   const { hookledger, options, buyer, page } = visit
   const { can, plan } = await agreedAccount(visit, body)
-  const { offer, price, choice: chosen } = await chosenBy(visit, await visit.shelf(), body)
-  if (price.interval !== null && !can.checkout)
+  const shelf = await visit.shelf()
+  const { offer, price, choice: chosen } = await chosenBy(visit, shelf, body)
+  const beside = plan && (await besidePlan(visit, shelf, plan))(offer.product)
+  if (price.interval !== null && !can.checkout && beside !== 'available')
     throw new HookledgerError(
       'HKL_BILLING_SUBSCRIBED',
       'a buyer with a plan tried to start another',

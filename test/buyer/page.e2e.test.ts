@@ -7,7 +7,7 @@ import { listen } from '../cases/case-stripe.ts'
 import { barriersOf, overhangOf } from '../support/barriers.ts'
 import { launchBrowser } from '../support/browser.ts'
 import { installPacked, pinned, root } from '../support/packed.ts'
-import { useShop } from './shop.ts'
+import { offers, products, useShop } from './shop.ts'
 
 const open = useShop()
 const add = ['node_modules/.bin/hookledger', 'add', 'billing-page']
@@ -28,10 +28,18 @@ beforeAll(async () => {
   await project.run(add)
   const earlier = ['git', '-C', root, 'show', '7705db48:examples/nextjs/app/billing/billing.tsx']
   project.write('earlier.tsx', await project.run(earlier))
+  const git = (...args) => project.run(['git', '-C', root, ...args])
+  const folder = 'd5324275:examples/nextjs/app/billing'
+  for (const file of (await git('ls-tree', '-r', '--name-only', folder)).trim().split('\n'))
+    project.write(
+      `previous/${file}`,
+      file === 'page.tsx' ? '' : await git('show', `${folder}/${file}`),
+    )
   script = await bundle(`import { createRoot } from 'react-dom/client'
     import Page from './app/billing/page'
     import { Billing } from './app/billing/billing'
     import { Billing as Earlier } from './earlier'
+    import { Billing as Previous } from './previous/billing'
     const products = {
       base: { description: 'For side projects.' },
       plus: { description: 'For teams that ship every week.', recommended: true },
@@ -40,6 +48,9 @@ beforeAll(async () => {
     const pages = {
       '?described': <main style={{ maxWidth: '60rem', margin: '0 auto', padding: '1rem' }}><h1>Billing</h1>
         <Billing products={products} labels={{ exports: 'CSV exports' }} /></main>,
+      '?public': <main style={{ maxWidth: '76rem', margin: '0 auto', padding: '1rem' }}><h1>Billing</h1>
+        <Billing labels={{ exports: 'CSV exports' }} products={{ ...products, enterprise: { features: ['Single sign-on'], contactUrl: '/sales' } }} /></main>,
+      '?previous': <main><Previous /></main>,
       '?earlier': <main><Earlier /></main>,
     }
     createRoot(document.getElementById('app')).render(pages[location.search] ?? <Page />)`)
@@ -47,14 +58,14 @@ beforeAll(async () => {
 }, 400_000)
 afterAll(() => Promise.all([browser?.close(), project?.remove()]))
 
-async function serve(options = {}) {
+async function serve(options = {}, billing = {}) {
   const server = await listen((request, response) =>
     shop.buyer.node(request, response, () => {
       const [type, text] = request.url === '/app.js' ? ['javascript', script] : ['html', html]
       response.writeHead(200, { 'content-type': `text/${type}` }).end(text)
     }),
   )
-  const shop = await open({ pageUrl: `${server.url}/billing`, ...options })
+  const shop = await open({ pageUrl: `${server.url}/billing`, ...options }, billing)
   const page = await browser.newPage({ viewport: { width: 390, height: 800 } })
   const thrown = []
   page.on('pageerror', (error) => thrown.push(error))
@@ -119,8 +130,9 @@ it('explains every status on a phone, in light and dark', async () => {
   for (const [status, text] of Object.entries({
     confirming: /first payment is not confirmed/,
     paused: /subscription is paused/,
-    lapsed: /payment of \$60\.00 failed\. Your access has ended/,
-    past_due: /payment of \$60\.00 failed\. Pay by .*once your open invoice is paid/s,
+    lapsed: /payment of \$60\.00 failed\. It was declined\. Your access has ended/,
+    past_due:
+      /payment of \$60\.00 failed\. It was declined\. Pay by .*once your open invoice is paid/s,
     ending: /plan ends on .*Resume plan/s,
     trialing: /trial ends on .* next charge is \$60\.00/,
     active: /next charge is \$60\.00/,
@@ -135,17 +147,65 @@ it('explains every status on a phone, in light and dark', async () => {
   await visit('team:active_1/member', /Only a manager/)
   expect(await page.getByRole('button').count()).toBe(0)
   expect(await page.locator('main').innerText(), 'a member gets no list prices').not.toContain('$')
-  await visit('', /Recommended.*14-day free trial.*Sign in to start/s, '?described')
+  await visit('', /Recommended.*Start 14-day free trial/s, '?described')
   await inspect('visitor')
-  await page.setViewportSize({ width: 1000, height: 800 })
+  await page.setViewportSize({ width: 1280, height: 800 })
   await page.getByLabel('Yearly').check()
-  await see(/\$25\.00 \/ seat \/ month.*Save 16%/s)
+  await see(/\$25 \/ seat \/ month.*Save 16%/s)
   await inspect('desktop-visitor')
   await visit('team:active_1', /Downgrade to Base.*Upgrade to Scale.*Invoices/s, '?described')
   await inspect('desktop')
   await page.getByLabel('Yearly').check()
   await see(/Switch to yearly/)
 }, 400_000)
+
+it('leads a visitor to a plan, and explains credits and a partial refund', async () => {
+  const plus = { ...products.plus, credits: { tokens: { amount: 3000, expires: 'renewal' } } }
+  const free = { unless: ['exports'], credits: { tokens: { amount: 100, every: 'month' } } }
+  const { visit, see, page, button, inspect, subscribe, stripe, store } = await serve(
+    {},
+    { products: { ...products, plus }, free },
+  )
+  const inspectBoth = async (name) => {
+    for (const width of [390, 1280]) {
+      await page.setViewportSize({ width, height: 800 })
+      await inspect(`${name}-${width}`)
+    }
+  }
+  await visit('', /Save 16%.*Start for free.*\$10 \/ month.*Contact us/s, '?public')
+  await inspectBoth('public')
+  await page.getByLabel('Yearly').check()
+  await page.getByLabel('Seats').fill('4')
+  const link = await page.getByRole('link', { name: 'free trial' }).getAttribute('href')
+  await visit('ada', /\$1,200\.00 for 4 seats/, new URL(link).search)
+  stripe.refund({ ...store.paymentOf(await subscribe('ada')), amount: 750 })
+  await store.deliver()
+  await visit('ada', /Resets on.*Paid, \$7\.50 refunded/s, '?public')
+  await inspectBoth('subscriber')
+  await button('Upgrade to Scale').click()
+  await see(/Extra tokens now\s+About \d/)
+  await inspect('upgrade-dialog')
+  await button('Go back').click()
+  await button('Downgrade to Free').click()
+  await see(/Cancel your plan\?/)
+}, 400_000)
+
+it("names the server's seats, and sells another product beside the plan", async () => {
+  const { visit, see, button, subscribe } = await serve({
+    offers: [{ product: 'base', quantity: () => 7 }, offers[1], { product: 'servers' }],
+  })
+  await visit('ada', /\$70\.00 for 7 seats/)
+  await subscribe('ada')
+  for (const search of ['?earlier', '?previous']) {
+    await visit('ada', /2 seats/, search)
+    await button('to Servers').click()
+    await see(/cannot replace your plan/)
+  }
+  await visit('ada', /in addition to your plan/)
+  await button('Add Servers').click()
+  await button(/^Pay$/).click()
+  await see(/Plus \(2 seats.*further subscriptions.*Subscribed/s)
+})
 
 it('charges once for a double click and a lost response, and works by keyboard', async () => {
   const { subscribe, visit, page, see, button, inspect, charges } = await serve()
@@ -202,7 +262,7 @@ it('states agreed terms, limits per seat and a charge without a preview correctl
   await subscribe('ada', { price: 'plus_retired_monthly', quantity: 80 })
   await visit(
     'ada',
-    /\$25\.00.*your earlier price.*5 boards per seat\n2 sites\n.*\$2,000\.00 for 80 seats.*Current plan/s,
+    /\$25 .*your earlier price.*5 boards per seat\n2 sites\n.*\$2,000\.00 for 80 seats.*Current plan/s,
   )
   // Polar and Lemon Squeezy give neither the amount nor the new period's end.
   await edit('quote', (quote) =>
@@ -284,11 +344,14 @@ it('names a retired plan, and leads from a decline to a new card', async () => {
   expect(await portalFlow(button('Pay now'))).toBe('payment_method_update')
 }, 400_000)
 
-it('still serves the page that release 0.5.0 wrote', async () => {
+it.each([
+  ['0.5.0', '?earlier'],
+  ['0.6.0', '?previous'],
+])('still serves the page that release %s wrote', async (_, search) => {
   const { subscribe, visit, see, button, charges } = await serve()
   await subscribe('ada')
-  await visit('ada', /next charge is \$60\.00.*Invoices/s, '?earlier')
-  await button('Switch to Scale').click()
+  await visit('ada', /next charge is \$60\.00.*Invoices/s, search)
+  await button('to Scale').click()
   await button('Confirm and pay').click()
   await see(/next charge is \$199\.00/)
   expect(charges('ada')).toHaveLength(2)

@@ -11,7 +11,7 @@ const plan = (ids, tokens, more = {}) => ({
   credits: { tokens },
   ...more,
 })
-const products = {
+export const products = {
   base: plan(['base_monthly', 'base_private_monthly'], 1000),
   plus: plan(['plus_monthly', 'plus_yearly', 'plus_retired_monthly'], 3000, { trialDays: 14 }),
   scale: plan('scale_monthly', 50_000, { with: ['events'] }),
@@ -90,8 +90,8 @@ export function mount(hookledger, options = {}) {
 
 export function useShop() {
   const open = useStore()
-  return async (options = {}) => {
-    const store = await open({ billing: { products, strict: true, afterCommit: {} } })
+  return async (options = {}, billing = {}) => {
+    const store = await open({ billing: { products, strict: true, afterCommit: {}, ...billing } })
     const { stripe } = store
     stockCatalogue(stripe, products, 'stripe', prices)
     const priceOf = (key) => stripe.all('price').find(({ lookup_key }) => lookup_key === key).id

@@ -156,6 +156,7 @@ it("owes only the plan's own invoice, and links to that", async () => {
   stripe.createInvoice({ customer, lines: [{ price: priceOf('token_pack'), quantity: 50 }] })
   expect((await billing.statement({ subject })).owed).toEqual({
     amount: 6000,
+    failure: 'declined',
     total: 6000,
     url: expect.stringContaining(failed),
   })

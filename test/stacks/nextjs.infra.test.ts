@@ -91,7 +91,7 @@ async function visit(url: string) {
   const button = (name: string) => page.getByRole('button', { name, exact: true })
   const click = (name: string) => button(name).click()
   await page.goto(url)
-  await page.getByRole('link', { name: 'Sign in to start' }).first().click()
+  await page.getByRole('link', { name: 'Start for free' }).first().click()
   const dialog = page.getByRole('dialog')
   return {
     page,
@@ -289,7 +289,7 @@ async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
   double.setCard(customer, 'declines')
   await advance(371)
   await billing()
-  await see('Your payment of $760.00 failed. Your access has ended.')
+  await see('Your payment of $760.00 failed. It was declined. Your access has ended.')
   await payInvoice()
   await see('Your next charge is $760.00')
   await advance(385)

@@ -42,6 +42,7 @@ import { statement } from './reads/statement.ts'
 import { checkFields } from './request-fields.ts'
 import { billingOf, checkedSubject, type BillingParts } from './sellers.ts'
 import { refusePlaceholder } from './tag.ts'
+import type { EmbeddedCheckout } from '../rules/adapter.ts'
 
 /** The credit's name, and the app's transaction to join. */
 interface CreditCall<Credit extends string> {
@@ -61,13 +62,17 @@ export interface Billing<
     Reads<Product, Entitlement, Credit, Meter>,
     Purchases<Product, Credit>,
     Corrections<Credit> {
+  /** Creates Stripe's embedded Checkout, under the same rules as a hosted one. */
+  checkout(
+    request: CheckoutRequest<Product> & { readonly embedded: true },
+  ): Promise<EmbeddedCheckout>
   /**
    * Creates a checkout. Redirect the buyer to its `url`.
    *
    * @throws HookledgerError HKL_BILLING_SUBSCRIBED if the subject already subscribes to the product
    */
   checkout(
-    request: CheckoutRequest<Product>,
+    request: CheckoutRequest<Product> & { readonly embedded?: false | undefined },
   ): Promise<{ readonly url: string; readonly id: string }>
   /** Fulfills a checkout from the success page, without waiting for the webhook. */
   confirm(request: CheckoutConfirmation): Promise<Confirmation>
@@ -175,7 +180,7 @@ export function createBilling(parts: BillingParts, confirm: Confirm): AsyncBilli
     upcoming: (request) => upcoming(parts, request),
     quote: (request) => quote(parts, request),
     prices: cachedPrices(parts),
-    checkout: (request) => checkout(parts, request),
+    checkout: ((request: CheckoutRequest) => checkout(parts, request)) as Billing['checkout'],
     confirm: async (request) => confirmCheckout(parts, confirm, checked(parts, 'confirm', request)),
     portal: (request) => portal(parts, request),
     overview: async (subject) => overviewOf(catalogue(), ...connection(), checkedSubject(subject)),

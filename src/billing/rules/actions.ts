@@ -62,7 +62,12 @@ export interface Change {
  * - `collectArrears` does so too, but first waives what the bill charges for a new period.
  */
 export type Preparation =
-  'voidChange' | 'dropChange' | 'dropPause' | 'stopRetries' | 'collect' | 'collectArrears'
+  | 'voidChange'
+  | 'dropChange'
+  | 'dropPause'
+  | 'stopRetries'
+  | 'collect'
+  | 'collectArrears'
 
 /** What the table of actions can add to a command. `endNow` is sent as a cancellation `now`. */
 export type Step = Preparation | 'noCredit' | 'noCharge' | 'endNow'
@@ -374,6 +379,8 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
     readonly credit?: number | undefined
     /** True if the change starts a new period although the interval stays. */
     readonly isNewPeriod?: boolean | undefined
+    /** What a renewal costs afterwards, with tax. It is quoted where the prices do not tell, as in a converted currency. */
+    readonly renewal?: number | undefined
     /** The end of the period that the change bills. */
     readonly periodEnd?: string | undefined
   }>

@@ -142,6 +142,12 @@ export interface CheckoutInput {
   readonly link: (customer: string) => Promise<void>
 }
 
+/** A checkout inside the app. Give `clientSecret` only to the buyer's browser, and do not store it. */
+export interface EmbeddedCheckout {
+  readonly id: string
+  readonly clientSecret: string
+}
+
 /** What a checkout has led to so far. */
 export interface CheckoutResult {
   readonly tag?: string | undefined
@@ -182,6 +188,7 @@ export interface BillingAdapter<Api = unknown> {
   /** True if only a price can have a trial. The option `trialDays` is then refused. */
   readonly trialBelongsToPrice?: boolean | undefined
   checkout(api: Api, input: CheckoutInput): Promise<{ readonly url: string; readonly id: string }>
+  embeddedCheckout?(api: Api, input: CheckoutInput): Promise<EmbeddedCheckout>
   /** The id of the free subscription that a checkout with these `params` upgrades, so that it starts no second one. */
   upgradedBy?(params: CheckoutInput['params']): string | undefined
   /** Null if the provider has no such checkout. */

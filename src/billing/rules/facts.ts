@@ -152,9 +152,29 @@ export interface Bill<L extends Line = Line> {
   readonly replacesEarlier?: boolean | undefined
 }
 
+/** Why a payment failed. */
+export interface PaymentFailure {
+  /** What the buyer may be told. Suspected fraud, and a lost or stolen card, are `declined`. */
+  readonly reason:
+    | 'declined'
+    | 'insufficient_funds'
+    | 'expired_card'
+    | 'incorrect_details'
+    | 'authentication_required'
+  /** The provider's own code, which is only for the seller. */
+  readonly code: string
+}
+
 /** The status of a subscription. `expired` ended without ever starting. */
 export type SubscriptionStatus =
-  'pending' | 'trialing' | 'active' | 'past_due' | 'paused' | 'unpaid' | 'ended' | 'expired'
+  | 'pending'
+  | 'trialing'
+  | 'active'
+  | 'past_due'
+  | 'paused'
+  | 'unpaid'
+  | 'ended'
+  | 'expired'
 
 /** The part of a subscription that determines access. */
 export interface SubscriptionTerms<I extends Item = Item> {
@@ -189,6 +209,8 @@ export interface Subscription extends SubscriptionTerms {
   readonly hidesPause?: boolean | undefined
   /** Identifies the items' prices where events lack their intervals. Renewals compare it instead. */
   readonly pricing?: string | undefined
+  /** Of its newest unpaid bill, if the provider says. */
+  readonly failure?: PaymentFailure | undefined
   /** When it actually ended. */
   readonly endedAt?: string | undefined
   readonly trialEnd?: string | undefined
@@ -198,7 +220,8 @@ export interface Subscription extends SubscriptionTerms {
   readonly scheduled?: { readonly at: string; readonly items: readonly Item[] } | undefined
   /** A change that applies once its invoice is paid, with all items that it would leave. */
   readonly unpaidChange?:
-    { readonly expiresAt?: string | undefined; readonly items: readonly Item[] } | undefined
+    | { readonly expiresAt?: string | undefined; readonly items: readonly Item[] }
+    | undefined
   /** True if the event is the provider's notice that the trial ends soon. */
   readonly isTrialEnding?: boolean | undefined
   /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */

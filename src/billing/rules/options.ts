@@ -1,6 +1,7 @@
 /** The `billing` option, and the names that TypeScript infers from it. */
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
 import type { CreditRule } from './credits/line-lots.ts'
+import type { PaymentFailure } from './facts.ts'
 import type { TopUpStopped } from './top-ups.ts'
 
 /** The name of a billing hook. */
@@ -35,6 +36,8 @@ export interface HookEvent<ProductName extends string = string> {
     readonly reason?: 'purchase' | 'trial' | 'period' | 'change'
     /** Of `pastDue`, if there is a grace period. */
     readonly graceUntil?: string
+    /** Of `pastDue`, if the provider says why the payment failed. The buyer may be told. */
+    readonly failure?: PaymentFailure['reason']
     /** Of `trialEnding`. */
     readonly trialEnd?: string
   }
@@ -54,7 +57,8 @@ export interface Hooks<ProductName extends string = string> {
     | undefined
   /** A function or a destination's name. Runs after the commit, at least once. */
   readonly afterCommit?:
-    { readonly [H in Hook]?: string | ((event: HookEvent<ProductName>) => unknown) } | undefined
+    | { readonly [H in Hook]?: string | ((event: HookEvent<ProductName>) => unknown) }
+    | undefined
 }
 
 /** Something that you sell. */
@@ -66,7 +70,9 @@ export interface Product extends Hooks {
    * unlimited. Quantities add up across orders.
    */
   readonly entitlements?:
-    readonly string[] | Readonly<Record<string, number | { readonly flat: number }>> | undefined
+    | readonly string[]
+    | Readonly<Record<string, number | { readonly flat: number }>>
+    | undefined
   /** A subject has one subscription and one trial per group. */
   readonly group?: string | undefined
   /** Products that always come with this plan. `checkout` adds them, and `change` replaces them. */

@@ -46,6 +46,9 @@ const totals = z.object({ grand_total: amount })
 const preview = z.object({
   currency_code: z.string(),
   immediate_transaction: optional(z.object({ details: z.object({ totals }) })),
+  recurring_transaction_details: optional(
+    z.object({ totals: z.object({ total: amount, discount: optional(amount) }) }),
+  ).catch(undefined),
   update_summary: optional(z.object({ result: z.object({ action: z.string(), amount }) })),
 })
 const upcoming = z.object({
@@ -216,10 +219,13 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
     const request = api.patch(path`/subscriptions/${current.id}/preview`, body)
     const { currency_code: currency, ...found } = read(preview, await dataOf(request))
     const { action, amount = 0 } = found.update_summary?.result ?? {}
+    const { total, discount } = found.recurring_transaction_details?.totals ?? {}
     return {
       amount: found.immediate_transaction?.details.totals.grand_total ?? 0,
       currency,
       credit: action === 'credit' ? Math.abs(amount) : 0,
+      // A discount may end before the renewal.
+      renewal: discount ? undefined : total,
     }
   },
   async sale(api, { id }) {

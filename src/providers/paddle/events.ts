@@ -16,7 +16,7 @@ import { id, metadata, optional, read, time } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { returnsOf } from './adjustments.ts'
 import { pages } from './lists.ts'
-import { billsOf, cycle, paidTransaction, period } from './transactions.ts'
+import { billsOf, failureIn, cycle, paidTransaction, period } from './transactions.ts'
 
 const owned = z.object({ id, customer_id: optional(id), custom_data: metadata })
 const routed = owned.extend({ origin: z.string(), subscription_id: optional(id) })
@@ -210,6 +210,7 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       endedAt: current.canceled_at,
       unpaidSince: bills.flatMap((bill) => bill.overdueSince ?? []).sort()[0],
       bills: hasBills ? bills.map(({ overdueSince: _, ...bill }) => bill) : undefined,
+      failure: fetched?.transactions.map(failureIn).find(Boolean),
       isSummary: !fetched,
       unknown: words.unknown,
     }

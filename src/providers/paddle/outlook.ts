@@ -4,7 +4,7 @@ import type { BillingOutlook } from '../../billing/rules/account/statements.ts'
 import type { TaxBehavior } from '../../billing/rules/actions.ts'
 import { path, type RestApi } from '../seller/rest-api.ts'
 import { id, optional, read } from '../seller/translate.ts'
-import { amount, cycle, period } from './transactions.ts'
+import { amount, cycle, failureIn, period } from './transactions.ts'
 
 const price = z.object({
   id,
@@ -66,6 +66,8 @@ export const paddleOutlook: BillingOutlook<RestApi> = {
       return { ...known, amount: billed?.unit_totals.subtotal ?? null, tax: 'exclusive' as const }
     })
   },
+  failure: async (api, bill) =>
+    failureIn((await api.get<{ data: unknown }>(path`/transactions/${bill}`)).data),
   async next(api, { id }, after) {
     // Paddle has no closing transaction, and no preview of a resumption.
     if (after !== undefined) return after === 'cancel' ? null : undefined

@@ -93,7 +93,12 @@ export class SimulatedVendor extends SimulatedAccount {
     const status = paid ? 'active' : 'past_due'
     const current_billing_period = this.#period(this.get<Order>('subscriptions', id).items)
     this.change('updated', id, { status, current_billing_period })
-    this.bill(id, { origin: 'subscription_recurring', status: paid ? 'completed' : 'past_due' })
+    const payments = paid ? [] : [{ status: 'error', error_code: 'declined' }]
+    this.bill(id, {
+      origin: 'subscription_recurring',
+      status: paid ? 'completed' : 'past_due',
+      payments,
+    })
   }
 
   /** Pays what is overdue. */

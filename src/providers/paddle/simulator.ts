@@ -101,7 +101,9 @@ export class PaddleSimulator extends SimulatedVendor implements SellerSimulator 
       const immediate_transaction = isBilled
         ? { billing_period, details: billed, adjustments: [] }
         : null
-      return { ...subscription, currency_code, immediate_transaction, update_summary }
+      const recurring_transaction_details = this.draft({ items })['details']
+      const previewed = { immediate_transaction, recurring_transaction_details, update_summary }
+      return { ...subscription, currency_code, ...previewed }
     }
     if (isBilled && total >= 0 && !this.cardsWork) throw rejection('subscription_payment_declined')
     this.billing(isLater, () => this.changeItems(id, items, mode, true))

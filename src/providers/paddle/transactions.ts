@@ -13,6 +13,8 @@ import {
   type Period,
 } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
+import type { PaymentFailure } from '../../billing/rules/facts.ts'
+import { paymentFailure } from '../payment-failure.ts'
 
 /** Minor units, which Paddle sends as text. */
 export const amount: z.ZodType<number> = z
@@ -68,7 +70,7 @@ const shape = z.object({
   billing_period: period,
   billing_details: optional(z.object({ payment_terms: cycle })),
   items: z.array(z.object({ price: optional(price) })),
-  payments: optional(z.array(z.object({ status: z.string() }))),
+  payments: optional(z.array(z.object({ status: z.string(), error_code: z.unknown().optional() }))),
   details: z.object({
     totals: z.object({
       total: optional(amount),
@@ -239,4 +241,10 @@ export function currentBillsOf(object: unknown): CurrentBill[] {
       willRetry: status === 'failed' && !isSent,
     },
   ]
+}
+
+/** Why an overdue transaction was not paid. Paddle lists the newest attempt first. */
+export function failureIn(object: unknown): PaymentFailure | undefined {
+  const { status, payments = [] } = read(shape, object)
+  return status === 'past_due' ? paymentFailure(payments[0]?.error_code) : undefined
 }

@@ -27,6 +27,7 @@ import { costIn, price } from './prices.ts'
 import { polarRefunds, type Sold } from './refunds.ts'
 import { countsOf } from './seats.ts'
 import { unitsOf } from './usage.ts'
+import { fetchFailure } from './failures.ts'
 
 const recurrence = z.object({
   recurring_interval: optional(intervalUnit),
@@ -318,6 +319,7 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
 
 /** A subscription keeps the prices that its product had when it was bought. Polar has no preview in its public API. */
 export const polarOutlook: BillingOutlook<RestApi, Current['raw']> = {
+  failure: fetchFailure,
   trialEnd,
   async prices(api, { id, plan, interval, currency }) {
     const own = z.object({ prices: z.array(price) })

@@ -28,6 +28,8 @@ import {
 import { Vocabulary } from '../vocabulary.ts'
 import { pages } from './lists.ts'
 import { billsOf, needsLookup, saleOf } from './orders.ts'
+import { fetchFailure } from './failures.ts'
+import { paymentFailure } from '../payment-failure.ts'
 
 const bought = z.object({
   id,
@@ -307,9 +309,11 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       : undefined,
   async fetch({ api, object, withBills }) {
     const current = await api.get<Json>(path`/v1/subscriptions/${object.value}`)
-    return withBills || isStopped(current['status'])
-      ? { ...current, ...(await historyOf(api, object.value)) }
-      : current
+    if (!withBills && !isStopped(current['status'])) return current
+    const whole = { ...current, ...(await historyOf(api, object.value)) }
+    if (current['status'] !== 'past_due' && current['status'] !== 'unpaid') return whole
+    const owed = billsOf(whole, true, new Vocabulary())?.find(({ status }) => status === 'failed')
+    return { ...whole, decline_reason: owed && (await fetchFailure(api, owed.id))?.code }
   },
   read(object, event) {
     const current = read(subscription, object)
@@ -341,6 +345,7 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       trialEnd: current.trial_end,
       endsAt: current.ends_at,
       endedAt: current.ended_at,
+      failure: paymentFailure(fieldOf(object, 'decline_reason')),
       unpaidSince: current.past_due_at,
       scheduled: scheduledChange(current, item.quantity),
       bills,

@@ -1,5 +1,5 @@
 /** The calls around a provider's hosted pages: checkout, its success page and the customer portal. */
-import type { CheckoutResult } from '../../rules/adapter.ts'
+import type { CheckoutInput, CheckoutResult, EmbeddedCheckout } from '../../rules/adapter.ts'
 import { planOf, type CatalogueProduct } from '../../rules/catalogue.ts'
 import { readCutover } from '../../rules/context.ts'
 import { checkedName } from '../../rules/credits/input.ts'
@@ -93,14 +93,15 @@ const checkoutFields = [
   'source',
   'saveCard',
   'skipTrial',
+  'embedded',
   'params',
 ]
 
+type AnyRequest = CheckoutRequest & { readonly embedded?: boolean | undefined }
+type AnyCheckout = EmbeddedCheckout | { readonly url: string; readonly id: string }
+
 /** Creates a tagged checkout. */
-export async function checkout(
-  parts: BillingParts,
-  request: CheckoutRequest,
-): Promise<{ readonly url: string; readonly id: string }> {
+export async function checkout(parts: BillingParts, request: AnyRequest): Promise<AnyCheckout> {
   const { config } = parts
   checkFields(parts, 'checkout', request, checkoutFields)
   const tag = tagOf(parts, request?.subject)
@@ -111,6 +112,7 @@ export async function checkout(
     throw invalid('quantity must be a positive integer')
   requireQuantity(sold, quantity)
   if (typeof params !== 'object' || params === null) throw invalid('params must be an object')
+  const open = openerOf(seller, request)
   const saveCard = savesCard(seller, request)
   const { skipTrial = false } = request
   if (typeof skipTrial !== 'boolean') throw invalid('skipTrial must be true or false')
@@ -149,7 +151,7 @@ export async function checkout(
   const input = { id, quantity, tag, successUrl, cancelUrl, params, customer, customerKey, link }
   const isListed = (each: string): boolean => catalogue.byId.get(seller.name)?.has(each) === true
   return seller.call((api) =>
-    seller.adapter.checkout(api, {
+    open(api, {
       ...input,
       addOns,
       saveCard,
@@ -160,6 +162,19 @@ export async function checkout(
       isAnothers: (other) => isAnothers(db, seller, subject, other),
     }),
   )
+}
+
+function openerOf(
+  seller: Seller,
+  { embedded = false, cancelUrl }: AnyRequest,
+): (api: unknown, input: CheckoutInput) => Promise<AnyCheckout> {
+  const { adapter } = seller
+  if (typeof embedded !== 'boolean') throw invalid('embedded must be true or false')
+  if (!embedded) return adapter.checkout.bind(adapter)
+  if (adapter.embeddedCheckout === undefined)
+    throw unsupported(seller, 'its checkout has no client secret: remove embedded, and use the url')
+  if (cancelUrl !== undefined) throw invalid('an embedded checkout has no cancelUrl: remove it')
+  return adapter.embeddedCheckout.bind(adapter)
 }
 
 async function isAnothers(

@@ -4,10 +4,13 @@ import { isOver } from '../../rules/commands/conditions.ts'
 import { checkedName } from '../../rules/credits/input.ts'
 import { mergedSubjectsSql } from '../../rules/overview.ts'
 import { billingOrderId } from '../../rules/routing.ts'
+import { readRecord, standingOfSale } from '../../rules/sale/record.ts'
+import { readOrders } from '../../../ledger/read-orders.ts'
+import { viewEffects } from '../../../workflow/fold-context.ts'
 import { invalid, sellerOfOrder } from '../action-operations.ts'
 import { payingSubscription, portalCustomer } from '../checkout/checkout.ts'
 import { checkFields } from '../request-fields.ts'
-import { checkedSubject, sellersOf, type BillingParts } from '../sellers.ts'
+import { billingOf, checkedSubject, sellersOf, type BillingParts } from '../sellers.ts'
 import { findSubscription, requireChargeable } from '../commands/subscription-commands.ts'
 
 /** The argument of `billing.invoices`. */
@@ -40,28 +43,40 @@ export async function invoices(
     if (statements === undefined) break
     const asked = { customer, cursor, size }
     const page = await seller.call((api) => statements.invoices(api, asked), timeoutMs)
-    return withReturns(parts, seller.provider, page ?? unknownCursor())
+    if (page === null) unknownCursor()
+    const orderOf = ({ id }: Invoice): string => billingOrderId(seller.provider, 'sale', id)
+    return { ...page, invoices: await withReturns(parts, page.invoices, orderOf) }
   }
   const providers = sellers.flatMap(({ adapter, provider }) => (adapter.statements ? [] : provider))
   return storedSales(parts, { subject, cursor, providers })
 }
 
-/** A provider calls an invoice paid even after its money went back. */
-async function withReturns(
+/** Adds what went back from each row's sale. A provider calls an invoice paid even after that. */
+export async function withReturns<Row extends { readonly state: string }>(
   parts: BillingParts,
-  provider: string,
-  page: InvoicePage,
-): Promise<InvoicePage> {
+  rows: readonly Row[],
+  orderOf: (row: Row) => string,
+): Promise<(Row & Pick<Invoice, 'returned'>)[]> {
   const db = parts.database()
-  const orderOf = ({ id }: Invoice): string => billingOrderId(provider, 'sale', id)
-  const returned = await db.query<Record<'order_id' | 'state', string>>({
-    text: `select order_id, state from ${db.schema}orders
-      where order_id = any ($1::text[]) and state in ('refunded', 'disputed', 'lost')`,
-    values: [page.invoices.map(orderOf)],
+  // A checkout's invoice is only a receipt, and only its decision's reason names the sale.
+  const receipts = await db.query<Record<'receipt' | 'sale', string>>({
+    text: `select order_id as receipt, split_part(order_id, ':', 1) || ':sale:' || substring(reason from 'receipt of sale (\\S+)') as sale
+      from ${db.schema}ledger_decisions where order_id = any ($1::text[]) and to_state = 'receipt' and reason like '%receipt of sale %'`,
+    values: [rows.map(orderOf)],
   })
-  const stateOf = (invoice: Invoice): string =>
-    (returned.find(({ order_id }) => order_id === orderOf(invoice)) ?? invoice).state
-  return { ...page, invoices: page.invoices.map((each) => ({ ...each, state: stateOf(each) })) }
+  const saleOf = (row: Row): string =>
+    receipts.find(({ receipt }) => receipt === orderOf(row))?.sale ?? orderOf(row)
+  const orders = await readOrders(db.schema, db, rows.map(saleOf))
+  return rows.map((row) => {
+    const record = readRecord(viewEffects(orders.get(saleOf(row))?.effects ?? [], []))
+    if (record === undefined) return row
+    const { state, returned } = standingOfSale(billingOf(parts.config).catalogue, record)
+    return {
+      ...row,
+      ...(state !== 'paid' && { state }),
+      ...(returned > 0n && { returned: Math.min(Number(returned), Number(record.total)) }),
+    }
+  })
 }
 
 async function storedSales(
@@ -74,8 +89,8 @@ async function storedSales(
 ): Promise<InvoicePage> {
   const db = parts.database()
   const s = db.schema
-  const sales = await db.query<Invoice>({
-    text: `select e.effect_reference as id, null as number, e.data ->> 'subscription' as subscription, o.state, e.amount::float8 as amount, e.currency,
+  const sales = await db.query<Invoice & { readonly order: string }>({
+    text: `select o.order_id as "order", e.effect_reference as id, null as number, e.data ->> 'subscription' as subscription, o.state, e.amount::float8 as amount, e.currency,
         e.data ->> 'paidAt' as date, null as url, null as pdf
       from ${s}orders o join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = 'sale'
       where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'
@@ -86,8 +101,9 @@ async function storedSales(
   const start = sales.findIndex(({ id }) => id === of.cursor) + 1
   if (start === 0 && of.cursor !== undefined) unknownCursor()
   const end = start + size
+  const page = await withReturns(parts, sales.slice(start, end), ({ order }) => order)
   return {
-    invoices: sales.slice(start, end),
+    invoices: page.map(({ order: _, ...invoice }) => invoice),
     cursor: end < sales.length ? (sales[end - 1] as Invoice).id : null,
   }
 }

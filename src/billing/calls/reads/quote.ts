@@ -25,7 +25,8 @@ type Cancellation = SubscriptionChoice & { readonly cancel: true; readonly when?
 
 /** The argument of `billing.change`, or that of `billing.cancel` with `cancel: true`. */
 export type QuoteRequest<Product extends string = string> =
-  (PlanChange<Product> & { readonly cancel?: undefined }) | Cancellation
+  | (PlanChange<Product> & { readonly cancel?: undefined })
+  | Cancellation
 
 /** The result of `billing.quote`. Amounts are minor units, and null if they are unknown. */
 export interface Quote<Credit extends string = string> {
@@ -153,10 +154,14 @@ async function quoteChange(
   const isInvoiced =
     (isProrated || isNewPeriod) && (due === undefined || due.amount + (due.credit ?? 0) > 0)
   const hasExtras = isDeferring || (renews && !isInvoiced && (await hasDeferred(parts, billed)))
-  const renewal =
+  const listed =
     renews && !keepsSchedule && !hasExtras
       ? await renewalOf(billed, change, { now, at, isBilled: Boolean(isProrated || isNewPeriod) })
       : undefined
+  const renewal =
+    listed?.amount === null && due?.renewal !== undefined
+      ? { amount: due.renewal, tax: 'inclusive' as const }
+      : listed
   const hasNext = renews
     ? !pausesAt(current, at) && current.status !== 'paused' && current.pause === undefined
     : !refusal && (await mayBillAtEnd(parts, billed, isDeferring))

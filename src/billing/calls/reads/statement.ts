@@ -1,6 +1,7 @@
 /** `billing.statement`: what a subject pays, owes and will be charged, as the provider has it now. */
 import type { SavedPaymentMethod } from '../../rules/account/statements.ts'
 import type { CurrentBill, TaxBehavior } from '../../rules/actions.ts'
+import type { PaymentFailure } from '../../rules/facts.ts'
 import { currentPlan, subscriptionsOf } from '../../rules/overview.ts'
 import { topUpsOf, type TopUp } from '../../rules/top-ups.ts'
 import { requireKnown } from '../../../config/config-problem.ts'
@@ -44,6 +45,8 @@ export interface Statement<Product extends string = string> extends OwnPrices<Pr
   readonly owed: {
     readonly amount: number
     readonly total: number
+    /** Why its payment failed, as the buyer may be told. Absent if the provider does not say. */
+    readonly failure?: PaymentFailure['reason']
     /** Null if the buyer pays in the portal. Do not store it. */
     readonly url: string | null
   } | null
@@ -140,10 +143,14 @@ async function owedOf(billed: Billed): Promise<Statement['owed']> {
   const open = []
   for (const bill of billed.bills.filter(({ status }) => unpaid.includes(status))) {
     const payment = await paymentOf(billed, bill.id)
-    if (payment !== undefined) open.push({ amount: dueOf(bill), ...payment })
+    if (payment !== undefined) open.push({ id: bill.id, amount: dueOf(bill), ...payment })
   }
   const total = open.reduce((sum, { amount }) => sum + amount, 0)
-  return open[0] === undefined ? null : { ...open[0], total }
+  if (open[0] === undefined) return null
+  const { id, ...newest } = open[0]
+  const { seller } = billed
+  const failure = await seller.call(async (api) => seller.adapter.outlook?.failure?.(api, id))
+  return { ...newest, total, ...(failure && { failure: failure.reason }) }
 }
 
 function dueOf({ due, total }: CurrentBill): number {

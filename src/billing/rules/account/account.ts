@@ -93,9 +93,6 @@ export async function accountOf(
   const standing = standingOf(setup, stored)
   const { status, plan, scheduled } = standing
   const seen = JSON.stringify([subject, status, plan?.order, plan?.items, plan?.endsAt, scheduled])
-  const renews = (status === 'active' || status === 'trialing') && !plan?.isCollectionPaused
-  const products = (scheduled ?? plan)?.items.map(({ product }) => product) ?? []
-  const renewal = renews && plan?.periodEnd ? { at: plan.periodEnd, products } : undefined
   return {
     ...standing,
     free: held.isFree,
@@ -104,7 +101,7 @@ export async function accountOf(
       .map(({ name }) => name),
     entitlements: Object.fromEntries(held.entitlements),
     balances: Object.fromEntries(held.balances),
-    credits: creditOutlooks(catalogue, stored, held, renewal),
+    credits: creditOutlooks(catalogue, stored, held),
     frozen: stored.frozen,
     usage: stored.usage,
     topUps: await topUpsOf(s, q, subject),
@@ -113,7 +110,14 @@ export async function accountOf(
 }
 
 type Holdings =
-  'free' | 'trials' | 'entitlements' | 'balances' | 'credits' | 'frozen' | 'usage' | 'topUps'
+  | 'free'
+  | 'trials'
+  | 'entitlements'
+  | 'balances'
+  | 'credits'
+  | 'frozen'
+  | 'usage'
+  | 'topUps'
 
 function standingOf(
   setup: AccountSetup,

@@ -1,41 +1,83 @@
 /** What a page shows beside a balance. Pure. */
-import type { Catalogue } from '../catalogue.ts'
+import { presentName, type Catalogue } from '../catalogue.ts'
 import type { Holdings } from '../credits/access.ts'
 import type { Allowance } from '../options.ts'
-import type { StoredAccount } from './stored.ts'
+import type { LotEnd, StoredAccount, StoredSubscription } from './stored.ts'
 
 /** The context of a balance. Times are null if there is none. */
 export interface CreditOutlook {
   /** What the balance is the rest of: the grants that are in their period, or not used up. */
   readonly total: number
-  /** When the first of the remaining credits expire. */
+  /** When the first of the remaining credits expire, if renewals are paid as scheduled. */
   readonly expiresAt: string | null
-  /** When the plan or the free plan is due to grant more. */
+  /** How many expire then. Absent if none do. */
+  readonly expiring?: number
+  /** When a subscription or the free plan is due to grant more. */
   readonly refillsAt: string | null
 }
 
-/** `renewal` is the plan's next one, if it has any. */
+/** By credit. */
 export function creditOutlooks(
-  { products, free }: Catalogue,
-  { lots, now }: StoredAccount,
+  catalogue: Catalogue,
+  { lots, now, subscriptions }: StoredAccount,
   { balances, due, isFree }: Holdings,
-  renewal: { readonly at: string; readonly products: readonly string[] } | undefined,
 ): Record<string, CreditOutlook> {
   const outlooks = [...balances].map(([credit, balance]): [string, CreditOutlook] => {
-    const { total, expiresAt, startsAt } = lots[credit] ?? {}
-    const allowance = isFree ? free?.credits[credit] : undefined
+    const { total, ends: stored, startsAt } = lots[credit] ?? {}
+    const allowance = isFree ? catalogue.free?.credits[credit] : undefined
     const reset = allowance && endOf(allowance.every, new Date(now))
-    const isGranted = renewal?.products.some((name) => products.get(name)?.credits[credit])
+    const renewing = subscriptions.filter((each) => renewsWith(catalogue, each, credit))
+    const ends = (stored ?? []).map((lot) => ({
+      amount: lot.amount,
+      at: realEnd(lot, renewing, now),
+    }))
+    if (reset && due.has(credit)) ends.push({ amount: due.get(credit) ?? 0, at: reset })
+    const expiresAt = earliest(...ends.map(({ at }) => at))
+    const expiring = ends.reduce((sum, { at, amount }) => sum + (at === expiresAt ? amount : 0), 0)
     return [
       credit,
       {
         total: Math.max(balance, (total ?? 0) + (due.get(credit) ?? 0)),
-        expiresAt: earliest(expiresAt, due.has(credit) && reset),
-        refillsAt: earliest(startsAt, reset, isGranted && renewal?.at),
+        expiresAt,
+        ...(expiresAt !== null && { expiring: Math.max(0, Math.min(expiring, balance)) }),
+        refillsAt: earliest(startsAt, reset, ...renewing.map(({ memo }) => memo?.periodEnd)),
       },
     ]
   })
   return Object.fromEntries(outlooks)
+}
+
+/** Whether the subscription is due to renew, with a product that grants this credit. */
+function renewsWith(
+  catalogue: Catalogue,
+  { state, memo }: StoredSubscription,
+  credit: string,
+): boolean {
+  const { periodStart = '', periodEnd, endsAt, pause, scheduled, items = [] } = memo ?? {}
+  if ((state !== 'active' && state !== 'trialing') || pause !== undefined) return false
+  if (periodEnd === undefined || (endsAt !== undefined && endsAt <= periodEnd)) return false
+  const changes = scheduled !== undefined && scheduled.at > periodStart && scheduled.at <= periodEnd
+  return (changes ? scheduled.items : items).some(
+    ({ product, price = '' }) =>
+      catalogue.products.get(presentName(catalogue, product, [price]))?.credits[credit],
+  )
+}
+
+/** Predicts the SQL function `end_renewed_lots`. Credits whose renewal is being collected can end at any moment. */
+function realEnd(
+  { expiresAt, replacedFrom, subscription }: LotEnd,
+  renewing: readonly StoredSubscription[],
+  now: string,
+): string {
+  const memo = renewing.find(({ order }) => `:${order}`.endsWith(`:${subscription}`))?.memo
+  if (replacedFrom === null || !memo) return expiresAt
+  const { periodStart = '', periodEnd = '', items = [] } = memo
+  // A monthly item beside a yearly one renews before the subscription's period ends.
+  const isMixed =
+    new Set(items.filter((each) => !each.isUsage).map((each) => JSON.stringify(each.interval)))
+      .size > 1
+  const renewal = isMixed || periodStart >= replacedFrom ? now : periodEnd
+  return earliest(expiresAt, [now, replacedFrom, renewal].sort().at(-1)) ?? expiresAt
 }
 
 function earliest(...times: unknown[]): string | null {

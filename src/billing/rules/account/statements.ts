@@ -1,5 +1,6 @@
 /** Invoices as a buyer sees them. Amounts are minor units with tax, and times are ISO 8601 strings. */
 import type { Change, CurrentPrice, CurrentSubscription } from '../actions.ts'
+import type { PaymentFailure } from '../facts.ts'
 
 /** An invoice, or a stored sale of a provider that lists none. */
 export interface Invoice {
@@ -11,6 +12,8 @@ export interface Invoice {
   readonly state: string
   /** The total, or what is left to pay of an open invoice. */
   readonly amount: number
+  /** What went back through refunds and lost disputes. Absent if nothing did. */
+  readonly returned?: number
   readonly currency: string
   readonly date: string
   /** Where the buyer can read and pay it. Anyone who has this address can, so do not store it. */
@@ -80,6 +83,8 @@ export interface BillingOutlook<Api = unknown, Subscribed = unknown> {
     readonly method: SavedPaymentMethod | null
     readonly missing?: 'ends' | 'owes' | undefined
   }>
+  /** Why the last attempt to pay this bill failed. */
+  failure?(api: Api, bill: string): Promise<PaymentFailure | undefined>
   /** When a trial ends after a change to `price`, if the change moves that date. */
   trialEnd?(
     current: CurrentSubscription<Subscribed>,

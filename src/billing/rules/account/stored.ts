@@ -23,6 +23,16 @@ export interface StoredSubscription {
   readonly awaitsPayment: boolean
 }
 
+/** Credits that will expire. */
+export interface LotEnd {
+  readonly amount: number
+  /** Their last possible moment, which includes the grace period. */
+  readonly expiresAt: string
+  /** Set if the subscription's next credits end them earlier, but not before this time. */
+  readonly replacedFrom: string | null
+  readonly subscription: string | null
+}
+
 /** The result of {@link readStored}. */
 export interface StoredAccount {
   /** On billing's clock. */
@@ -36,9 +46,12 @@ export interface StoredAccount {
   /** Access that comes from no subscription. Null if there is none. */
   readonly grant: { readonly until: string | null } | null
   readonly frozen: Readonly<Record<string, number>>
-  /** By credit, of the lots that are usable or used up in their time: their sum, and the next expiry and start. */
+  /** By credit, of the lots that are usable or used up in their time: their sum, their ends and the next start. */
   readonly lots: Readonly<
-    Record<string, { total: number | null; expiresAt: string | null; startsAt: string | null }>
+    Record<
+      string,
+      { total: number | null; ends: readonly LotEnd[] | null; startsAt: string | null }
+    >
   >
   readonly usage: Readonly<Record<string, Usage>>
 }
@@ -85,7 +98,9 @@ export async function readStored(
 function lotsSql(s: string): string {
   const hasStarted = `l.starts_at <= ${s}billing_time()`
   return `select l.credit, sum(l.granted - l.revoked) filter (where ${hasStarted}) as total,
-      ${isoTimeSql(`min(l.expires_at) filter (where ${hasStarted} and l.remaining > 0)`)} as "expiresAt",
+      json_agg(json_build_object('amount', l.remaining, 'expiresAt', ${isoTimeSql('l.expires_at')}, 'subscription', l.subscription_id,
+        'replacedFrom', ${isoTimeSql('(case when l.ends_with_renewal then l.period_end else l.usual_expiry end)')}))
+        filter (where ${hasStarted} and l.remaining > 0 and isfinite(l.expires_at)) as ends,
       ${isoTimeSql(`min(l.starts_at) filter (where not ${hasStarted} and l.remaining > 0)`)} as "startsAt"
     from ${s}credit_accounts a, lateral (select * from ${s}credit_lots l where l.account_id = a.account_id
       and l.expires_at > ${s}billing_time() and not l.frozen and not l.closed

@@ -164,11 +164,7 @@ function follow(followed: Followed): MirrorDecision {
     ],
     flag: isFlagged ? unknownPrice({ subscription: id }, unknown) : undefined,
     settles: hasUnknownValues ? ['unknown_price'] : settles,
-    reason: graceUntil
-      ? `past due: grace until ${graceUntil.toISOString()}`
-      : to === 'unpaid' && subscription.status === 'active'
-        ? 'its first payment failed, although the provider calls it active'
-        : undefined,
+    reason: reasonOf(followed, graceUntil),
   })
   const isNewSubscriber = subject !== undefined && order.subject === null
   const seen = { record: input.current, subscription }
@@ -178,6 +174,20 @@ function follow(followed: Followed): MirrorDecision {
     flags: hasUnknownValues ? [unknownValues({ subscription: id }, values)] : [],
     learn: isNewSubscriber ? [...learn, subscriberName(id)] : learn,
   })
+}
+
+function reasonOf(
+  { to, subscription: { status, failure } }: Followed,
+  graceUntil: Date | null,
+): string | undefined {
+  const remarks = [
+    graceUntil && `past due: grace until ${graceUntil.toISOString()}`,
+    to === 'unpaid' &&
+      status === 'active' &&
+      'its first payment failed, although the provider calls it active',
+    failure && `the payment failed with ${failure.code} (tell the buyer: ${failure.reason})`,
+  ]
+  return remarks.filter(Boolean).join('; ') || undefined
 }
 
 function listed(catalogue: Catalogue, source: string, items: readonly Item[]): Units[] {

@@ -62,11 +62,15 @@ type Notice = Omit<Announcement, 'items'>
 function notices(progress: Progress): Notice[] {
   const { event, order } = progress.input
   const { subscription, to, graceUntil, at } = progress
-  const { id, trialEnd, isTrialEnding } = subscription
+  const { id, trialEnd, isTrialEnding, failure } = subscription
   // Reconciliation can find a subscription that was past due before billing started.
   const isOldNews = event.synthetic && order.subject === null && isBeforeCutover(progress)
   if (to === 'past_due' && order.state !== to && !isOldNews) {
-    const fact = { id, ...(graceUntil && { graceUntil: graceUntil.toISOString() }) }
+    const fact = {
+      id,
+      ...(graceUntil && { graceUntil: graceUntil.toISOString() }),
+      ...(failure && { failure: failure.reason }),
+    }
     return [{ hook: 'pastDue', reference: at.toISOString(), fact }]
   }
   if (isTrialEnding === true && to === 'trialing' && trialEnd && new Date(trialEnd) > at)

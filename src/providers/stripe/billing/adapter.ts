@@ -4,7 +4,13 @@ import type { BillingAdapter } from '../../../billing/rules/adapter.ts'
 import { unlessRefused } from '../subscription/pages.ts'
 import { readInBulk } from './bulk.ts'
 import { stripeActions } from './actions.ts'
-import { checkSetup, createCheckout, findCheckout, findPriceOrProduct } from './checkout.ts'
+import {
+  checkSetup,
+  createCheckout,
+  createEmbeddedCheckout,
+  findCheckout,
+  findPriceOrProduct,
+} from './checkout.ts'
 import { stripePurchases } from './card-invoices.ts'
 import { creditNoteEvents } from './credit-notes.ts'
 import { stripeEventKind } from './event-kind.ts'
@@ -38,6 +44,7 @@ export const stripeBilling: BillingAdapter<Stripe> = {
     write: ['Checkout Sessions', 'Customers', 'Customer portal'],
   },
   checkout: createCheckout,
+  embeddedCheckout: createEmbeddedCheckout,
   findCheckout,
   portalParams: ['flow_data', 'locale', 'on_behalf_of'],
   async portal(api, { customer, returnUrl, configuration, flow, subscription, params }) {

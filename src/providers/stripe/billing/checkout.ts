@@ -1,7 +1,12 @@
 /** Creates and finds Checkout Sessions. */
 import { randomUUID } from 'node:crypto'
 import type Stripe from 'stripe'
-import type { CheckoutInput, CheckoutResult, SetupRemark } from '../../../billing/rules/adapter.ts'
+import type {
+  CheckoutInput,
+  CheckoutResult,
+  EmbeddedCheckout,
+  SetupRemark,
+} from '../../../billing/rules/adapter.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { fingerprint } from '../../../core/fingerprint.ts'
 import { idOf } from '../../../workflow/resolution.ts'
@@ -12,12 +17,47 @@ import { oneSession } from './one-session.ts'
 
 type Params = Stripe.Checkout.SessionCreateParams
 
-/** Tags the session and, because Stripe copies no metadata, also its subscription. */
+/** The API version that renamed the `ui_mode` `embedded`. */
+const embeddedPageVersion = '2026-03-25'
+
+/** A session on Stripe's own page. */
 export async function createCheckout(
   api: Stripe,
   input: CheckoutInput,
 ): Promise<{ readonly url: string; readonly id: string }> {
-  const { tag, quantity, cancelUrl, plan } = input
+  if (!String(input.params['ui_mode'] ?? 'hosted').startsWith('hosted')) throw withoutUrl()
+  const { id, url } = await openSession(api, input, {
+    success_url: input.successUrl,
+    ...(input.cancelUrl !== undefined && { cancel_url: input.cancelUrl }),
+  })
+  if (typeof url !== 'string') throw withoutUrl()
+  return { url, id }
+}
+
+/** A session that Stripe.js shows inside the app. */
+export async function createEmbeddedCheckout(
+  api: Stripe,
+  input: CheckoutInput,
+): Promise<EmbeddedCheckout> {
+  for (const name of ['ui_mode', 'return_url', 'success_url', 'cancel_url'])
+    if (input.params[name] !== undefined)
+      throw invalid(`an embedded checkout takes no params.${name}: remove it`)
+  const { id, client_secret: listed } = await openSession(api, input, {
+    ui_mode: api.getApiField('version') < embeddedPageVersion ? 'embedded' : 'embedded_page',
+    ...(input.params['redirect_on_completion'] !== 'never' && { return_url: input.successUrl }),
+  })
+  const clientSecret = listed ?? (await api.checkout.sessions.retrieve(id)).client_secret
+  if (typeof clientSecret === 'string') return { id, clientSecret }
+  throw new HookledgerError('HKL_BILLING_REFUSED', 'Stripe returned no client secret: try again')
+}
+
+/** Tags the session and, because Stripe copies no metadata, also its subscription. */
+async function openSession(
+  api: Stripe,
+  input: CheckoutInput,
+  display: Params,
+): Promise<Stripe.Checkout.Session> {
+  const { tag, quantity, plan } = input
   const price = await priceToSell(api, input.id)
   const {
     customer_email: email,
@@ -25,7 +65,6 @@ export async function createCheckout(
     customer_account: _account,
     ...params
   } = input.params as Params
-  if (!String(params.ui_mode ?? 'hosted').startsWith('hosted')) throw withoutUrl()
   await refuseOtherPrice(api, input, price)
   const open = (all: Params & { customer: string }): Promise<Stripe.Checkout.Session> =>
     price.recurring && plan !== undefined
@@ -52,8 +91,7 @@ export async function createCheckout(
         !price.recurring && {
           payment_intent_data: { ...params.payment_intent_data, setup_future_usage: 'off_session' },
         }),
-      success_url: input.successUrl,
-      ...(cancelUrl !== undefined && { cancel_url: cancelUrl }),
+      ...display,
       metadata: { ...params.metadata, ...tag },
       ...(price.recurring && {
         subscription_data: {
@@ -68,16 +106,15 @@ export async function createCheckout(
     })
   if (Object.keys(params).some((key) => key.includes('[')))
     throw invalid('params must be nested objects, not keys with brackets')
-  const session =
+  return (
     (input.customer !== undefined && (await create(input.customer).catch(unlessCustomerDeleted))) ||
     (await create(await createCustomer(api, input, email)))
-  if (typeof session.url !== 'string') throw withoutUrl()
-  return { url: session.url, id: session.id }
+  )
 }
 
 function withoutUrl(): HookledgerError {
   return invalid(
-    'the session has no URL: for an embedded checkout, create it yourself with billing.tag',
+    'the session has no URL: pass embedded: true instead of ui_mode, or create it yourself with billing.tag',
   )
 }
 

@@ -49,11 +49,16 @@ export const discounted: NonNullable<BillingOutlook<Stripe, Subscribed>['discoun
   const held = (inherited ? [inherited].filter(lasts) : own).map((each) => couponIdOf(each) ?? '')
   let rest = amount
   for (const id of [...held, ...fresh]) {
-    const coupon = await unlessRefused(api.coupons.retrieve(id, { expand: ['applies_to'] }))
+    const coupon = await unlessRefused(
+      api.coupons.retrieve(id, { expand: ['applies_to', 'currency_options'] }),
+    )
     if (coupon === undefined || coupon.applies_to?.products.length) return null
-    const { duration, duration_in_months: count, amount_off: fixed, percent_off: percent } = coupon
+    const { duration, duration_in_months: count, percent_off: percent } = coupon
     if (duration === 'once' && isBilled) return null
-    if (fixed !== null && coupon.currency !== subscription.currency) return null
+    const { currency } = subscription
+    const isOwn = coupon.amount_off === null || coupon.currency === currency
+    const fixed = isOwn ? coupon.amount_off : coupon.currency_options?.[currency]?.amount_off
+    if (fixed === undefined) return null
     if (fresh.includes(id) && count) {
       const leftMs = monthsAfter(now, count) - Date.parse(at)
       // A coupon that starts with a new period ends with one, and the two clocks may differ.

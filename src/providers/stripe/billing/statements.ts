@@ -9,6 +9,7 @@ import { fieldsOf } from '../records/stripe-trouble.ts'
 import { subscriptionOf } from '../stripe-names.ts'
 import { unlessRefused } from '../subscription/pages.ts'
 import { discounted, hasUnlistedDiscount } from './coupons.ts'
+import { fetchFailure } from './failures.ts'
 import { required, timeIn } from './fields.ts'
 import { priceTerms } from './price-terms.ts'
 import { payer } from './renewal-card.ts'
@@ -71,6 +72,7 @@ export const stripeOutlook: BillingOutlook<Stripe, Subscribed> = {
     return at < (current.periodEnd ?? at) ? { at, amount: null } : undefined
   },
   payer,
+  failure: fetchFailure,
   discounted,
   hasUnlistedDiscount,
 }

@@ -13,6 +13,7 @@ import {
   subscriptionEventTypes,
 } from '../subscription/states.ts'
 import { fetchSubscriber } from './buyer.ts'
+import { fetchFailure } from './failures.ts'
 import { metadataIn, objectOf, unexpected, wholeNumber } from './fields.ts'
 import { pricesOf } from './renewals.ts'
 import { fetchScheduled } from './schedules.ts'
@@ -74,8 +75,13 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     if (found.id !== object.value || !hasItems(found)) return found
     const isStopped =
       ['paused', 'unpaid'].includes(found.status) || pausedCollection(found) !== null
+    const detailed = await withDetails(api, found, withBills === true || isStopped || isInDoubt)
+    const owed = ['past_due', 'unpaid'].includes(found.status)
+      ? detailed.recent_invoices?.find((each) => each['status'] === 'open')
+      : undefined
     return {
-      ...(await withDetails(api, found, withBills === true || isStopped || isInDoubt)),
+      ...detailed,
+      payment_failure: owed && (await fetchFailure(api, owed.id)),
       buyer: await fetchSubscriber(api, found, search),
       is_paid_up: isPaidUp,
       scheduled_change: await fetchScheduled(api, found),
@@ -112,6 +118,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
             items: found.pending_update.subscription_items?.map(itemOf) ?? terms.items,
           }
         : undefined,
+      failure: found['payment_failure'] as Subscription['failure'],
       pause: pausedCollection(found) ?? undefined,
     }
   },

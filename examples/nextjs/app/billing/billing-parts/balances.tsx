@@ -37,11 +37,11 @@ export function Balances({ account }: { account: Account }) {
 function Balance({ account, credit }: { account: Account; credit: string }) {
   const label = useNames().labelOf(credit)
   const [balance = 0, frozen] = [account.balances[credit], account.frozen[credit]]
-  const { total = 0, expiresAt, refillsAt } = account.credits[credit] ?? {}
+  const { total = 0, expiring = 0, expiresAt, refillsAt } = account.credits[credit] ?? {}
   const [expires, refills] = [expiresAt && date(expiresAt), refillsAt && date(refillsAt)]
   const notes = [
     refills && (expires === refills ? texts.resets : texts.refills)(refills),
-    expires && expires !== refills && texts.expires(expires),
+    expires && expires !== refills && expiring && texts.expires(expiring, expires),
     balance < 0 && texts.debt,
     frozen && texts.frozen(frozen),
   ].filter(Boolean)

@@ -1,26 +1,14 @@
 /** What a card says: its heading, its price and its bullet points. */
 import { useContext } from 'react'
-import { capitalized, money, periodOf } from './format'
+import { capitalized, shortMoney, periodOf } from './format'
 import { Copy, useNames, type Offer, type Price, type Shelf } from './state'
 import { texts } from './texts'
 
-export function Heading({
-  product,
-  name,
-  badge,
-}: {
-  product: string
-  name: string
-  badge?: string | false | undefined
-}) {
-  const { description } = useContext(Copy).products?.[product] ?? {}
+export function Heading({ name, badge }: { name: string; badge?: string | false | undefined }) {
   return (
-    <div className="hl-tight">
-      <div className="hl-row hl-apart">
-        <h3>{name}</h3>
-        {badge && <span className="hl-badge hl-accent">{badge}</span>}
-      </div>
-      {description && <p className="hl-muted">{description}</p>}
+    <div className="hl-heading">
+      <h3>{name}</h3>
+      {badge && <span className="hl-badge hl-accent">{badge}</span>}
     </div>
   )
 }
@@ -29,24 +17,27 @@ export function Heading({
 export function PriceTag({ price, perSeat }: { price: Price; perSeat: boolean }) {
   const period = periodOf(price)
   if (price.amount === null && !price.tiers) return null
-  const terms = [texts.tax(price.tax), price.isBeforeDiscount && texts.beforeDiscount].filter(
-    Boolean,
-  )
+  const terms = [
+    price.tax && texts.tax(price.tax),
+    price.isBeforeDiscount && texts.beforeDiscount,
+  ].filter(Boolean)
   return (
     <div className="hl-tight">
       <p>
         <strong className="hl-price">
-          {price.amount === null ? texts.tiered : money(price.amount, price)}
+          {price.amount === null ? texts.tiered : shortMoney(price.amount, price)}
         </strong>{' '}
         {period && <span className="hl-muted">{texts.per(period, perSeat)}</span>}
       </p>
       {price.perMonth !== undefined && (
         <p className="hl-row">
-          <span className="hl-muted">{texts.perMonth(money(price.perMonth, price), perSeat)}</span>
+          <span className="hl-muted">
+            {texts.perMonth(shortMoney(price.perMonth, price), perSeat)}
+          </span>
           {price.saving && <span className="hl-badge hl-good">{texts.saving(price.saving)}</span>}
         </p>
       )}
-      <p className="hl-muted">{capitalized(terms.join(', '))}</p>
+      {terms.length > 0 && <p className="hl-muted">{capitalized(terms.join(', '))}</p>}
       {price.isEarlier && <p className="hl-muted">{texts.earlierPrice}</p>}
     </div>
   )
@@ -77,20 +68,24 @@ export function Features({ product, of, period = '', perSeat = false, more = [] 
         return texts.allowance(limit, labelOf(name), '', !isShared)
       }),
     ]
+  const description = products?.[product]?.description
   return (
-    <ul>
-      {[...lines, ...more].map((line) => (
-        <li key={line}>{line}</li>
-      ))}
-    </ul>
+    <>
+      {description && <p className="hl-muted">{description}</p>}
+      <ul>
+        {[...lines, ...more].map((line) => (
+          <li key={line}>{line}</li>
+        ))}
+      </ul>
+    </>
   )
 }
 
 export function tiersOf(price: Price): string[] {
   const lines = (price.tiers ?? []).map(({ upTo, unitAmount, flatAmount }, index, tiers) => {
     const parts = [
-      flatAmount && money(flatAmount, price),
-      unitAmount && texts.each(money(unitAmount, price)),
+      flatAmount && shortMoney(flatAmount, price),
+      unitAmount && texts.each(shortMoney(unitAmount, price)),
     ]
     return texts.tier(
       (tiers[index - 1]?.upTo ?? 0) + 1,
@@ -105,6 +100,6 @@ export function tiersOf(price: Price): string[] {
 export function priceLine(name: string, price: Price): string {
   const every = price.interval ? ` ${texts.per(periodOf(price), false)}` : ''
   const cost =
-    price.amount === null ? tiersOf(price).join('. ') : money(price.amount, price) + every
+    price.amount === null ? tiersOf(price).join('. ') : shortMoney(price.amount, price) + every
   return cost ? `${name} (${cost})` : name
 }

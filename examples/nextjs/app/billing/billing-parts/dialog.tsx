@@ -23,6 +23,12 @@ export interface Question {
   }): Promise<Action | void>
 }
 
+export const cancellation: Question = {
+  title: texts.cancelTitle,
+  quoted: { cancel: true },
+  act: ({ revision, feedback }) => client.cancel({ revision, feedback }),
+}
+
 export function useQuestion(): [(question: Question) => void, ReactNode] {
   const [question, ask] = useState<Question>()
   return [ask, question && <Confirmation {...question} onClose={() => ask(undefined)} />]
@@ -167,6 +173,11 @@ function Terms({
       isCancel ? texts.accessEnds : texts.applies,
       quote.when === 'now' ? texts.now : effectiveAt && date(effectiveAt),
     ],
+    ...Object.entries(quote.balances).map(([credit, after]) => {
+      const added = after - (account.balances[credit] ?? 0)
+      const arrives = quote.changesItems && quote.when === 'now' && added > 0
+      return arrives ? [texts.arriving(labelOf(credit)), texts.about(added)] : []
+    }),
     !next
       ? []
       : quote.renews || !next.at

@@ -22,10 +22,14 @@ export function periodOf(of: { interval: string | null; intervalCount: number | 
 }
 
 /** A unit of usage can cost a fraction of a cent. */
-export function money(amount: number, of: { currency: string; exponent: number }) {
+export function money(amount: number, of: { currency: string; exponent: number }, isShort = false) {
   return (amount / 10 ** of.exponent).toLocaleString(locale, {
     style: 'currency',
     currency: of.currency,
+    ...(isShort && amount % 10 ** of.exponent === 0 && { minimumFractionDigits: 0 }),
     maximumFractionDigits: 8,
   })
 }
+
+/** A price on a card: "$30" instead of "$30.00". */
+export const shortMoney: typeof money = (amount, of) => money(amount, of, true)

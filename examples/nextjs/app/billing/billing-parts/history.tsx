@@ -5,7 +5,19 @@ import { client, useBilling, useNames } from './state'
 import { texts } from './texts'
 import { Note, useRun } from './ui'
 
-const stateText = (state: string) => texts.invoiceState[state] ?? capitalized(humanized(state))
+function stateText(
+  row: Parameters<typeof money>[1] & {
+    state: string
+    amount: number
+    returned?: number | undefined
+  },
+) {
+  const { state, amount, returned } = row
+  const text = texts.invoiceState[state] ?? capitalized(humanized(state))
+  if (!returned || returned >= amount) return text
+  const part = (state === 'lost' ? texts.returned : texts.refunded)(money(returned, row))
+  return state === 'refunded' ? part : `${text}, ${part}`
+}
 
 export function History() {
   const { invoices: page, errors } = useBilling()
@@ -22,7 +34,7 @@ export function History() {
             rows={invoices.map((each) => [
               date(each.date),
               money(each.amount, each),
-              stateText(each.state),
+              stateText(each),
               <span key="links">
                 {each.url && <a href={each.url}>{texts.view}</a>}{' '}
                 {each.pdf && <a href={each.pdf}>{texts.pdf}</a>}
@@ -44,7 +56,7 @@ export function History() {
               date(each.paidAt),
               each.items.map((item) => texts.units(item.quantity, nameOf(item.product))).join(', '),
               money(each.amount, each),
-              stateText(each.state),
+              stateText(each),
             ])}
           />
         </section>

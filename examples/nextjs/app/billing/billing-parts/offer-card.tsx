@@ -2,9 +2,18 @@
 import { totalOf, type Choice } from 'hookledger/client'
 import { useContext, useState } from 'react'
 import { Features, Heading, priceLine, PriceTag, tiersOf } from './card-content'
-import type { Question } from './dialog'
-import { money, periodOf } from './format'
-import { client, Copy, useBilling, useNames, type Offer, type Price, type Shelf } from './state'
+import { cancellation, type Question } from './dialog'
+import { money, periodOf, shortMoney } from './format'
+import {
+  carried,
+  client,
+  Copy,
+  useBilling,
+  useNames,
+  type Offer,
+  type Price,
+  type Shelf,
+} from './state'
 import { texts, type Words } from './texts'
 import { leave, Note, useRun } from './ui'
 
@@ -20,7 +29,7 @@ function useChoice({ offer, price }: CardProps) {
   const [typed, setTyped] = useState<Words>({})
   const { product } = offer
   const period = periodOf(price)
-  const plan = period && !account?.can.checkout ? account?.plan : undefined
+  const plan = period && !account?.can.checkout && !offer.beside ? account?.plan : undefined
   const { min = 1, max = 1 } = offer.quantity ?? {}
   const held = (name: string) => plan?.items.find((each) => each.product === name)?.quantity ?? 0
   // The seller may have agreed on a number outside the offer's range. It stays while the product does.
@@ -37,15 +46,20 @@ function useChoice({ offer, price }: CardProps) {
       typed[each.product] ?? agreed(each.product) ?? Math.min(held(each.product), each.max),
     ),
   }))
-  const nearest = Math.min(Math.max(plan?.quantity ?? 1, min), max)
-  const quantity = offer.quantity ? Number(typed[product] ?? agreed(product) ?? nearest) : 1
+  const isCarried = carried('price') === price.price
+  const wanted = (isCarried && parseInt(carried('quantity') ?? '')) || 1
+  const decided = account?.quantities?.[product]
+  const nearest = Math.min(Math.max(plan?.quantity ?? wanted, min), max)
+  const quantity = offer.quantity
+    ? Number(typed[product] ?? agreed(product) ?? nearest)
+    : (decided ?? 1)
   const isSameTerm = plan?.product === product && periodOf(plan) === period
   const keepsPrice = isSameTerm && (price.isOwn === true || !shelf?.isPriced)
   const changed = addOns.filter((each) => each.quantity !== held(each.product))
   const choice: Choice = {
     product,
     ...(!keepsPrice && { price: price.price }),
-    ...(offer.quantity && { quantity }),
+    ...(offer.quantity ? { quantity } : { shownQuantity: quantity }),
     addOns: Object.fromEntries(changed.map((each) => [each.product, each.quantity])),
   }
   const input = (of: string, value: number, least: number, most: number) =>
@@ -64,7 +78,8 @@ function useChoice({ offer, price }: CardProps) {
         onChange={({ target }) => setTyped({ ...typed, [of]: target.value })}
       />
     )
-  const isCurrent = keepsPrice && (!offer.quantity || quantity === plan.quantity) && !changed.length
+  const isCurrent =
+    keepsPrice && (!(offer.quantity || decided) || quantity === plan.quantity) && !changed.length
   const included = beside(offer.with)
   return { plan, choice, quantity, min, max, addOns, included, keepsPrice, isCurrent, input }
 }
@@ -80,7 +95,11 @@ export function OfferCard(props: CardProps) {
   const [{ product }, offers = [], period] = [offer, shelf?.offers, periodOf(price)]
   const name = nameOf(product)
 
+  const beside = period ? offer.beside : undefined
+  const isDecided = account?.quantities?.[product] !== undefined
+
   const submit = () => {
+    if (beside === 'alternative') return run(() => client.portal().then(leave))
     if (!plan) return run(() => client.checkout(choice).then(leave))
     if (!account?.can.change) return run(() => client.portal().then(leave))
     const items = [{ price, quantity }, ...addOns].map((o) => ({
@@ -103,9 +122,12 @@ export function OfferCard(props: CardProps) {
   const isInGoodStanding =
     ['active', 'trialing', 'ending'].includes(account?.status ?? '') && !plan?.isCollectionPaused
   const label = () => {
+    if (beside)
+      return { available: texts.add(name), held: texts.held, alternative: texts.inPortal }[beside]
     if (!plan)
       return !period ? texts.buy(name) : trialDays ? texts.trial(trialDays) : texts.choose(name)
     if (isCurrent) return texts.current
+    if (!shelf?.isPriced) return texts.choose(name)
     if (isInGoodStanding && !account?.can.change) return texts.inPortal
     if (step !== 0) return (step > 0 ? texts.upgradeTo : texts.downgradeTo)(name)
     if (plan.product !== product) return texts.switchTo(name)
@@ -115,20 +137,23 @@ export function OfferCard(props: CardProps) {
   }
   const isAllowed = plan
     ? isInGoodStanding && account?.can.portal && shelf?.isPriced && !isCurrent
-    : !period || account?.can.checkout
+    : !period || account?.can.checkout || (beside && beside !== 'held')
   const isRecommended =
     products[product]?.recommended === true && step >= 0 && plan?.product !== product
   const hasFavorite = Object.values(products).some(({ recommended }) => recommended)
-  const isPrimary = plan ? step > 0 || keepsPrice : isRecommended || (period !== '' && !hasFavorite)
+  const isPrimary = plan
+    ? step > 0 || keepsPrice
+    : isRecommended || (period !== '' && !hasFavorite && !beside)
   const perSeat = period !== '' && offer.quantity?.max !== 1
-  const total = quantity > 1 ? totalOf(price, quantity) : null
+  const total = totalOf(price, quantity)
+  const isFeatured = carried('price') ? carried('price') === price.price : isRecommended
   return (
     <form
-      className={`hl-card ${(plan ? keepsPrice : isRecommended) ? 'hl-featured' : ''}`}
+      className={`hl-card ${(plan ? keepsPrice : isFeatured) ? 'hl-featured' : ''}`}
       aria-label={name}
       onSubmit={(event) => (event.preventDefault(), submit())}
     >
-      <Heading {...{ product, name }} badge={isRecommended && texts.recommended} />
+      <Heading name={name} badge={isRecommended && texts.recommended} />
       <PriceTag {...{ price, perSeat }} />
       <Features
         {...{ product, period, perSeat }}
@@ -136,7 +161,9 @@ export function OfferCard(props: CardProps) {
         more={[
           ...tiersOf(price),
           ...included.map((each) => priceLine(nameOf(each.product), each.price)),
-          ...(trialDays && !plan && !account?.canManage ? [texts.trialOffer(trialDays)] : []),
+          ...(trialDays && !plan && (beside || account?.canManage === false)
+            ? [texts.trialOffer(trialDays)]
+            : []),
         ]}
       />
       {max > min && (
@@ -145,8 +172,10 @@ export function OfferCard(props: CardProps) {
           {input(product, quantity, min, max)}
         </label>
       )}
-      {total !== null && (
-        <p className="hl-muted">{texts.total(money(total, price), perSeat && quantity)}</p>
+      {(quantity > 1 || isDecided) && beside !== 'held' && (
+        <p className="hl-muted">
+          {texts.total(total !== null && money(total, price), quantity, perSeat)}
+        </p>
       )}
       {addOns.map((each) => (
         <label className="hl-field" key={each.product}>
@@ -154,9 +183,20 @@ export function OfferCard(props: CardProps) {
           {input(each.product, each.quantity, 0, each.max)}
         </label>
       ))}
+      {beside === 'available' && <p className="hl-muted">{texts.separate}</p>}
       {offer.topUp && <p className="hl-muted">{texts.savesCard}</p>}
       {error && <Note tone="bad">{error}</Note>}
-      {account === null && <SignIn primary={isPrimary} />}
+      {account === null && (
+        <SignIn
+          primary={isPrimary}
+          label={label()}
+          chosen={{
+            plan: product,
+            price: price.price,
+            ...(max > min && { quantity: String(quantity) }),
+          }}
+        />
+      )}
       {account?.canManage && (
         <button
           className={isPrimary ? 'hl-primary' : ''}
@@ -173,7 +213,9 @@ export function OfferCard(props: CardProps) {
 export function FreeCard({
   free,
   priced,
+  ask,
 }: {
+  ask: CardProps['ask']
   free: NonNullable<Shelf['free']>
   priced: Price | undefined
 }) {
@@ -181,11 +223,20 @@ export function FreeCard({
   const name = useContext(Copy).products?.['free']?.name ?? texts.free
   return (
     <div className="hl-card">
-      <Heading product="free" name={name} />
-      {priced && <strong className="hl-price">{money(0, priced)}</strong>}
+      <Heading name={name} />
+      {priced && (
+        <p>
+          <strong className="hl-price">{shortMoney(0, priced)}</strong>
+        </p>
+      )}
       <Features product="free" of={free} />
-      {account === null && <SignIn primary={false} />}
+      {account === null && (
+        <SignIn primary={false} label={texts.signIn} chosen={{ plan: 'free' }} />
+      )}
       {account?.canManage && account.free && <button disabled>{texts.current}</button>}
+      {account?.canManage && !account.free && account.can.cancel && !account.otherSubscriptions && (
+        <button onClick={() => ask(cancellation)}>{texts.downgradeTo(name)}</button>
+      )}
     </div>
   )
 }
@@ -195,17 +246,43 @@ export function MissingCard({ offer }: { offer: Offer }) {
   const { product } = offer
   return (
     <div className="hl-card">
-      <Heading product={product} name={useNames().nameOf(product)} />
+      <Heading name={useNames().nameOf(product)} />
       <p className="hl-muted">{texts.otherCurrency}</p>
     </div>
   )
 }
 
-function SignIn({ primary }: { primary: boolean }) {
-  const { signInUrl = '/sign-in' } = useContext(Copy)
+/** A plan whose price is agreed with the seller. */
+export function ContactCard({ product, url }: { product: string; url: string }) {
   return (
-    <a className={primary ? 'hl-primary' : 'hl-button'} href={signInUrl}>
-      {texts.signIn}
+    <div className="hl-card">
+      <Heading name={useNames().nameOf(product)} />
+      <p>
+        <strong className="hl-price">{texts.custom}</strong>
+      </p>
+      <Features product={product} of={{ credits: {}, entitlements: {} }} />
+      <a className="hl-button" href={url}>
+        {texts.contact}
+      </a>
+    </div>
+  )
+}
+
+function SignIn({
+  primary,
+  label,
+  chosen,
+}: {
+  primary: boolean
+  label: string
+  chosen: Record<string, string>
+}) {
+  const { signInUrl = '/sign-in' } = useContext(Copy)
+  const url = new URL(signInUrl, window.location.href)
+  for (const [name, value] of Object.entries(chosen)) url.searchParams.set(name, value)
+  return (
+    <a className={primary ? 'hl-primary' : 'hl-button'} href={url.href}>
+      {label}
     </a>
   )
 }

@@ -1,22 +1,26 @@
 /** The grids of plans and one-time purchases, with the choice of period and currency. */
-import { useId, useState } from 'react'
+import { useContext, useId, useState, type ReactNode } from 'react'
 import { useQuestion } from './dialog'
 import { periodOf } from './format'
-import { FreeCard, MissingCard, OfferCard } from './offer-card'
-import { useBilling, type Offer } from './state'
+import { ContactCard, FreeCard, MissingCard, OfferCard } from './offer-card'
+import { carried, Copy, useBilling, type Offer } from './state'
 import { texts } from './texts'
 import { Note } from './ui'
 
 export function Offers() {
   const { shelf, account, statement, errors } = useBilling()
+  const { products = {}, taxNote } = useContext(Copy)
+  const prices = shelf?.offers.flatMap((offer) => offer.prices) ?? []
+  const wanted = prices.find(({ price }) => price === carried('price'))
   const plan = account?.plan
-  const [pickedPeriod = plan ? periodOf(plan) : '', pickPeriod] = useState<string>()
-  const [pickedCurrency = statement?.currency ?? '', pickCurrency] = useState<string>()
+  const [pickedPeriod = wanted ? periodOf(wanted) : plan ? periodOf(plan) : '', pickPeriod] =
+    useState<string>()
+  const [pickedCurrency = statement?.currency ?? wanted?.currency ?? '', pickCurrency] =
+    useState<string>()
   const [ask, dialog] = useQuestion()
   if (!shelf || (account === undefined && !errors.account))
     return <Note>{errors.offers ? texts.unavailable : texts.loading}</Note>
 
-  const prices = shelf.offers.flatMap((offer) => offer.prices)
   const periods = [...new Set(prices.map(periodOf))].filter(Boolean)
   const currencies = [...new Set(prices.map((price) => price.currency))]
   const period = periods.includes(pickedPeriod) ? pickedPeriod : periods[0]
@@ -37,6 +41,19 @@ export function Offers() {
   const [plans, extras] = [cards(true), cards(false)]
   const locked = texts.locked[plan?.isCollectionPaused ? 'paused' : (account?.status ?? '')]
   const priced = prices.find((price) => price.currency === currency)
+  const periodLabel = (every: string) => {
+    const savings = prices
+      .filter((price) => periodOf(price) === every && price.currency === currency)
+      .map(({ saving = 0 }) => saving)
+    const most = Math.max(0, ...savings)
+    const text = savings.every((each) => each === most) ? texts.saving : texts.savingUpTo
+    return (
+      <>
+        {texts.billed(every)}
+        {most > 0 && <span className="hl-badge hl-good">{text(most)}</span>}
+      </>
+    )
+  }
   return (
     <>
       {plans.length > 0 && (
@@ -57,16 +74,21 @@ export function Offers() {
                 all={periods}
                 chosen={period}
                 pick={pickPeriod}
-                text={texts.billed}
+                text={periodLabel}
               />
             </div>
           </div>
           {account?.canManage && !account.can.checkout && locked && <Note>{locked}</Note>}
           {!shelf.isPriced && (errors.statement || errors.account) && <Note>{texts.noPrices}</Note>}
           <div className="hl-grid">
-            {shelf.free && !plan && <FreeCard free={shelf.free} priced={priced} />}
+            {shelf.free && <FreeCard ask={ask} free={shelf.free} priced={priced} />}
             {plans}
+            {Object.entries(products).map(
+              ([product, { contactUrl }]) =>
+                contactUrl && <ContactCard key={product} product={product} url={contactUrl} />,
+            )}
           </div>
+          {taxNote && <p className="hl-muted">{taxNote}</p>}
         </section>
       )}
       {extras.length > 0 && (
@@ -85,7 +107,7 @@ interface TabsProps {
   all: string[]
   chosen: string | undefined
   pick(value: string): void
-  text?(value: string): string
+  text?(value: string): ReactNode
 }
 
 function Tabs({ label, all, chosen, pick, text = String }: TabsProps) {

@@ -1,5 +1,5 @@
 /** The plan, what happens to it next, and its actions. */
-import { useQuestion } from './dialog'
+import { cancellation, useQuestion } from './dialog'
 import { capitalized, date, humanized, money, number } from './format'
 import { client, useBilling, useNames, type Account, type Statement } from './state'
 import { texts } from './texts'
@@ -26,7 +26,11 @@ function chargeText(statement: Statement, charge: Statement['next'], isLast = fa
 export function outlook({ status, plan, accessUntil }: Account, statement?: Statement): string {
   const { owed } = statement ?? {}
   const inAll = owed && owed.total > owed.amount && amountIn(statement, owed.total)
-  const failed = [texts.failed(amountIn(statement, owed?.amount)), inAll && texts.owedInAll(inAll)]
+  const failed = [
+    texts.failed(amountIn(statement, owed?.amount)),
+    texts.failure[owed?.failure ?? ''],
+    inAll && texts.owedInAll(inAll),
+  ]
   const until = accessUntil ? date(accessUntil) : undefined
   const lasts = until && Date.parse(accessUntil ?? '') > Date.now() && texts.accessUntil(until)
   const renewal = !statement && !plan?.isCollectionPaused && plan?.periodEnd
@@ -114,12 +118,6 @@ export function Plan({ account }: { account: Account }) {
       }`,
       act: ({ revision }) => client.resume({ revision }),
     })
-  const cancel = () =>
-    ask({
-      title: texts.cancelTitle,
-      quoted: { cancel: true },
-      act: ({ revision, feedback }) => client.cancel({ revision, feedback }),
-    })
   const tone = hasFailed(account) ? 'hl-bad' : status === 'active' ? 'hl-good' : ''
   return (
     <section className="hl-card" aria-label={texts.yourPlan} data-status={status}>
@@ -176,7 +174,7 @@ export function Plan({ account }: { account: Account }) {
         )}
         {can.portal && !(withoutPaymentMethod && status === 'trialing') && card(texts.card)}
         {can.portal && <Leave to={() => client.portal()}>{texts.portal}</Leave>}
-        {can.cancel && <button onClick={cancel}>{texts.cancel}</button>}
+        {can.cancel && <button onClick={() => ask(cancellation)}>{texts.cancel}</button>}
       </div>
       {dialog}
     </section>

@@ -21,11 +21,15 @@ export interface ProductCopy {
   /** The bullet points. Default: its credits, its limits, and the entitlements that have a label. */
   features?: string[]
   recommended?: boolean
+  /** Adds a card without a price, whose button leads here. Use a name that is not on offer. */
+  contactUrl?: string
 }
 
 export interface PageProps {
-  /** Where a visitor goes to sign in. */
+  /** Where a visitor goes to sign in. The link adds `plan`, `price` and `quantity`: pass them back to preselect the card. */
   signInUrl?: string
+  /** A line below the plans, such as "Tax is added at checkout." */
+  taxNote?: string
   /** By product, and for `free`. */
   products?: Record<string, ProductCopy>
   /** Only the bullet points, by product. */
@@ -35,6 +39,9 @@ export interface PageProps {
 }
 
 export const Copy = createContext<PageProps>({})
+
+/** What a visitor chose before signing in. Call it only in the browser. */
+export const carried = (name: string) => new URLSearchParams(window.location.search).get(name)
 
 const unloaded: BillingSnapshot = { errors: {} }
 

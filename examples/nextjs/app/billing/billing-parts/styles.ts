@@ -17,7 +17,7 @@ export const styles = `
 .hl section, .hl-card, .hl-terms { display: flex; flex-direction: column; gap: 0.875rem; }
 .hl-card { padding: 1.25rem; border: 1px solid var(--hl-line); border-radius: 0.875rem; background: var(--hl-surface); color: var(--hl-text); }
 .hl-featured { border-color: var(--hl-accent); box-shadow: 0 0 0 1px var(--hl-accent); }
-.hl-grid { display: grid; gap: 1rem; grid-template-columns: repeat(auto-fit, minmax(min(15rem, 100%), 1fr)); }
+.hl-grid { display: grid; gap: 1rem; grid-template-columns: repeat(auto-fit, minmax(min(13.5rem, 100%), 1fr)); }
 .hl-narrow { grid-template-columns: repeat(auto-fill, minmax(min(17rem, 100%), 1fr)); }
 .hl-row { display: flex; flex-wrap: wrap; gap: 0.625rem; align-items: center; }
 .hl-row:empty, .hl-tight:empty { display: none; }
@@ -32,6 +32,8 @@ export const styles = `
 .hl-note { padding: 0.75rem 1rem; border-radius: 0.625rem; }
 .hl-note p { flex: 1 1 14rem; }
 .hl-accent { background: var(--hl-accent); color: var(--hl-on-accent); }
+.hl-heading { position: relative; }
+.hl-heading .hl-badge { position: absolute; top: -2.05rem; right: 0; }
 .hl-tight { display: grid; gap: 0.25rem; align-content: start; }
 .hl-good { color: var(--hl-good); }
 .hl-bad { color: var(--hl-bad); }
@@ -43,6 +45,7 @@ export const styles = `
 .hl :is(button, a, input, textarea) { font: inherit; }
 .hl :is(button, textarea), .hl :is([type=number], [type=text]), .hl :is(.hl-primary, .hl-button) { padding: 0.5rem 0.875rem; border: 1px solid var(--hl-line); border-radius: 0.5rem; background: var(--hl-surface); color: var(--hl-text); }
 .hl button, .hl :is(.hl-primary, .hl-button) { min-height: 2.625rem; font-size: 0.9375rem; font-weight: 550; text-align: center; text-decoration: none; cursor: pointer; }
+.hl .hl-grid :is(button, a) { padding-inline: 0.25rem; }
 .hl .hl-primary { border-color: transparent; background: var(--hl-accent); color: var(--hl-on-accent); }
 .hl :is(button:enabled, a):hover { filter: brightness(0.95); }
 .hl button:disabled { background: var(--hl-subtle); color: var(--hl-muted); cursor: default; }
@@ -62,6 +65,7 @@ export const styles = `
 .hl-periods { display: flex; flex-wrap: wrap; padding: 0.25rem; border-radius: 0.625rem; background: var(--hl-subtle); color: var(--hl-text); }
 .hl-periods label { position: relative; padding: 0.375rem 0.875rem; border-radius: 0.4375rem; font-size: 0.9375rem; }
 .hl-periods label:has(:checked) { background: var(--hl-surface); box-shadow: 0 0 0 1px var(--hl-line); font-weight: 600; }
+.hl-periods .hl-badge { margin-left: 0.5rem; }
 .hl-periods input { position: absolute; inset: 0; width: 100%; height: 100%; opacity: 0; cursor: pointer; }
 .hl table { width: 100%; border-collapse: collapse; font-size: 0.875rem; overflow-wrap: normal; }
 .hl :is(th, td) { padding: 0.625rem 0.5rem 0.625rem 0; text-align: start; }

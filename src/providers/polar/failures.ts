@@ -1,0 +1,20 @@
+/** Why an order's payment failed. */
+import type { PaymentFailure } from '../../billing/rules/facts.ts'
+import { paymentFailure } from '../payment-failure.ts'
+import type { Json } from '../seller/newest-first.ts'
+import { RestError, type RestApi } from '../seller/rest-api.ts'
+
+/** Undefined if the token lacks the optional scope `payments:read`. */
+export async function fetchFailure(
+  api: RestApi,
+  order: string,
+): Promise<PaymentFailure | undefined> {
+  try {
+    const query = { order_id: order, sorting: '-created_at' }
+    const { items } = await api.get<{ items?: Json[] }>('/v1/payments/', query)
+    return paymentFailure(items?.find((each) => each['order_id'] === order)?.['decline_reason'])
+  } catch (error) {
+    if (error instanceof RestError && [403, 404, 422].includes(error.status)) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,24 @@
+/** Why an invoice's payment failed, which only its PaymentIntent says. */
+import type Stripe from 'stripe'
+import type { PaymentFailure } from '../../../billing/rules/facts.ts'
+import { paymentFailure } from '../../payment-failure.ts'
+import { unlessRefused } from '../subscription/pages.ts'
+import { intentOf } from './card-invoices.ts'
+
+/** Undefined if nothing was attempted, or the key may not read payments. */
+export async function fetchFailure(
+  api: Stripe,
+  invoice: string,
+): Promise<PaymentFailure | undefined> {
+  const intent = await unlessRefused(
+    api.invoices.retrieve(invoice).then((found) => intentOf(api, found)),
+  )
+  if (
+    intent?.status === 'requires_action' &&
+    /^(use_stripe_sdk|redirect_to_url)$/.test(intent.next_action?.type ?? 'use_stripe_sdk')
+  )
+    return paymentFailure('authentication_required')
+  return paymentFailure(
+    intent?.last_payment_error?.decline_code ?? intent?.last_payment_error?.code,
+  )
+}

@@ -1,0 +1,224 @@
+/** What buyers and sellers are told about groups, seats, expiry, refunds, pauses and declines. */
+import { expect, it } from 'vitest'
+import { explainText } from '../../src/cli/format/explain-text.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { explain } from '../../src/operator/explain/explain.ts'
+import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
+import { sellerShop } from '../providers/seller/seller-shop.ts'
+import { origin, products, useShop } from './shop.ts'
+
+const open = useShop()
+const plain = new Proxy({}, { get: () => (text) => text })
+const subject = 'ada'
+
+it.each([
+  ['plan', undefined, 422],
+  [undefined, 'plan', 422],
+  ['plan', 'support', 422],
+  [undefined, undefined, 200],
+])('answers a change from the group %s to %s with %i', async (from, to, status) => {
+  const { subscribe, post, billing } = await open(
+    { offers: [{ product: 'base' }, { product: 'secret' }] },
+    {
+      products: {
+        base: { ...products.base, group: from },
+        secret: { ...products.secret, group: to },
+      },
+    },
+  )
+  await subscribe(subject, { price: 'base_monthly', quantity: 1 })
+  const choice = { product: 'secret' }
+  const replaces = status === 200
+  expect((await post(subject, 'checkout', choice)).status).toBe(replaces ? 409 : 200)
+  expect((await post(subject, 'change', { ...choice, key: 'a', dueNow: 9000 })).status).toBe(status)
+  expect((await billing.account(subject)).plan.product).toBe(replaces ? 'secret' : 'base')
+})
+
+it('sells only the seats that were shown, and shows the account if they cannot be counted', async () => {
+  let seats = 7
+  const { ask, post, stripe } = await open({ offers: [{ product: 'base', quantity: () => seats }] })
+  expect((await ask(subject, 'account')).body.quantities).toEqual({ base: 7 })
+  seats = 8
+  for (const [shownQuantity, status] of [
+    [7, 409],
+    ['8', 400],
+  ])
+    expect((await post(subject, 'checkout', { product: 'base', shownQuantity })).status).toBe(
+      status,
+    )
+  expect(stripe.all('checkout.session')).toEqual([])
+  seats = NaN
+  expect((await ask(subject, 'account')).body.quantities).toEqual({})
+})
+
+it.each(['void', 'keep_as_draft', 'mark_uncollectible'])(
+  'reports the third period of a %s pause once',
+  async (mode) => {
+    const { subscribe, stripe, store } = await open()
+    const { id } = await subscribe(subject)
+    stripe.pauseCollection(id, mode)
+    const low = { kind: 'access_unpaid', severity: 'low', fix: expect.stringContaining('pausedBy') }
+    for (const period of [1, 2, 3, 4]) {
+      stripe.renewSubscription(id)
+      await store.deliver()
+      if (period === 1) continue
+      await store.reconcile()
+      expect(
+        await store.bench.rows(`select kind, severity, evidence ->> 'fix' as fix from findings`),
+      ).toEqual(period < 3 ? [] : [low])
+    }
+  },
+)
+
+it('dates the end of credits at the renewal, unless there is none', async () => {
+  const plus = { ...products.plus, credits: { tokens: { amount: 3000, expires: 'renewal' } } }
+  const { subscribe, billing } = await open({}, { products: { ...products, plus } })
+  await subscribe(subject)
+  await billing.spend({ subject, credit: 'tokens', amount: 1000, key: 'a' })
+  const { plan, credits } = await billing.account(subject)
+  expect(credits.tokens).toMatchObject({ expiresAt: plan.periodEnd, expiring: 5000 })
+  await billing.cancel({ subject, key: 'b' })
+  const { expiresAt } = (await billing.account(subject)).credits.tokens
+  expect(Date.parse(expiresAt) - Date.parse(plan.periodEnd)).toBe(3 * 86_400_000)
+})
+
+it('shows a partial refund on a purchase and its invoice, until the refund fails', async () => {
+  const { billing, stripe, store, ask } = await open()
+  const params = { invoice_creation: { enabled: true } }
+  const { id } = await billing.checkout({ subject, product: 'pack', successUrl: origin, params })
+  const refund = stripe.refund({
+    paymentIntent: stripe.completeSession(id).payment_intent,
+    amount: 200,
+  })
+  const returned = async () => {
+    await store.deliver()
+    const { invoices, purchases } = (await ask(subject, 'invoices')).body
+    return [...invoices, ...purchases].map((row) => row.returned)
+  }
+  expect(await returned()).toEqual([200, 200])
+  stripe.failRefund(refund.id)
+  expect(await returned()).toEqual([undefined, undefined])
+})
+
+it.each([
+  ['insufficient_funds', 'insufficient_funds'],
+  ['stolen_card', 'declined'],
+])('tells the seller %s, and the buyer %s', async (code, failure) => {
+  const facts = []
+  const { enter, stripe, store, ask } = await open(
+    {},
+    { afterCommit: { pastDue: ({ fact }) => facts.push(fact) } },
+  )
+  const body = {
+    status: 'requires_payment_method',
+    last_payment_error: { code: 'card_declined', decline_code: code },
+  }
+  stripe.fault({ match: { path: /payment_intents\/pi_/ }, respond: { status: 200, body } })
+  const { id } = await enter.past_due(subject)
+  const { owed } = (await ask(subject, 'statement')).body
+  expect([...facts, owed]).toMatchObject([{ failure }, { failure }])
+  expect(JSON.stringify([facts, owed])).not.toContain('stolen')
+  expect(explainText(await explain(store.bench.db, `stripe:subscription:${id}`), plain)).toContain(
+    code,
+  )
+})
+
+it('embeds a checkout under the guards against a second subscription', async () => {
+  const { billing, stripe } = await open()
+  const request = { subject, product: 'base', successUrl: origin, embedded: true }
+  for (const bad of [
+    { embedded: 'yes' },
+    { cancelUrl: origin },
+    { params: { ui_mode: 'elements' } },
+  ])
+    await expect(billing.checkout({ ...request, ...bad })).rejects.toMatchObject({
+      code: 'HKL_BILLING_INVALID',
+    })
+  expect(stripe.all('customer')).toEqual([])
+  const hosted = await billing.checkout({ ...request, embedded: false })
+  const { id, clientSecret } = await billing.checkout(request)
+  expect(stripe.find('checkout.session', hosted.id).status).toBe('expired')
+  expect(await billing.checkout(request)).toEqual({ id, clientSecret })
+  expect(stripe.completeSession(id)).toMatchObject({
+    client_secret: clientSecret,
+    return_url: origin,
+  })
+  await expect(billing.checkout(request)).rejects.toMatchObject({ code: 'HKL_BILLING_SUBSCRIBED' })
+  expect(await billing.confirm({ subject, id })).toMatchObject({ state: 'active' })
+})
+
+it.each([
+  ['Paddle', mockPaddle, 'declined'],
+  ['Polar', mockPolar, 'expired_card'],
+  ['Lemon Squeezy', mockLemonSqueezy, undefined],
+])(
+  'states a partial refund and a decline on %s, and embeds no checkout',
+  async (name, mock, failure) => {
+    const seller = await mock()
+    const { billing, checkout, settle, hookledger } = await sellerShop({ seller })
+    const who = { subject: 'user:42' }
+    await expect(
+      billing.checkout({ ...who, product: 'monthly', successUrl: origin, embedded: true }),
+    ).rejects.toMatchObject({ code: 'HKL_BILLING_UNSUPPORTED' })
+    const { subscription } = seller.pay(
+      (await checkout('seller', 'monthly', { customer_email: 'a@example.com' })).id,
+      false,
+    )
+    await settle()
+    await billing.refund({
+      order: (await billing.overview(who.subject)).invoices[0].order,
+      amount: 250,
+      actor: 'support',
+      reason: 'goodwill',
+      key: 'a',
+    })
+    await settle()
+    expect((await billing.invoices(who)).invoices).toMatchObject([{ state: 'paid', returned: 250 }])
+    seller.renew(subscription, false)
+    if (name === 'Polar')
+      seller.add('payments', {
+        id: 'payment',
+        order_id: seller.all('orders').find(({ paid }) => !paid).id,
+        decline_reason: failure,
+      })
+    await settle()
+    expect((await billing.statement(who)).owed.failure).toBe(failure)
+    const story = await explain(
+      partsOf(hookledger).database(),
+      (await billing.account(who.subject)).plan.order,
+    )
+    expect(/failed\s+with\s+(\w+)/.exec(explainText(story, plain))?.[1]).toBe(failure)
+  },
+)
+
+it("quotes the renewal of a price with a country's own amount from Paddle's preview", async () => {
+  const seller = await mockPaddle()
+  const { billing, checkout, settle } = await sellerShop({ seller })
+  const unit_price = { amount: '900', currency_code: 'EUR' }
+  seller.get('prices', seller.ids.monthly).unit_price_overrides = [
+    { country_codes: ['DE'], unit_price },
+  ]
+  seller.pay((await checkout('seller', 'monthly', { customer_email: 'a@example.com' })).id, false)
+  await settle()
+  const request = { subject: 'user:42', quantity: 3 }
+  const { next } = await billing.quote(request)
+  await billing.change({ ...request, key: 'a' })
+  expect([next, (await billing.statement({ subject: 'user:42' })).next]).toMatchObject([
+    { amount: 3000 },
+    { amount: 3000 },
+  ])
+})
+
+it("quotes a renewal in a coupon's second currency", async () => {
+  const { subscribe, stripe, priceOf, billing } = await open()
+  stripe.updatePrice(priceOf('base_monthly'), { currency_options: { eur: { unit_amount: 900 } } })
+  const coupon = stripe.createCoupon({ id: 'loyal', amountOff: 200, duration: 'forever' })
+  await subscribe(subject, {
+    price: 'base_monthly',
+    discounts: [{ coupon: coupon.id }],
+    settings: { currency: 'eur' },
+  })
+  const body = { ...coupon, currency_options: { eur: { amount_off: 150 } } }
+  stripe.fault({ match: { path: /coupons/ }, respond: { status: 200, body } })
+  expect((await billing.quote({ subject, quantity: 3 })).next.amount).toBe(2550)
+})
