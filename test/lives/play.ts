@@ -5,6 +5,7 @@ import { day, hour, minute, sum } from './books.ts'
 import { Life } from './life.ts'
 import { checkFindings, checkLosses } from './oracle/findings.ts'
 import { demand, Violation } from './oracle/history.ts'
+import { watchExpiry } from './page.ts'
 import { isStripe, type Script } from './script.ts'
 import { openSeller } from './sellers.ts'
 import { steps } from './steps.ts'
@@ -37,6 +38,9 @@ export async function play(
       trace(`step ${++played}`, step)
       life.webhooks = step.webhooks
       if (!passive.includes(step.do)) life.announced = []
+      const checkExpiry = ['wait', 'renewal'].includes(step.do)
+        ? await watchExpiry(life)
+        : undefined
       await steps[step.do]!(life, step)
       await life.settle()
       life.webhooks = undefined
@@ -47,6 +51,7 @@ export async function play(
       }
       await life.checkHoldings()
       await life.checkStatement()
+      await checkExpiry?.()
       await life.reconcileLoss()
     }
     await finish(life)

@@ -28,6 +28,10 @@ export interface Shop {
   readonly euros?: 'options' | 'ids'
   /** Stripe's prices include tax. */
   readonly inclusiveTax?: boolean
+  /** The page also offers `support`, in a group of its own or in none. */
+  readonly support?: 'grouped' | 'ungrouped'
+  /** The buyer subscribes on the page, and the server decides the seats. */
+  readonly serverSeats?: boolean
 }
 
 export interface Choice {
@@ -97,6 +101,7 @@ export const prices: readonly Price[] = [
   ]),
   { product: 'pack', kind: 'once', interval: 'once', amount: 1000 } as const,
   { product: 'course', kind: 'once', interval: 'once', amount: 5000 } as const,
+  { product: 'support', kind: 'addOn', interval: 'month', amount: 700 } as const,
 ].map((price, at) => ({ ...price, id: String(7001 + at) }))
 
 export const priceOf = (product: string, interval: string): Price =>
@@ -123,6 +128,13 @@ export function productsOf(shop: Shop, release: number): Record<string, Product>
   const products: Record<string, Product> = {
     servers: { ids: ids('servers'), entitlements: { servers: 1 } },
     pack: { ids: ids('pack'), credits: { tokens: { amount: tokensOf['pack']!, ...expiry } } },
+    ...(shop.support && {
+      support: {
+        ids: ids('support'),
+        entitlements: ['support'],
+        ...(shop.support === 'grouped' && { group: 'support' }),
+      },
+    }),
     ...(release % 2 === 1 && { course: { ids: ids('course'), entitlements: ['course'] } }),
   }
   for (const plan of plans) {
@@ -267,10 +279,16 @@ export function generate(seed: number): Script {
   for (const name of ['movePrice', 'sendInvoice', 'pauseCollection'])
     if (maybe(onStripe && 0.35, true))
       steps.splice(Math.floor(random() * steps.length), 0, { do: name, webhooks: undefined })
+  const page = { support: maybe(0.6, 'grouped', 'ungrouped'), serverSeats: maybe(0.4, true) }
+  if (page.support)
+    steps.splice(Math.floor(random() * steps.length), 0, {
+      do: 'chooseSupport',
+      webhooks: undefined,
+    })
   // JSON drops the undefined fields.
   return JSON.parse(
     JSON.stringify({
-      shop: { ...shop, ...priced },
+      shop: { ...shop, ...priced, ...page },
       steps: [{ do: 'subscribe', ...subscribe() }, ...steps],
     }),
   )

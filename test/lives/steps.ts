@@ -24,6 +24,7 @@ import {
 } from './oracle/actions.ts'
 import { demand } from './oracle/history.ts'
 import { checkTopUp } from './oracle/statements.ts'
+import { checkoutOnPage, chooseSupport } from './page.ts'
 import { isStripe, priceOf, type Step } from './script.ts'
 
 type Act = (life: Life, step: Step) => unknown
@@ -76,7 +77,7 @@ async function checkout(
   life: Life,
   subject: string,
   step: Step,
-  request: { product: string },
+  request: { product: string; price?: string },
   isTrial = false,
 ): Promise<void> {
   // Only the first webhook of a sale names its subject on Lemon Squeezy.
@@ -85,13 +86,18 @@ async function checkout(
     customer_email: `${subject.replace(':', '')}@example.com`,
     ...life.provider.checkoutParams(step),
   }
-  const { id } = await life.app.billing.checkout({
-    subject,
-    ...request,
-    successUrl: 'https://app.example/paid',
-    params,
-  })
+  const isOnPage = life.history.shop.serverSeats && 'price' in request
+  const { id } = isOnPage
+    ? await checkoutOnPage(life, request, params)
+    : await life.app.billing.checkout({
+        subject,
+        ...request,
+        successUrl: 'https://app.example/paid',
+        params,
+      })
   life.provider.pay(id, isTrial, step)
+  if (isOnPage)
+    demand(life.running()!.terms.quantity === (step.quantity ?? 1), 'other seats were sold')
   checkPayer(life, subject, life.books().bills.at(-1)!)
 }
 
@@ -238,6 +244,7 @@ export const steps: Record<string, Act> = {
     )
     life.history.owners.set(life.running()!.id, life.subject)
   },
+  chooseSupport,
   async pack(life, step) {
     const request = { product: 'pack', ...(isStripe(life.history.shop) && { saveCard: true }) }
     if (life.history.cardWorks)
