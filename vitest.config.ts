@@ -78,7 +78,7 @@ const exhaustive = [
   'test/examples/{disputes.db,saas}.test.ts',
   'test/import/adopt/adopt.db.test.ts',
   'test/ledger/{merge-subjects,versions}.db.test.ts',
-  'test/maintenance/{cold-starts,fence}.db.test.ts',
+  'test/maintenance/{cold-starts,fence,years}.db.test.ts',
   'test/merchants/{orders,reconcile}.db.test.ts',
   'test/operator/{acts-about-subjects,audit,audit-outbox,lists/pages,outbox-live}.db.test.ts',
   'test/orders/hooks.db.test.ts',

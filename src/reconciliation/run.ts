@@ -102,7 +102,8 @@ async function reconcileDatabase(
   // 5. Check the stored data. A subscription whose access looks wrong is fetched before it is reported.
   // A new check goes into the list in checks/checks.ts.
   const verify = verifySuspects.bind(null, setup, recoveries)
-  run.count(await runChecks(setup, { from, to, signal, verifySuspects: verify }))
+  const isRoutine = run.options.how === 'scheduled'
+  run.count(await runChecks(setup, { from, to, signal, isRoutine, verifySuspects: verify }))
   for (const { checks } of setup.features) await run.guard(async () => checks?.last?.(setup, run))
   // 6. Act on the findings: apply the automatic repairs, and escalate what is overdue.
   run.counts.repaired += (await setup.autoRepair?.(signal)) ?? 0

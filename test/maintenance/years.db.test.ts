@@ -115,9 +115,51 @@ it('runs the other steps after one fails, and reports it until a round succeeds'
     'create trigger broken before delete on deliveries execute function refuse_change()',
   )
   await expect(shop.prune()).rejects.toThrow('deliveries')
+  await shop.rows('update retention set ran_at = null')
+  expect(String((await shop.hookledger.runOnce({ budgetMs: 60_000 })).failures)).toContain(
+    'deliveries',
+  )
   await shop.rows('drop trigger broken on deliveries')
   const named = expect.stringContaining('drop_identities')
   expect([await shop.kept(), await reports()]).toEqual([['ignored'], [named, named, 1]])
   await shop.prune()
   expect(await reports()).toEqual([0])
+})
+
+it.each([
+  [false, `kind = 'database_went_back'`, 'paid fulfilled'],
+  [true, `kind = 'database_went_back'`, 'held payment_held'],
+  [false, 'true', 'held'],
+])(
+  'with lost = %s, after dismissing the findings where %s, an order is %s',
+  async (lost, which, summary) => {
+    const shop = await openShop({
+      before: `${before}; insert into incarnations (lost, known_until) values (${lost}, now() - interval '30 minutes');
+      insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
+      values (gen_random_uuid(), 'lag', 'database_went_back', 'high', 'ops', '{}', now() + interval '1 day')`,
+    })
+    await shop.play({ ...paid(), paidAt: new Date(Date.now() - 600_000) })
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('held database_went_back payment_held')
+    await shop.rows(
+      `update findings set state = 'dismissed', dismissed_evidence = evidence, dismissed_until = now() + interval '1 day' where ${which}`,
+    )
+    await shop.reconcile()
+    expect(await shop.summary()).toBe(summary)
+  },
+)
+
+it('estimates the totals of a long history, and still counts a lone held order and the backlog', async () => {
+  const shop = await openShop()
+  await shop.play(`status = 'canceled'`, paid())
+  await shop.deliver(paid(4900, 'p2'))
+  await shop.rows(`insert into orders (order_id, workflow, state, provider_account)
+    select 'old-' || n, 'app-orders', 'paid', repeat('x', 250) from generate_series(1, 30000) n`)
+  const { estimated, orders, events } = await status(shop.parts.database())
+  expect([estimated, events.pending, orders[0]]).toMatchObject([
+    true,
+    1,
+    { state: 'held', orders: 1 },
+  ])
+  expect(Math.abs(orders[1].orders - 30_000)).toBeLessThan(300)
 })

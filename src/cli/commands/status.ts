@@ -68,6 +68,9 @@ export function statusText(
       : `running: ${workers.processes.map(({ role, processes }) => `${role} ${processes}`).join(', ')}`,
     `${plural(report.entitlements.active, 'active entitlement')}`,
     ...ordersText(report),
+    ...(report.estimated
+      ? [style.faint('totals are estimated; pending, waiting and dead events are exact')]
+      : []),
     ...destinationsText(report),
     ...gatheringText(report.gathering),
     ...reconciliationText(report.reconciliation),

@@ -6,6 +6,7 @@ import { count, digits, queryView, text, time } from '../shared/columns.ts'
 import { defineList } from '../shared/list.ts'
 import { pageOf } from '../shared/pager.ts'
 import { counted, type Count } from '../shared/row-values.ts'
+import { sampledCount, withSamples } from '../shared/sampled.ts'
 import { eventFilters, eventStates, findEventKeys, type EventState } from './event-keys.ts'
 
 const listedEvent = z.strictObject({
@@ -53,13 +54,15 @@ export async function countEvents(
   db: Database,
 ): Promise<readonly { readonly state: EventState; readonly events: Count }[]> {
   const s = db.schema
-  const [row] = await db.query<Record<Exclude<EventState, 'processed'> | 'total', string>>({
-    text: `select
+  const [row] = await withSamples(db, (tx) =>
+    tx.query<Record<Exclude<EventState, 'processed'> | 'total', string>>({
+      text: `select
         (select count(*) from ${s}inbox_ready) + (select count(*) from ${s}inbox_delayed)
           + (select count(*) from ${s}inbox_suspects) + (select count(*) from ${s}inbox_gathers where waiting) as pending,
         (select count(*) from ${s}inbox_deferred) as deferred, (select count(*) from ${s}inbox_dead) as dead,
-        (select count(*) from ${s}inbox_ignored) as ignored, (select count(*) from ${s}inbox_events) as total`,
-  })
+        ${sampledCount(`${s}inbox_ignored`)} as ignored, ${sampledCount(`${s}inbox_events`)} as total`,
+    }),
+  )
   const of = (state: Exclude<EventState, 'processed'> | 'total'): Count => counted(row?.[state])
   const open = of('pending') + of('deferred') + of('dead') + of('ignored')
   return eventStates.map((state) => ({

@@ -23,7 +23,7 @@ export const eventRoutes: readonly ApiRoute[] = [
     method: 'GET',
     path: '/events/counts',
     permission: 'read',
-    summary: 'Count events by state.',
+    summary: 'Count events by state. In a long history, processed and ignored ones are estimated.',
     shape: {
       answer: z.strictObject({
         counts: z.array(z.strictObject({ state: z.enum(eventStates), events: count })),

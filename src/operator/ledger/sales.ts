@@ -62,7 +62,11 @@ const subscribersByPlan = cached(30_000, (db) =>
   report(db, planCount, {
     text: `with running as materialized (
         select ${planProductsSql(db.schema, 'o.order_id')} as products, ${presentSubject(db.schema, 'o.subject')} collate "C" as subject, o.state
-        from ${db.schema}orders o where ${isRunningSql} and o.subject is not null),
+        from (select distinct substring(workflow from '^billing-(.+)-subscription$') as provider from ${db.schema}workflow_states) p,
+          -- The range of ids skips the sales, which are most of the table.
+          lateral (select * from ${db.schema}orders
+            where order_id > p.provider || ':subscription:' and order_id < p.provider || ':subscription;' offset 0) o
+        where ${isRunningSql} and o.subject is not null),
       plans as materialized (
         select products, ${joinedSql('jsonb_array_elements_text(products)')} as plan from running group by products)
       select plan, count(*) as subscribers, count(*) filter (where is_trialing) as trialing,

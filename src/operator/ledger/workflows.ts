@@ -3,6 +3,7 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
 import { count, digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
+import { sampled, withSamples } from '../shared/sampled.ts'
 
 export interface StateCount {
   readonly workflow: string
@@ -44,13 +45,19 @@ export const workflowView = z.strictObject({
 })
 export type WorkflowRecord = View<typeof workflowView>
 
-/** Reads every order, so a route should cache the result. */
+/** Estimates a long history. Orders that wait or have an open finding are counted exactly, because a sample could miss them. */
 export async function countOrders(db: Database): Promise<StateCount[]> {
-  return db.query<StateCount>({
-    text: `select workflow, state, count(*)::text as orders from ${db.schema}orders
+  const s = db.schema
+  return withSamples(db, (tx) =>
+    tx.query<StateCount>({
+      text: `with watched as (select order_id from ${s}waiting_orders
+        union select order_id from ${s}findings where state in ('open', 'repairing') and order_id <> '' limit 10000)
+      select workflow, state, sum(weight)::bigint::text as orders from (
+        select workflow, state, weight from ${sampled(`${s}orders`)} o where order_id not in (table watched)
+        union all select workflow, state, 1 from ${s}orders where order_id = any (array(table watched))) o
       group by workflow, state order by workflow, state`,
-    values: [],
-  })
+    }),
+  )
 }
 
 const mostVersions = 50

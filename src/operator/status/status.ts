@@ -1,6 +1,6 @@
 /**
  * What an operator wants to know first: how much is in which state, how old the oldest of it is, and
- * what is late. Counts only; every query stays within a second at a million events.
+ * what is late. Unfinished work is counted exactly, and the totals of a long history are estimated.
  */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
@@ -10,8 +10,9 @@ import { wentBackProblems } from './went-back.ts'
 import { reconciliationStatus, type ReconciliationStatus } from '../findings/reconciliation.ts'
 import { countOrders } from '../ledger/workflows.ts'
 import { destinationStatus, type DestinationStatus } from '../outbox/destinations.ts'
-import { age, count, queryOne, time } from '../shared/columns.ts'
+import { age, count, flag, queryOne, time } from '../shared/columns.ts'
 import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
+import { isSampled, sampled, sampledCount, withSamples } from '../shared/sampled.ts'
 import { findingCounts, refusedLately, schemaFacts, type FindingCounts } from './overview-parts.ts'
 import { shadowStatus, type ShadowStatus } from './shadow.ts'
 import { retentionStatus, type RetentionStatus } from './upkeep.ts'
@@ -21,6 +22,8 @@ export interface StatusReport {
   readonly schema: string
   readonly environment: string
   readonly migration: number
+  /** The totals of finished events, deliveries, orders and entitlements may come from samples. */
+  readonly estimated: boolean
   readonly events: {
     readonly total: Count
     readonly pending: Count
@@ -104,7 +107,7 @@ export async function status(db: Database): Promise<StatusReport> {
     failovers,
   ] = await Promise.all([
     schemaFacts(db, newestMigration),
-    queryOne(db, totals, { text: countsSql(db.schema) }),
+    withSamples(db, (tx) => queryOne(tx, totals, { text: countsSql(db.schema) })),
     countOrders(db),
     findingCounts(db),
     refusedLately(db, null),
@@ -120,6 +123,7 @@ export async function status(db: Database): Promise<StatusReport> {
     schema: db.schemaName,
     environment: about.environment,
     migration: about.migration,
+    estimated: row.estimated,
     events: {
       total: row.events,
       pending: ready + delayed + suspects + gathering,
@@ -166,6 +170,7 @@ export async function status(db: Database): Promise<StatusReport> {
 }
 
 const totals = z.strictObject({
+  estimated: flag,
   events: count,
   delivered: count,
   processed: count,
@@ -204,27 +209,27 @@ function countsSql(s: string): string {
   const oldest = (table: string): string =>
     `(select event_key from ${s}${table} order by event_key limit 1)`
   return `select
-    (select count(*) from ${s}inbox_events) as events,
-    (select count(*) from ${s}inbox_events where via = 'webhook') as delivered,
-    (select count(*) from ${s}ledger_decisions where final and event_key is not null) as processed,
+    ${isSampled(s, 'inbox_events', 'ledger_decisions', 'inbox_ignored', 'deliveries', 'entitlements', 'orders')} as estimated,
+    coalesce(sum(weight), 0)::bigint as events, coalesce(sum(weight) filter (where via = 'webhook'), 0)::bigint as delivered,
+    ${sampledCount(`${s}ledger_decisions`, 'final and event_key is not null')} as processed,
     (select count(*) from ${s}inbox_ready r
-     where not exists (select 1 from ${s}ledger_decisions d where d.event_key = r.event_key and d.final)) as ready,
+     where not exists (select 1 from ${s}ledger_decisions d where d.event_key = r.event_key and d.final offset 0)) as ready,
     (select count(*) from ${s}inbox_delayed) as delayed,
     (select count(*) from ${s}inbox_suspects) as suspects,
     (select count(*) from ${s}inbox_gathers where waiting) as gathering,
     (select count(*) from ${s}inbox_deferred) as deferred,
     (select count(*) from ${s}inbox_deferred where overdue) as overdue,
-    (select count(*) from ${s}inbox_ignored) as ignored,
+    ${sampledCount(`${s}inbox_ignored`)} as ignored,
     (select count(*) from ${s}inbox_dead) as dead,
-    (select count(*) from ${s}deliveries) as deliveries,
-    (select count(*) from ${s}entitlements where active and (valid_until is null or valid_until > ${s}billing_time())) as entitled,
+    ${sampledCount(`${s}deliveries`)} as deliveries,
+    ${sampledCount(`${s}entitlements`, `active and (valid_until is null or valid_until > (select ${s}billing_time()))`)} as entitled,
     (select count(*) from ${s}inbox_batches) as batches,
     (select ceil(extract(epoch from clock_timestamp() - min(started_at)) * 1000)::bigint from ${s}inbox_batches) as oldest_batch_ms,
-    (select count(*) from (select decided_at from ${s}ledger_decisions order by decision_id desc limit 100000) l
-     where decided_at > now() - interval '1 minute') as decided,
+    (select count(*) from (select from ${s}ledger_decisions where decided_at > now() - interval '1 minute' limit 100000) l) as decided,
     (select min(deadline_at) from ${s}inbox_deferred where not overdue) as next_deadline_at,
     (select received_at from ${s}inbox_events order by event_key desc limit 1) as last_new_event_at,
     (select ceil(extract(epoch from clock_timestamp() - min(e.received_at)) * 1000)::bigint from ${s}inbox_events e
      where e.event_key in (${oldest('inbox_ready')}, ${oldest('inbox_delayed')}, ${oldest('inbox_suspects')},
-       (select event_key from ${s}inbox_gathers where waiting order by event_key limit 1))) as oldest_pending_ms`
+       (select event_key from ${s}inbox_gathers where waiting order by event_key limit 1))) as oldest_pending_ms
+    from ${sampled(`${s}inbox_events`)} stored`
 }

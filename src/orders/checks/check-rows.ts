@@ -6,6 +6,7 @@ import type { ResolvedOrders } from '../../config/orders.ts'
 import { inspectedKinds, inspectNow, stillHolds, type InspectedOrder } from '../rules/inspect.ts'
 import { ordersWorkflowName } from '../rules/options.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
+import { rotatedPerRun } from '../../reconciliation/checks/select-orders.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import { openFindings } from '../../reconciliation/findings/read.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
@@ -15,7 +16,6 @@ import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import { WaitingOrders, type WaitingDeps } from './waiting-orders.ts'
 
 const batchSize = 500
-const rotatedPerRun = 5000
 /** A decision's time is that of its transaction's start, so it can become visible this much later. */
 const overlapMs = 120_000
 
@@ -97,7 +97,8 @@ class RowCheck {
 
   async inRotation(): Promise<void> {
     let after = await this.#position('app-rows')
-    for (let left = rotatedPerRun; left > 0; left -= batchSize) {
+    const share = rotatedPerRun(this.#run.options.how === 'scheduled')
+    for (let left = share; left > 0; left -= batchSize) {
       const ids = await this.#deps.db.transaction(
         (tx) => this.#orders.rows.idsAfter(tx, after, batchSize),
         { setup: readOnlySetup },

@@ -25,6 +25,7 @@ import {
 } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import { payingAccounts, type PayingAccount } from './paying-accounts.ts'
+import { timesNotLost } from './planned-moves.ts'
 
 export interface WaitingDeps extends RecoveredDeps {
   readonly orders: ResolvedOrders | null
@@ -95,7 +96,13 @@ export class WaitingOrders {
       const isAutomatic = this.#deps.orders?.options.autoCapture === true
       const isAccepted =
         this.#deps.orders?.options.acceptPaidRows && row && isPaidAndCovered(facts, row)
-      if (!isOutdated(facts, row) && !isAccepted && !(isAutomatic && wantedRequest(facts, row)))
+      const notLost = await timesNotLost(db, id, facts)
+      if (
+        notLost.length === 0 &&
+        !isOutdated(facts, row) &&
+        !isAccepted &&
+        !(isAutomatic && wantedRequest(facts, row))
+      )
         continue
       // An earlier review that is unfinished or dead has the same id, so it is not repeated.
       const [decisions] = await db.query<{ count: string }>({
@@ -103,7 +110,7 @@ export class WaitingOrders {
         values: [id],
       })
       const event = commandEvent(
-        { order: id, action: 'review' },
+        { order: id, action: 'review', ...(notLost.length > 0 && { notLost }) },
         `${decisions?.count} ${row?.hash}`,
       )
       await this.#insert({ sourceId: this.sourceFor(order), event })

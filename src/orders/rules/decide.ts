@@ -95,6 +95,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   const origin = { event, sourceId, isPresent, account, lostPeriods }
   const captured = payment === null ? undefined : recordPayment(facts, payment, origin)
   if (captured !== undefined) recordIfLate(facts, row, { source: sourceId, payment: captured.id })
+  if (command?.notLost !== undefined) facts.append('notLost', { times: command.notLost })
   advanceRequests(facts, report, context, event.receivedAt.getTime())
   if (command !== undefined) applyCommand(facts, command, row)
 

@@ -21,6 +21,8 @@ export interface Command {
   readonly action: 'review' | 'accept' | 'restore' | 'refund' | 'retry'
   /** The request of the repair `retry`. */
   readonly retry?: Asked
+  /** Times of payments that were held for a move of the database which lost nothing. */
+  readonly notLost?: readonly number[]
   /** The refund of a repair. */
   readonly request?: PaymentKey & { readonly key: string; readonly amount: string }
   /** The same, from a plan file of 0.5.0. */

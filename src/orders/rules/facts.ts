@@ -114,6 +114,8 @@ export interface FactData extends RequestFacts {
   refundRequest: PaymentKey & { readonly upTo: string }
   /** An operator has accepted the payment, despite the row. */
   acceptance: PaymentKey
+  /** The database has lost nothing at these times, although payments made then are marked `isFromLostPeriod`. */
+  notLost: { readonly times: readonly number[] }
   /** With `isShipped`, the app had shipped on an authorization, and `fulfill` does not run. */
   fulfillment: Snapshot & {
     readonly total: string

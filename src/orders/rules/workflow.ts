@@ -141,6 +141,7 @@ function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
     hold: {},
     refundRequest: {},
     acceptance: {},
+    notLost: {},
     ...requestEffects(setup),
     fulfillment: { apply: (input) => runFulfill(setup, input as BuiltInApplyInput) },
     change: {

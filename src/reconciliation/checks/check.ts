@@ -30,6 +30,8 @@ export interface CheckWindow {
   readonly from: Date
   readonly to: Date
   readonly signal: AbortSignal
+  /** The run is one of the frequent scheduled ones, and neither deep nor started by hand. */
+  readonly isRoutine?: boolean
   /** Has these subscriptions fetched, at most daily, and returns those that are now up to date. */
   readonly verifySuspects: (orderIds: readonly string[]) => Promise<ReadonlySet<string>>
 }

@@ -14,7 +14,11 @@ import { checkOrders, orderKinds } from './orders.ts'
 import { UnreadableOrders } from './unreadable.ts'
 
 export const batchSize: number = 500
-const rotatedPerRun = 5000
+
+/** How many unchanged orders a run checks again. They are most of what a quiet run reads. */
+export function rotatedPerRun(isRoutine: boolean | undefined): number {
+  return isRoutine === true ? batchSize : 5000
+}
 
 /** Receives a batch of order ids in a read-only snapshot. */
 export type Visit = (tx: Executor, ids: readonly string[]) => Promise<void>
@@ -92,7 +96,7 @@ function visitPeriod(
 /** Visits the next share of all orders. Each `name` has its own position, which concurrent runs may repeat. */
 export async function visitInRotation(
   { db }: CheckDeps,
-  { signal }: CheckWindow,
+  window: CheckWindow,
   name: string,
   visit: Visit,
 ): Promise<void> {
@@ -102,7 +106,7 @@ export async function visitInRotation(
     values: [name],
   })
   const start = saved?.after_order ?? ''
-  const after = await visitAfter(db, start, signal, visit)
+  const after = await visitAfter(db, start, window, visit)
   if (after === start) return
   await db.query({
     text: `insert into ${table} values ($1, $2) on conflict (name) do update set after_order = excluded.after_order`,
@@ -114,11 +118,11 @@ export async function visitInRotation(
 async function visitAfter(
   db: Database,
   start: string,
-  signal: AbortSignal,
+  { signal, isRoutine }: CheckWindow,
   visit: Visit,
 ): Promise<string> {
   let after = start
-  for (let left = rotatedPerRun; left > 0; left -= batchSize) {
+  for (let left = rotatedPerRun(isRoutine); left > 0; left -= batchSize) {
     const ids = await db.transaction(
       async (tx) => {
         const rows = await tx.query<{ order_id: string }>({

@@ -51,12 +51,11 @@ export function serverAccount(): { readonly uid: number; readonly gid: number } 
   return { uid: Number(uid), gid: Number(gid) }
 }
 
-function run(program: string, args: readonly string[], env: Settings = {}): void {
-  const done = spawnSync(join(postgresPrograms(), program), args, {
+function run(program: string, args: readonly string[], programs = postgresPrograms()): void {
+  const done = spawnSync(join(programs, program), args, {
     ...serverAccount(),
     cwd: '/',
     encoding: 'utf8',
-    env: { ...process.env, ...env },
   })
   if (done.status !== 0) throw new Error(`${program} failed: ${done.stderr}`)
 }
@@ -72,27 +71,39 @@ export function makeClusterDir(): string {
 /** Makes and starts a primary, in a directory of its own unless one is given. */
 export async function createCluster(
   settings: Settings = {},
-  options: { readonly env?: Settings; readonly dataDir?: string; readonly walDir?: string } = {},
+  options: {
+    readonly env?: Settings
+    readonly dataDir?: string
+    readonly walDir?: string
+    readonly programs?: string
+  } = {},
 ): Promise<Cluster> {
   const home = options.dataDir === undefined ? makeClusterDir() : null
   const dataDir = options.dataDir ?? join(home ?? '', 'data')
-  run('initdb', [
-    '-D',
-    dataDir,
-    '-U',
-    account,
-    '-A',
-    'trust',
-    '-E',
-    'UTF8',
-    '--locale=C',
-    '-N',
-    ...(options.walDir === undefined ? [] : ['-X', options.walDir]),
-  ])
+  run(
+    'initdb',
+    [
+      '-D',
+      dataDir,
+      '-U',
+      account,
+      '-A',
+      'trust',
+      '-E',
+      'UTF8',
+      '--locale=C',
+      '-N',
+      ...(options.walDir === undefined ? [] : ['-X', options.walDir]),
+      // The default differs between versions, and pg_upgrade needs the same on both sides.
+      ...(options.programs === undefined ? [] : ['--data-checksums']),
+    ],
+    options.programs,
+  )
   const cluster = new RealCluster(dataDir, await freePort(), {
     settings,
     env: options.env ?? {},
     home,
+    programs: options.programs,
   })
   await cluster.start()
   return cluster
@@ -140,6 +151,7 @@ export async function clusterIn(
 }
 
 interface RealOptions {
+  readonly programs?: string | undefined
   readonly settings: Settings
   readonly env: Settings
   /** What goes with it; null: whoever gave the directory removes it. */
@@ -172,12 +184,16 @@ class RealCluster implements Cluster {
       ...this.#options.settings,
     }
     const args = Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`])
-    const server = spawn(join(postgresPrograms(), 'postgres'), ['-D', this.dataDir, ...args], {
-      ...serverAccount(),
-      cwd: '/',
-      stdio: ['ignore', 'ignore', 'pipe'],
-      env: { ...process.env, ...this.#options.env },
-    })
+    const server = spawn(
+      join(this.#options.programs ?? postgresPrograms(), 'postgres'),
+      ['-D', this.dataDir, ...args],
+      {
+        ...serverAccount(),
+        cwd: '/',
+        stdio: ['ignore', 'ignore', 'pipe'],
+        env: { ...process.env, ...this.#options.env },
+      },
+    )
     server.stderr.on('data', (chunk: Buffer) => {
       this.#said = `${this.#said}${chunk.toString()}`.slice(-4000)
     })
