@@ -135,7 +135,7 @@ begin
       and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')) then
     return;
   end if;
-  if /* schema */erase_subject(asked, '{}', request.reason, request.actor, false, true) ->> 'problem' = 'unknown' then
+  if /* schema */erase_subject_data(asked, '{}', request.reason, request.actor, false, true) ->> 'problem' = 'unknown' then
     delete from /* schema */erasure_requests r where r.subject = asked;
   end if;
 end $$;

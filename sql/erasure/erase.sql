@@ -29,32 +29,42 @@ begin
   return coalesce(cardinality(given), 0);
 end $$;
 
+-- The receipt of an order's request is the provider's id of the refund or capture, and billing reads its receipts again.
+-- Those of the app's destinations lose every name if the operation is the subject's.
+create or replace function /* schema */erased_receipt(receipt jsonb, operation /* schema */outbox_operations, names text[], pseudonyms text[],
+  subjects integer, distinctive text[], mentions jsonb, own text[]) returns jsonb
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select case when starts_with(operation.destination, 'orders:') then receipt
+    else /* schema */erased_record(receipt, names, pseudonyms, subjects, distinctive, case when strpos(operation.destination, ':') > 0
+      or not (case when operation.order_id is null then operation.operation_id = any ((mentions ->> 'requests')::uuid[])
+        else operation.order_id = any (own) end) then '{}'::text[] end, null) end
+$$;
+
 -- The texts of all records that may hold a name, whomever they are about. Ids stay. What a person typed for a whole file
 -- of adopted orders stays too: it is how their decisions and the act find one another.
-create or replace function /* schema */erase_names(names text[], pseudonyms text[], subjects integer)
+-- Of the large tables it reads only the rows in `mentions` and those of the subject's orders, `own`.
+create or replace function /* schema */erase_names(names text[], pseudonyms text[], subjects integer, mentions jsonb, own text[])
 returns void language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  -- where a name may stand, as text and as JSON writes it: only there is looked more closely. One that tells nothing
-  -- by itself counts only where it is the whole of a text, or its beginning before a space.
-  patterns constant text[] := array(
-    select replace(p.pattern, '?', replace(replace(replace(w.word, '\', '\\'), '%', '\%'), '_', '\_'))
-    from unnest(names) as k(name) cross join lateral (values (k.name), (trim('"' from to_json(k.name)::text))) as w(word)
-    cross join lateral unnest(case when /* schema */is_telling(k.name) then array['%?%']
-      else array['?', 'subject:?', '%"?"%', '%"? %'] end) as p(pattern));
+  patterns constant text[] := /* schema */name_patterns(names);
+  distinctive constant text[] := /* schema */distinctive_names(names, pseudonyms, subjects);
+  decisions constant bigint[] := (mentions ->> 'decisions')::bigint[] || array(select decision_id from /* schema */ledger_decisions where order_id = any (own));
+  operations constant uuid[] := (mentions ->> 'receipts')::uuid[] || array(select operation_id from /* schema */outbox_operations where order_id = any (own));
 begin
   update /* schema */ledger_decisions d set reason = n.reason, evidence = n.evidence
   from (
     select o.decision_id, case when o.kind = 'adopted' then o.reason else /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) end as reason,
-      /* schema */erased_json(o.evidence, names, pseudonyms, subjects, null) as evidence
-    from /* schema */ledger_decisions o where o.reason like any (patterns) or o.evidence::text like any (patterns)) n
+      /* schema */erased_record(o.evidence, names, pseudonyms, subjects, distinctive,
+        case when o.order_id is not null then /* schema */personal_fields(o.order_id, own) end, null) as evidence
+    from /* schema */ledger_decisions o where o.decision_id = any (decisions) and (o.reason like any (patterns) or o.evidence::text like any (patterns))) n
   where n.decision_id = d.decision_id and (d.reason, d.evidence) is distinct from (n.reason, n.evidence);
   update /* schema */fulfillment_effects f set data = n.data
   from (
     select o.order_id, o.effect_type, o.effect_reference,
       case (select r.workflow from /* schema */orders r where r.order_id = o.order_id)
-        when 'app-orders' then /* schema */erased_order_fact(o.data, names, pseudonyms, subjects)
-        else /* schema */erased_json(o.data, names, pseudonyms, subjects, null) end as data
-    from /* schema */fulfillment_effects o where o.data::text like any (patterns)) n
+        when 'app-orders' then /* schema */erased_order_fact(o.data, case when o.order_id = any (own) then names else distinctive end, pseudonyms, subjects)
+        else /* schema */erased_record(o.data, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) end as data
+    from /* schema */fulfillment_effects o where o.decision_id = any (decisions) and o.data::text like any (patterns)) n
   where n.order_id = f.order_id and n.effect_type = f.effect_type and n.effect_reference = f.effect_reference
     and f.data is distinct from n.data;
   update /* schema */operator_acts a set target = n.target, reason = n.reason, details = n.details
@@ -62,8 +72,9 @@ begin
     select o.act_id, case when o.target like 'subject:%' then 'subject:' || /* schema */erased_text(substr(o.target, 9), names, pseudonyms, subjects, true)
         else o.target end as target,
       case when o.act in ('adopt', 'shadow end') then o.reason else /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) end as reason,
-      /* schema */erased_json(o.details, names, pseudonyms, subjects, null) as details
-    from /* schema */operator_acts o where o.target like any (patterns) or o.reason like any (patterns) or o.details::text like any (patterns)) n
+      /* schema */erased_record(o.details, names, pseudonyms, subjects, distinctive,
+        case when o.act ~ '\m(merge|link|relink|move)' then '{from,into,to,before,reason}' else '{reason}' end::text[], null) as details
+    from /* schema */operator_acts o where o.act_id = any ((mentions ->> 'acts')::bigint[])) n
   where n.act_id = a.act_id and (a.target, a.reason, a.details) is distinct from (n.target, n.reason, n.details);
   update /* schema */payload_reads r set reason = n.reason
   from (
@@ -77,38 +88,37 @@ begin
   where n.read_id = r.read_id and r.reason is distinct from n.reason;
   update /* schema */repairs r set plan = n.plan, reason = n.reason, previous_state = n.previous_state, new_state = n.new_state
   from (
-    select o.repair_id, /* schema */erased_json(o.plan, names, pseudonyms, subjects, null) as plan,
+    select o.repair_id, /* schema */erased_record(o.plan, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as plan,
       /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason,
-      /* schema */erased_json(o.previous_state, names, pseudonyms, subjects, null) as previous_state,
-      /* schema */erased_json(o.new_state, names, pseudonyms, subjects, null) as new_state
+      /* schema */erased_record(o.previous_state, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as previous_state,
+      /* schema */erased_record(o.new_state, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as new_state
     from /* schema */repairs o where o.plan::text like any (patterns) or o.reason like any (patterns) or o.previous_state::text like any (patterns) or o.new_state::text like any (patterns)) n
   where n.repair_id = r.repair_id and (r.plan, r.reason, r.previous_state, r.new_state) is distinct from (n.plan, n.reason, n.previous_state, n.new_state);
   update /* schema */findings f set evidence = n.evidence, dismissed_evidence = n.dismissed_evidence, closed_because = n.closed_because
   from (
-    select o.finding_id, /* schema */erased_json(o.evidence, names, pseudonyms, subjects, null) as evidence,
-      /* schema */erased_json(o.dismissed_evidence, names, pseudonyms, subjects, null) as dismissed_evidence,
+    select o.finding_id, /* schema */erased_record(o.evidence, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as evidence,
+      /* schema */erased_record(o.dismissed_evidence, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as dismissed_evidence,
       /* schema */erased_text(o.closed_because, names, pseudonyms, subjects, false) as closed_because
-    from /* schema */findings o where o.evidence::text like any (patterns) or o.dismissed_evidence::text like any (patterns) or o.closed_because like any (patterns)) n
+    from /* schema */findings o where o.finding_id = any ((mentions ->> 'findings')::uuid[]) or o.order_id = any (own)) n
   where n.finding_id = f.finding_id and (f.evidence, f.dismissed_evidence, f.closed_because) is distinct from (n.evidence, n.dismissed_evidence, n.closed_because);
   update /* schema */outbox_operations p set receipt = n.receipt, last_error = n.last_error
   from (
-    -- The receipt of an order's request is the provider's id of the refund or capture.
-    select o.operation_id, case when starts_with(o.destination, 'orders:') then o.receipt
-        else /* schema */erased_json(o.receipt, names, pseudonyms, subjects, null) end as receipt,
+    select o.operation_id, /* schema */erased_receipt(o.receipt, o, names, pseudonyms, subjects, distinctive, mentions, own) as receipt,
       /* schema */erased_text(o.last_error, names, pseudonyms, subjects, false) as last_error
-    from /* schema */outbox_operations o where o.receipt::text like any (patterns) or o.last_error like any (patterns)) n
+    from /* schema */outbox_operations o where o.operation_id = any (operations)) n
   where n.operation_id = p.operation_id and (p.receipt, p.last_error) is distinct from (n.receipt, n.last_error);
   update /* schema */outbox_answers w set error = n.error, receipt = n.receipt
   from (
     select o.attempt_id, /* schema */erased_text(o.error, names, pseudonyms, subjects, false) as error,
-      /* schema */erased_json(o.receipt, names, pseudonyms, subjects, null) as receipt
-    from /* schema */outbox_answers o where o.error like any (patterns) or o.receipt::text like any (patterns)) n
+      /* schema */erased_receipt(o.receipt, p, names, pseudonyms, subjects, distinctive, mentions, own) as receipt
+    from /* schema */outbox_operations p join /* schema */outbox_attempts t using (operation_id) join /* schema */outbox_answers o using (attempt_id)
+    where p.operation_id = any (operations)) n
   where n.attempt_id = w.attempt_id and (w.error, w.receipt) is distinct from (n.error, n.receipt);
   update /* schema */bulk_acts b set reason = n.reason, filter = n.filter, details = n.details
   from (
     select o.bulk_id, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason,
-      /* schema */erased_json(o.filter, names, pseudonyms, subjects, null) as filter,
-      /* schema */erased_json(o.details, names, pseudonyms, subjects, null) as details
+      /* schema */erased_record(o.filter, names, pseudonyms, subjects, distinctive, '{text}', null) as filter,
+      /* schema */erased_record(o.details, names, pseudonyms, subjects, distinctive, '{}', null) as details
     from /* schema */bulk_acts o where o.reason like any (patterns) or o.filter::text like any (patterns) or o.details::text like any (patterns)) n
   where n.bulk_id = b.bulk_id and (b.reason, b.filter, b.details) is distinct from (n.reason, n.filter, n.details);
   update /* schema */bulk_items i set message = n.message
@@ -119,7 +129,8 @@ begin
   update /* schema */inbox_ignored i set reason = n.reason
   from (
     select o.event_key, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason
-    from /* schema */inbox_ignored o where o.reason like any (patterns)) n
+    from /* schema */inbox_ignored o
+    where o.event_key = any ((mentions ->> 'ignored')::bigint[] || array(select event_key from /* schema */ledger_decisions where decision_id = any (decisions)))) n
   where n.event_key = i.event_key and i.reason is distinct from n.reason;
   update /* schema */inbox_dead x set reason = n.reason
   from (
@@ -158,15 +169,19 @@ begin
 end $$;
 
 -- Erases a subject, or only reports what that would do. It knows which orders it has locked, and changes nothing if
--- a decision added another one to the subject meanwhile.
-create or replace function /* schema */erase_subject(asked text, also text[], reason text, actor text, give_up boolean, apply boolean)
-returns jsonb language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
+-- a decision added another one to the subject meanwhile. Whatever reads the whole history comes before its locks.
+-- The final scan is left to the caller, for the names in `sought`.
+create or replace function /* schema */erase_subject_data(asked text, also text[], reason text, actor text, give_up boolean, apply boolean)
+returns jsonb language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = on set enable_hashjoin = on set enable_mergejoin = on set jit = off as $$
 declare
   merged_into text;
   locked text[];
   targets text[];
   sought text[];
   spellings text[];
+  stored text[];
+  mentions jsonb;
   scope record;
   step regproc;
   names text[];
@@ -185,10 +200,13 @@ begin
   -- Collect the spellings that are stored. The rest of the erasure replaces exact texts.
   targets := /* schema */erasure_subjects(asked, also);
   sought := array(select distinct coalesce(/* schema */address_in(word), word) from unnest(targets || also) word where /* schema */is_telling(word));
+  stored := array(select unnest(s.spellings) from /* schema */erasure_scan(sought) s);
   spellings := array(
-    select unnest(also || sought)
-    union select unnest(s.spellings) from /* schema */erasure_scan(sought) s
+    select unnest(also || sought || stored)
     union select m[1] from regexp_matches(reason collate "C", /* schema */spelling_pattern(sought, true), 'g') m);
+  mentions := /* schema */erasure_mentions(targets, spellings, null);
+  -- From here on, every large table is read by key.
+  perform set_config(name, 'off', true) from unnest('{enable_seqscan,enable_hashjoin,enable_mergejoin}'::text[]) name;
   if apply then
     -- no merge, and no second erasure, meanwhile
     lock table /* schema */subject_merges in share row exclusive mode;
@@ -204,12 +222,13 @@ begin
       select r.order_id from /* schema */orders r where r.subject = any (targets)
       union select e.order_id from /* schema */entitlements e where e.subject = any (targets))
     order by o.order_id for no key update) l;
+    mentions := /* schema */erasure_mentions(targets, spellings, mentions);
   end if;
-  select * into scope from /* schema */erasure_scope(asked, also, spellings);
+  select * into scope from /* schema */erasure_scope(asked, also, mentions);
   if cardinality(scope.order_ids) = 0 and cardinality(scope.event_keys) = 0 and cardinality(scope.operation_ids) = 0
     and cardinality(scope.evidence_ids) = 0 and cardinality(scope.subjects) = 1
     and /* schema */next_subject(targets[1]) is distinct from targets[1]
-      and (/* schema */address_in(asked) is null or not exists (select from /* schema */erasure_scan(sought)))
+      and (/* schema */address_in(asked) is null or stored = '{}')
     and not exists (select from /* schema */shadow_differences d where d.subject = asked) then
     return jsonb_build_object('problem', 'unknown');
   end if;
@@ -272,7 +291,7 @@ begin
   update /* schema */outbox_answers w set answer = null
   from /* schema */outbox_attempts t
   where t.operation_id = any (scope.operation_ids) and w.attempt_id = t.attempt_id and w.answer is not null;
-  perform /* schema */erase_names(names, pseudonyms, how_many);
+  perform /* schema */erase_names(names, pseudonyms, how_many, mentions, scope.order_ids);
   -- A feature with tables of its own joins erasure by defining such a function.
   for step in select p.oid from pg_proc p join pg_class c on c.relnamespace = p.pronamespace and c.relowner = p.proowner
     where c.oid = '/* schema */erasures'::regclass and starts_with(p.proname, 'erase_step_') order by p.proname
@@ -304,6 +323,15 @@ begin
     counts || jsonb_build_object('subjects', how_many, 'also', cardinality(also), 'given_up', given_up)) returning act_id into act;
   raise log 'hookledger: role % erases a subject as %, act %, which is erased:% now', session_user, to_json(left(actor, 100)), act, erasure;
   return report || jsonb_build_object('applied', true, 'pseudonym', 'erased:' || erasure, 'act_id', act::text,
-    'subjects', to_jsonb(pseudonyms[1:how_many]), 'unfinished', '[]'::jsonb,
-    'remaining', coalesce((select jsonb_agg(jsonb_build_object('column', s.place, 'rows', s.matches)) from /* schema */erasure_scan(sought) s), '[]'));
+    'subjects', to_jsonb(pseudonyms[1:how_many]), 'unfinished', '[]'::jsonb, 'sought', to_jsonb(sought));
+end $$;
+
+-- For releases up to 0.6.0, which expect the final scan in the same call.
+create or replace function /* schema */erase_subject(asked text, also text[], reason text, actor text, give_up boolean, apply boolean)
+returns jsonb language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  report constant jsonb := /* schema */erase_subject_data(asked, also, reason, actor, give_up, apply);
+begin
+  if not report ? 'sought' then return report; end if;
+  return report - 'sought' || jsonb_build_object('remaining', /* schema */erasure_remaining(array(select jsonb_array_elements_text(report -> 'sought'))));
 end $$;

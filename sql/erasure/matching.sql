@@ -132,6 +132,51 @@ begin
   return value;
 end $$;
 
+-- The names, without the subjects that can also mean something else: a number, a plain word such as `paid`, or a
+-- provider's account or customer. The pseudonym takes the place of each, so that it matches nothing.
+create or replace function /* schema */distinctive_names(names text[], pseudonyms text[], subjects integer) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select array_agg(case when n <= subjects and (not /* schema */is_telling(name) or name ~ '^[A-Za-z_-]{1,24}$'
+      or exists (select from /* schema */sources s where s.provider_account = name
+        or exists (select from /* schema */customer_links l where l.source_id = s.source_id and l.customer_id = name offset 0)))
+    then pseudonyms[n::integer] else name end order by n)
+  from unnest(names) with ordinality k(name, n)
+$$;
+
+-- A document whose values may route money or be compared later. All names go from the fields that hold a subject and
+-- from `fields`, and only the `distinctive` ones from the rest. With null `fields`, all names go from everywhere.
+create or replace function /* schema */erased_record(value jsonb, names text[], pseudonyms text[], subjects integer,
+  distinctive text[], fields text[], field text) returns jsonb
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  if fields is null or names = distinctive or field = any (fields || '{subject,subjects,granted,revoked,stated}')
+      and (field like 'subject%' or field = any (fields) or jsonb_typeof(value) <> 'string') then
+    return /* schema */erased_json(value, names, pseudonyms, subjects, field);
+  end if;
+  if field is null then value := /* schema */erased_json(value, distinctive, pseudonyms, subjects, null); end if;
+  return coalesce(case jsonb_typeof(value)
+    when 'object' then (select jsonb_object_agg(e.key, /* schema */erased_record(e.value, names, pseudonyms, subjects, distinctive, fields, e.key))
+      from jsonb_each(value) e)
+    when 'array' then (select jsonb_agg(/* schema */erased_record(e.value, names, pseudonyms, subjects, distinctive, fields, '') order by e.n)
+      from jsonb_array_elements(value) with ordinality e(value, n)) end, value);
+end $$;
+
+-- The `fields` for a record of this order. An app's own workflow can put the subject anywhere in the subject's orders.
+create or replace function /* schema */personal_fields(id text, own text[]) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select case when (id = any (own)) is not true then '{}'::text[]
+    when exists (select from /* schema */orders o where o.order_id = id and o.workflow ~ '^(app-orders$|billing-)') then '{reason}' end
+$$;
+
+-- Where a name may stand, as LIKE patterns for text and JSON. One that tells nothing by itself counts only where it is
+-- the whole of a text, or its beginning before a space.
+create or replace function /* schema */name_patterns(names text[]) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select array_agg(distinct replace(p.pattern, '?', replace(replace(replace(w.word, '\', '\\'), '%', '\%'), '_', '\_')))
+  from unnest(names) as k(name) cross join lateral (values (k.name), (trim('"' from to_json(k.name)::text))) as w(word)
+  cross join lateral unnest(case when /* schema */is_telling(k.name) then array['%?%'] else array['?', 'subject:?', '%"?"%', '%"? %'] end) as p(pattern)
+$$;
+
 -- A fact of the `orders` option. Only its free texts can hold personal data. Its ids, accounts and statuses route money,
 -- and stay even if one equals the subject, as merchant `7` equals buyer `7`.
 create or replace function /* schema */erased_order_fact(fact jsonb, names text[], pseudonyms text[], subjects integer) returns jsonb
@@ -147,7 +192,7 @@ begin
   return fact;
 end $$;
 
--- Searches every text, JSON and byte column of the schema.
+-- Searches every text, JSON and byte column of the schema, and reads each table once.
 create or replace function /* schema */erasure_scan(names text[]) returns table (place text, matches bigint, spellings text[])
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -158,26 +203,32 @@ declare
 begin
   if exact is null then return; end if;
   for col in
-    select c.oid::regclass as relation, c.relname || '.' || a.attname as name,
-      format(case a.atttypid when 'bytea'::regtype then '/* schema */readable_text(%I)' else '%I::text' end, a.attname) as content
+    select c.oid::regclass as relation, string_agg(format('(%L, %s collate "C")', c.relname || '.' || a.attname,
+      format(case a.atttypid when 'bytea'::regtype then '/* schema */readable_text(t.%I)' else 't.%I::text' end, a.attname)), ', ') as contents
     from pg_class c join pg_attribute a on a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
     where c.relnamespace = (select relnamespace from pg_class where oid = '/* schema */erasures'::regclass)
       and c.relkind in ('r', 'p') and not c.relispartition and has_table_privilege(c.oid, 'select')
       and a.atttypid = any ('{text,text[],varchar,json,jsonb,bytea}'::regtype[]) and a.attname !~ '_sha256$'
       -- These grow with every request. Erasure replaces all keys of its subject there, and leaves those of other subjects.
       and c.relname not in ('credit_entries', 'credit_holds', 'usage_records')
-    order by 2
+    group by c.oid, c.relname order by c.relname
   loop
     -- JSON doubles a backslash, so both forms are returned.
     return query execute format($scan$
       with found as materialized (
-        select row_number() over () as n, content from (select %s collate "C" as content from %s offset 0) t
-        where octet_length(content) >= $4 and content ~ $2)
-      select $1 collate "default", count(distinct n), array_agg(distinct spelling)
-      from found, regexp_matches(content, $3, 'g') m, unnest(array[m[1], replace(m[1], '\\', '\')]) spelling
-      having count(*) > 0$scan$, col.content, col.relation) using col.name, rough, exact, shortest;
+        select row_number() over () as n, v.* from %s t, lateral (values %s offset 0) v(place, content)
+        where octet_length(v.content) >= $3 and v.content ~ $1)
+      select place, count(distinct n), array_agg(distinct spelling)
+      from found, regexp_matches(content, $2, 'g') m, unnest(array[m[1], replace(m[1], '\\', '\')]) spelling
+      group by place order by place$scan$, col.relation, col.contents) using rough, exact, shortest;
   end loop;
 end $$;
+
+-- The final scan. It returns only counts, so the privacy role reads nothing through it.
+create or replace function /* schema */erasure_remaining(names text[]) returns jsonb
+language sql stable security definer set search_path = pg_catalog, pg_temp as $$
+  select coalesce(jsonb_agg(jsonb_build_object('column', s.place, 'rows', s.matches)), '[]') from /* schema */erasure_scan(names) s
+$$;
 
 -- Whether stored bytes hold one of these texts as a word of its own. Bytes of any kind: they need not be text.
 create or replace function /* schema */holds_word(bytes bytea, texts text[]) returns boolean

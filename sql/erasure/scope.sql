@@ -22,7 +22,7 @@ language sql stable set search_path = pg_catalog, pg_temp as $$
     select * from /* schema */event_terms(array(
       select e.event_key from /* schema */inbox_events e
       where e.event_key > coalesce((select event_key from /* schema */customer_index_progress), 0)
-        and not exists (select from /* schema */customer_index i where i.event_key = e.event_key)))),
+        and not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0)))),
   own as materialized (
     select distinct unnest(i.links) as link
     from (select event_key, links from /* schema */customer_index union all select event_key, links from unindexed) i
@@ -31,30 +31,78 @@ language sql stable set search_path = pg_catalog, pg_temp as $$
     select link, i.event_key from own, lateral (select event_key from /* schema */customer_index where terms @> array[link] offset 0) i
     union select link, event_key from own join unindexed on link = any (terms))
   select event_key from linked where link not in (
-    select link from linked join /* schema */ledger_decisions d using (event_key) join /* schema */orders o using (order_id)
+    select link from linked, lateral (
+      select order_id from /* schema */ledger_decisions where event_key = linked.event_key and final
+      union select order_id from /* schema */ledger_decisions where event_key = linked.event_key and not final) d,
+      lateral (select * from /* schema */orders where order_id = d.order_id offset 0) o
     where o.order_id <> all (order_ids)
-      and (o.subject is not null or exists (select from /* schema */entitlements e where e.order_id = o.order_id)))
+      and (o.subject is not null or exists (select from /* schema */entitlements e where e.order_id = o.order_id offset 0)))
 $$;
 
+-- The keys of the rows in the large tables that mention the person, as array literals by kind. The first call reads all
+-- rows. Given that result as `earlier`, a call adds only the rows written since, so it can run under an erasure's locks.
+-- Keys can commit out of order, so it goes back a thousand keys.
+create or replace function /* schema */erasure_mentions(subjects text[], spellings text[], earlier jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_custom_plan as $$
+declare
+  patterns constant text[] := /* schema */name_patterns(subjects || spellings);
+  words constant text[] := array(
+    select distinct w.word from (
+      select unnest(subjects || spellings) union select l.customer_id from /* schema */customer_links l where l.subject = any (subjects)) k(word),
+      -- as JSON may write it
+      lateral (values (k.word), (trim('"' from to_json(k.word)::text)), (replace(k.word, '/', '\/'))) as w(word)
+    where /* schema */is_telling(k.word) order by 1);
+  -- A merge or a link since the first call adds a name, for which everything must be read.
+  known constant jsonb := case when (earlier ->> 'words')::text[] @> words and (earlier ->> 'patterns')::text[] @> patterns then earlier end;
+  from_event constant bigint := coalesce((known ->> 'last_event')::bigint - 1000, 0);
+  from_decision constant bigint := coalesce((known ->> 'last_decision')::bigint - 1000, 0);
+  from_operation constant bigint := coalesce((known ->> 'last_operation')::bigint - 1000, 0);
+  from_attempt constant bigint := coalesce((known ->> 'last_attempt')::bigint - 1000, 0);
+begin
+  return jsonb_build_object('words', words::text, 'patterns', patterns::text,
+    'last_event', (select max(event_key) from /* schema */inbox_events), 'last_decision', (select max(decision_id) from /* schema */ledger_decisions),
+    'last_operation', (select max(sequence) from /* schema */outbox_operations), 'last_attempt', (select max(attempt_id) from /* schema */outbox_attempts),
+    'last_evidence', (select max(evidence_id) from /* schema */evidence), 'last_act', (select max(act_id) from /* schema */operator_acts),
+    'bodies', ((known ->> 'bodies')::bigint[] || array(
+      select event_key from /* schema */payloads where event_key > from_event and /* schema */holds_word(body, words)
+      union select event_key from /* schema */payloads_held where /* schema */holds_word(body, words)))::text,
+    'evidence', ((known ->> 'evidence')::bigint[] || array(select evidence_id from /* schema */evidence
+      where evidence_id > coalesce((known ->> 'last_evidence')::bigint - 1000, 0) and /* schema */holds_word(body, words)))::text,
+    'requests', ((known ->> 'requests')::uuid[] || array(
+      select operation_id from /* schema */outbox_operations o join /* schema */outbox_requests r using (operation_id)
+      where o.sequence > from_operation and /* schema */holds_word(r.request, words)
+      union select (select t.operation_id from /* schema */outbox_attempts t where t.attempt_id = w.attempt_id) from /* schema */outbox_answers w
+      where w.attempt_id > from_attempt and /* schema */holds_word(w.answer, words)))::text,
+    'receipts', ((known ->> 'receipts')::uuid[] || array(
+      select operation_id from /* schema */outbox_operations where sequence > from_operation and (receipt::text like any (patterns) or last_error like any (patterns))
+      union select (select t.operation_id from /* schema */outbox_attempts t where t.attempt_id = w.attempt_id) from /* schema */outbox_answers w
+      where w.attempt_id > from_attempt and (w.receipt::text like any (patterns) or w.error like any (patterns))))::text,
+    'decisions', ((known ->> 'decisions')::bigint[] || array(
+      select decision_id from /* schema */ledger_decisions where decision_id > from_decision and (reason like any (patterns) or evidence::text like any (patterns))
+      union select decision_id from /* schema */fulfillment_effects where decision_id > from_decision and data::text like any (patterns)))::text,
+    'ignored', ((known ->> 'ignored')::bigint[] || array(
+      select event_key from /* schema */inbox_ignored where event_key > from_event and reason like any (patterns)))::text,
+    'acts', ((known ->> 'acts')::bigint[] || array(select act_id from /* schema */operator_acts
+      where act_id > coalesce((known ->> 'last_act')::bigint - 1000, 0)
+        and (target like any (patterns) or reason like any (patterns) or details::text like any (patterns))))::text,
+    'findings', ((known ->> 'findings')::uuid[] || array(select finding_id from /* schema */findings
+      where (known is null or state in ('open', 'repairing') or state = 'dismissed' or first_seen_at > now() - interval '1 hour')
+        and (evidence::text like any (patterns) or dismissed_evidence::text like any (patterns) or closed_because like any (patterns))))::text);
+end $$;
+
 -- What an erasure concerns: the subject with what was merged into it, its orders, their events and operations, and
--- every kept body, request and answer in which it, one of the other texts or a customer of it is found. Reads all of them.
-create or replace function /* schema */erasure_scope(asked text, also text[], spellings text[], out subjects text[], out order_ids text[],
+-- every kept body, request and response that `erasure_mentions` has found.
+create or replace function /* schema */erasure_scope(asked text, also text[], mentions jsonb, out subjects text[], out order_ids text[],
   out event_keys bigint[], out operation_ids uuid[], out evidence_ids bigint[])
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  words text[];
+  words constant text[] := mentions ->> 'words';
   ids text[];
 begin
   subjects := /* schema */erasure_subjects(asked, also);
   select coalesce(array_agg(o.order_id order by o.order_id), '{}') into order_ids from (
     select r.order_id from /* schema */orders r where r.subject = any (subjects)
     union select e.order_id from /* schema */entitlements e where e.subject = any (subjects)) o;
-  select coalesce(array_agg(distinct w.word), '{}') into words from (
-    select k.word from unnest(subjects || spellings) as k(word) where /* schema */is_telling(k.word)
-    union select l.customer_id from /* schema */customer_links l
-      where l.subject = any (subjects) and /* schema */is_telling(l.customer_id)) k
-    -- as JSON may write it
-    cross join lateral (values (k.word), (trim('"' from to_json(k.word)::text)), (replace(k.word, '/', '\/'))) as w(word);
   -- an event that nobody has looked at yet may say no more than the order
   select coalesce(array_agg(i.id), '{}') into ids from (
     select n.name as id from /* schema */order_names n where n.order_id = any (order_ids)
@@ -70,24 +118,20 @@ begin
       on w.kind = 'customer' and w.source_id = l.source_id and w.name = l.customer_id where l.subject = any (subjects)
     union select i.event_key from /* schema */customer_index i
       where i.terms && array(select /* schema */term_hash(n.secret, word) from /* schema */installation n, unnest(words) word)
-    union select p.event_key from /* schema */payloads p where /* schema */holds_word(p.body, words)
-    union select h.event_key from /* schema */payloads_held h where /* schema */holds_word(h.body, words)
+    union select unnest((mentions ->> 'bodies')::bigint[])
     union select p.event_key from (
         select event_key, received_on from /* schema */inbox_ready
         union all select event_key, received_on from /* schema */inbox_delayed
         union all select event_key, received_on from /* schema */inbox_suspects) u
-      join /* schema */payloads p on p.event_key = u.event_key and p.received_on = u.received_on
+      cross join lateral (select * from /* schema */payloads where event_key = u.event_key and received_on = u.received_on offset 0) p
       where /* schema */holds_word(p.body, ids)) e
   where e.event_key is not null;
   select coalesce(array_agg(o.operation_id order by o.operation_id), '{}') into operation_ids from (
     select p.operation_id from /* schema */outbox_operations p where p.order_id = any (order_ids)
-    union select r.operation_id from /* schema */outbox_requests r where /* schema */holds_word(r.request, words)
-    -- what the app sent has no order, and its request may be gone while what was answered stays
-    union select t.operation_id from /* schema */outbox_answers w join /* schema */outbox_attempts t on t.attempt_id = w.attempt_id
-      where /* schema */holds_word(w.answer, words)) o;
+    union select unnest((mentions ->> 'requests')::uuid[])) o;
   select coalesce(array_agg(v.evidence_id order by v.evidence_id), '{}') into evidence_ids from /* schema */evidence v
   where v.body is not null
-    and (v.order_id = any (order_ids) or v.event_key = any (event_keys) or /* schema */holds_word(v.body, words));
+    and (v.order_id = any (order_ids) or v.event_key = any (event_keys) or v.evidence_id = any ((mentions ->> 'evidence')::bigint[]));
 end $$;
 
 -- What has to come to its end first, as rows of a report. Ignored events are finished.

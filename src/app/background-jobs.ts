@@ -54,7 +54,7 @@ export function backgroundJobs(
       condition: 'true',
       turn: async () => (await notifyChanges(parts)) > 0,
     },
-    parts.support.job(db, signals),
+    parts.support.job(db),
     {
       name: 'upkeep',
       phase: 'periodic',

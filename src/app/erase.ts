@@ -9,7 +9,7 @@ import { HookledgerError } from '../core/errors.ts'
 import { checkAction } from '../core/unknown-options.ts'
 import { callErasure } from '../maintenance/erasures.ts'
 import type { Database } from '../postgres/executor.ts'
-import { sqlstateOf } from '../postgres/sqlstate.ts'
+import { describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
 import { argumentChecks } from '../workflow/checked-text.ts'
 import { similarSubject } from './subjects/suggestions.ts'
 
@@ -73,8 +73,11 @@ export interface ErasureReport {
   readonly confirm: string
 }
 
+/** `sought` are the names for the final scan. */
+type Erased = ErasureReport & { readonly sought?: string[] }
+
 type Answer =
-  | Omit<ErasureReport, 'confirm'>
+  | Omit<Erased, 'confirm'>
   | { readonly problem: 'unknown' }
   | { readonly problem: 'merged'; readonly into: string }
 
@@ -90,13 +93,27 @@ export async function planErasure(db: Database, target: ErasureTarget): Promise<
 }
 
 /**
- * Erases, in one transaction.
+ * Erases in one transaction, and then scans the schema for what is left, with no lock held.
  *
  * @throws HookledgerError HKL_ERASE_UNFINISHED where something has to end first: nothing was changed;
  * HKL_ERASE_INVALID without a reason, an actor, or with something else typed than the subject;
  * and what `planErasure` throws
  */
 export async function applyErasure(db: Database, request: ErasureRequest): Promise<ErasureReport> {
+  const { sought = [], ...report } = await commitErasure(db, request)
+  const found = await callErasure(db, 'erasure_remaining($1::text[])', [sought]).catch(
+    (cause: unknown) => {
+      throw new HookledgerError(
+        'HKL_ERASE_UNFINISHED',
+        `the subject is now ${report.pseudonym}, but the final scan failed (${describeDatabaseError(cause)}): repeat it with "select ${db.schema}erasure_remaining(array['NAME'])"`,
+        { cause },
+      )
+    },
+  )
+  return { ...report, remaining: JSON.parse(found ?? '[]') as ErasureReport['remaining'] }
+}
+
+async function commitErasure(db: Database, request: ErasureRequest): Promise<Erased> {
   const { subject, also } = checkedTarget(request)
   const reason = said(request.reason, 'reason')
   const actor = said(request.actor, 'actor')
@@ -127,7 +144,7 @@ export async function eraseSubject(
       `subscription ${running.id} is ${running.state}, and the provider would go on billing it: erase the subject after it has ended`,
     )
   try {
-    await applyErasure(db, { subject, confirm: subject, ...by })
+    await commitErasure(db, { subject, confirm: subject, ...by })
   } catch (error) {
     const code = error instanceof HookledgerError ? error.code : undefined
     if (code === 'HKL_NOT_FOUND') return { status: 'done' }
@@ -152,10 +169,10 @@ async function call(
     giveUp: boolean,
     apply: boolean,
   ],
-): Promise<ErasureReport> {
+): Promise<Erased> {
   const result = await callErasure(
     db,
-    'erase_subject($1::text, $2::text[], $3::text, $4::text, $5::boolean, $6::boolean)',
+    'erase_subject_data($1::text, $2::text[], $3::text, $4::text, $5::boolean, $6::boolean)',
     [subject, [...also], reason, actor, giveUp, apply],
   ).catch(throwExplained)
   const answer = JSON.parse(result ?? '{"problem":"unknown"}') as Answer

@@ -439,7 +439,8 @@ const privacy: readonly Right[] = [
   ...execute('read_operation(uuid, text, text)'),
   // whoever may erase reads nothing by it but counts and ids
   ...execute('erase_subject(text, text[], text, text, boolean, boolean)'),
-  ...execute('request_erasure(text, text, text)'),
+  ...execute('erase_subject_data(text, text[], text, text, boolean, boolean)'),
+  ...execute('request_erasure(text, text, text)', 'erasure_remaining(text[])'),
   ...select('erasures', 'erased_events'),
 ]
 

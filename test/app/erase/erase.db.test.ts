@@ -323,6 +323,74 @@ describe('erasing a subject', () => {
     expect(await brokenPromises()).toEqual([])
   })
 
+  it.each(['7', 'paid'])(
+    'keeps ids and statuses of other people that equal the subject %s',
+    async (subject) => {
+      await bench.deliver(pay('o1', subject), pay('o2', 'user:4'))
+      await bench.work()
+      const kept = {
+        account: subject,
+        id: subject,
+        key: subject,
+        order: { from: subject },
+        detail: `it is ${subject}`,
+      }
+      const json = `'${JSON.stringify({ ...kept, subject })}'`
+      await bench.rows(`begin; set local session_replication_role = replica;
+      update ledger_decisions set evidence = ${json} where order_id = 'o2';
+      update fulfillment_effects set data = ${json};
+      update orders set workflow = 'billing-stripe-sale';
+      update outbox_operations set receipt = ${json} where order_id = 'o2';
+      insert into operator_acts (act, target, reason, actor, details) values ('refund', 'order:o2', 'x', 'ops', ${json});
+      insert into findings (finding_id, class, kind, severity, owner, order_id, evidence, dismissed_evidence, due_at)
+        values (gen_random_uuid(), 'lag', 'order_stuck', 'low', 'ops', 'o2', ${json}, ${json}, now());
+      insert into repairs (repair_id, finding_id, plan, reason, actor, order_id, previous_state, new_state)
+        select finding_id, finding_id, ${json}, 'x', 'ops', 'o2', '{}', '{}' from findings; commit`)
+      const { pseudonym } = await applyErasure(bench.db, { subject, confirm: subject, ...by })
+      expect(
+        await bench.rows(`select evidence from ledger_decisions where order_id = 'o2' union select data from fulfillment_effects
+        union select receipt from outbox_operations where order_id = 'o2' union select details from operator_acts where act = 'refund'
+        union select evidence from findings union select dismissed_evidence from findings union select plan from repairs`),
+      ).toEqual([{ evidence: { ...kept, subject: pseudonym } }])
+    },
+  )
+
+  it('leaves no trace of a subject that is a plain word', async () => {
+    const [subject, { hookledger, pool }] = ['adalovelace', bench]
+    await bench.deliver(pay('o1', subject), pay('o2', `${subject}_old`))
+    await bench.work()
+    const client = await pool.connect()
+    await client.query('begin')
+    await hookledger.linkCustomer(client, { source: 'probe', customer: 'cus_1', subject, ...by })
+    await hookledger.mergeSubjects(client, { from: `${subject}_old`, into: subject, ...by })
+    await hookledger.grant(client, { subject, entitlements: ['extra'], ...by })
+    await client.query('commit').finally(() => client.release())
+    await bench.work()
+    await applyErasure(bench.db, { subject, confirm: subject, ...by })
+    expect([await standsIn(subject), await brokenPromises()]).toEqual([[], []])
+  })
+
+  it('erases what is written between its search and its locks', async () => {
+    await bench.deliver(pay('o1'))
+    await bench.work()
+    const client = await bench.pool.connect()
+    await client.query(`begin; select from orders for update`)
+    const erasing = erase()
+    await expect
+      .poll(
+        () =>
+          bench.rows(
+            `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`,
+          ),
+        { timeout: 20_000 },
+      )
+      .toHaveLength(1)
+    await bench.deliver(pay('o2', 'user:4'))
+    await bench.work()
+    await client.query('commit').finally(() => client.release())
+    expect([(await erasing).remaining, await standsIn()]).toEqual([[], []])
+  })
+
   it('changes texts of append-only rows in its own transaction only, and nothing else ever', async () => {
     await live()
     await erase()

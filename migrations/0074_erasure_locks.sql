@@ -1,0 +1,525 @@
+-- An erasure reads the history before it takes its locks, and keeps values that only happen to equal its subject.
+
+drop function /* schema */erase_names(text[], text[], integer);
+drop function /* schema */erasure_scope(text, text[], text[]);
+
+-- Generated from sql/ by "npm run migration". Edit the definitions there.
+
+-- It waits while a subscription runs, which a checkout that was already open may have started.
+create or replace function /* schema */finish_erasure(asked text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  request /* schema */erasure_requests;
+begin
+  select * into request from /* schema */erasure_requests r where r.subject = asked;
+  if not found or exists (select from /* schema */orders o
+    where o.subject = any (/* schema */erasure_subjects(asked, '{}')) and o.workflow like 'billing-%-subscription'
+      and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')) then
+    return;
+  end if;
+  if /* schema */erase_subject_data(asked, '{}', request.reason, request.actor, false, true) ->> 'problem' = 'unknown' then
+    delete from /* schema */erasure_requests r where r.subject = asked;
+  end if;
+end $$;
+
+-- A document whose values may route money or be compared later. All names go from the fields that hold a subject and
+-- from `fields`, and only the `distinctive` ones from the rest. With null `fields`, all names go from everywhere.
+create or replace function /* schema */erased_record(value jsonb, names text[], pseudonyms text[], subjects integer,
+  distinctive text[], fields text[], field text) returns jsonb
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  if fields is null or names = distinctive or field = any (fields || '{subject,subjects,granted,revoked,stated}')
+      and (field like 'subject%' or field = any (fields) or jsonb_typeof(value) <> 'string') then
+    return /* schema */erased_json(value, names, pseudonyms, subjects, field);
+  end if;
+  if field is null then value := /* schema */erased_json(value, distinctive, pseudonyms, subjects, null); end if;
+  return coalesce(case jsonb_typeof(value)
+    when 'object' then (select jsonb_object_agg(e.key, /* schema */erased_record(e.value, names, pseudonyms, subjects, distinctive, fields, e.key))
+      from jsonb_each(value) e)
+    when 'array' then (select jsonb_agg(/* schema */erased_record(e.value, names, pseudonyms, subjects, distinctive, fields, '') order by e.n)
+      from jsonb_array_elements(value) with ordinality e(value, n)) end, value);
+end $$;
+revoke execute on function /* schema */erased_record from public;
+
+-- The receipt of an order's request is the provider's id of the refund or capture, and billing reads its receipts again.
+-- Those of the app's destinations lose every name if the operation is the subject's.
+create or replace function /* schema */erased_receipt(receipt jsonb, operation /* schema */outbox_operations, names text[], pseudonyms text[],
+  subjects integer, distinctive text[], mentions jsonb, own text[]) returns jsonb
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select case when starts_with(operation.destination, 'orders:') then receipt
+    else /* schema */erased_record(receipt, names, pseudonyms, subjects, distinctive, case when strpos(operation.destination, ':') > 0
+      or not (case when operation.order_id is null then operation.operation_id = any ((mentions ->> 'requests')::uuid[])
+        else operation.order_id = any (own) end) then '{}'::text[] end, null) end
+$$;
+revoke execute on function /* schema */erased_receipt from public;
+
+-- The texts of all records that may hold a name, whomever they are about. Ids stay. What a person typed for a whole file
+-- of adopted orders stays too: it is how their decisions and the act find one another.
+-- Of the large tables it reads only the rows in `mentions` and those of the subject's orders, `own`.
+create or replace function /* schema */erase_names(names text[], pseudonyms text[], subjects integer, mentions jsonb, own text[])
+returns void language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  patterns constant text[] := /* schema */name_patterns(names);
+  distinctive constant text[] := /* schema */distinctive_names(names, pseudonyms, subjects);
+  decisions constant bigint[] := (mentions ->> 'decisions')::bigint[] || array(select decision_id from /* schema */ledger_decisions where order_id = any (own));
+  operations constant uuid[] := (mentions ->> 'receipts')::uuid[] || array(select operation_id from /* schema */outbox_operations where order_id = any (own));
+begin
+  update /* schema */ledger_decisions d set reason = n.reason, evidence = n.evidence
+  from (
+    select o.decision_id, case when o.kind = 'adopted' then o.reason else /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) end as reason,
+      /* schema */erased_record(o.evidence, names, pseudonyms, subjects, distinctive,
+        case when o.order_id is not null then /* schema */personal_fields(o.order_id, own) end, null) as evidence
+    from /* schema */ledger_decisions o where o.decision_id = any (decisions) and (o.reason like any (patterns) or o.evidence::text like any (patterns))) n
+  where n.decision_id = d.decision_id and (d.reason, d.evidence) is distinct from (n.reason, n.evidence);
+  update /* schema */fulfillment_effects f set data = n.data
+  from (
+    select o.order_id, o.effect_type, o.effect_reference,
+      case (select r.workflow from /* schema */orders r where r.order_id = o.order_id)
+        when 'app-orders' then /* schema */erased_order_fact(o.data, case when o.order_id = any (own) then names else distinctive end, pseudonyms, subjects)
+        else /* schema */erased_record(o.data, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) end as data
+    from /* schema */fulfillment_effects o where o.decision_id = any (decisions) and o.data::text like any (patterns)) n
+  where n.order_id = f.order_id and n.effect_type = f.effect_type and n.effect_reference = f.effect_reference
+    and f.data is distinct from n.data;
+  update /* schema */operator_acts a set target = n.target, reason = n.reason, details = n.details
+  from (
+    select o.act_id, case when o.target like 'subject:%' then 'subject:' || /* schema */erased_text(substr(o.target, 9), names, pseudonyms, subjects, true)
+        else o.target end as target,
+      case when o.act in ('adopt', 'shadow end') then o.reason else /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) end as reason,
+      /* schema */erased_record(o.details, names, pseudonyms, subjects, distinctive,
+        case when o.act ~ '\m(merge|link|relink|move)' then '{from,into,to,before,reason}' else '{reason}' end::text[], null) as details
+    from /* schema */operator_acts o where o.act_id = any ((mentions ->> 'acts')::bigint[])) n
+  where n.act_id = a.act_id and (a.target, a.reason, a.details) is distinct from (n.target, n.reason, n.details);
+  update /* schema */payload_reads r set reason = n.reason
+  from (
+    select o.read_id, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason
+    from /* schema */payload_reads o where o.reason like any (patterns)) n
+  where n.read_id = r.read_id and r.reason is distinct from n.reason;
+  update /* schema */operation_reads r set reason = n.reason
+  from (
+    select o.read_id, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason
+    from /* schema */operation_reads o where o.reason like any (patterns)) n
+  where n.read_id = r.read_id and r.reason is distinct from n.reason;
+  update /* schema */repairs r set plan = n.plan, reason = n.reason, previous_state = n.previous_state, new_state = n.new_state
+  from (
+    select o.repair_id, /* schema */erased_record(o.plan, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as plan,
+      /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason,
+      /* schema */erased_record(o.previous_state, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as previous_state,
+      /* schema */erased_record(o.new_state, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as new_state
+    from /* schema */repairs o where o.plan::text like any (patterns) or o.reason like any (patterns) or o.previous_state::text like any (patterns) or o.new_state::text like any (patterns)) n
+  where n.repair_id = r.repair_id and (r.plan, r.reason, r.previous_state, r.new_state) is distinct from (n.plan, n.reason, n.previous_state, n.new_state);
+  update /* schema */findings f set evidence = n.evidence, dismissed_evidence = n.dismissed_evidence, closed_because = n.closed_because
+  from (
+    select o.finding_id, /* schema */erased_record(o.evidence, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as evidence,
+      /* schema */erased_record(o.dismissed_evidence, names, pseudonyms, subjects, distinctive, /* schema */personal_fields(o.order_id, own), null) as dismissed_evidence,
+      /* schema */erased_text(o.closed_because, names, pseudonyms, subjects, false) as closed_because
+    from /* schema */findings o where o.finding_id = any ((mentions ->> 'findings')::uuid[]) or o.order_id = any (own)) n
+  where n.finding_id = f.finding_id and (f.evidence, f.dismissed_evidence, f.closed_because) is distinct from (n.evidence, n.dismissed_evidence, n.closed_because);
+  update /* schema */outbox_operations p set receipt = n.receipt, last_error = n.last_error
+  from (
+    select o.operation_id, /* schema */erased_receipt(o.receipt, o, names, pseudonyms, subjects, distinctive, mentions, own) as receipt,
+      /* schema */erased_text(o.last_error, names, pseudonyms, subjects, false) as last_error
+    from /* schema */outbox_operations o where o.operation_id = any (operations)) n
+  where n.operation_id = p.operation_id and (p.receipt, p.last_error) is distinct from (n.receipt, n.last_error);
+  update /* schema */outbox_answers w set error = n.error, receipt = n.receipt
+  from (
+    select o.attempt_id, /* schema */erased_text(o.error, names, pseudonyms, subjects, false) as error,
+      /* schema */erased_receipt(o.receipt, p, names, pseudonyms, subjects, distinctive, mentions, own) as receipt
+    from /* schema */outbox_operations p join /* schema */outbox_attempts t using (operation_id) join /* schema */outbox_answers o using (attempt_id)
+    where p.operation_id = any (operations)) n
+  where n.attempt_id = w.attempt_id and (w.error, w.receipt) is distinct from (n.error, n.receipt);
+  update /* schema */bulk_acts b set reason = n.reason, filter = n.filter, details = n.details
+  from (
+    select o.bulk_id, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason,
+      /* schema */erased_record(o.filter, names, pseudonyms, subjects, distinctive, '{text}', null) as filter,
+      /* schema */erased_record(o.details, names, pseudonyms, subjects, distinctive, '{}', null) as details
+    from /* schema */bulk_acts o where o.reason like any (patterns) or o.filter::text like any (patterns) or o.details::text like any (patterns)) n
+  where n.bulk_id = b.bulk_id and (b.reason, b.filter, b.details) is distinct from (n.reason, n.filter, n.details);
+  update /* schema */bulk_items i set message = n.message
+  from (
+    select o.bulk_id, o.number, /* schema */erased_text(o.message, names, pseudonyms, subjects, false) as message
+    from /* schema */bulk_items o where o.message like any (patterns)) n
+  where n.bulk_id = i.bulk_id and n.number = i.number and i.message is distinct from n.message;
+  update /* schema */inbox_ignored i set reason = n.reason
+  from (
+    select o.event_key, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason
+    from /* schema */inbox_ignored o
+    where o.event_key = any ((mentions ->> 'ignored')::bigint[] || array(select event_key from /* schema */ledger_decisions where decision_id = any (decisions)))) n
+  where n.event_key = i.event_key and i.reason is distinct from n.reason;
+  update /* schema */inbox_dead x set reason = n.reason
+  from (
+    select o.event_key, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason
+    from /* schema */inbox_dead o where o.reason like any (patterns)) n
+  where n.event_key = x.event_key and x.reason is distinct from n.reason;
+  update /* schema */inbox_delayed d set last_error = n.last_error
+  from (
+    select o.event_key, /* schema */erased_text(o.last_error, names, pseudonyms, subjects, false) as last_error
+    from /* schema */inbox_delayed o where o.last_error like any (patterns)) n
+  where n.event_key = d.event_key and d.last_error is distinct from n.last_error;
+  -- texts of errors that the provider or a workflow wrote
+  update /* schema */fetches f set last_error = /* schema */erased_text(f.last_error, names, pseudonyms, subjects, false) where f.last_error like any (patterns);
+  update /* schema */fetch_budgets f set last_error = /* schema */erased_text(f.last_error, names, pseudonyms, subjects, false) where f.last_error like any (patterns);
+  update /* schema */reconciliation_runs r set error = /* schema */erased_text(r.error, names, pseudonyms, subjects, false) where r.error like any (patterns);
+end $$;
+revoke execute on function /* schema */erase_names from public;
+
+-- Erases a subject, or only reports what that would do. It knows which orders it has locked, and changes nothing if
+-- a decision added another one to the subject meanwhile. Whatever reads the whole history comes before its locks.
+-- The final scan is left to the caller, for the names in `sought`.
+create or replace function /* schema */erase_subject_data(asked text, also text[], reason text, actor text, give_up boolean, apply boolean)
+returns jsonb language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = on set enable_hashjoin = on set enable_mergejoin = on set jit = off as $$
+declare
+  merged_into text;
+  locked text[];
+  targets text[];
+  sought text[];
+  spellings text[];
+  stored text[];
+  mentions jsonb;
+  scope record;
+  step regproc;
+  names text[];
+  pseudonyms text[];
+  how_many integer;
+  erasure uuid := gen_random_uuid();
+  why text;
+  act bigint;
+  given_up integer := 0;
+  counts jsonb;
+  report jsonb;
+begin
+  if apply and (coalesce(btrim(reason), '') = '' or coalesce(btrim(actor), '') = '') then
+    raise exception 'an erasure needs a reason and an actor' using errcode = '22023';
+  end if;
+  -- Collect the spellings that are stored. The rest of the erasure replaces exact texts.
+  targets := /* schema */erasure_subjects(asked, also);
+  sought := array(select distinct coalesce(/* schema */address_in(word), word) from unnest(targets || also) word where /* schema */is_telling(word));
+  stored := array(select unnest(s.spellings) from /* schema */erasure_scan(sought) s);
+  spellings := array(
+    select unnest(also || sought || stored)
+    union select m[1] from regexp_matches(reason collate "C", /* schema */spelling_pattern(sought, true), 'g') m);
+  mentions := /* schema */erasure_mentions(targets, spellings, null);
+  -- From here on, every large table is read by key.
+  perform set_config(name, 'off', true) from unnest('{enable_seqscan,enable_hashjoin,enable_mergejoin}'::text[]) name;
+  if apply then
+    -- no merge, and no second erasure, meanwhile
+    lock table /* schema */subject_merges in share row exclusive mode;
+    lock table /* schema */erasures in share row exclusive mode;
+  end if;
+  targets := /* schema */erasure_subjects(asked, also);
+  select m.into_subject into merged_into from /* schema */subject_merges m
+  where m.from_subject = any (targets) and m.into_subject <> all (targets);
+  if merged_into is not null then return jsonb_build_object('problem', 'merged', 'into', merged_into); end if;
+  if apply then
+    -- workers leave locked orders alone; what is found below is what they had committed before
+    select coalesce(array_agg(l.order_id), '{}') into locked from (select o.order_id from /* schema */orders o where o.order_id in (
+      select r.order_id from /* schema */orders r where r.subject = any (targets)
+      union select e.order_id from /* schema */entitlements e where e.subject = any (targets))
+    order by o.order_id for no key update) l;
+    mentions := /* schema */erasure_mentions(targets, spellings, mentions);
+  end if;
+  select * into scope from /* schema */erasure_scope(asked, also, mentions);
+  if cardinality(scope.order_ids) = 0 and cardinality(scope.event_keys) = 0 and cardinality(scope.operation_ids) = 0
+    and cardinality(scope.evidence_ids) = 0 and cardinality(scope.subjects) = 1
+    and /* schema */next_subject(targets[1]) is distinct from targets[1]
+      and (/* schema */address_in(asked) is null or stored = '{}')
+    and not exists (select from /* schema */shadow_differences d where d.subject = asked) then
+    return jsonb_build_object('problem', 'unknown');
+  end if;
+  how_many := cardinality(scope.subjects);
+  -- longer names first: one may be the beginning of another
+  select array_agg(n.name order by n.is_other, char_length(n.name) desc, n.name),
+    array_agg(n.pseudonym order by n.is_other, char_length(n.name) desc, n.name)
+  into names, pseudonyms from (
+    select k.name, false as is_other,
+      -- records that cannot be compared since a name is written in another way there stay known as such
+      'erased:' || case when position('\' in k.name) > 0 then '\' else '' end
+        || case when k.name = scope.subjects[1] then erasure else gen_random_uuid() end as pseudonym
+    from unnest(scope.subjects) as k(name)
+    union all select distinct a.word, true, 'erased:' || erasure from unnest(spellings) as a(word) where not a.word = any (scope.subjects)) n;
+  select jsonb_build_object(
+    'orders', cardinality(scope.order_ids),
+    'events', cardinality(scope.event_keys),
+    'bodies', (select count(*) from /* schema */payloads p where p.event_key = any (scope.event_keys))
+      + (select count(*) from /* schema */payloads_held h where h.event_key = any (scope.event_keys)),
+    'evidence', cardinality(scope.evidence_ids),
+    'requests', (select count(*) from /* schema */outbox_requests r where r.operation_id = any (scope.operation_ids)),
+    'answers', (select count(*) from /* schema */outbox_attempts t join /* schema */outbox_answers w on w.attempt_id = t.attempt_id
+      where t.operation_id = any (scope.operation_ids) and w.answer is not null),
+    'decisions', (select count(*) from /* schema */ledger_decisions d where d.order_id = any (scope.order_ids))) into counts;
+  report := counts || jsonb_build_object(
+    'subjects', to_jsonb(scope.subjects),
+    'order_ids', to_jsonb(scope.order_ids[1:100]),
+    'active', coalesce((select jsonb_agg(jsonb_build_object('order_id', e.order_id, 'entitlement', e.entitlement)
+        order by e.order_id, e.entitlement)
+      from (select t.order_id, t.entitlement from /* schema */entitlements t
+        where t.subject = any (scope.subjects) and t.active and (t.valid_until is null or t.valid_until > /* schema */billing_time())
+        order by t.order_id, t.entitlement limit 100) e), '[]'),
+    'kept_ids', coalesce((select jsonb_agg(i.id order by i.id) from (
+      select k.id from (
+        select unnest(scope.order_ids) as id
+        union select n.name from /* schema */order_names n where n.order_id = any (scope.order_ids)
+        union select f.effect_reference from /* schema */fulfillment_effects f where f.order_id = any (scope.order_ids)
+        union select o.name from /* schema */outbox_operations o where o.operation_id = any (scope.operation_ids)) k
+      where exists (select from unnest(names) as n(name) where position(n.name in k.id) > 0) order by k.id limit 20) i), '[]'),
+    'unfinished', coalesce((select jsonb_agg(jsonb_build_object('kind', u.kind, 'id', u.id, 'state', u.state,
+        'can_give_up', u.can_give_up) order by u.kind, u.id)
+      from (select * from /* schema */erasure_unfinished(scope.subjects, scope.event_keys, scope.operation_ids) limit 100) u), '[]'),
+    'remaining', '[]'::jsonb, 'pseudonym', null, 'act_id', null, 'applied', false);
+  if not apply or exists (
+    select from /* schema */erasure_unfinished(scope.subjects, scope.event_keys, scope.operation_ids) u
+    where not (give_up and u.can_give_up)) then
+    return report;
+  end if;
+
+  why := /* schema */erased_text(reason, names, pseudonyms, how_many, false);
+  insert into /* schema */erasures (erasure_id, pseudonym, reason, actor) values (erasure, 'erased:' || erasure, why, actor);
+  if give_up then given_up := /* schema */give_up_events(scope.event_keys, why, actor); end if;
+  insert into /* schema */erased_events (event_key, erasure_id)
+  select k.event_key, erasure from unnest(scope.event_keys) as k(event_key) on conflict (event_key) do nothing;
+  delete from /* schema */customer_index i where i.event_key = any (scope.event_keys);
+  delete from /* schema */payloads p where p.event_key = any (scope.event_keys);
+  delete from /* schema */payloads_held h where h.event_key = any (scope.event_keys);
+  update /* schema */evidence v set body = null where v.body is not null and v.evidence_id = any (scope.evidence_ids);
+  delete from /* schema */outbox_requests r where r.operation_id = any (scope.operation_ids);
+  update /* schema */outbox_answers w set answer = null
+  from /* schema */outbox_attempts t
+  where t.operation_id = any (scope.operation_ids) and w.attempt_id = t.attempt_id and w.answer is not null;
+  perform /* schema */erase_names(names, pseudonyms, how_many, mentions, scope.order_ids);
+  -- A feature with tables of its own joins erasure by defining such a function.
+  for step in select p.oid from pg_proc p join pg_class c on c.relnamespace = p.pronamespace and c.relowner = p.proowner
+    where c.oid = '/* schema */erasures'::regclass and starts_with(p.proname, 'erase_step_') order by p.proname
+  loop
+    execute format('select %s($1, $2, $3)', step) using names, pseudonyms, how_many;
+  end loop;
+
+  -- whoever tells what ended by the clock has told it, or tells it under the new name
+  perform from /* schema */entitlement_watch for update;
+  update /* schema */orders o set subject = pseudonyms[array_position(names, o.subject)] where o.subject = any (scope.subjects);
+  update /* schema */entitlements e set subject = pseudonyms[array_position(names, e.subject)] where e.subject = any (scope.subjects);
+  update /* schema */entitlement_ends e set subject = pseudonyms[array_position(names, e.subject)] where e.subject = any (scope.subjects);
+  update /* schema */customer_links l set subject = pseudonyms[array_position(names, l.subject)] where l.subject = any (scope.subjects);
+  update /* schema */subject_merges m set from_subject = pseudonyms[array_position(names, m.from_subject)],
+    into_subject = pseudonyms[array_position(names, m.into_subject)] where m.into_subject = any (scope.subjects);
+  -- compared anew with what the app says
+  delete from /* schema */shadow_differences d where d.subject = any (scope.subjects);
+
+  -- one statement, after all that was changed: whatever they saw of an order that was decided beside them, it sees
+  if exists (select from (
+      select o.order_id from /* schema */orders o where o.subject = any (scope.subjects || pseudonyms[1:how_many])
+      union all select e.order_id from /* schema */entitlements e where e.subject = any (scope.subjects || pseudonyms[1:how_many])) t
+    where not t.order_id = any (locked)) then
+    raise exception 'an order came to this subject meanwhile' using errcode = '55P03', hint = 'Try again: nothing was changed.';
+  end if;
+
+  insert into /* schema */operator_acts (act, target, reason, actor, details)
+  values ('erase', 'subject:erased:' || erasure, why, actor,
+    counts || jsonb_build_object('subjects', how_many, 'also', cardinality(also), 'given_up', given_up)) returning act_id into act;
+  raise log 'hookledger: role % erases a subject as %, act %, which is erased:% now', session_user, to_json(left(actor, 100)), act, erasure;
+  return report || jsonb_build_object('applied', true, 'pseudonym', 'erased:' || erasure, 'act_id', act::text,
+    'subjects', to_jsonb(pseudonyms[1:how_many]), 'unfinished', '[]'::jsonb, 'sought', to_jsonb(sought));
+end $$;
+revoke execute on function /* schema */erase_subject_data from public;
+
+-- For releases up to 0.6.0, which expect the final scan in the same call.
+create or replace function /* schema */erase_subject(asked text, also text[], reason text, actor text, give_up boolean, apply boolean)
+returns jsonb language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  report constant jsonb := /* schema */erase_subject_data(asked, also, reason, actor, give_up, apply);
+begin
+  if not report ? 'sought' then return report; end if;
+  return report - 'sought' || jsonb_build_object('remaining', /* schema */erasure_remaining(array(select jsonb_array_elements_text(report -> 'sought'))));
+end $$;
+
+-- The names, without the subjects that can also mean something else: a number, a plain word such as `paid`, or a
+-- provider's account or customer. The pseudonym takes the place of each, so that it matches nothing.
+create or replace function /* schema */distinctive_names(names text[], pseudonyms text[], subjects integer) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select array_agg(case when n <= subjects and (not /* schema */is_telling(name) or name ~ '^[A-Za-z_-]{1,24}$'
+      or exists (select from /* schema */sources s where s.provider_account = name
+        or exists (select from /* schema */customer_links l where l.source_id = s.source_id and l.customer_id = name offset 0)))
+    then pseudonyms[n::integer] else name end order by n)
+  from unnest(names) with ordinality k(name, n)
+$$;
+revoke execute on function /* schema */distinctive_names from public;
+
+-- The `fields` for a record of this order. An app's own workflow can put the subject anywhere in the subject's orders.
+create or replace function /* schema */personal_fields(id text, own text[]) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select case when (id = any (own)) is not true then '{}'::text[]
+    when exists (select from /* schema */orders o where o.order_id = id and o.workflow ~ '^(app-orders$|billing-)') then '{reason}' end
+$$;
+revoke execute on function /* schema */personal_fields from public;
+
+-- Where a name may stand, as LIKE patterns for text and JSON. One that tells nothing by itself counts only where it is
+-- the whole of a text, or its beginning before a space.
+create or replace function /* schema */name_patterns(names text[]) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select array_agg(distinct replace(p.pattern, '?', replace(replace(replace(w.word, '\', '\\'), '%', '\%'), '_', '\_')))
+  from unnest(names) as k(name) cross join lateral (values (k.name), (trim('"' from to_json(k.name)::text))) as w(word)
+  cross join lateral unnest(case when /* schema */is_telling(k.name) then array['%?%'] else array['?', 'subject:?', '%"?"%', '%"? %'] end) as p(pattern)
+$$;
+revoke execute on function /* schema */name_patterns from public;
+
+-- Searches every text, JSON and byte column of the schema, and reads each table once.
+create or replace function /* schema */erasure_scan(names text[]) returns table (place text, matches bigint, spellings text[])
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  rough constant text := /* schema */spelling_pattern(names, false);
+  exact constant text := /* schema */spelling_pattern(names, true);
+  shortest constant integer := (select min(char_length(name)) from unnest(names) name);
+  col record;
+begin
+  if exact is null then return; end if;
+  for col in
+    select c.oid::regclass as relation, string_agg(format('(%L, %s collate "C")', c.relname || '.' || a.attname,
+      format(case a.atttypid when 'bytea'::regtype then '/* schema */readable_text(t.%I)' else 't.%I::text' end, a.attname)), ', ') as contents
+    from pg_class c join pg_attribute a on a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
+    where c.relnamespace = (select relnamespace from pg_class where oid = '/* schema */erasures'::regclass)
+      and c.relkind in ('r', 'p') and not c.relispartition and has_table_privilege(c.oid, 'select')
+      and a.atttypid = any ('{text,text[],varchar,json,jsonb,bytea}'::regtype[]) and a.attname !~ '_sha256$'
+      -- These grow with every request. Erasure replaces all keys of its subject there, and leaves those of other subjects.
+      and c.relname not in ('credit_entries', 'credit_holds', 'usage_records')
+    group by c.oid, c.relname order by c.relname
+  loop
+    -- JSON doubles a backslash, so both forms are returned.
+    return query execute format($scan$
+      with found as materialized (
+        select row_number() over () as n, v.* from %s t, lateral (values %s offset 0) v(place, content)
+        where octet_length(v.content) >= $3 and v.content ~ $1)
+      select place, count(distinct n), array_agg(distinct spelling)
+      from found, regexp_matches(content, $2, 'g') m, unnest(array[m[1], replace(m[1], '\\', '\')]) spelling
+      group by place order by place$scan$, col.relation, col.contents) using rough, exact, shortest;
+  end loop;
+end $$;
+
+-- The final scan. It returns only counts, so the privacy role reads nothing through it.
+create or replace function /* schema */erasure_remaining(names text[]) returns jsonb
+language sql stable security definer set search_path = pg_catalog, pg_temp as $$
+  select coalesce(jsonb_agg(jsonb_build_object('column', s.place, 'rows', s.matches)), '[]') from /* schema */erasure_scan(names) s
+$$;
+revoke execute on function /* schema */erasure_remaining from public;
+
+-- Events that share a provider customer, subscription or payment with these orders. Those that no workflow handles,
+-- such as customer.created, hold the address but not the subject. An id that another subject's order has too is skipped.
+create or replace function /* schema */erasure_linked_events(order_ids text[]) returns setof bigint
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  with unindexed as materialized (
+    select * from /* schema */event_terms(array(
+      select e.event_key from /* schema */inbox_events e
+      where e.event_key > coalesce((select event_key from /* schema */customer_index_progress), 0)
+        and not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0)))),
+  own as materialized (
+    select distinct unnest(i.links) as link
+    from (select event_key, links from /* schema */customer_index union all select event_key, links from unindexed) i
+    where i.event_key = any (array(select event_key from /* schema */ledger_decisions where order_id = any (order_ids)))),
+  linked as materialized (
+    select link, i.event_key from own, lateral (select event_key from /* schema */customer_index where terms @> array[link] offset 0) i
+    union select link, event_key from own join unindexed on link = any (terms))
+  select event_key from linked where link not in (
+    select link from linked, lateral (
+      select order_id from /* schema */ledger_decisions where event_key = linked.event_key and final
+      union select order_id from /* schema */ledger_decisions where event_key = linked.event_key and not final) d,
+      lateral (select * from /* schema */orders where order_id = d.order_id offset 0) o
+    where o.order_id <> all (order_ids)
+      and (o.subject is not null or exists (select from /* schema */entitlements e where e.order_id = o.order_id offset 0)))
+$$;
+
+-- The keys of the rows in the large tables that mention the person, as array literals by kind. The first call reads all
+-- rows. Given that result as `earlier`, a call adds only the rows written since, so it can run under an erasure's locks.
+-- Keys can commit out of order, so it goes back a thousand keys.
+create or replace function /* schema */erasure_mentions(subjects text[], spellings text[], earlier jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_custom_plan as $$
+declare
+  patterns constant text[] := /* schema */name_patterns(subjects || spellings);
+  words constant text[] := array(
+    select distinct w.word from (
+      select unnest(subjects || spellings) union select l.customer_id from /* schema */customer_links l where l.subject = any (subjects)) k(word),
+      -- as JSON may write it
+      lateral (values (k.word), (trim('"' from to_json(k.word)::text)), (replace(k.word, '/', '\/'))) as w(word)
+    where /* schema */is_telling(k.word) order by 1);
+  -- A merge or a link since the first call adds a name, for which everything must be read.
+  known constant jsonb := case when (earlier ->> 'words')::text[] @> words and (earlier ->> 'patterns')::text[] @> patterns then earlier end;
+  from_event constant bigint := coalesce((known ->> 'last_event')::bigint - 1000, 0);
+  from_decision constant bigint := coalesce((known ->> 'last_decision')::bigint - 1000, 0);
+  from_operation constant bigint := coalesce((known ->> 'last_operation')::bigint - 1000, 0);
+  from_attempt constant bigint := coalesce((known ->> 'last_attempt')::bigint - 1000, 0);
+begin
+  return jsonb_build_object('words', words::text, 'patterns', patterns::text,
+    'last_event', (select max(event_key) from /* schema */inbox_events), 'last_decision', (select max(decision_id) from /* schema */ledger_decisions),
+    'last_operation', (select max(sequence) from /* schema */outbox_operations), 'last_attempt', (select max(attempt_id) from /* schema */outbox_attempts),
+    'last_evidence', (select max(evidence_id) from /* schema */evidence), 'last_act', (select max(act_id) from /* schema */operator_acts),
+    'bodies', ((known ->> 'bodies')::bigint[] || array(
+      select event_key from /* schema */payloads where event_key > from_event and /* schema */holds_word(body, words)
+      union select event_key from /* schema */payloads_held where /* schema */holds_word(body, words)))::text,
+    'evidence', ((known ->> 'evidence')::bigint[] || array(select evidence_id from /* schema */evidence
+      where evidence_id > coalesce((known ->> 'last_evidence')::bigint - 1000, 0) and /* schema */holds_word(body, words)))::text,
+    'requests', ((known ->> 'requests')::uuid[] || array(
+      select operation_id from /* schema */outbox_operations o join /* schema */outbox_requests r using (operation_id)
+      where o.sequence > from_operation and /* schema */holds_word(r.request, words)
+      union select (select t.operation_id from /* schema */outbox_attempts t where t.attempt_id = w.attempt_id) from /* schema */outbox_answers w
+      where w.attempt_id > from_attempt and /* schema */holds_word(w.answer, words)))::text,
+    'receipts', ((known ->> 'receipts')::uuid[] || array(
+      select operation_id from /* schema */outbox_operations where sequence > from_operation and (receipt::text like any (patterns) or last_error like any (patterns))
+      union select (select t.operation_id from /* schema */outbox_attempts t where t.attempt_id = w.attempt_id) from /* schema */outbox_answers w
+      where w.attempt_id > from_attempt and (w.receipt::text like any (patterns) or w.error like any (patterns))))::text,
+    'decisions', ((known ->> 'decisions')::bigint[] || array(
+      select decision_id from /* schema */ledger_decisions where decision_id > from_decision and (reason like any (patterns) or evidence::text like any (patterns))
+      union select decision_id from /* schema */fulfillment_effects where decision_id > from_decision and data::text like any (patterns)))::text,
+    'ignored', ((known ->> 'ignored')::bigint[] || array(
+      select event_key from /* schema */inbox_ignored where event_key > from_event and reason like any (patterns)))::text,
+    'acts', ((known ->> 'acts')::bigint[] || array(select act_id from /* schema */operator_acts
+      where act_id > coalesce((known ->> 'last_act')::bigint - 1000, 0)
+        and (target like any (patterns) or reason like any (patterns) or details::text like any (patterns))))::text,
+    'findings', ((known ->> 'findings')::uuid[] || array(select finding_id from /* schema */findings
+      where (known is null or state in ('open', 'repairing') or state = 'dismissed' or first_seen_at > now() - interval '1 hour')
+        and (evidence::text like any (patterns) or dismissed_evidence::text like any (patterns) or closed_because like any (patterns))))::text);
+end $$;
+revoke execute on function /* schema */erasure_mentions from public;
+
+-- What an erasure concerns: the subject with what was merged into it, its orders, their events and operations, and
+-- every kept body, request and response that `erasure_mentions` has found.
+create or replace function /* schema */erasure_scope(asked text, also text[], mentions jsonb, out subjects text[], out order_ids text[],
+  out event_keys bigint[], out operation_ids uuid[], out evidence_ids bigint[])
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  words constant text[] := mentions ->> 'words';
+  ids text[];
+begin
+  subjects := /* schema */erasure_subjects(asked, also);
+  select coalesce(array_agg(o.order_id order by o.order_id), '{}') into order_ids from (
+    select r.order_id from /* schema */orders r where r.subject = any (subjects)
+    union select e.order_id from /* schema */entitlements e where e.subject = any (subjects)) o;
+  -- an event that nobody has looked at yet may say no more than the order
+  select coalesce(array_agg(i.id), '{}') into ids from (
+    select n.name as id from /* schema */order_names n where n.order_id = any (order_ids)
+    union select unnest(order_ids)) i where char_length(i.id) >= 8;
+  select coalesce(array_agg(e.event_key order by e.event_key), '{}') into event_keys from (
+    select d.event_key from /* schema */ledger_decisions d where d.order_id = any (order_ids)
+    union select /* schema */erasure_linked_events(order_ids)
+    union select g.event_key from /* schema */inbox_gathers g where g.order_id = any (order_ids)
+    union select v.event_key from /* schema */evidence v where v.order_id = any (order_ids)
+    union select f.event_key from /* schema */findings f where f.order_id = any (order_ids)
+    union select w.event_key from /* schema */inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = any (order_ids)
+    union select w.event_key from /* schema */customer_links l join /* schema */inbox_waits w
+      on w.kind = 'customer' and w.source_id = l.source_id and w.name = l.customer_id where l.subject = any (subjects)
+    union select i.event_key from /* schema */customer_index i
+      where i.terms && array(select /* schema */term_hash(n.secret, word) from /* schema */installation n, unnest(words) word)
+    union select unnest((mentions ->> 'bodies')::bigint[])
+    union select p.event_key from (
+        select event_key, received_on from /* schema */inbox_ready
+        union all select event_key, received_on from /* schema */inbox_delayed
+        union all select event_key, received_on from /* schema */inbox_suspects) u
+      cross join lateral (select * from /* schema */payloads where event_key = u.event_key and received_on = u.received_on offset 0) p
+      where /* schema */holds_word(p.body, ids)) e
+  where e.event_key is not null;
+  select coalesce(array_agg(o.operation_id order by o.operation_id), '{}') into operation_ids from (
+    select p.operation_id from /* schema */outbox_operations p where p.order_id = any (order_ids)
+    union select unnest((mentions ->> 'requests')::uuid[])) o;
+  select coalesce(array_agg(v.evidence_id order by v.evidence_id), '{}') into evidence_ids from /* schema */evidence v
+  where v.body is not null
+    and (v.order_id = any (order_ids) or v.event_key = any (event_keys) or v.evidence_id = any ((mentions ->> 'evidence')::bigint[]));
+end $$;
+revoke execute on function /* schema */erasure_scope from public;
+
+-- End of the generated section.
