@@ -1,9 +1,11 @@
 import { handle, hold, money, stripe } from 'hookledger'
 import { perAccount } from 'hookledger/providers'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { applyErasure } from '../../../src/app/erase.ts'
 import { club, ebook, useSalesShop } from './scene.ts'
 import { orders, withoutCreates } from './shop.ts'
+import { simulateStripe } from 'hookledger/testing'
+import { runtimeRights } from '../../../src/postgres/schema/role-rights.ts'
 
 const open = useSalesShop()
 const tag = { hookledger_order: 'shop:7' }
@@ -273,6 +275,22 @@ describe('creates', () => {
     expect(await numbered.summary()).toBe('paid delivered')
   })
 
+  it('is paid through a link by simulateStripe, which reports an error of fulfill', async () => {
+    const [shop, simulated] = [await open(), await simulateStripe()]
+    onTestFinished(simulated.close)
+    shop.access = simulated.options
+    await shop.deploy({
+      fulfill: (input) =>
+        input.sale.buyer.name ? orders.fulfill(input) : Promise.reject(new Error('no name')),
+    })
+    simulated.connect(shop.hookledger)
+    simulated.double.createPrice({ id: 'price_ebook', unitAmount: 4900 })
+    const { id } = simulated.double.createPaymentLink({ lines: ebook })
+    await simulated.pay(id, { name: 'Ada' })
+    expect(await shop.summary()).toBe('paid delivered')
+    await expect(simulated.pay(id)).rejects.toThrow('no name')
+  })
+
   it('refuses a configuration that cannot work', async () => {
     const shop = await open()
     await expect(shop.deploy({ createsFrom: '2027-01-01' })).rejects.toThrow('needs createsFrom')
@@ -307,7 +325,7 @@ describe('after a deployment without creates', () => {
     expect(await shop.summary()).toBe('paid delivered')
   })
 
-  it('finishes a sale that was announced, and runs changed for a refund', async () => {
+  it('finishes a sale that was announced, and runs changed for a refund, with only the rights of a worker', async () => {
     const shop = await open()
     const { payment_intent: paymentIntent } = shop.buy()
     await shop.deliver()
@@ -317,7 +335,13 @@ describe('after a deployment without creates', () => {
     await shop.deploy(withoutCreates)
     shop.stripe.refund({ paymentIntent })
     await shop.deliver().then(() => shop.reconcile())
-    await shop.deploy()
+    const role = `sales_${crypto.randomUUID().slice(0, 8)}`
+    const grants = runtimeRights.worker.map(
+      ([what, kind, name]) => `grant ${what} on ${kind} ${name} to ${role}`,
+    )
+    await shop.pool.query(`create role ${role}; grant usage on schema hookledger, shop to ${role};
+      grant all on all tables in schema shop to ${role}; grant all on all sequences in schema shop to ${role}; ${grants.join(';')}`)
+    await shop.deploy({}, { database: shop.database.pool({ options: `-c role=${role}` }) })
     await shop.reconcile()
     await shop.reconcile()
     expect(await shop.summary()).toBe('paid refunded delivered delivered')

@@ -47,7 +47,12 @@ class Shop {
   agoMs = 2000
 
   constructor(bench, endpointApiVersion) {
-    Object.assign(this, { rows: bench.rows, pool: bench.pool, url: bench.database.url })
+    Object.assign(this, {
+      rows: bench.rows,
+      pool: bench.pool,
+      database: bench.database,
+      url: bench.database.url,
+    })
     this.stripe = createStripeDouble({
       signingSecret,
       endpointApiVersion,
@@ -72,8 +77,8 @@ class Shop {
     await this.rows('delete from workflow_versions')
     const hookledger = createHookledger({
       ...shopConfig(this.access, orders),
-      ...more,
       database: this.pool,
+      ...more,
     })
     onTestFinished(() => hookledger.stop())
     Object.assign(this, { hookledger, parts: partsOf(hookledger) })
