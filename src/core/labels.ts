@@ -18,7 +18,7 @@ const labels = new Map([
   ['paid_here', 'payment unknown to provider'],
   ['refunded_there', 'refund not recorded'],
   ['dispute_unseen', 'dispute not recorded'],
-  ['refund_excess', 'more refunded than paid'],
+  ['refund_excess', 'too much refunded'],
   ['row_differs', 'row and payments disagree'],
   ['approval_uncaptured', 'approved, but not captured'],
   ['reversal_unreturned', 'dispute won, money not back'],

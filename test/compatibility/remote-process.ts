@@ -17,6 +17,10 @@ const methods = {
     await hookledger.orders[kind](tx, request)
     await tx.query('commit').finally(() => tx.release())
   },
+  async repair(finding, choice) {
+    const repairs = await partsOf(hookledger).repairs()
+    await repairs.apply(finding, { actor: 'ada', reason: 'the buyer wrote in' }, { choice })
+  },
   async receive(events) {
     for (const event of events) {
       const { status } = await hookledger.ingest(stripeDelivery(event, { secret }))

@@ -18,7 +18,7 @@ const cases = ['uncertain', 'stored'].flatMap((stage) =>
   Object.keys(money).map((kind) => ({ id: `${kind}_${stage}`, kind, stage })),
 )
 
-it('migrates every row, and makes each request once', async () => {
+async function openReleasedShop(ids: string[]) {
   const { released } = await checkOutRelease('0.6.0')
   const database = await createTestDatabase()
   onTestFinished(database.drop)
@@ -33,9 +33,20 @@ it('migrates every row, and makes each request once', async () => {
   stripe.onEvent((event) => events.push(event))
 
   await pool.query(`${shopTables};
-    insert into public.carts (id) select unnest('{${cases.map(({ id }) => id)}}'::text[])`)
+    insert into public.carts (id) select unnest('{${ids}}'::text[])`)
   await runCliIn(released, ['migrate', ...config], env)
-  const old = startRemoteApp(released, env)
+  // The release must not resolve the lost responses by a retry.
+  await pool.query(`create function public.postpone() returns trigger language plpgsql as
+      $$ begin new.next_attempt_at = now() + interval '1 hour'; return new; end $$;
+    create trigger postpone before update on outbox_operations for each row
+      when (new.state = 'uncertain') execute function public.postpone()`)
+  return { stripe, env, pool, column, events, old: startRemoteApp(released, env) }
+}
+
+it('migrates every row, and makes each request once', async () => {
+  const { stripe, env, pool, column, events, old } = await openReleasedShop(
+    cases.map(({ id }) => id),
+  )
   const intents = cases.map(({ id, kind }) => {
     const intent = stripe.createPaymentIntent({
       amount: 4900,
@@ -52,11 +63,6 @@ it('migrates every row, and makes each request once', async () => {
     for (const { id, kind } of cases.filter((each) => each.stage === stage))
       await old.call('request', kind, { id, key: kind, ...(kind === 'refund' && { amount: 1000 }) })
   }
-  // The release must not resolve the lost responses by a retry.
-  await pool.query(`create function public.postpone() returns trigger language plpgsql as
-      $$ begin new.next_attempt_at = now() + interval '1 hour'; return new; end $$;
-    create trigger postpone before update on outbox_operations for each row
-      when (new.state = 'uncertain') execute function public.postpone()`)
   const fault = stripe.fault({ match: { method: 'POST' }, phase: 'answer', reset: true })
   await request('uncertain')
   await old.call('runOnce')
@@ -99,4 +105,92 @@ it('migrates every row, and makes each request once', async () => {
   expect((await column(fulfilled)).sort()).toEqual(paid.sort())
   const open = `select kind from findings where state = 'open' and order_id is not null`
   expect(await column(open)).toEqual([])
+}, 240_000)
+
+it('reports what the release left owed, and refunds nothing twice', async () => {
+  const ids = [
+    'debit',
+    'dismissed',
+    'failed',
+    'half_redone',
+    'hidden',
+    'postage',
+    'redone',
+    'uncertain',
+  ]
+  const { stripe, env, pool, column, events, old } = await openReleasedShop(ids)
+  const pay = (id) => {
+    const intent = stripe.createPaymentIntent({
+      amount: 4900,
+      currency: 'eur',
+      metadata: { hookledger_order: `shop:${id}` },
+    })
+    return stripe.payPaymentIntent(intent.id, id === 'debit' ? { outcome: 'processing' } : {}).id
+  }
+  const intents = Object.fromEntries(ids.map((id) => [id, pay(id)]))
+  const refundsOf = (id) =>
+    stripe
+      .all('refund')
+      .filter((each) => each.payment_intent === intents[id] && each.status !== 'failed')
+  let app = old
+  const work = () => app.call('receive', events.splice(0)).then(() => app.call('runOnce'))
+  const refund = async (orders, request) => {
+    for (const id of orders) await app.call('request', 'refund', { id, ...request })
+    await work()
+  }
+  const findings = () =>
+    column(`select concat_ws(' ', order_id, kind, substring(evidence ->> 'reason' from '^[0-9.]+ EUR'))
+      from findings where state = 'open' and order_id is not null order by order_id`)
+
+  const dispute = stripe.openDispute({ paymentIntent: intents['postage'] })
+  await work()
+  await refund(['debit', 'postage'], { key: 'a' })
+  const respond = { status: 400, body: { error: { type: 'invalid_request_error', message: 'no' } } }
+  const refusal = stripe.fault({ match: { method: 'POST' }, phase: 'during', respond })
+  await old.call('request', 'refund', { id: 'half_redone', key: 'b', amount: 1500 })
+  await refund(['dismissed', 'failed', 'half_redone', 'redone'], { key: 'a', amount: 1500 })
+  refusal.remove()
+  stripe.closeDispute(dispute.id, 'won')
+  stripe.settlePaymentIntent(intents['debit'], 'succeeded')
+  await refund(['hidden'], { key: 'a', amount: 1500 })
+  const [first] = refundsOf('hidden')
+  await refund(['half_redone', 'hidden', 'redone'], { key: 'c', amount: 1500 })
+  stripe.failRefund(first.id)
+  await refund(['postage'], { key: 'c', amount: 300 })
+  const reset = stripe.fault({ match: { method: 'POST' }, phase: 'answer', reset: true })
+  await refund(['uncertain'], { key: 'a', amount: 1500 })
+  reset.remove()
+  await old.kill()
+  await pool.query(`drop function public.postpone cascade; update findings set state = 'dismissed',
+    dismissed_until = now() + interval '1 year', dismissed_evidence = evidence where order_id = 'dismissed'`)
+  expect(await findings()).toEqual(['failed request_failed'])
+
+  await runCliIn(current, ['migrate', ...config], env)
+  const due = `update outbox_operations set next_attempt_at = now() where state = 'uncertain' returning order_id`
+  expect(await column(due)).toEqual(['uncertain'])
+  app = startRemoteApp(current, env)
+  await app.call('runOnce').then(work)
+  expect(await app.call('reconcile')).toEqual([null])
+  expect(await findings()).toEqual([
+    'debit request_failed 49.00 EUR',
+    'failed request_failed',
+    'half_redone request_failed 15.00 EUR',
+    'hidden request_failed 15.00 EUR',
+    'postage request_failed 46.00 EUR',
+  ])
+  const refunded = () => ids.map((id) => refundsOf(id).reduce((sum, { amount }) => sum + amount, 0))
+  expect(refunded()).toEqual([0, 0, 0, 1500, 1500, 300, 1500, 1500])
+
+  const repair = async (id, choice) => {
+    const [finding] = await column(
+      `select finding_id from findings where order_id = '${id}' and state = 'open'`,
+    )
+    await app.call('repair', finding, choice)
+  }
+  await repair('hidden', 'retry')
+  await repair('postage', 'keep')
+  await refund(['failed', 'half_redone'], { key: 'again', amount: 1500, retries: 'a' })
+  await refund(['debit'], { key: 'again' })
+  await app.call('reconcile')
+  expect([refunded(), await findings()]).toEqual([[4900, 0, 1500, 3000, 3000, 300, 1500, 1500], []])
 }, 240_000)

@@ -1,5 +1,6 @@
 /** The checks of the app's own orders. They read only the tables, and share nothing with the rules. */
 import type { ResolvedOrders } from '../../config/orders.ts'
+import { lostOperations, requestSumsSql } from '../../orders/checks/request-sums.ts'
 import { ordersWorkflowName as workflow } from '../../orders/rules/options.ts'
 import { bucketMask, idHashSql } from '../../orders/rules/rows.ts'
 import type { AuditCheck } from './check.ts'
@@ -72,6 +73,19 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
         join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = 'fulfillment'
         where o.workflow = '${workflow}' and x.data ->> 'reason' is not null and x.data -> 'rowHash' = e.data -> 'rowHash'
           and not e.data ? 'isShipped' and not ${hasEffect(s, 'acceptance')}`,
+    },
+    {
+      promise: 'P6',
+      name: 'refunds_differ_unreported',
+      holds:
+        "every order's refunds are neither less nor more than its requests asked for, or it has a finding",
+      sql: (
+        s,
+      ) => `select 'order:' || order_id as key, format('request %s: %s minor units of %s %s', to_json(key), amount, currency,
+          case kind when 'request_failed' then 'are owed' else 'too many went back' end) as detail
+        from (${requestSumsSql(s, `select distinct order_id from ${s}order_requests where kind = 'refund'`)}) v
+        where not is_under_way and reported_by = '{}'`,
+      values: async (_limits, _schema, tx) => [await lostOperations(tx, orders, null)],
     },
     {
       promise: 'P7',

@@ -95,14 +95,14 @@ export async function runCheck(
   let skipped: string | null = null
   try {
     rows = await db.transaction(
-      (tx) =>
+      async (tx) =>
         tx.query<ViolationRow>({
           text: `with v as materialized (${check.sql(db.schema, db.schemaName)}),
             w as materialized (select v.key, v.detail, ${isKnown(check, db.schema)} as is_known from v)
             select key, detail, is_known, (select count(*) from w where not is_known) as total,
               (select count(*) from w where is_known) as known
             from w order by is_known, key collate "C" limit ${shownExamples}`,
-          values: check.values?.(limits, db.schemaName) ?? [],
+          values: (await check.values?.(limits, db.schemaName, tx)) ?? [],
         }),
       { setup: settingsOf(check) },
     )

@@ -36,7 +36,7 @@ const diagnoses: Readonly<Record<string, Diagnosis>> = {
   payment_held: { cause: 'Payment held: {reason}. {kept} is kept.', fix: 'repair' },
   request_failed: { cause: 'A {request} request failed: {reason}.', fix: 'repair' },
   request_overdue: { cause: 'A {request} request has no result yet.', fix: null },
-  refund_excess: { cause: 'The buyer got {excess} more back than was paid.', fix: null },
+  refund_excess: { cause: 'The buyer got {excess} too much back.', fix: null },
   row_differs: { cause: 'The app and the payments disagree: {reason}.', fix: 'repair' },
   approval_uncaptured: { cause: 'The buyer approved a payment that nobody captured.', fix: null },
   reversal_unreturned: { cause: 'A dispute was won, but its money may not be back.', fix: null },

@@ -13,6 +13,7 @@ import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import { checkOldRequests, checkRequests } from './check-requests.ts'
 import { WaitingOrders, type WaitingDeps } from './waiting-orders.ts'
 
 const batchSize = 500
@@ -29,6 +30,7 @@ export async function checkAppRows(deps: WaitingDeps, run: SourceRun): Promise<v
   await waiting.fetchProcessing()
   await waiting.settle()
   await check.findings()
+  await checkOldRequests(deps, run)
 }
 
 class RowCheck {
@@ -63,6 +65,8 @@ class RowCheck {
         )
       })
       this.#run.count(await this.#deps.findings.write({ found }))
+      const asking = inspected.flatMap(({ id, facts }) => (facts.last('request') ? id : []))
+      await checkRequests(this.#deps, this.#run, asking)
       for (const id of batch) this.#visited.add(id)
     }
   }
