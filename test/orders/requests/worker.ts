@@ -1,17 +1,15 @@
 /** Does the refunding shop's due work once, in a process that its fault plan can kill. */
-import { createHookledger, stripe } from 'hookledger'
-import { mollie, paypal } from 'hookledger/providers'
+import { createHookledger } from 'hookledger'
 import { installFaultPlanOf } from '../../../src/dev/testing/fault-plan.ts'
-import { Provider, shopConfig, shopOrders } from '../own-shop.ts'
-import { refundingShop } from './refunding-shop.ts'
+import { Provider, shopConfig } from '../own-shop.ts'
+import { refundingConfig } from './refunding-shop.ts'
 
-const { url, provider, options, autoCapture } = JSON.parse(process.argv[2] ?? '{}')
+const { url, ...settings } = JSON.parse(process.argv[2] ?? '{}')
 installFaultPlanOf(process.env, {})
 const hookledger = createHookledger({
   ...shopConfig(new Provider()),
   database: url,
-  sources: { pay: { stripe, mollie, paypal }[provider](options) },
-  orders: { ...shopOrders, ...refundingShop, autoCapture },
+  ...refundingConfig(settings),
 })
 await hookledger.runOnce({ budgetMs: 60_000, checks: false })
 await hookledger.stop()

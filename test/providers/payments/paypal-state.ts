@@ -291,8 +291,12 @@ export class PayPalState {
       ),
       reserved: total(
         own('authorizations')
-          .filter(({ status }) => status === 'CREATED')
-          .map(centsOf),
+          .filter(({ status }) => status === 'CREATED' || status === 'PARTIALLY_CAPTURED')
+          .map(
+            (each) =>
+              centsOf(each) -
+              total(this.#unitOfPayment(each).payments.captures.filter(isLive).map(centsOf)),
+          ),
       ),
     }
   }
