@@ -3,9 +3,8 @@
  * on the other methods of `AsyncLocalStorage`.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { Pool } from 'pg'
 import { HookledgerError } from '../core/errors.ts'
-import type { OnCommit, TransactionClient } from '../workflow/transaction-client.ts'
+import type { Pool, OnCommit, TransactionClient } from '../workflow/transaction-client.ts'
 import { processWide } from './process-wide.ts'
 
 /** One call of a user function. Copies of the package share it, so a change of its shape needs a new version. */

@@ -1,6 +1,8 @@
 /** The type of `db` in handlers, effects and billing hooks. */
 import type { FieldDef, PoolClient } from 'pg'
 
+export type { Pool, PoolClient, QueryConfig } from 'pg'
+
 /**
  * A node-postgres client inside the event's transaction. BEGIN, COMMIT and ROLLBACK act on a
  * savepoint. Cursors, streams and COPY are not supported.

@@ -1,7 +1,7 @@
 /** Wraps a `pg.Pool`, so that inside a handler or hook its connections are that function's `db`. */
-import type { Pool } from 'pg'
 import { HookledgerError } from '../../core/errors.ts'
 import { currentScope, withoutScope } from '../../runtime/call-scope.ts'
+import type { Pool } from '../../workflow/transaction-client.ts'
 import { adaptToPrisma8 } from './prisma-8.ts'
 
 export type Method = (...args: unknown[]) => unknown

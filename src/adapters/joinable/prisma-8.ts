@@ -1,7 +1,6 @@
 /** Prisma 8 keeps records of a pool's connections, and inside a function every connection is new to it. */
-import type { Pool, QueryConfig } from 'pg'
 import type { CallScope } from '../../runtime/call-scope.ts'
-import type { TransactionClient } from '../../workflow/transaction-client.ts'
+import type { Pool, QueryConfig, TransactionClient } from '../../workflow/transaction-client.ts'
 
 const sentSettings = new WeakMap<CallScope['call'], unknown>()
 const discardingPools = new WeakSet<Pool>()

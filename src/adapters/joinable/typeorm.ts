@@ -1,7 +1,7 @@
 /** Changes TypeORM's `DataSource` in place, so that its managers and injected repositories follow. */
-import type { Pool } from 'pg'
 import { HookledgerError } from '../../core/errors.ts'
 import { currentScope, inScope, withoutScope, type CallScope } from '../../runtime/call-scope.ts'
+import type { Pool } from '../../workflow/transaction-client.ts'
 import { isPool, originalKey, wrapCallback, type Method } from './pool.ts'
 
 /** Reads for a replica join too, because they must see the function's writes. */

@@ -2,13 +2,17 @@
  * Runs the statements of joinable clients on a function's `db`. Each client believes that it has connections
  * of its own, but savepoints form one stack, so their transactions take turns.
  */
-import type { Pool, PoolClient, QueryConfig } from 'pg'
 import { HookledgerError } from '../../core/errors.ts'
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
 import { connectUnwatched } from '../../postgres/connection/shared-pool-warning.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { currentScope, withoutScope, type CallScope } from '../../runtime/call-scope.ts'
-import type { TransactionClient } from '../../workflow/transaction-client.ts'
+import type {
+  Pool,
+  PoolClient,
+  QueryConfig,
+  TransactionClient,
+} from '../../workflow/transaction-client.ts'
 import { boundaryOf, refused } from './nested-transactions.ts'
 import type { UserSession } from './user-executor.ts'
 
