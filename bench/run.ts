@@ -26,6 +26,7 @@ import { benchSources } from './sources.ts'
 import { benchSupport } from './support.ts'
 import { benchSuspects } from './suspects.ts'
 import { benchUsage } from './usage/usage.ts'
+import { benchYears } from './years.ts'
 import { benchIdle } from './idle.ts'
 import { benchSlowHandler } from './slow-handler.ts'
 
@@ -56,6 +57,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   'locked-account': benchLockedAccount,
   'renewal-day': benchRenewalDay,
   usage: benchUsage,
+  years: benchYears,
 }
 
 /** Defaults that keep a run to about five minutes. */
