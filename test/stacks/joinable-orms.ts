@@ -129,7 +129,7 @@ export function describeJoinableTypeOrm(scene, load) {
       await load('hookledger/typeorm')
         .typeorm(db, source)
         .transaction((tx) => tx.save('teams', { id: 4 }))
-      await end()
+      return end()
     })
     expect([await scene.column('select id from teams order by id'), heard]).toEqual([rows, counts])
   })

@@ -2,8 +2,7 @@
 import { Socket } from 'node:net'
 import { currentScope } from '../../runtime/call-scope.ts'
 
-const writes =
-  /(?:^|[;()]|\*\/|--.*\n)\s*(insert\s+into|update|delete\s+from|merge\s+into)\s+([\w".]+)/i
+const writes = /(?:^|[;()]|\*\/)\s*(insert\s+into|update|delete\s+from|merge\s+into)\s+([\w".]+)/i
 
 /** Reports each such write from now on, except to Hookledger's own schema. Returns a function that ends this. */
 export function watchOutsideWrites(
@@ -23,16 +22,12 @@ export function watchOutsideWrites(
   return () => void (Socket.prototype.write = write)
 }
 
-/** The text of PostgreSQL's Query or Parse message, without its string literals. Other bytes have none. */
+/** The text of PostgreSQL's Query or Parse message, without strings and line comments. Other bytes have none. */
 function sqlOf(bytes: unknown): string {
   if (!Buffer.isBuffer(bytes) || bytes.length < 6 || bytes.readUInt32BE(1) >= bytes.length)
     return ''
   // A Parse message has the statement's name first.
   const field = 'QP'.indexOf(bytes.toString('latin1', 0, 1))
-  return (
-    bytes
-      .toString('utf8', 5)
-      .split('\0', 2)
-      [field]?.replace(/'[^']*'/g, '') ?? ''
-  )
+  const text = bytes.toString('utf8', 5).split('\0', 2)[field] ?? ''
+  return text.replace(/'[^']*'|--.*/g, '')
 }
