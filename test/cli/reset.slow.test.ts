@@ -48,6 +48,19 @@ it('keeps a test schema that holds a live event', async () => {
   expect(await events()).toBe(1)
 })
 
+it('waits until the workers have stopped', async () => {
+  const { pool, reset } = await open()
+  const app = createHookledger({
+    database: pool,
+    sources: { stripe: stripe({ signingSecrets: [secret] }) },
+  })
+  onTestFinished(() => app.stop())
+  await app.start()
+  await expect.poll(async () => (await reset()).stderr, { timeout: 20_000 }).toContain('is in use')
+  await app.stop()
+  expect((await reset(...confirm)).code).toBe(0)
+})
+
 it("drops none of the app's objects", async () => {
   const { pool, reset, events } = await open()
   for (const [name, definition] of [

@@ -25,6 +25,10 @@ export const resetCommand: CommandDef = command(
   },
   async ({ args, out, world }) => {
     const project = await openProject(world, args.config)
+    if (project.dev !== null)
+      throw usageError(
+        `"hookledger dev" is running: stop it, and delete ${world.environment.dataDir} to reset its own database, or set DATABASE_URL to reset another`,
+      )
     const { environment, limits } = project.parts.config
     const dropped = args.drop === true
     return withConnection(world, project, async (db): Promise<ExitCode> => {

@@ -28,6 +28,12 @@ export async function requireDisposable(
     refuse(
       `holds live events: migrate another HOOKLEDGER_SCHEMA as live, and serve those customers with "hookledger reconcile --from ${live.day}"`,
     )
+  // A process that keeps running would take the new schema for a restored backup, and hold payments.
+  const running = await tx.query({
+    text: `select from ${s}fence_marks where seen_at > now() - interval '30 seconds' limit 1`,
+  })
+  if (running.length > 0)
+    refuse('is in use: stop your app and its workers, and try again in 30 seconds')
   if (db.schemaName === 'public') refuse('belongs to the whole database: use a new database')
   const others = await otherObjects(tx, s.slice(0, -1))
   if (others.length > 0)
