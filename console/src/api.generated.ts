@@ -2243,6 +2243,7 @@ interface Responses {
             total: string
           }[]
         }
+        from_sale?: boolean
         requests: {
           key: string
           kind: 'refund' | 'capture' | 'cancel'

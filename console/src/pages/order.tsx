@@ -120,7 +120,12 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
             order={record.order}
             paid={record.payments.filter(({ applied }) => applied)}
             source={record.events[0]?.source}
-            subject={record.order.subject ?? record.entitlements[0]?.subject}
+            subject={
+              record.order.subject ??
+              record.entitlements[0]?.subject ??
+              own?.sale?.email ??
+              undefined
+            }
           />
           {own ? <AppRow of={own} /> : <OrderGraph id={id} />}
         </div>

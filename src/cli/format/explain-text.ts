@@ -188,7 +188,9 @@ function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): strin
   const { row, row_error: error, kept, fulfilled, authorized } = own
   const absence = error === null ? 'is missing' : `cannot be read (${error})`
   return [
-    `your row ${row === null ? absence : `is ${row.state}, with a total of ${row.total}`}`,
+    own.from_sale
+      ? 'it comes from a sale, and has no row'
+      : `your row ${row === null ? absence : `is ${row.state}, with a total of ${row.total}`}`,
     kept === null
       ? 'no payment is recorded'
       : `${kept} is kept, and fulfill has ${fulfilled ? '' : 'not '}run`,

@@ -1,5 +1,6 @@
 /** Resolves an email address, an app user id or a provider id to subjects, orders and events. */
 import { HookledgerError } from '../../core/errors.ts'
+import { announcedType } from '../../orders/rules/sales/events.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
@@ -103,7 +104,9 @@ export function ownersOf(
     text: `select t.event_key::text, t.order_id, ${ownerSql(s, 't.order_id')} as owner from (
       select null::bigint as event_key, unnest($2::text[]) collate "C" as order_id
       union all select k, coalesce(
-        (select order_id from ${s}ledger_decisions where event_key = k and final),
+        -- The announcement of a sale is decided under a placeholder, which is no order.
+        (select order_id from ${s}ledger_decisions where event_key = k and final and not (starts_with(order_id, 'sale:')
+          and (select event_type from ${s}inbox_events where event_key = k) = '${announcedType}')),
         (select order_id from (select * from ${s}ledger_decisions where event_key = k and not final offset 0) d order by decision_id desc limit 1),
         ${failedOrderSql(s, 'k')})
       from unnest($1::bigint[]) k offset 0) t`,

@@ -19,7 +19,8 @@ import {
   totalOf,
 } from '../../orders/rules/rules.ts'
 import { isOutdated } from '../../orders/rules/unnoticed.ts'
-import { isBrokenQuery } from '../../orders/rules/rows.ts'
+import { isBrokenQuery, noRows } from '../../orders/rules/rows.ts'
+import { derivedHash } from '../../orders/rules/sales/row.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
@@ -56,6 +57,8 @@ export const appOrderView = z.strictObject({
   problems: z.array(text),
   /** Present while its payload is kept, for those who may see the buyer's address. */
   sale: saleView.optional(),
+  /** Present if the order follows from a sale, and needs no row in the app's table. */
+  from_sale: flag.optional(),
   ...requestsView.shape,
 })
 export type AppOrderView = View<typeof appOrderView>
@@ -83,6 +86,7 @@ export async function readAppOrder(
   return {
     ...view,
     ...(sale && { sale }),
+    ...(orders.options.rows === noRows && { from_sale: true }),
     problems: [...(isFailing ? [failure] : []), ...view.problems],
   }
 }
@@ -141,7 +145,7 @@ function viewOf({
   )
   if (facts.lastChange?.state === 'held' && row?.state === 'open' && holdOn(facts, row) !== null)
     problems.push(
-      'Your fulfill hook holds the order. It runs again when the row changes, or with the repair accept.',
+      `Your fulfill hook holds the order. It runs again ${row.hash === derivedHash ? '' : 'when the row changes, or '}with the repair accept.`,
     )
   if (difference !== null) problems.push(`The row and the ledger disagree: ${difference}.`)
   if (difference !== null && row?.state === 'paid' && facts.lastChange === undefined)
@@ -163,7 +167,8 @@ function viewOf({
     ...(row.description != null && { description: row.description }),
     ...(due > 0n && { due: formatMoney({ amount: due, currency: row.currency ?? '' }) }),
   }
-  return { ...ledgerSide(id, facts), row: shown ?? null, row_error: null, problems }
+  const own = row?.hash === derivedHash ? { row: null, from_sale: true } : { row: shown ?? null }
+  return { ...ledgerSide(id, facts), ...own, row_error: null, problems }
 }
 
 function ledgerSide(

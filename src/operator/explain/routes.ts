@@ -69,7 +69,7 @@ export const explainRoutes: readonly ApiRoute[] = [
       const { orders } = parts.config
       const row = (id: string, where: string) => ({ kind: 'order' as const, id, title: id, where })
       const isRow = found.items.length === 0 && (await readAppOrder(db, orders, q)) !== undefined
-      const items = isRow ? [row(q, 'your table')] : found.items
+      const items = isRow ? [row(q, orders?.options.creates ? 'order' : 'your table')] : found.items
       // One order's number can be another's id.
       const numbered = (await numberedOrders(db, orders, q))
         .filter((id) => !items.some((hit) => hit.kind === 'order' && hit.id === id))

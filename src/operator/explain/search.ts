@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { findCustomer, mayBeCustomer, ownersOf, subjectsNamed } from '../customers/find-customer.ts'
+import { ordersWithFailing } from '../orders/failing.ts'
 import { text, type View } from '../shared/columns.ts'
 import { findSubject, type Subject } from './find-subject.ts'
 
@@ -79,7 +80,7 @@ async function orderHits(db: Database, ids: readonly string[]): Promise<SearchHi
     account: string | null
   }>({
     text: `select order_id, workflow, state, subject, (select ${accountSql} from ${db.schema}sources n where n.source_id = o.source_id) as account
-      from ${db.schema}orders o where order_id = any ($1::text[]) order by opened_at desc`,
+      from ${await ordersWithFailing(db)} o where order_id = any ($1::text[]) order by opened_at desc`,
     values: [ids],
   })
   return rows.map((row) => ({

@@ -27,9 +27,9 @@ export async function ordersWithFailing(db: Database): Promise<string> {
   const s = db.schema
   const any = await db.query({ text: `select from ${failedSql(s)} f limit 1` })
   if (any.length === 0) return `${s}orders`
-  return `(select order_id, workflow, provider_account, subject, expected_amount, currency, opened_at, updated_at,
+  return `(select order_id, workflow, source_id, provider_account, subject, expected_amount, currency, opened_at, updated_at,
       case when order_id in (select order_id from ${failedSql(s)} f) then 'failing' else state end as state from ${s}orders
-    union all select f.order_id, f.workflow, min(n.provider_account), null::text collate "C", null::bigint, null::text,
+    union all select f.order_id, f.workflow, min(e.source_id), min(n.provider_account), null::text collate "C", null::bigint, null::text,
       min(e.received_at), max(e.received_at), 'failing'::text collate "C"
     from ${failedSql(s)} f join ${s}inbox_events e using (event_key) join ${s}sources n using (source_id)
     where not exists (select from ${s}orders o where o.order_id = f.order_id) group by 1, 2)`

@@ -8,7 +8,7 @@ export function AppRow({ of }: { of: NonNullable<OrderRecord['app_order']> }): R
   const { row, row_error: error, kept, fulfilled, authorized } = of
   const absence = error === null ? 'No row has this id' : `Cannot be read: ${error}`
   return (
-    <Section title="Row in your table">
+    <Section title={of.from_sale ? 'Sale' : 'Row in your table'}>
       <Facts
         of={[
           ['Number', row?.number === undefined ? undefined : visibleText(row.number)],
@@ -18,10 +18,14 @@ export function AppRow({ of }: { of: NonNullable<OrderRecord['app_order']> }): R
             'Items',
             of.sale?.items.map(({ quantity, description, total }, index) => (
               <div key={index}>{`${quantity} × ${visibleText(description)}, ${total}`}</div>
-            )),
+            )) ??
+              (of.from_sale && 'Shown to operators while the payload is kept'),
           ],
           ['Payable by account', row?.account === undefined ? undefined : visibleText(row.account)],
-          ['State', visibleText(row === null ? absence : String(row.state))],
+          [
+            'State',
+            of.from_sale ? undefined : visibleText(row === null ? absence : String(row.state)),
+          ],
           ['Total', row === null ? undefined : visibleText(row.total)],
           ['Installments', row?.installments === true ? 'Allowed' : undefined],
           ['Money kept', kept ?? 'No payment is recorded'],

@@ -1,0 +1,88 @@
+import { createConsole } from 'hookledger/console'
+import { expect, it, onTestFinished } from 'vitest'
+import { applyErasure } from '../../src/app/erase.ts'
+import { explainText } from '../../src/cli/format/explain-text.ts'
+import { explain } from '../../src/operator/explain/explain.ts'
+import { useSalesShop } from '../orders/sales/scene.ts'
+import { barriersOf } from '../support/barriers.ts'
+import { openBrowser } from '../support/browser.ts'
+
+const openShop = useSalesShop()
+const email = 'ada@example.com'
+const name = '<b>Mug</b>'
+
+async function sell(orders = {}) {
+  const shop = await openShop(orders)
+  const product = shop.stripe.createProduct({ name }).id
+  const price = shop.stripe.createPrice({ product, unitAmount: 900 }).id
+  const { id } = shop.buy({ lines: [{ price, quantity: 2 }] }, { email })
+  await shop.deliver()
+  const paths = ['/orders', `/orders/${id}`, `/search?q=${id}`]
+  const read = (role, asked = paths) => {
+    const ops = createConsole(shop.hookledger, {
+      authorize: () => ({ actor: 'eve', roles: [role] }),
+    })
+    return Promise.all(
+      asked.map(async (path) =>
+        (await ops.fetch(new Request(`http://localhost/api${path}`))).text(),
+      ),
+    )
+  }
+  return { shop, id, read }
+}
+
+it.each([
+  ['fulfilled', {}],
+  ['failing', { fulfill: () => Promise.reject(new Error('no table')) }],
+])(
+  'shows the items and buyer of a %s sale to operators, and not to viewers',
+  async (state, orders) => {
+    const { shop, id, read } = await sell(orders)
+    for (const text of [
+      ...(await read('operator')),
+      ...(await read('operator', [`/search?q=${email}`])),
+    ])
+      for (const part of [id, name, email]) expect(text).toContain(part)
+    for (const text of await read('viewer'))
+      expect([id, name, email].filter((part) => text.includes(part))).toEqual([id])
+    const explained = await explain(
+      shop.parts.database(),
+      email,
+      undefined,
+      undefined,
+      shop.parts.config.orders,
+    )
+    expect(explained.asked.order_ids).toEqual([id])
+    expect(explained.problems).toHaveLength(state === 'failing' ? 1 : 0)
+    expect(explainText(explained, new Proxy({}, { get: () => String }))).toContain(
+      `sold 2 × ${name} for 18.00 USD`,
+    )
+
+    const served = await openBrowser(shop.hookledger)
+    onTestFinished(() => served.close())
+    const { page, go } = await served.look({ width: 1280 })
+    const folder = process.env['HOOKLEDGER_SCREENSHOTS']
+    for (const path of ['/orders', `/orders/${id}`]) {
+      await go(path)
+      expect(await page.locator('main').innerText()).toContain(name)
+      expect(await barriersOf(page)).toEqual([])
+      if (folder)
+        await page.screenshot({
+          path: `${folder}/sale-${state}-${path.length}.png`,
+          fullPage: true,
+        })
+    }
+  },
+)
+
+it('shows neither after the buyer is erased', async () => {
+  const { shop, id, read } = await sell()
+  await applyErasure(shop.parts.database(), {
+    subject: email,
+    confirm: email,
+    reason: 'asked',
+    actor: 'eve',
+  })
+  for (const text of await read('admin'))
+    expect([id, name, email].filter((part) => text.includes(part))).toEqual([id])
+})
