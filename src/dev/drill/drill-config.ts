@@ -13,7 +13,7 @@ import { invalid } from '../../config/config-problem.ts'
 export interface DrillConfig {
   /** Makes the app's own tables in the scratch database. */
   readonly setup?: ((db: { query(text: string): Promise<unknown> }) => Promise<void>) | undefined
-  /** With `orders`: inserts an open order into the scratch database, and returns its id. */
+  /** With `orders`: inserts an open order into the scratch database, and returns its id or `{ id, metadata }`. With `creates`, it may return the parameters of a Checkout Session. */
   readonly order?: ((db: TransactionClient) => Promise<unknown>) | undefined
   /** Sample event bodies for plain handlers, by source name. */
   readonly events?: Readonly<Record<string, readonly object[]>> | undefined
@@ -28,7 +28,8 @@ export interface DrillConfig {
     | undefined
   /** The app's destinations, made for the drill's own urls; else each is one POST of the body to its url. */
   readonly destinations?:
-    ((urls: Readonly<Record<string, string>>) => Readonly<Record<string, Destination>>) | undefined
+    | ((urls: Readonly<Record<string, string>>) => Readonly<Record<string, Destination>>)
+    | undefined
 }
 
 const known = ['setup', 'ingest', 'destinations', 'subject', 'order', 'events'] as const

@@ -5,6 +5,8 @@ import { compareEnds } from './compare-ends.ts'
 import { nameOf, userFamilies } from './drill-case.ts'
 import type { DrillFindings } from './drill-findings.ts'
 import type { PureReport, RecordedHistories } from './messages.ts'
+import type { DrillConfig } from './drill-config.ts'
+import { runOrder } from './insert-order.ts'
 import { readEnd } from './oracle/ends.ts'
 import { planned as plan, type PlannedCase } from './plan.ts'
 import type { PlayedHistory } from './played-history.ts'
@@ -69,6 +71,13 @@ export class DrillRun {
       this.#pool.giveBack(one)
       this.#pool.giveBack(other)
     }
+  }
+
+  /** Whether `drill.order` returns a checkout that creates its order. Each case resets what it writes. */
+  async ordersSale({ order }: DrillConfig): Promise<boolean> {
+    if (!this.#shared?.config.orders?.options.creates || order === undefined) return false
+    await this.#shared.scratch.reset()
+    return (await this.#shared.scratch.ask((db) => runOrder(db, order))).id === undefined
   }
 
   /** Plays a history without a fault, as a case of its own, and returns it with what that showed. */

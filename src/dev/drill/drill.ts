@@ -18,7 +18,7 @@ import type { DrillWorld, RecordedHistories } from './messages.ts'
 import { notCovered } from './not-covered.ts'
 import { orderHistories } from './order-histories.ts'
 import { planDrill, type PlannedCase } from './plan.ts'
-import { historiesOf, historyOf, withHistories } from './played-history.ts'
+import { historiesOf, historyOf, withHistories, type PlayedHistory } from './played-history.ts'
 import { sellerHistories } from './seller-histories.ts'
 import { createCommitProxy } from './proxy/commit-proxy.ts'
 import { startDestinationDouble } from './world/destination-double.ts'
@@ -48,11 +48,11 @@ const samples = { budgeted: 60, whole: 500 } as const
 export async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const { config, seed, signal } = options
   const from = performance.now()
-  const direct = [
-    ...orderHistories(config, options.drill.order),
+  const direct = (isSale: boolean): PlayedHistory[] => [
+    ...orderHistories(config, options.drill.order, isSale),
     ...handlerHistories(config, options.drill.events),
   ]
-  requireHistories(config, direct.length)
+  requireHistories(config, direct(false).length)
   // They are recorded while PostgreSQL starts.
   const recording = recordHistories(options)
   recording.catch(() => {})
@@ -66,7 +66,10 @@ export async function runDrill(options: DrillOptions): Promise<DrillReport> {
     const workflows = withHistories(config.workflows, recorded)
     const checksInMemory = options.named === null && (options.only?.includes('pure') ?? true)
     const inMemory = await run.checkInMemory(seed, checksInMemory ? most : 0, recorded)
-    const histories = [...historiesOf({ ...config, workflows }, inMemory.outlooks), ...direct]
+    const histories = [
+      ...historiesOf({ ...config, workflows }, inMemory.outlooks),
+      ...direct(await run.ordersSale(options.drill)),
+    ]
     const findings = new DrillFindings({
       ...options,
       histories,

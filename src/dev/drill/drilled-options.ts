@@ -7,6 +7,7 @@ import type { Destination, DestinationContract } from '../../outbox/destination.
 import { http } from '../../outbox/destinations/http.ts'
 import type { Source } from '../../providers/provider.ts'
 import { standardWebhooks } from '../../providers/standard-webhooks.ts'
+import { stripe } from '../../providers/stripe/stripe.ts'
 import { simulatedSecret } from '../testing/simulate-seller.ts'
 import { factsOfBody } from '../../workflow/body-event.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -107,12 +108,14 @@ export function drilledSource(name: string, source: Source, world: DrillWorld): 
     calls,
     billing,
   }
+  const sales =
+    source.payments?.saleOf && stripe({ signingSecrets: [world.stripeSecret], apiKey, apiBase })
   const served = `${world.providerUrl}/records/${name}`
   return {
     ...standIn,
     ...(source.forAccount && { provider }),
     ...(listsEvents(source) && { records: standInRecords(served) }),
-    payments: standInPayments(source, served),
+    payments: standInPayments(source, served, sales?.payments),
     allowsAccount: (other) => source.allowsAccount(other),
     otherVersion,
     // A history holds single events, and their `id` and `type` name them as in memory.

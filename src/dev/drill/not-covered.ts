@@ -9,7 +9,12 @@ export function notCovered(config: ResolvedConfig, histories: readonly PlayedHis
     histories.flatMap(({ history }) => (fits(history) ? (history.source ?? []) : []))
   const parts: Record<string, readonly string[]> = {
     'the translation of payments, and orders.idOf, because the drill plays tagged payments in a neutral form':
-      sourcesOf(({ ownOrder }) => ownOrder),
+      sourcesOf(({ ownOrder }) => ownOrder?.isSale === false),
+    'a sale whose webhooks are all lost, renewals and tagged payments, because the drill plays one checkout':
+      sourcesOf(({ ownOrder }) => ownOrder?.isSale),
+    'orders.creates, because drill.order returns a row': sourcesOf(
+      ({ ownOrder }) => ownOrder?.options.creates && !ownOrder.isSale,
+    ),
     'handlers without a sample in drill.events': unsampledTypes(config, histories),
     'real event bodies, because drill.events has no samples': sourcesOf(
       ({ sample }) => sample?.isMadeUp,

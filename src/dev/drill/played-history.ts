@@ -78,8 +78,14 @@ export function withHistories(
   )
 }
 
+/** The number of the batch that runs the user's SQL. A sale is first announced, fetched and stored. */
+export function batchWithUserSql(played: PlayedHistory): number {
+  if (played.history.ownOrder && played.looks) return 4
+  return fetchesFirst(played) ? 2 : 1
+}
+
 /** Whether the first batch requests fetches, so that the user's SQL for them runs in the second. */
-export function fetchesFirst({ workflow, history, looks }: PlayedHistory): boolean {
+function fetchesFirst({ workflow, history, looks }: PlayedHistory): boolean {
   const fetches = (event: object): boolean => {
     const handler = workflow.handlers.get(factsOfBody(event).eventType)
     return handler?.skipsGather ? looks : (handler?.gather ?? handler?.mirror) !== undefined

@@ -19,12 +19,12 @@ import {
   shiftSequences,
 } from './oracle/repeat.ts'
 import { judgeOrder, withoutOrderId } from './oracle/own-order.ts'
-import { insertOrder, type InsertedOrder } from './order-histories.ts'
+import { insertOrder, type InsertedOrder } from './insert-order.ts'
 import { hasArrived, isQuiet, judge } from './oracle/judge.ts'
 import type { Asked, MadeEvent, PromiseId, Violation } from './oracle/verdict.ts'
 import {
   actsOf,
-  fetchesFirst,
+  batchWithUserSql,
   signedEvents,
   historyOf,
   type PlayedHistory,
@@ -125,7 +125,9 @@ class CaseRun {
     const { destination, provider, config, world } = this.#shared
     const history = historyOf(this.#played, this.#case)
     this.#played = { ...this.#played, history }
-    this.#order = history.ownOrder && (await insertOrder(db, history.ownOrder))
+    const isStripe = config.sources.get(history.source ?? '')?.source.provider.startsWith('stripe')
+    this.#order =
+      history.ownOrder && (await insertOrder(db, history.ownOrder, history.events, isStripe))
     if (this.#case.detail === 'shifted') await shiftSequences(db)
     if (history.seller || history.ownOrder) await backdate(db, config.schemaName)
     const sign = (given: readonly object[] = []): readonly Signed[] =>
@@ -133,7 +135,7 @@ class CaseRun {
     this.#earlier = sign(history.ownOrder?.before)
     this.#events = sign(history.events)
     destination.reset()
-    provider.play(history, [...this.#earlier, ...this.#events])
+    provider.play(history, [...this.#earlier, ...this.#events], this.#order?.objects)
     this.#violations.push(...(await findMissingIndexes(db, config.schemaName)))
   }
 
@@ -212,7 +214,7 @@ class CaseRun {
     const { kind, detail } = this.#case
     const isFault = kind === 'kill' || (kind === 'reconcile' && detail !== 'lost')
     const role = isFault ? roleOfStep[detail[0] ?? ''] : undefined
-    const nth = /^W[2-7]/.test(detail) && fetchesFirst(this.#played) ? 2 : 1
+    const nth = /^W[2-7]/.test(detail) ? batchWithUserSql(this.#played) : 1
     const plan = isFault ? detail.replace('.', `:${nth}:`) : ''
     // a whole history at once is more to lose than its first event
     const isLate = kind === 'off' || role === 'work'

@@ -23,7 +23,7 @@ export interface ProviderDouble {
   /** How many requests came since the last `play`. */
   readonly requests: number
   /** From now on it knows this history, and these of its events have been made. */
-  play(history: SellerHistory, events: readonly Signed[]): void
+  play(history: SellerHistory, events: readonly Signed[], objects?: readonly Fields[]): void
   /** Until the next `play`, this serves all requests. */
   forward(listener: RequestListener): void
   /** The next requests fail so, one each. */
@@ -58,7 +58,7 @@ export async function startProviderDouble(
     get requests() {
       return state.requests
     },
-    play(history, signed) {
+    play(history, signed, objects = []) {
       const { seller, ownOrder } = history
       const events = signed.map(({ eventId, source, body }) => ({
         id: eventId,
@@ -74,6 +74,7 @@ export async function startProviderDouble(
       }
       state.sellers = seller ? new Map(empty).set(seller.source, seller) : empty
       state.objects = objectsOf(history)
+      for (const object of objects) state.objects.set(String(object['id']), object)
       for (const { source, object } of seller || ownOrder ? [] : events)
         if (sources.get(source)?.source.provider === 'stripe')
           state.objects.set(String(object['id']), { object: 'event', ...object })
@@ -95,7 +96,8 @@ function objectsOf(history: History): Map<string, Fields | null> {
   )
   for (const event of history.events) {
     const object = ((event as Fields)['data'] as Fields | undefined)?.['object'] as
-      Fields | undefined
+      | Fields
+      | undefined
     if (typeof object?.['id'] === 'string') objects.set(object['id'], object)
   }
   for (const [name, object] of Object.entries(history.present ?? {}))

@@ -47,8 +47,12 @@ export function standInRecords(url: string): Records {
   })
 }
 
-/** The source still reads its own events, which other histories may contain. It never calls its API. */
-export function standInPayments(source: Source, url: string): Payments | undefined {
+/** The source still reads its own events, which other histories may contain. It never calls its API: `simulated` fetches its sales. */
+export function standInPayments(
+  source: Source,
+  url: string,
+  simulated?: Payments,
+): Payments | undefined {
   const own = source.payments
   if (own === undefined) return undefined
   const paymentsOf = async (
@@ -62,6 +66,19 @@ export function standInPayments(source: Source, url: string): Payments | undefin
       const { type, payment } = event as { type?: unknown; payment?: ProviderPayment }
       return type === neutralType ? (payment ?? null) : own.read(event as never)
     },
+    ...(simulated?.sale && {
+      // The drill's provider serves the same objects to every account.
+      sale: async (id, signal) => (await simulated.sale?.(id, signal)) ?? null,
+      saleTypes: [neutralType],
+      saleOf(event) {
+        const {
+          id = '',
+          status,
+          metadata = {},
+        } = Object(event['payment']) as Partial<ProviderPayment>
+        return status === 'paid' ? { id, payment: id, metadata, isFree: false } : null
+      },
+    }),
     fetch: async (id, signal, account) =>
       (await paymentsOf(account, signal)).find((each) => each.id === id) ?? null,
     ...(listsPayments(source) && {
