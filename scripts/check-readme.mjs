@@ -1,4 +1,4 @@
-/** Runs the shell steps of the README as printed, from the packed package, up to a row in the user's table. */
+/** Runs the shell steps of the README as printed, from the packed package, up to the email of a sale. */
 import { execSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,7 +19,7 @@ async function until(find, problem) {
 export async function checkReadme(tarball) {
   const readme = readFileSync(join(import.meta.dirname, '../README.md'), 'utf8')
   const hasPostgres = spawnSync('pg_config', ['--bindir']).status === 0
-  const [first, [send, query]] = [...readme.matchAll(/^```sh\n([^]*?)\n```$/gm)].map(([, block]) =>
+  const [first] = [...readme.matchAll(/^```sh\n([^]*?)\n```$/gm)].map(([, block]) =>
     block
       .replace(/\/path\/to\/\S+/, tarball)
       .split('\n')
@@ -27,7 +27,8 @@ export async function checkReadme(tarball) {
   )
   const cwd = mkdtempSync(join(tmpdir(), 'hookledger-readme-'))
   const env = { ...process.env, PORT: '0' }
-  for (const name of Object.keys(env)) if (/^(DATABASE_URL|STRIPE_)/.test(name)) delete env[name]
+  for (const name of Object.keys(env))
+    if (/^(DATABASE_URL|STRIPE_|RESEND_)/.test(name)) delete env[name]
   const run = (line) => execSync(line, { cwd, env, encoding: 'utf8', shell: 'bash' })
   let dev
   try {
@@ -43,13 +44,14 @@ export async function checkReadme(tarball) {
     const page = await fetch(address)
     if (!page.ok || !page.headers.get('content-type').includes('html'))
       throw new Error(`the first address of dev opens no page: ${page.status}`)
-    run(send)
+    const checkout = await fetch(/store +(http\S+)/.exec(printed)[1], { method: 'POST' })
+    await fetch(checkout.url, { method: 'POST', body: 'action=pay&email=ada@example.com' })
     await until(
-      () => run(query).includes('(1 row)'),
-      () => `the README's steps did not write one row:\n${run(query)}\n${printed}`,
+      () => /email to ada@example.com[^]*\/download\//.test(printed),
+      () => `the README's steps sent no email:\n${printed}`,
     )
     if (/"level":"(?:warn|error)"/.test(printed)) throw new Error(`dev complained:\n${printed}`)
-    console.log("the README's steps write one row")
+    console.log("the README's steps sell and email a download")
   } finally {
     if (dev?.exitCode === null) {
       // Like Ctrl-C, this reaches npx and the command that it started.

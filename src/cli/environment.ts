@@ -101,6 +101,8 @@ export class Environment {
       | 'STRIPE_API_BASE'
       | 'STRIPE_API_KEY'
       | 'STRIPE_WEBHOOK_SECRET'
+      | 'RESEND_BASE_URL'
+      | 'RESEND_API_KEY'
       | 'SHOP_EMAIL_URL',
     value: string,
   ): void {

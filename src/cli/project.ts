@@ -9,7 +9,7 @@ import { installation, newestMigration, schemaVersion } from '../postgres/schema
 import { createDatabase, createPool } from '../postgres/connection/pool.ts'
 import { describeSchema } from '../postgres/schema-name.ts'
 import { findConfigFile, loadConfig, type LoadedConfig } from './config-file.ts'
-import { findRunningDev, provideSimulated, type DevFile } from './dev/dev-file.ts'
+import { findRunningDev, provideEmails, provideSimulated, type DevFile } from './dev/dev-file.ts'
 import type { CommandWorld } from './command.ts'
 import type { ExitCode } from './exit-codes.ts'
 
@@ -47,6 +47,7 @@ export async function openProject(
   const loaded = await loadConfig(file, cwd)
   const parts = partsOf(loaded.hookledger)
   parts.isDev = dev !== null
+  if (dev !== null && parts.options.orders?.creates) provideEmails(environment, dev.providerUrl)
   const url = dev?.databaseUrl ?? environment.databaseUrl
   if (url !== undefined) parts.useDatabase(url)
   return { file, loaded, parts, dev }

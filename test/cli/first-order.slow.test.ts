@@ -76,6 +76,20 @@ test('init --orders leads to a paid, shipped and refunded order', async () => {
   await shows(store, 'Paid, dispute lost paid paid')
 })
 
+test('init --checkout leads to an email, and to a refunded sale', async () => {
+  const cwd = mkdtempSync(join(import.meta.dirname, '../../.build/init-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  writeFileSync(join(cwd, 'tsconfig.json'), '{}')
+  await run(['init', '--checkout'], { cwd })
+  const { providerUrl: store } = await startDev(join(cwd, 'hookledger.config.ts'))
+  const checkout = await open(store, '')
+  await open(checkout.url, 'action=pay&email=<b>@example.com')
+  await shows(store, '19.00 USD Paid paid none email: sent')
+  await shows(`${store}/emails`, 'email to &lt;b&gt;@example.com: Your e-book Download it here')
+  await open(checkout.url, 'action=refund')
+  await shows(store, 'refunded none')
+})
+
 test('the ticket shop captures only if seats are left, and refunds one ticket', async () => {
   const shop = `${(await startDev('examples/tickets/hookledger.config.ts')).url}/tickets`
   const buy = () => open(shop, 'show=String quartet&seats=3&email=ada@example.com')

@@ -84,13 +84,25 @@ describe('hookledger init', () => {
     expect(options.sources.stripe.verify(request, Date.now())).toMatchObject({ ok: true })
   })
 
-  it("writes the README's configuration with --handlers, and refuses two ways at once", async () => {
+  it("writes the README's configuration with --checkout, and refuses two ways at once", async () => {
     expect((await run(['init', '--handlers', '--orders'], { cwd: directory })).code).toBe(2)
-    const { stdout } = await run(['init', '--handlers'], { cwd: directory })
-    expect(stdout).toContain('hookledger send stripe invoice.paid --times 3')
+    const { stdout } = await run(['init', '--checkout'], { cwd: directory })
+    expect(stdout).toContain('pg stripe resend')
     const written = readFileSync(join(directory, 'hookledger.config.ts'), 'utf8')
     const shown = blocks(page('README.md')).find(({ file }) => file === 'hookledger.config.ts')
-    expect(written.replace(/^ *\/\/.*\n/gm, '')).toContain(shown.text)
+    for (const line of shown.text.split('\n'))
+      expect(written).toContain(line.replace(/new Date.*/, ''))
+  })
+
+  it("calls the app's route with --orders --call", async () => {
+    const init = async (...line) => (await run(['init', ...line], { cwd: directory })).code
+    expect(await init('--call', 'http://localhost:8000/')).toBe(2)
+    expect(await init('--orders', '--call', 'localhost:8000')).toBe(2)
+    expect(await init('--orders', '--call', "http://localhost:8000/it's")).toBe(0)
+    vi.stubEnv('SHOP_SIGNING_SECRET', `whsec_${btoa('0123456789abcdef'.repeat(2))}`)
+    const { hookledger } = await loadConfig(join(directory, 'hookledger.config.ts'), directory)
+    const { kind, problem } = partsOf(hookledger).config.destinations.get('shop')
+    expect([kind, problem]).toEqual(['http', undefined])
   })
 
   it('never overwrites', async () => {
@@ -110,7 +122,7 @@ describe('hookledger init', () => {
 
   it('writes TypeScript that compiles as strictly as this package', async () => {
     await run(['init'], { cwd: directory })
-    for (const way of ['orders', 'handlers']) {
+    for (const way of ['orders', 'handlers', 'checkout']) {
       mkdirSync(join(directory, way))
       await run(['init', `--${way}`], { cwd: join(directory, way) })
     }
@@ -123,7 +135,9 @@ describe('hookledger init', () => {
       join(import.meta.dirname, '../..'),
     )
     const program = ts.createProgram(
-      ['.', 'orders', 'handlers'].map((folder) => join(directory, folder, 'hookledger.config.ts')),
+      ['.', 'orders', 'handlers', 'checkout'].map((folder) =>
+        join(directory, folder, 'hookledger.config.ts'),
+      ),
       options,
     )
     const problems = program

@@ -10,7 +10,7 @@ it("admits only those whose cookie the app's route accepts", async () => {
   })
   onTestFinished(shop.close)
   const { authorize } = resolveConsoleOptions({ authorizeUrl: `${shop.url}/staff` })
-  const ask = (cookie) => authorize(new Request(shop.url, { headers: { cookie } }))
+  const ask = async (cookie) => authorize(new Request(shop.url, { headers: { cookie } }))
   const answers = await Promise.all(['s=200', 's=302', 's=403', ''].map(ask))
   expect(answers).toEqual([ada, null, null, null])
   expect(() => resolveConsoleOptions({ authorizeUrl: '/staff' })).toThrow('must be a URL')

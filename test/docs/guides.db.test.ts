@@ -5,21 +5,17 @@ import { type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Express } from 'express'
 import type { FastifyInstance } from 'fastify'
+import PgBoss from 'pg-boss'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createHookledger, stripe, type Hookledger, type HookledgerOptions } from 'hookledger'
-import {
-  invoicePaid,
-  paymentIntentSucceeded,
-  recordOperations,
-  refundCreated,
-  simulateStripe,
-} from 'hookledger/testing'
+import { recordOperations, refundCreated, simulateStripe } from 'hookledger/testing'
 import { configFile } from '../../src/cli/commands/init-files.ts'
 import { stripeDelivery } from '../../src/dev/testing/deliveries.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { checkoutSessionCompleted, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { oncePool } from '../support/once-pool.ts'
+import { startResendMock } from '../support/resend-mock.ts'
 import type { TestDatabase } from '../support/test-database.ts'
 import { writeExamples, type ExampleProject } from './example-project.ts'
 import { page } from './pages.ts'
@@ -187,57 +183,80 @@ it('docs/guides/handlers.md logs one refund for three deliveries', async () => {
 })
 
 describe('README.md', () => {
-  it('has a plan that works as it says', async () => {
-    const simulated = await simulateStripe()
-    closing.push(() => simulated.close())
-    const { billing, chargeJob, subscribe } = await (await open('README.md')).load('billing.ts')
-    const app = configured({ billing, sources: { stripe: stripe(simulated.options) } })
-    simulated.connect(app)
-    await expect(chargeJob(app, 'user:42', 'job-1')).rejects.toThrow('Subscribe first')
-    const { id } = await subscribe(app, 'user:42', 'https://example.com/thanks')
-    await simulated.pay(id)
-    await chargeJob(app, 'user:42', 'job-1')
-    expect(await app.billing.balance('user:42', 'tokens')).toBe(1950)
-    await simulated.refund(id)
-    await expect(chargeJob(app, 'user:42', 'job-2')).rejects.toThrow('Not enough tokens')
-  })
-
   // scripts/check-readme.mjs runs its shell steps.
-  it('has an app that writes one row for three deliveries', async () => {
-    await rowsOf('create table public.paid_invoices (id text, amount int)')
-    const files = await open('README.md')
-    await configuration(files)
+  it('emails a sale once, through a 429 and a lost response, and revokes it after a refund', async () => {
+    const resend = await startResendMock()
+    closing.push(resend.close)
+    resend.faults.push('rate limit', 'lost response')
+    vi.stubEnv('RESEND_BASE_URL', resend.url)
+    vi.stubEnv('RESEND_API_KEY', 're_test')
+    vi.stubEnv('APP_URL', 'https://shop.example')
+    await rowsOf('create table public.downloads (order_id text, token text, revoked boolean)')
+    const { simulated, files } = await withStripe('README.md')
+    const { double } = simulated
     const url = await listening((await files.load('app.ts')).app.listen(0))
-    const body = stripeBody(invoicePaid({ id: 'in_1', amount: 2000 }))
-    const request = { method: 'POST', body, headers: signStripe(body, secret) }
-    for (let copy = 0; copy < 3; copy++) await fetch(`${url}/webhooks/stripe`, request)
+    const bodies = []
+    double.onEvent((event) => bodies.push(JSON.stringify(event)))
+    const [{ id }] = ['ebook', 'other'].map((product) =>
+      double.completeSession(double.createSession({ metadata: { product } }).id, {
+        email: 'ada@example.com',
+      }),
+    )
+    for (const body of [...bodies, ...bodies])
+      await fetch(`${url}/webhooks/stripe`, {
+        method: 'POST',
+        body,
+        headers: signStripe(body, double.signingSecret),
+      })
     await expect
-      .poll(() => rowsOf('table paid_invoices'), { timeout: 10_000 })
-      .toEqual([{ id: 'in_1', amount: 2000 }])
+      .poll(() => rowsOf('select state, attempts from hookledger.outbox_operations'), {
+        timeout: 30_000,
+      })
+      .toEqual([{ state: 'sent', attempts: 3 }])
+    await simulated.refund(id)
+    const rows = await rowsOf('table public.downloads')
+    expect(rows).toMatchObject([{ order_id: id, revoked: true }])
+    const text = `Download it here: https://shop.example/download/${rows[0].token}`
+    expect(resend.emails).toMatchObject([{ to: 'ada@example.com', text }])
   })
 
   it('says how many tables migrate creates', async () => {
     const [{ tables }] = await rowsOf(`select count(*)::int as tables from pg_class
       where relnamespace = 'hookledger'::regnamespace and relkind in ('r', 'p') and not relispartition`)
     expect(page('README.md').text).toContain(`about ${Math.round(tables / 10) * 10} tables`)
+    await rowsOf('select hookledger.make_payload_partitions(35)')
+    const { length } = await rowsOf(`select from pg_class where relkind = 'r' and relispartition`)
+    expect(page('README.md').text).toContain(`shows ${length} more`)
+  })
+})
+
+describe('docs/guides/checkout.md', () => {
+  it('has a test that passes after init --checkout', async () => {
+    // The example assigns these, so they must be restored.
+    for (const name of ['STRIPE_API_KEY', 'STRIPE_API_BASE']) vi.stubEnv(name, '')
+    const { directory, load } = await open('docs/guides/checkout.md')
+    writeFileSync(join(directory, 'hookledger.config.ts'), configFile({}, false, 'checkout'))
+    await load('sale.mts')
+    expect(await rowsOf('select revoked from public.downloads')).toEqual([{ revoked: false }])
   })
 
-  it('fulfills an open order, and holds the payment of a canceled one', async () => {
-    // The tests' login has the schema's name, so a bare `orders` would be Hookledger's own table.
-    await rowsOf(`create table public.orders (id text primary key, total int, currency text, state text);
-      insert into public.orders values ('1', 4900, 'usd', 'open'), ('2', 4900, 'usd', 'closed')`)
-    const { orders } = await (await open('README.md')).load('orders.ts')
-    const hookledger = configured({ orders })
-    for (const order of ['1', '2']) {
-      const metadata = hookledger.orders.tag(order)
-      await deliverThrice(hookledger, paymentIntentSucceeded({ order, metadata }))
+  it('adds one job for a repeated call, and fails without the queue', async () => {
+    const boss = await new PgBoss({
+      connectionString: database.url,
+      supervise: false,
+      schedule: false,
+    }).start()
+    closing.push(() => boss.stop({ graceful: false }))
+    const email = (await (await open('docs/guides/checkout.md')).load('queue.ts')).queuedEmail(boss)
+    const operation = {
+      operationId: crypto.randomUUID(),
+      request: email.encode({ body: { to: 'ada' } }),
     }
-    expect(await rowsOf(`select id from public.orders where state = 'paid'`)).toEqual([{ id: '1' }])
-    expect(await rowsOf('select order_id, kind from hookledger.findings')).toEqual([
-      { order_id: '2', kind: 'payment_held' },
-    ])
-    await deliverThrice(hookledger, refundCreated({ order: '1', id: 're_1' }))
-    expect(await rowsOf(`select id from public.orders where state = 'paid'`)).toEqual([])
+    const call = async () => (await email.call(operation, new AbortController().signal)).kind
+    expect(await call()).toBe('uncertain')
+    await boss.createQueue('email')
+    expect([await call(), await call()]).toEqual(['sent', 'sent'])
+    expect(await boss.fetch('email', { batchSize: 5 })).toMatchObject([{ data: { to: 'ada' } }])
   })
 })
 

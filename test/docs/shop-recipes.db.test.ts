@@ -12,9 +12,9 @@ const recipes = page('docs/guides/shop-recipes.md')
 async function open(file) {
   const project = writeExamples(recipes)
   const simulated = await simulateStripe()
-  const { orders, setTotal } = await project.load(file)
+  const { orders } = await project.load(file)
   const sources = { stripe: stripe(simulated.options) }
-  const bench = await createBench({ sources, orders, handlers: setTotal ? [setTotal] : [] })
+  const bench = await createBench({ sources, orders })
   onTestFinished(async () => {
     await bench.close()
     await simulated.close()
@@ -32,8 +32,8 @@ async function open(file) {
     column,
     insert: async (into) => (await column(`insert into public.${into} returning id`))[0],
     statuses: () => column('select status from public.orders order by total, status'),
-    pay(id, amount, more = {}) {
-      const metadata = { ...hookledger.orders.tag(id), ...more }
+    pay(id, amount) {
+      const metadata = hookledger.orders.tag(id)
       return double.payPaymentIntent(double.createPaymentIntent({ amount, metadata }).id).id
     },
     /** Delivers the new events twice, newest first. */
@@ -91,17 +91,21 @@ it('sells the last unit once, and refunds the other buyer once', async () => {
   expect(await shop.findings()).toEqual([])
 })
 
-it('fulfills a donation without a row and a discounted order, but no other short payment', async () => {
-  const shop = await open('open-total.ts')
-  const [donation, discounted] = [randomUUID(), await shop.insert('orders default values')]
-  shop.pay(donation, 500, { open_total: donation })
-  shop.pay(discounted, 2320, { open_total: discounted })
-  const fixed = await shop.insert('orders (total) values (2900)')
-  shop.pay(fixed, 100, { open_total: fixed })
+it('follows an untagged payment, whether the browser or the webhook is first', async () => {
+  const shop = await open('framework.ts')
+  await shop.work()
+  const payments = []
+  for (const status of ['pending', 'paid']) {
+    const { id } = shop.double.createPaymentIntent({ amount: 900 })
+    await shop.insert(`orders (total, status, payment_id) values (900, '${status}', '${id}')`)
+    payments.push(shop.double.payPaymentIntent(id).id)
+  }
   await shop.deliver()
-  await expect.poll(() => shop.work().then(shop.statuses)).toEqual(['paid', 'paid', 'pending'])
-  expect(await shop.column('select total from public.orders order by 1')).toEqual([500, 2320, 2900])
-  expect(await shop.findings()).toEqual(['payment_held'])
+  expect(await shop.statuses()).toEqual(['paid', 'paid'])
+  expect(await shop.findings()).toEqual([])
+  for (const paymentIntent of payments) shop.double.refund({ paymentIntent })
+  await shop.deliver()
+  expect(await shop.statuses()).toEqual(['refunded', 'refunded'])
 })
 
 it('pays and refunds the orders of a purchase together', async () => {

@@ -16,7 +16,11 @@ import { createBench } from '../support/hookledger-database.ts'
 it("pays and refunds a row with its merchant's secret and key", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'hookledger-dev-'))
   const closing = new Closing(() => {})
-  const provider = await openProvider({ dataDir, value: () => undefined } as never, closing)
+  const provider = await openProvider(
+    { dataDir, value: () => undefined } as never,
+    closing,
+    () => {},
+  )
   const { double, url: apiBase } = provider
   const keysOf = (id: string, apiKey = `sk_test_${id}`) => ({
     signingSecrets: [`whsec_${id}_0123456789abcdef`],

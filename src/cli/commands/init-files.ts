@@ -1,25 +1,37 @@
-/** What `hookledger init` writes: a configuration for one of the three ways in. */
+/** What `hookledger init` writes: a configuration for one way in. */
+import { checkoutDeclarations, checkoutImports, checkoutOptions } from './init-checkout.ts'
 import type { VariableNames } from './init-project.ts'
 
 /** For an app whose usual variable holds the secret of its old endpoint. */
 export const secondSecret = 'STRIPE_HOOKLEDGER_WEBHOOK_SECRET'
 
-export type WayIn = 'handlers' | 'orders' | 'billing'
+export type WayIn = 'checkout' | 'handlers' | 'orders' | 'billing'
 
-/** The text of the configuration. */
-export function configFile(names: VariableNames, hasOldEndpoint: boolean, way: WayIn): string {
+/** The expression that reads a variable. Hookledger's name comes first, because `dev` sets that. */
+export function variableText(names: VariableNames, name: keyof VariableNames): string {
+  return [name, names[name] ?? []]
+    .flat()
+    .map((each) => `process.env.${each}`)
+    .join(' || ')
+}
+
+/** The text of the configuration. With `call`, that route of the app fulfills the orders. */
+export function configFile(
+  names: VariableNames,
+  hasOldEndpoint: boolean,
+  way: WayIn,
+  call?: URL,
+): string {
   const [imports, before, options] = {
     handlers: ['handle, stripe', `${handler}\n\n`, handlers],
-    orders: ['custom, stripe, type TransactionClient', '', orders],
+    checkout: ['custom, stripe', checkoutDeclarations, checkoutOptions(new Date())],
+    orders: call
+      ? ['http, stripe, type TransactionClient', '', orders('shop', shopRoute(call))]
+      : ['custom, stripe, type TransactionClient', '', orders('warehouse', warehouse)],
     billing: ['stripe', '', catalogue],
   }[way]
   const hasOwnNames = hasOldEndpoint || Object.keys(names).length > 0
-  // Hookledger's names come first, because "hookledger dev" sets those.
-  const read = (name: keyof VariableNames): string =>
-    [name, names[name] ?? []]
-      .flat()
-      .map((each) => `process.env.${each}`)
-      .join(' || ')
+  const read = (name: keyof VariableNames): string => variableText(names, name)
   const secret = hasOldEndpoint
     ? `// Each endpoint has its own secret. Set ${secondSecret} in production only.
 const STRIPE_WEBHOOK_SECRET = process.env.${secondSecret} || process.env.STRIPE_WEBHOOK_SECRET`
@@ -34,7 +46,7 @@ ${secret}`
 const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env`
   return `// Your app and the hookledger command both load this file.${hasOwnNames ? '' : ' The database is DATABASE_URL.'}
 import { createHookledger, ${imports} } from 'hookledger'
-
+${way === 'checkout' ? checkoutImports : ''}
 ${variables}
 
 ${before}export const hookledger = createHookledger({${hasOwnNames ? '\n  database,' : ''}
@@ -78,13 +90,26 @@ export const simulatedPrices = {
   // team: { amount: 2000, interval: 'month' },
 }`
 
-const orders = `  destinations: {
-    // Called after the commit. Replace the call with your own, or use http({ url }).
+const warehouse = `    // Called after the commit. Replace the call with your own, or use http({ url }).
     // A call is repeated after a timeout or a crash, so the warehouse must ship each key only once.
     warehouse: custom({
       contract: { idempotency: 'key' },
       call: async ({ key, body }) => console.warn('No warehouse is connected. It would ship', key, body),
-    }),
+    }),`
+
+const shopRoute = ({
+  href,
+  host,
+}: URL): string => `    // Called after the commit. Your route must check the signature, and store each webhook-id with its work.
+    shop: http({
+      url: ${JSON.stringify(href)},
+      allow: [${JSON.stringify(host)}],
+      signingSecret: [process.env.SHOP_SIGNING_SECRET],
+      contract: { idempotency: 'key', retentionMs: 365 * 86_400_000, maxAttempts: 100 },
+    }),`
+
+const orders = (name: string, destination: string): string => `  destinations: {
+${destination}
   },
   // Give each payment metadata: hookledger.orders.tag(id).
   orders: {
@@ -98,7 +123,7 @@ const orders = `  destinations: {
     // Runs once per order, in the transaction that locks its row and records the payment.
     async fulfill({ db, order, outbox }) {
       await db.query("update public.orders set status = 'paid' where id = $1", [order.id])
-      await outbox.add({ to: 'warehouse', key: order.id, body: { order: order.id } })
+      await outbox.add({ to: '${name}', key: order.id, body: { order: order.id } })
     },
     // Runs after every new fact.
     async changed({ db, order: { id, state, fulfilled, kept }, restoring }) {

@@ -1,7 +1,9 @@
 /** Detects the project's web framework and generates the routes for it. */
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { dependenciesOf } from './init-project.ts'
+import { checkoutPages, stripeClientFile } from './init-checkout.ts'
+import { variableText, type WayIn } from './init-files.ts'
+import { dependenciesOf, type VariableNames } from './init-project.ts'
 
 /** The files for one framework, and how to use them. */
 export interface FrameworkRoutes {
@@ -96,7 +98,6 @@ export function frameworkRoutes(
   const dependencies = dependenciesOf(cwd)
   const has = (path: string): boolean => existsSync(join(cwd, path))
   if ('next' in dependencies) {
-    const isInSrc = !has('app') && !has('pages') && (has('src/app') || has('src/pages'))
     const isTaken = existing.some((file) =>
       /\bapi\/webhooks\/stripe(?:\/route|\/index)?\.\w+$/.test(file),
     )
@@ -105,7 +106,7 @@ export function frameworkRoutes(
       framework: 'Next.js',
       files: nextRoutes(webhookFolder).map(({ folder, helper, code }) =>
         sourceFile(
-          `${isInSrc ? 'src/' : ''}app/${folder}/route.ts`,
+          `${nextRoot(cwd)}app/${folder}/route.ts`,
           `import { ${helper} } from 'hookledger/next'`,
           code,
         ),
@@ -126,6 +127,23 @@ export function frameworkRoutes(
     path: '/webhooks/stripe',
     step: `${mount}, and await hookledger.start()`,
   }
+}
+
+/** The further files of a Next.js app that creates its own payments. */
+export function shopFiles(cwd: string, way: WayIn, names: VariableNames): FrameworkRoutes['files'] {
+  if (!('next' in dependenciesOf(cwd)) || (way !== 'checkout' && way !== 'orders')) return []
+  const root = nextRoot(cwd)
+  const isTaken = ['', '.ts', '.js'].some((end) => existsSync(join(cwd, root, `lib/stripe${end}`)))
+  const client = isTaken ? 'stripe-client' : 'stripe'
+  return Object.entries({
+    [`${root}lib/${client}.ts`]: stripeClientFile(variableText(names, 'STRIPE_API_KEY')),
+    ...(way === 'checkout' && checkoutPages(root, client, variableText(names, 'DATABASE_URL'))),
+  }).map(([path, content]) => ({ path, content }))
+}
+
+function nextRoot(cwd: string): string {
+  const has = (path: string): boolean => existsSync(join(cwd, path))
+  return !has('app') && !has('pages') && (has('src/app') || has('src/pages')) ? 'src/' : ''
 }
 
 function sourceFile(

@@ -13,12 +13,16 @@ import {
   type VariableNames,
 } from './init-project.ts'
 import type { Style } from '../format/output.ts'
-import { frameworkRoutes, type FrameworkRoutes } from './init-routes.ts'
+import { frameworkRoutes, shopFiles, type FrameworkRoutes } from './init-routes.ts'
 
 interface InitReport {
   readonly written: readonly string[]
   /** Files that were there already and stay as they are. */
   readonly kept: readonly string[]
+  /** Present with `--checkout`. */
+  readonly checkout?: true
+  /** Present with `--call`. */
+  readonly call?: string
   /** Present with `--handlers`. */
   readonly handlers?: true
   /** Present with `--orders`. */
@@ -43,9 +47,14 @@ export const initCommand: CommandDef = command(
   {
     name: 'init',
     description:
-      'Write hookledger.config.ts for handlers, your own orders or a billing catalogue, and routes for your framework; never overwrites a file',
+      'Write hookledger.config.ts for Checkout, handlers, your own orders or a billing catalogue, and routes for your framework; never overwrites a file',
   },
   {
+    checkout: {
+      type: 'boolean',
+      description:
+        'Sell a download with Stripe Checkout, and email it (default: a billing catalogue)',
+    },
     handlers: {
       type: 'boolean',
       description: 'Run your SQL once per event (default: a billing catalogue)',
@@ -54,11 +63,19 @@ export const initCommand: CommandDef = command(
       type: 'boolean',
       description: 'Fulfill the orders in your own table (default: a billing catalogue)',
     },
+    call: {
+      type: 'string',
+      description: 'With --orders, have this route of your app fulfill them (default: a function)',
+      valueHint: 'URL',
+    },
   },
   async ({ args, out, world }) => {
-    if (args.handlers && args.orders)
-      throw usageError('use only one of --handlers and --orders, and add the other option later')
-    const way = args.handlers ? 'handlers' : args.orders ? 'orders' : 'billing'
+    const [way = 'billing', other] = (['checkout', 'handlers', 'orders'] as const).filter(
+      (each) => args[each],
+    )
+    if (other !== undefined)
+      throw usageError(`use only one of --${way} and --${other}, and add the other option later`)
+    const call = args.call === undefined ? undefined : callUrl(args.call, way)
     const present = [...configs, ...configs.map((name) => `src/${name}`)].find((name) =>
       existsSync(join(world.cwd, name)),
     )
@@ -68,21 +85,22 @@ export const initCommand: CommandDef = command(
     const existing = existingWebhooks(world.cwd)
     const variables = variableNamesOf(world.cwd)
     if (existing.length > 0) delete variables.STRIPE_WEBHOOK_SECRET
-    const tools = toolsOf(world.cwd, world.program)
+    const tools = toolsOf(world.cwd, world.program, way)
     const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing) ?? {}
     const own = {
       path: posix.join(folder, 'hookledger.config.ts'),
-      content: configFile(variables, existing.length > 0, way),
+      content: configFile(variables, existing.length > 0, way, call),
     }
     const written: string[] = []
     const kept: string[] = []
-    for (const { path, content } of [own, ...files])
+    for (const { path, content } of [own, ...files, ...shopFiles(world.cwd, way, variables)])
       (write(join(world.cwd, path), content) ? written : kept).push(path)
     out.result<InitReport>(
       {
         written,
         kept,
         ...(way !== 'billing' && { [way]: true }),
+        ...(call && { call: call.href }),
         ...('framework' in routes && { routes }),
         ...(Object.keys(variables).length > 0 && { variables }),
         ...(existing.length > 0 && { existing_webhooks: existing }),
@@ -92,6 +110,14 @@ export const initCommand: CommandDef = command(
     return 0
   },
 )
+
+function callUrl(text: string, way: WayIn): URL {
+  if (way !== 'orders') throw usageError('--call needs --orders')
+  if (/^https?:\/\/[^@#]+$/.test(text) && URL.canParse(text)) return new URL(text)
+  throw usageError(
+    '--call must be a URL without credentials, such as http://localhost:8000/fulfill',
+  )
+}
 
 /** Writes a file that is not there; false when it is. */
 export function write(file: string, content: string): boolean {
@@ -109,19 +135,22 @@ export function write(file: string, content: string): boolean {
 interface Tools {
   readonly program: string
   readonly add: string
-  /** The peer dependencies that are not in `package.json` yet. */
+  /** The packages that are not in `package.json` yet. */
   readonly missing: readonly string[]
 }
 
-function toolsOf(cwd: string, program: string): Tools {
+function toolsOf(cwd: string, program: string, way: WayIn): Tools {
   const { add, exec } = packageManagerOf(cwd)
   const dependencies = dependenciesOf(cwd)
-  const missing = ['pg', 'stripe'].filter((name) => !(name in dependencies))
+  const missing = ['pg', 'stripe', ...(way === 'checkout' ? ['resend'] : [])].filter(
+    (name) => !(name in dependencies),
+  )
   return { program: program.replace(/^npx/, exec), add, missing }
 }
 
 /** Each way's guide, and what goes wrong beside an existing webhook. */
 const guides = {
+  checkout: { page: 'checkout', risk: 'The old route must skip the sales since createsFrom' },
   handlers: { page: 'handlers', risk: 'Only one of the two may handle an event type' },
   orders: { page: 'orders', risk: 'Only one of the two may fulfill an order' },
   billing: { page: 'moving-in', risk: 'Existing customers have no access until you import them' },
@@ -130,7 +159,7 @@ const guides = {
 function initText(report: InitReport, way: WayIn, tools: Tools, style: Style): string {
   const { written, kept, variables = {}, existing_webhooks: existing } = report
   const { page, risk } = guides[way]
-  const guide = `node_modules/hookledger/docs/guides/${page}.md`
+  const guide = `node_modules/hookledger/docs/guides/${report.call ? 'other-languages' : page}.md`
   return [
     ...written.map((path) => `${style.good('wrote')} ${path}`),
     ...kept.map((path) => `${style.warning('kept')}  ${path}, which already exists`),
@@ -153,7 +182,7 @@ function initText(report: InitReport, way: WayIn, tools: Tools, style: Style): s
 
 /** The lines of each step. */
 function steps(
-  { routes, handlers, orders }: InitReport,
+  { routes, handlers, orders, checkout, call }: InitReport,
   { program, add, missing }: Tools,
 ): string[][] {
   const forward = routes === undefined ? '' : ` --forward-to http://localhost:3000${routes.path}`
@@ -163,6 +192,14 @@ function steps(
     : 'Start the app with the variables in .hookledger/dev.env.'
   return [
     ...(missing.length === 0 ? [] : [[`${add} ${missing.join(' ')}`]]),
+    ...(call
+      ? [
+          [
+            'Give Hookledger and your app the same secret:',
+            'export SHOP_SIGNING_SECRET=whsec_$(openssl rand -base64 32)',
+          ],
+        ]
+      : []),
     ...(routes === undefined || isNext
       ? []
       : [[`In your ${routes.framework} app, ${routes.step}.`]]),
@@ -177,7 +214,10 @@ function steps(
           `In another terminal: ${program} send stripe invoice.paid --times 3`,
           'The three deliveries add one row to paid_invoices. You need no Stripe account.',
         ]
-      : ['Open the store address that dev prints and buy something. You need no Stripe account.'],
+      : [
+          `Open ${checkout && isNext ? 'http://localhost:3000/buy' : 'the store address that dev prints'} and buy something. You need no Stripe account.`,
+          ...(checkout ? ['dev prints the email instead of sending it.'] : []),
+        ],
     ...(orders
       ? [
           [

@@ -39,6 +39,17 @@ export function provideSimulated(
   environment.provide('SHOP_EMAIL_URL', emailUrl)
 }
 
+/** Points the Resend clients that are created from now on at `dev`, and returns the variables that do so. */
+export function provideEmails(
+  environment: Environment,
+  providerUrl: string,
+): Record<string, string> {
+  const variables = { RESEND_BASE_URL: providerUrl, RESEND_API_KEY: 're_development_only' }
+  environment.provide('RESEND_BASE_URL', variables.RESEND_BASE_URL)
+  environment.provide('RESEND_API_KEY', variables.RESEND_API_KEY)
+  return variables
+}
+
 /** Writes `dev.env`, the variables for an app that runs beside `dev`. Returns its path. */
 export function writeDevEnv(dataDir: string, variables: Readonly<Record<string, string>>): string {
   const path = join(dataDir, 'dev.env')

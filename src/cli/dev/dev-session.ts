@@ -17,6 +17,7 @@ import type { CommandWorld } from '../command.ts'
 import {
   developmentKey,
   findRunningDev,
+  provideEmails,
   provideSimulated,
   removeDevFile,
   writeDevEnv,
@@ -118,7 +119,7 @@ export class DevSession {
     const { environment } = this.#world
     await this.#lock()
     await this.#openDatabase()
-    const provider = await openProvider(environment, this.#closing)
+    const provider = await openProvider(environment, this.#closing, (line) => this.#out.note(line))
     const mail = await openMail(environment, this.#closing)
     provideSimulated(environment, provider.url, mail.url)
     if (this.#shutdown.signal.aborted) return
@@ -127,6 +128,7 @@ export class DevSession {
       this.#out.warn(text),
     )
     this.#closing.add('write watch', unwatch)
+    const resend = project.parts.options.orders?.creates && provideEmails(environment, provider.url)
     const databaseUrl = environment.databaseUrl ?? ''
     const hasStore = await provider.openStore(project)
     if (!hasStore && (project.parts.config.billing ?? project.parts.config.orders))
@@ -140,6 +142,7 @@ export class DevSession {
       STRIPE_API_BASE: provider.url,
       STRIPE_API_KEY: developmentKey,
       STRIPE_WEBHOOK_SECRET: provider.double.signingSecret,
+      ...resend,
     })
     writeDevFile(dataDir, {
       url: serving.url,
@@ -161,7 +164,7 @@ export class DevSession {
       provider_url: provider.url,
       ...(hasStore && { store_url: `${provider.url}/` }),
       env_file: envFile,
-      ...(sendsEmails(project) && { email_url: mail.url }),
+      ...(sendsEmails(project) && { email_url: resend ? `${provider.url}/emails` : mail.url }),
     })
     const { simulated: orders, report: fullReport } = options
     if (orders !== null)

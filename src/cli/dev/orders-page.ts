@@ -1,6 +1,7 @@
 /** The simulated Stripe's page for the app's own orders under `dev`: pay a row, and see what became of it. */
 import { html } from 'hono/html'
 import type { DrillConfig } from '../../dev/drill/drill-config.ts'
+import { openCheckout, testOrderOf } from '../../dev/drill/test-checkout.ts'
 import { checkoutState, paymentState } from '../../dev/testing/stripe/double/checkout-actions.ts'
 import { statusText } from '../../dev/testing/stripe/double/hosted-pages.ts'
 import type { Markup, PageResult } from '../../dev/testing/stripe/double/page-frame.ts'
@@ -12,6 +13,7 @@ import { tagKey } from '../../orders/rules/options.ts'
 import type { AppRow, AppRows } from '../../orders/rules/rows.ts'
 import { flawOf } from '../../orders/rules/rules.ts'
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
+import type { DevEmails } from './emails.ts'
 import type { SimulatedMerchants } from './merchants.ts'
 import { caughtUp } from './storefront.ts'
 
@@ -20,10 +22,15 @@ interface Desk {
   readonly hookledger: Hookledger
   readonly merchants?: SimulatedMerchants | undefined
   readonly rows: AppRows
+  readonly emails: DevEmails
   readonly insert: DrillConfig['order']
 }
 
 const authorizeOnly = html`<label><input type="checkbox" name="authorize" /> Authorize only</label>`
+const existingOrder = html`<form method="post">
+  <label>Order id <input name="id" required /></label><button>Pay an existing order</button>
+  ${authorizeOnly}
+</form>`
 
 /** Renders the page, or starts the checkout that its form requests. */
 export async function ordersPage(
@@ -38,30 +45,37 @@ export async function ordersPage(
         ? html`<form method="post"><button>Place a new order</button>${authorizeOnly}</form>`
         : html`<p>Export <code>drill.order</code> from your configuration to place orders here.</p>`
     }
-    <form method="post">
-      <label>Order id <input name="id" required /></label><button>Pay an existing order</button>
-      ${authorizeOnly}
-    </form>
+    ${partsOf(desk.hookledger).options.orders?.rows && existingOrder}
     ${!isCurrent && html`<p role="alert">Some events are not processed yet. Reload, or run <code>hookledger status</code>.</p>`}
     <h2>Payments</h2>
-    ${await payments(desk)}`
+    ${await payments(desk)}
+    ${
+      desk.rows.derives &&
+      html`<h2>Emails</h2>
+        ${desk.emails.list()}`
+    }`
   return { title: 'Your orders', body }
 }
 
 async function checkout(desk: Desk, form: URLSearchParams, back: URL): Promise<URL> {
   const { hookledger, rows, insert } = desk
-  const row = await partsOf(hookledger)
-    .database()
-    .transaction(async (tx) => {
-      const client = { query: (text: string, values: never[] = []) => tx.execute({ text, values }) }
-      const id = form.get('id')?.trim() ?? String(await insert?.(client as TransactionClient))
-      const [found] = (await rows.read(tx, [id])).values()
-      if (found === undefined) throw new Error(`orders.rows has no row with the id "${id}".`)
-      const flaw = flawOf(found)
-      if (flaw !== null) throw new Error(`Order ${id} cannot be paid: ${flaw}.`)
-      return found
-    })
-  const tag = hookledger.orders.tag(row.id)
+  const db = partsOf(hookledger).database()
+  const order = await db.transaction(async (tx) => {
+    const client = { query: (text: string, values: never[] = []) => tx.execute({ text, values }) }
+    return testOrderOf(form.get('id')?.trim() ?? (await insert?.(client as TransactionClient)))
+  })
+  const { id } = order
+  if (id === undefined) {
+    const sale = { ...order, success_url: back.href, cancel_url: back.href }
+    if (form.has('authorize'))
+      sale.payment_intent_data = { ...sale.payment_intent_data, capture_method: 'manual' }
+    return new URL(`/c/pay/${await openCheckout(desk.double, sale)}`, back)
+  }
+  const [row] = (await db.transaction((tx) => rows.read(tx, [id]))).values()
+  if (row === undefined) throw new Error(`orders.rows has no row with the id "${id}".`)
+  const flaw = flawOf(row)
+  if (flaw !== null) throw new Error(`Order ${id} cannot be paid: ${flaw}.`)
+  const tag = { ...(order.metadata as Record<string, string>), ...hookledger.orders.tag(row.id) }
   const session = (await payeeOf(desk, row)).createSession({
     amount: Number(row.total),
     currency: String(row.currency).toLowerCase(),
@@ -95,13 +109,15 @@ async function payeeOf(
 }
 
 /** One account's checkouts of orders, and PaymentIntents that the app created without a checkout. */
-function paymentsOf(double: StripeVerbs) {
+function paymentsOf(double: StripeVerbs, withSales: boolean) {
   const sessions = double.all('checkout.session')
   const ofSessions = sessions.flatMap(
     ({ id, created, amount_total: amount, currency, metadata, payment_intent: intent }) => {
       const tag =
         metadata?.[tagKey] ?? double.find('payment_intent', intent as string)?.metadata[tagKey]
-      return tag === undefined ? [] : { id, created, amount, currency: currency!, tag }
+      return tag === undefined && !withSales
+        ? []
+        : { id, created, amount, currency: currency!, tag }
     },
   )
   const taken = new Set(sessions.map((session) => session.payment_intent))
@@ -119,18 +135,21 @@ function paymentsOf(double: StripeVerbs) {
   return [...ofSessions, ...ofIntents]
 }
 
-function latestPayments(double: StripeDouble) {
+function latestPayments(double: StripeDouble, withSales: boolean) {
   return double
     .accounts()
-    .flatMap((account) => paymentsOf(double.forAccount(account)))
+    .flatMap((account) => paymentsOf(double.forAccount(account), withSales))
     .sort((a, b) => a.created - b.created)
     .slice(-20)
     .reverse()
-    .map(({ tag, ...payment }) => ({ ...payment, order: tag?.slice(tag.indexOf(':') + 1) }))
+    .map(({ tag, ...payment }) => ({
+      ...payment,
+      order: tag?.slice(tag.indexOf(':') + 1) ?? (withSales ? payment.id : undefined),
+    }))
 }
 
 async function payments({ double, hookledger, rows }: Desk): Promise<Markup> {
-  const latest = latestPayments(double)
+  const latest = latestPayments(double, rows.derives)
   if (latest.length === 0)
     return html`<p>None yet. The PaymentIntents that your app creates appear here too.</p>`
   const ids = latest.flatMap(({ order }) => order ?? [])
@@ -143,16 +162,21 @@ async function payments({ double, hookledger, rows }: Desk): Promise<Markup> {
     values: [ids],
   })
   const lines = latest.map(({ id, order, amount, currency }) => {
-    const { state = 'unpaid', calls } = ledger.find((each) => each.id === order) ?? {}
+    const { state = order === id ? 'no order' : 'unpaid', calls } =
+      ledger.find((each) => each.id === order) ?? {}
     const status = statusText(
       (id.startsWith('pi_') ? paymentState : checkoutState)(double.ownerOf(id), id),
     )
     return html`<tr>
-      <td><a href="/c/pay/${id}">${order === undefined ? 'No tag' : `Order ${order}`}</a></td>
+      <td>
+        <a href="/c/pay/${id}"
+          >${order === undefined ? 'No tag' : order === id ? `Sale …${id.slice(-6)}` : `Order ${order}`}</a
+        >
+      </td>
       <td>${amountText(amount, currency)}</td>
       <td>${status}</td>
       <td>${order && state}</td>
-      <td>${order && (own.get(order)?.state ?? 'missing')}</td>
+      <td>${order && (own.get(order)?.state ?? (order === id ? 'none' : 'missing'))}</td>
       <td>${calls ?? 'none'}</td>
     </tr>`
   })

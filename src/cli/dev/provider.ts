@@ -22,6 +22,7 @@ import {
 import { SharedClock } from '../../dev/testing/stripe/shared-clock.ts'
 import { sourceAt } from '../../dev/testing/stripe/simulate-stripe.ts'
 import type { Project } from '../project.ts'
+import { DevEmails } from './emails.ts'
 import { SimulatedMerchants } from './merchants.ts'
 import { ordersPage } from './orders-page.ts'
 import { storefront, type Store } from './storefront.ts'
@@ -41,7 +42,12 @@ export interface Provider {
 }
 
 /** Opens the provider of a data directory and serves its API; it delivers nothing yet. */
-export async function openProvider(environment: Environment, closing: Closing): Promise<Provider> {
+export async function openProvider(
+  environment: Environment,
+  closing: Closing,
+  print: (line: string) => void,
+): Promise<Provider> {
+  const emails = new DevEmails(print)
   const dataDir = join(environment.dataDir, 'provider')
   mkdirSync(dataDir, { recursive: true })
   const signingSecret = environment.value('STRIPE_WEBHOOK_SECRET') ?? developmentSecret
@@ -53,6 +59,7 @@ export async function openProvider(environment: Environment, closing: Closing): 
   const withStore: StripeDouble = {
     ...double,
     async handleRequest(request, response) {
+      if (request.url === '/emails') return emails.handle(request, response)
       await merchants?.recognize(presentedKey(request))
       const page = pages.get(request.url?.split('?')[0])
       return page ? servePage(request, response, page) : double.handleRequest(request, response)
@@ -79,7 +86,7 @@ export async function openProvider(environment: Environment, closing: Closing): 
         )
       if (orders !== null) {
         const insert = drillConfigOf(drill).order
-        const desk = { double, hookledger, merchants, rows: orders.rows, insert }
+        const desk = { double, hookledger, merchants, emails, rows: orders.rows, insert }
         for (const path of ['/', '/orders'])
           pages.set(path, (url, form) => ordersPage(desk, url, form))
       }
