@@ -94,7 +94,8 @@ describe('migrate', () => {
     expect([a.environment, b.environment]).toEqual(['live', 'test'])
     expect(a.id).not.toBe(b.id)
     expect(await catalog(live)).toEqual(await catalog(test))
-    expect((await catalog(live)).filter((thing) => thing.includes('hookledger.'))).toEqual([])
+    // 'hookledger.sale' is an event type, not a name in the default schema.
+    expect((await catalog(live)).filter((thing) => /hookledger\.(?!sale')/.test(thing))).toEqual([])
     await live.query({
       text: `insert into shop_live.sources (provider, provider_account, environment) values ('stripe', 'a', 'live')`,
     })
