@@ -5,6 +5,7 @@
  */
 import { correctionFunctions } from './correction-functions.ts'
 import { orderTables, requestFunctions } from './order-tables.ts'
+import { recordTables } from './record-tables.ts'
 
 /** A role that something runs as. */
 export type RuntimeRole = 'receiver' | 'worker' | 'console' | 'privacy' | 'requests'
@@ -76,63 +77,7 @@ const receiver: readonly Right[] = [
 ]
 
 /** The record of everything, which worker and console read; no table of bodies is among them. */
-const records = select(
-  'migrations',
-  'sources',
-  'inbox_events',
-  'deliveries',
-  'inbox_ready',
-  'inbox_delayed',
-  'inbox_deferred',
-  'inbox_waits',
-  'inbox_ignored',
-  'inbox_dead',
-  'inbox_rearmed',
-  'inbox_redeliveries',
-  'inbox_requeued',
-  'inbox_batches',
-  'inbox_suspects',
-  'inbox_gathers',
-  'looked_at',
-  'fetches',
-  'fetch_budgets',
-  'mirrored_objects',
-  'rejections',
-  'workflow_states',
-  'workflow_versions',
-  'ledger_decisions',
-  'orders',
-  'order_names',
-  'ledger_payments',
-  'fulfillment_effects',
-  'entitlements',
-  'entitlement_rules',
-  'customer_links',
-  'subject_merges',
-  'entitlement_watch',
-  'entitlement_ends',
-  'entitlement_changes',
-  'findings',
-  'reconciliation_checkpoints',
-  'reconciliation_runs',
-  'repairs',
-  'operator_acts',
-  'bulk_acts',
-  'bulk_items',
-  'erasures',
-  'erasure_requests',
-  'erased_events',
-  'processes',
-  'incarnations',
-  'shadow_workflows',
-  'shadow_comparisons',
-  'shadow_differences',
-  'retention',
-  'webhook_inbox',
-  'decisions',
-  'payments',
-  'current_entitlements',
-)
+const records = select(...recordTables)
 
 /** Operations without their requests, attempts without what was answered. */
 const operations: readonly Right[] = [
