@@ -129,9 +129,13 @@ export class Steps {
       if (error instanceof HookledgerError && error.code === 'HKL_FUNCTION_BLOCKED')
         addNote(workflow, event.key, blockedNote)
     }
-    // A dead letter names the payment that it could not record, so that a later refund can find it.
-    const evidence = outcome?.payment
-      ? { workflow: outcome.workflow, payment: outcome.payment.id, order: outcome.orderId }
+    // A dead letter names its order and the payment that it could not record, so that later requests can find it.
+    const evidence = outcome?.orderId
+      ? {
+          workflow: outcome.workflow,
+          ...(outcome.payment && { payment: outcome.payment.id }),
+          order: outcome.orderId,
+        }
       : {}
     const verdict = judgeEventFailure(error, row.attempts, this.#ctx.limits)
     if (verdict.dead) {

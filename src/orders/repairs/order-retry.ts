@@ -28,19 +28,18 @@ export function planRetry(
     throw impossible(
       'the order has no failed request that is not dismissed, made up or being retried',
     )
-  const { key, kind, plan, payment } = failure
+  const { key, kind, amount } = failure
   const other = kind === 'refund' ? unexplainedRefund(facts, failure, history) : undefined
   if (other !== undefined)
     throw impossible(
       `${other} may already make up for request ${JSON.stringify(key)}: if so, choose keep, and otherwise request the refund with retries`,
     )
-  // What is due may have changed since a capture failed.
-  const isDefault = kind !== 'refund' && failure.amount === null
   return {
     key: `${ownKeyPrefix}repair:${requests.length + 1}`,
     kind,
-    amount: isDefault ? null : (stillOwed(requests, failure)?.toString() ?? null),
-    payment: kind === 'refund' ? (plan?.targets[0]?.payment ?? payment) : payment,
+    // A default stays one, because what is due or left may have changed.
+    amount: amount === null ? null : (stillOwed(requests, failure)?.toString() ?? null),
+    payment: null,
     origin: 'repair',
     retries: key,
   }

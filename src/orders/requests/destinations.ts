@@ -3,6 +3,7 @@ import { invalid } from '../../config/config-problem.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { PermanentError } from '../../core/errors.ts'
 import { money } from '../../core/money.ts'
+import { readOrders } from '../../ledger/read-orders.ts'
 import type { Destination } from '../../outbox/destination.ts'
 import { custom, type CustomCall } from '../../outbox/destinations/custom.ts'
 import type { Destinations } from '../../outbox/outbox-port.ts'
@@ -87,7 +88,7 @@ async function send(
   const made =
     kind === 'refund'
       ? ((await findEarlierRefund(sender.db, sender.orders, call.body.order, request)) ??
-        (await checkRefund(sender, request, isUncertain)))
+        (await checkRefund(sender, call.body.order, request, isUncertain)))
       : null
   if (made !== null) return made
   // Stripe answers a repeat with the stored 500 for a day, even if that call had its effect.
@@ -116,7 +117,8 @@ function requestOf({
  * late, and Mollie would refund more than was paid. Returns the receipt if the refund exists.
  */
 async function checkRefund(
-  { payments, provider }: Sender,
+  { db, payments, provider }: Sender,
+  order: string,
   request: RefundRequest,
   isUncertain: boolean,
 ): Promise<Receipt | null> {
@@ -131,6 +133,12 @@ async function checkRefund(
   const [capture] = facts.captures
   // The provider itself refuses a payment that it does not know as captured.
   if (capture === undefined || capture.left >= amount.amount) return null
+  // A fetch cannot tell a released rest from a refund, so the provider decides what is left of such a payment.
+  const recorded = OrderFacts.of(
+    (await readOrders(db.schema, db, [order]).catch(unread)).get(order),
+  )
+  const hasRelease = recorded.all('release').some(({ data }) => data.payment === request.id)
+  if (hasRelease && !capture.isDisputed) return null
   if (isUncertain) {
     // The missing money may be this refund's. Without a lookup, only the same call again can tell.
     if (provider.lookup === undefined) return null

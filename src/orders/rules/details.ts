@@ -13,6 +13,7 @@ import {
   type Snapshot,
   type Standing,
 } from './facts.ts'
+import { isRelease } from './limits.ts'
 import type { OrderDetails, OrderPayment, OrderRefund } from './options.ts'
 
 /** A row of the table `sources`. */
@@ -117,7 +118,7 @@ export function refundsOf(facts: OrderFacts, key: PaymentKey, currency = 'XXX'):
       reported === null ? undefined : moneyOf(reported, data.currency ?? currency),
     )
   }
-  return [...refunds.values()]
+  return [...refunds.values()].filter(({ id }) => !isRelease(facts, key, id))
 }
 
 function moneyOf(amount: bigint | string, currency: string): Money {

@@ -131,6 +131,7 @@ export function checkedPayment(given: ProviderPayment): ProviderPayment {
       amount: amountOf('refund', each.amount),
       status: oneOf('refund', each.status, ['pending', 'succeeded', 'failed']),
       operationId: typeof each.operationId === 'string' ? each.operationId : undefined,
+      createdAt: dateOf('refunds.createdAt', each.createdAt),
       reversal: each.reversal === true || undefined,
     })),
     disputes: (disputes ?? []).map((each) => ({

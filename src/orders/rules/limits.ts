@@ -1,5 +1,5 @@
 /** Records what limits a payment's capture and its refunds. */
-import type { OrderFacts, PaymentKey } from './facts.ts'
+import { refundId, type OrderFacts, type PaymentKey } from './facts.ts'
 import type { ProviderPayment, ProviderRefund } from './payments.ts'
 import { requestsFor, requestsOf } from './requests/facts.ts'
 
@@ -28,7 +28,22 @@ export function recordLimits(
   const isOwn = requestsFor(requestsOf(facts), 'capture', key).some(
     (each) => each.status !== 'failed',
   )
-  if (!isOwn) facts.append('release', { ...key, amount: String(released.amount), atMs: atMs ?? 0 })
+  if (isOwn) return
+  facts.append('release', { ...key, amount: String(released.amount), atMs: atMs ?? 0 })
+  for (const { reference, data } of facts.all('earlyRefund', key)) {
+    const id = refundId(key, reference)
+    const named = facts.all('refundOperation', key).find((each) => each.data.refund === id)
+    const early = {
+      id,
+      amount: { ...released, amount: BigInt(data.amount) },
+      operationId: named?.data.operationId,
+    }
+    recordIfRelease(facts, key, early, data.atMs)
+  }
+}
+
+export function isRelease(facts: OrderFacts, key: PaymentKey, refund: string): boolean {
+  return facts.all('release', key).some(({ data }) => data.refund === refund)
 }
 
 /** The part of a payment that its provider cannot return, by the newest report. */
@@ -43,17 +58,16 @@ export function unrefundableOf(facts: OrderFacts, key: PaymentKey): bigint {
 export function recordIfRelease(
   facts: OrderFacts,
   key: PaymentKey,
-  { id, amount, operationId }: ProviderRefund,
-  madeAt: Date | null,
+  { id, amount, operationId, createdAt }: Omit<ProviderRefund, 'status'>,
+  reportedMs: number | undefined,
 ): boolean {
   const releases = facts.all('release', key).map(({ data }) => data)
   const [expected, another] = releases
-  if (expected === undefined || another !== undefined)
-    return releases.some(({ refund }) => refund === id)
+  if (expected === undefined || another !== undefined) return isRelease(facts, key, id)
   const isReal =
     operationId !== undefined ||
     String(amount.amount) !== expected.amount ||
-    (madeAt?.getTime() ?? 0) > expected.atMs + releaseMs ||
+    (createdAt?.getTime() ?? reportedMs ?? Infinity) > expected.atMs + releaseMs ||
     facts.hasEnded(key, id) ||
     facts.all('pendingRefund', key).some(({ data }) => data.refund === id)
   if (!isReal) facts.append('release', { ...expected, refund: id })

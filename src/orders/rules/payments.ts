@@ -58,6 +58,8 @@ export interface ProviderRefund {
   readonly status: 'pending' | 'succeeded' | 'failed'
   /** The `operationId` of the request that made it, read back from its metadata. */
   readonly operationId?: string | undefined
+  /** Distinguishes a payment's `released` rest from a later refund of the same amount. */
+  readonly createdAt?: Date | undefined
   /** True if the provider took the money back because of a dispute, and reports that as a refund. */
   readonly reversal?: boolean | undefined
 }

@@ -12,7 +12,7 @@ import {
   type PaymentKey,
   type Sighting,
 } from './facts.ts'
-import { recordIfRelease, recordLimits } from './limits.ts'
+import { isRelease, recordIfRelease, recordLimits } from './limits.ts'
 import type { ProviderDispute, ProviderPayment } from './payments.ts'
 
 /** Where a payment's report came from. */
@@ -150,8 +150,7 @@ function recordRefunds(
 ): void {
   const atMs = timeOf(origin)
   for (const refund of refunds) {
-    if (recordIfRelease(facts, key, refund, origin.isPresent ? null : origin.event.occurredAt))
-      continue
+    if (recordIfRelease(facts, key, refund, atMs)) continue
     const { id, amount, status, reversal, operationId } = refund
     // Anyone with access to the provider can write metadata, and only a UUID can be ours.
     const isNamed = operationId !== undefined && /^[\da-f-]{36}$/.test(operationId)
@@ -169,7 +168,8 @@ function recordRefunds(
     if (!facts.all('pendingRefund', key).some((each) => each.data.refund === id))
       facts.append('pendingRefund', { ...data, refund: id, receivedMs })
   }
-  for (const { reference, data } of facts.all('earlyRefund', key)) addRefund(facts, reference, data)
+  for (const { reference, data } of facts.all('earlyRefund', key))
+    if (!isRelease(facts, key, refundId(key, reference))) addRefund(facts, reference, data)
 }
 
 /** A shop can refund more than was paid, as for return postage. The ledger counts only what is left. */

@@ -229,12 +229,11 @@ function returnsOf({
   })
   if (facts.unknown?.[0]) throw unexpected(facts.unknown[0].field)
   return {
-    refunds: facts.refunds?.map(({ id, money, status }) => ({
-      id,
-      amount: money,
-      status,
-      operationId: metadataIn(refunds.find((each) => each['id'] === id) ?? {})[operationMetadata],
-    })),
+    refunds: facts.refunds?.map(({ id, money, status }) => {
+      const refund = refunds.find((each) => each['id'] === id) ?? {}
+      const operationId = metadataIn(refund)[operationMetadata]
+      return { id, amount: money, status, operationId, createdAt: dateOfSeconds(refund['created']) }
+    }),
     disputes: facts.disputes?.flatMap(({ id, status, money }) =>
       status === 'inquiry' ? [] : [{ id, status, amount: money }],
     ),

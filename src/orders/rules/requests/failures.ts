@@ -24,9 +24,13 @@ export function openFailures(
       through ?? requests.find((each) => each.key === key && !each.needsRetry)?.endNumber ?? 0,
   )
   // 0.6.0 had no `retries`, so each equal request that it saw after a failure stands for one retry.
+  // If that one fails too, it is owed in the first one's place.
   const unused = new Set(
     requests
-      .filter((each) => each.captured === undefined && each.status === 'done')
+      .filter((each) => each.captured === undefined && each.kind !== 'cancel')
+      .filter(({ status, plan, isExpected }) =>
+        status === 'failed' ? !isExpected : status === 'done' && plan,
+      )
       .map(({ key }) => key),
   )
   return requests.filter(
@@ -45,7 +49,11 @@ export function stillOwed(requests: readonly Request[], failure: Request): bigin
   const done = triesOf(requests, failure).filter(({ status }) => status === 'done')
   const asked = askedAmount(failure)
   if (asked === null) return done.some(({ amount }) => amount === null) ? 0n : null
-  const moved = sum(done.filter(({ reason }) => reason === null).map(plannedAmount))
+  // A try that could return only a part has moved that part, and is itself the failure for the rest.
+  const moving = done.filter(
+    (each) => each.key !== failure.key && (each.reason === null || each.needsRetry),
+  )
+  const moved = sum(moving.map(plannedAmount))
   return moved < asked ? asked - moved : 0n
 }
 
@@ -60,7 +68,6 @@ export function similarRequests(
     (each, index) =>
       (decisions[`request ${numbered(index + 1)}`] ?? Infinity) > failedAt &&
       each.kind === failure.kind &&
-      each.status !== 'failed' &&
       each.retries === undefined &&
       (askedAmount(failure) === null
         ? each.amount === null

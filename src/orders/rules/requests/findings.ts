@@ -47,7 +47,9 @@ export function requestFindings(
   // A failure of 0.6.0 does not reopen its finding by itself.
   const failure = failures.findLast(({ needsRetry }) => needsRetry)
   if (failure && facts.added.some(({ type }) => type === 'requestEnd' || type === 'refund')) {
-    const similar = failures.flatMap((each) => similarRequests(requests, each, history)).at(-1)
+    const similar = failures
+      .flatMap((each) => similarRequests(requests, each, history))
+      .findLast(({ status }) => status !== 'failed')
     // A dismissal covers the ends up to `through`.
     const more = { through: ends.length, ...(similar && { similar: similar.key }) }
     flags.push({ kind: 'request_failed', figures: { ...figuresOf(failure, failures), ...more } })

@@ -1,6 +1,6 @@
 /** Reads what the rules of requests need beyond an order's facts. Orders without requests never get here. */
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
-import { fetchedType } from '../events.ts'
+import { commandType, fetchedType } from '../events.ts'
 import { ordersWorkflowName } from '../options.ts'
 import type { OrdersSetup } from '../setup.ts'
 import { requestDestination, requestOperationId } from './operations.ts'
@@ -48,7 +48,9 @@ export async function readHistories(
             ${isQueued('inbox_ready', 'q.event_key < (select min(n) from unnest($3::bigint[]) n) and e.received_at <= r.created_at')}
             or ${isQueued('inbox_delayed', `e.received_at <= r.created_at + interval '1 minute'`)}
             or exists (select from ${s}inbox_dead x join ${s}ledger_decisions d on d.event_key = x.event_key and not d.final
-              where d.evidence ->> 'workflow' = '${ordersWorkflowName}' and d.evidence ->> 'order' = k.id))))::text as history
+              where d.evidence ->> 'workflow' = '${ordersWorkflowName}' and d.evidence ->> 'order' = k.id
+                and (d.evidence ->> 'payment' is not null
+                  or (select event_type from ${s}inbox_events where event_key = x.event_key) <> '${commandType}')))))::text as history
       from unnest($1::text[]) k(id)`,
     values: [orders, types, deciding.map(String)],
   })

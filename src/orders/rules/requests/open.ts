@@ -2,7 +2,7 @@
 import type { Executor, Statement } from '../../../postgres/executor.ts'
 import type { OrderLedger } from '../../../workflow/order.ts'
 import type { OrderFacts } from '../facts.ts'
-import type { Asked } from './facts.ts'
+import { requestsOf, type Asked } from './facts.ts'
 
 /** The operation for one target of a request. It is `missing` if the source has no such call. */
 export interface Operation {
@@ -45,14 +45,27 @@ export function addAsked(facts: OrderFacts, stored: readonly Asked[], receivedMs
   const known = new Set(facts.all('request').map(({ data }) => data.name))
   const captured =
     facts.all('captured').length - facts.added.filter(({ type }) => type === 'captured').length
-  for (const { key, kind, amount, payment, origin, retries } of stored.filter(
-    ({ key }) => !known.has(key),
-  ))
+  for (const asked of stored.filter(({ key }) => !known.has(key))) {
+    const { key, kind, amount, payment, origin, retries } = withRetryDefaults(facts, asked)
     facts.append('request', {
       ...{ name: key, kind, amount, payment, origin, captured },
       ...(retries && { retries }),
       ...(receivedMs > 0 && { receivedMs }),
     })
+  }
+}
+
+/** A retry asks for what the failed request did. The usual defaults would refund all of the newest payment. */
+function withRetryDefaults(facts: OrderFacts, asked: Asked): Asked {
+  const failure = asked.retries && requestsOf(facts).find(({ key }) => key === asked.retries)
+  if (!failure) return asked
+  // A capture may take a newer authorization than the one that was refused.
+  const planned = failure.kind === 'refund' ? failure.plan?.targets[0]?.payment : undefined
+  return {
+    ...asked,
+    amount: asked.amount ?? failure.amount,
+    payment: asked.payment ?? failure.payment ?? planned ?? null,
+  }
 }
 
 /** For readers: adds the requests that no decision has seen yet to these orders' facts, in memory. */

@@ -10,7 +10,14 @@ import {
 } from '../attempts.ts'
 import { refundsOf } from '../details.ts'
 import { whyExcluded } from '../exclusions.ts'
-import { isSame, numbered, type Capture, type OrderFacts, type PaymentKey } from '../facts.ts'
+import {
+  isSame,
+  least,
+  numbered,
+  type Capture,
+  type OrderFacts,
+  type PaymentKey,
+} from '../facts.ts'
 import { unrefundableOf } from '../limits.ts'
 import type { OrderRefund } from '../options.ts'
 import type { AppRow } from '../rows.ts'
@@ -136,7 +143,7 @@ function mustWait(facts: OrderFacts, { kind }: Asked): boolean {
 
 function refund(
   facts: OrderFacts,
-  { amount, payment }: Asked,
+  { amount, payment, retries }: Asked,
   { row, isBehind }: Situation,
 ): Verdict {
   if (facts.payments.length === 0 && isExternal(facts, row))
@@ -146,9 +153,16 @@ function refund(
   const chosen = newestFirst(facts, named).find(({ left }) => left >= BigInt(amount ?? 1))
   if (chosen !== undefined) {
     const withheld = amount === null ? unrefundableOf(facts, chosen) : 0n
+    // More is left if another refund has failed since the first try, but that one is a debt of its own.
+    const retried = requestsOf(facts).find(({ key, plan }) => key === retries && plan)
+    const capped = (left: bigint): bigint =>
+      least(left, (retried && plannedAmount(retried)) || left)
     return withheld > 0n && withheld < chosen.left
-      ? { targets: [{ ...chosen, amount: chosen.left - withheld }], withheld: String(withheld) }
-      : { targets: [{ ...chosen, amount: BigInt(amount ?? chosen.left) }] }
+      ? {
+          targets: [{ ...chosen, amount: capped(chosen.left - withheld) }],
+          withheld: String(withheld),
+        }
+      : { targets: [{ ...chosen, amount: BigInt(amount ?? capped(chosen.left)) }] }
   }
   if (partlyCaptured(facts).some(isNamed)) return 'wait'
   if (isBehind && (amount === null || named.length === 0)) return 'wait'

@@ -14,9 +14,16 @@ export function claimantsOf(facts: OrderFacts, request: Request): Request[] {
     0,
     tries.findIndex(({ key }) => key === request.key),
   )
+  // A failed try becomes `done` when its refund is reported. One that returned only a part leaves the rest owed.
+  const whole = askedAmount(tries[0] ?? request)
+  const isWhole = (each: Request): boolean =>
+    each.reason === null &&
+    (each.amount === null || (whole !== null && BigInt(each.amount) >= whole))
   return [
     request,
-    ...earlier.filter(({ key, status }) => status === 'failed' || key === request.retries),
+    ...earlier.filter(
+      (each) => each.status === 'failed' || each.key === request.retries || isWhole(each),
+    ),
   ]
 }
 

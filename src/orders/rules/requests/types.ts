@@ -4,7 +4,7 @@
 export interface OrderCancelRequest {
   /** Unique within the order, and at most 255 bytes. A request with a known key is not made again. */
   readonly key: string
-  /** The key of a failed request of the same kind and order, which this one makes again. */
+  /** The key of a failed request of the same kind and order, which this one makes again. Its amount and payment are the defaults. */
   readonly retries?: string | undefined
 }
 
