@@ -931,6 +931,7 @@ interface Requests {
       reason: string
       payment: string
       amount: number
+      retries?: string
     }
   }
   'POST /orders/{order_id}/refund/preview': {
