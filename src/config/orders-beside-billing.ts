@@ -88,8 +88,8 @@ async function marked(
 ): Promise<unknown> {
   const payments = orders.sources.get(source)?.payments
   const { opens, subscription, tag } = events.route(event)
-  if (payments === undefined || (opens !== undefined && (subscription ?? tag) !== undefined))
-    return fetched
+  const isBillings = tag !== undefined || (subscription !== undefined && !orders.options.creates)
+  if (payments === undefined || (opens !== undefined && isBillings)) return fetched
   const { sale, payment } = events.facts(event, fetched)
   const listed = orders.catalogueIds(source)
   const mayBeCreated =

@@ -82,8 +82,10 @@ export type Projection = (
 /** Derives an internal event from a provider's. It is stored with that event's decision, whoever makes it. */
 export interface FollowUps {
   readonly types: ReadonlySet<string>
-  /** Whether those decisions record that they were followed, so that the others can be found later. */
-  readonly marksDecisions: boolean
+  /** Whether such an event's decision records that it was followed, so that the others can be found later. */
+  readonly marks?:
+    | ((source: Pick<SourceIdentity, 'name' | 'account'>, occurredAt: Date | null) => boolean)
+    | undefined
   /** Pure, and never throws. */
   of(
     source: Pick<SourceIdentity, 'name' | 'account'>,

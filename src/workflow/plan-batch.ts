@@ -64,9 +64,13 @@ export function settleAll(
       if (each.kind === 'claim' && !looks(each) && canTeach(each, bound)) teach(each, names)
     const lookup = (sourceId: number, name: Name): NamedOrder | null =>
       names.get(nameKey({ sourceId, kind: name.kind, value: name.value })) ?? null
-    const next = current.map((each) =>
-      each.kind === 'waiting' ? settleWaiting(each, lookup) : each,
-    )
+    const next = current.map((each) => {
+      if (each.kind !== 'waiting') return each
+      const result = settleWaiting(each, lookup)
+      const leads = each.waits.some(({ precedence }) => precedence?.leads)
+      if (leads && result.kind === 'claim' && canTeach(result, bound)) teach(result, names)
+      return result
+    })
     const settled = next.some((each, index) => each !== current[index])
     current = next
     if (settled) continue

@@ -14,6 +14,8 @@ export interface Precedence {
   readonly parent?: string | undefined
   /** At rank `last`, wait until one of the names has an owner. */
   readonly needsOwner?: boolean | undefined
+  /** Later events of the same batch follow its names, even if they could open an order with another id. */
+  readonly leads?: boolean | undefined
   /** If the workflow wins the event, it is ignored for this reason. */
   readonly ignore?: string | undefined
 }

@@ -21,7 +21,7 @@ export async function storeFollowUps<Decided extends { readonly outcome: Outcome
     if (!followUps.types.has(eventType) || !content.readable || !accountAllowed) return decided
     const event = followUps.of(source, { body: content.value, occurredAt })
     if (event !== undefined) events.push({ sourceId, event })
-    if (!followUps.marksDecisions) return decided
+    if (!followUps.marks?.(source, occurredAt)) return decided
     return {
       ...decided,
       outcome: { ...outcome, evidence: { ...outcome.evidence, followed: true } },

@@ -146,6 +146,8 @@ export interface SaleNotice {
   readonly metadata: Readonly<Record<string, string>>
   /** True if the provider has collected nothing. */
   readonly isFree: boolean
+  /** What it has collected, in minor units, if the object may be only the receipt of another event's payment. */
+  readonly receiptAmount?: string | undefined
 }
 
 /** A paid sale, as its provider reports it. */
@@ -155,6 +157,8 @@ export interface ProviderSale {
   readonly createdAt: Date
   /** What `payments` must cover: the total without credit, and without money that was paid elsewhere. */
   readonly due: Money
+  /** The part of the total that credit notes canceled before the payment. */
+  readonly canceled?: Money | undefined
   /** As `fetch` returns them. */
   readonly payments: readonly ProviderPayment[]
   /** What may name the order of those payments. A subscription's metadata must not, or all renewals would share one. */

@@ -63,7 +63,7 @@ export function route(
     if (!routing.rows.derives) return notOurs('orders.creates is not set')
     if (terms.isForeign) return { kind: 'order', id: terms.order }
     const names = learnedNames({ payment, terms })
-    return { kind: 'wait', names, precedence: { rank: 'first', opens: terms.order } }
+    return { kind: 'wait', names, precedence: { rank: 'first', opens: terms.order, leads: true } }
   }
   if (payment === null) return notOurs('it reports no payment')
   const opens = namedOrder(routing, payment, source, account)

@@ -24,7 +24,7 @@ import {
 } from './facts.ts'
 import type { OrderState } from './options.ts'
 import type { AppRow } from './rows.ts'
-import { isFree } from './sales/row.ts'
+import { anyRow, isFree } from './sales/row.ts'
 
 /** The findings about an order's money. Decisions open and close them, under the order's lock. */
 export const moneyKinds: readonly string[] = [
@@ -144,7 +144,7 @@ export function wasShipped(facts: OrderFacts, row: AppRow): boolean {
 /** The reason of the hold that `fulfill` has placed on this row. Closing the row does not end it. */
 export function holdOn(facts: OrderFacts, row: AppRow): string | null {
   const hold = facts.fulfillment === undefined ? facts.last('hold') : undefined
-  return hold !== undefined && (hold.rowHash === row.hash || row.state === 'closed')
+  return hold !== undefined && ([row.hash, anyRow].includes(hold.rowHash) || row.state === 'closed')
     ? hold.reason
     : null
 }
@@ -152,7 +152,7 @@ export function holdOn(facts: OrderFacts, row: AppRow): string | null {
 /** Whether the row differs from the one that the order's hold was recorded for. */
 export function isHoldOutdated(facts: OrderFacts, row: AppRow | undefined): row is AppRow {
   const hold = facts.fulfillment === undefined ? facts.last('hold') : undefined
-  return row !== undefined && hold?.reason != null && hold.rowHash !== row.hash
+  return row !== undefined && hold?.reason != null && ![row.hash, anyRow].includes(hold.rowHash)
 }
 
 /** Whether the row was settled without Hookledger. */

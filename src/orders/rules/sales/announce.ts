@@ -19,23 +19,26 @@ import { createsFromMs, fetchSale, judgeSale } from './fetch.ts'
 export function announcer(setup: OrdersSetup): FollowUps {
   const { sources, options } = setup
   const prefixes = appNames(options).map((app) => `${app}:`)
+  const isCovered = (source: Parameters<FollowUps['of']>[0]): boolean =>
+    options.accounts === true || otherAccount(sources, source) === undefined
+  const isInTime = (at: Date | null): boolean =>
+    (at?.getTime() ?? Date.now()) >= createsFromMs(setup)
   return {
     types: new Set([...sources.values()].flatMap(({ payments }) => payments.saleTypes ?? [])),
-    marksDecisions: options.creates !== undefined,
+    // The next configuration may have `accounts` or an earlier `createsFrom`, and must then find the others.
+    marks: options.creates && ((source, at) => isCovered(source) && isInTime(at)),
     of(source, { body, occurredAt }) {
-      if (otherAccount(sources, source) !== undefined && options.accounts !== true) return undefined
+      if (!isCovered(source)) return undefined
       const notice = sources.get(source.name ?? '')?.payments.saleOf?.(body)
       if (notice == null) return undefined
-      const { id: object, payment, metadata } = notice
+      const { id: object, payment, metadata, receiptAmount } = notice
       const tag = metadata[tagKey]
-      if (!tag) {
-        const isOurs = (occurredAt?.getTime() ?? Date.now()) >= createsFromMs(setup)
-        return isOurs ? announcedEvent({ object, payment }, occurredAt) : undefined
-      }
+      if (!tag)
+        return isInTime(occurredAt) ? announcedEvent({ object, payment }, occurredAt) : undefined
       // An event that names its payment pays the tagged order itself.
       const prefix = prefixes.find((each) => tag.startsWith(each))
       if (prefix === undefined || payment !== undefined || notice.isFree) return undefined
-      return announcedEvent({ object, tagged: tag.slice(prefix.length) }, occurredAt)
+      return announcedEvent({ object, tagged: tag.slice(prefix.length), receiptAmount }, occurredAt)
     },
   }
 }
@@ -92,6 +95,9 @@ async function gatherSale(
   return { reason: `order ${order} needs its sale`, sale: paymentJson(found.sale), parts }
 }
 
+/** A checkout's receipt does not name its payment, but it has the same amount and is paid within this time. */
+const receiptMs = 120_000
+
 /** Without the options for sales nothing is fetched, so a tagged invoice cannot be counted. It is reported instead. */
 function reportingHandler({ rows, rowWaitMs }: OrdersSetup): Pick<AnyHandler, 'lookup' | 'decide'> {
   return {
@@ -99,15 +105,27 @@ function reportingHandler({ rows, rowWaitMs }: OrdersSetup): Pick<AnyHandler, 'l
       await rows.shape(sql)
       const ids = inputs.map(({ event }) => rows.canonical(bodyOf(event).tagged ?? ''))
       const found = await rows.read(sql, ids)
-      const paid = await sql.query<{ order_id: string }>({
-        text: `select order_id from ${sql.schema}ledger_payments where order_id = any ($1::text[])`,
+      const paid = await sql.query<{ order_id: string; amount: string; ms: string | null }>({
+        text: `select p.order_id, p.amount::text, (select min(c.data ->> 'madeMs') from ${sql.schema}fulfillment_effects c
+            where c.order_id = p.order_id and c.effect_type = 'captured' and c.data ->> 'payment' = p.payment_id) as ms
+          from ${sql.schema}ledger_payments p where p.order_id = any ($1::text[])`,
         values: [ids],
       })
-      return ids.map((id) => {
+      return inputs.map(({ event }, index) => {
+        const id = ids[index] ?? ''
         const state = found.get(id)?.state
-        const hasPayment = paid.some((each) => each.order_id === id)
+        const own = paid.filter((each) => each.order_id === id)
+        const isReceipt = own.some(
+          ({ amount, ms }) =>
+            amount === bodyOf(event).receiptAmount &&
+            Math.abs(Number(ms) - Number(event.occurredAt ?? event.receivedAt)) <= receiptMs,
+        )
         return {
-          isSettled: state === 'paid' || state === 'external' || (hasPayment && state !== 'open'),
+          isSettled:
+            isReceipt ||
+            state === 'paid' ||
+            state === 'external' ||
+            (own.length > 0 && state !== 'open'),
         }
       })
     },

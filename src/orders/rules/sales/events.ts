@@ -18,6 +18,7 @@ export interface Announcement {
   readonly payment?: string | undefined
   /** The order that the object's tag names. */
   readonly tagged?: string | undefined
+  readonly receiptAmount?: string | undefined
   /** A configuration without `creates` has decided the provider's event. */
   readonly isLate?: true
   /** An existing order needs the sale for `fulfill`, so `creates` is not asked. */

@@ -2,6 +2,7 @@
 import { HookledgerError } from '../../../core/errors.ts'
 import { formatMoney, money } from '../../../core/money.ts'
 import { RecordsError } from '../../../workflow/records.ts'
+import { otherAccount } from '../accounts.ts'
 import { checkedPayment, paymentJson } from '../events.ts'
 import type { ProviderSale } from '../payments.ts'
 import { failure } from '../records.ts'
@@ -74,6 +75,9 @@ export async function judgeSale(
   if (await isBillings(setup, found)) return none('the sale belongs to billing')
   const conditions = await askCreates(setup, sale)
   if (conditions === null) return none('creates declined the sale')
+  const seller =
+    conditions.account &&
+    otherAccount(setup.sources, { name: sale.source, account: conditions.account })
   const terms: Terms = {
     order: sale.id,
     names: [sale.invoice, sale.checkout].filter((id) => id !== null),
@@ -81,9 +85,9 @@ export async function judgeSale(
     currency: due.currency,
     payments: payments.length,
     paidMs: paidAt.getTime(),
-    refusal: shortfall(sale, conditions),
+    refusal: shortfall(found, conditions),
     doubt: found.createdAt.getTime() < fromMs ? begunEarlier : isLate ? takenEarlier : undefined,
-    isForeign: (conditions.account ?? null) !== sale.account,
+    isForeign: (seller ?? null) !== sale.account,
   }
   if (terms.isForeign) {
     const payment = payments[0] && paymentJson({ id: payments[0].id })
@@ -113,7 +117,13 @@ async function isBillings({ catalogueIds }: OrdersSetup, found: FetchedSale): Pr
   return listed.length > 0 && (await found.catalogueIds()).some((id) => listed.includes(id))
 }
 
-function shortfall({ total }: Sale, { minimum }: SaleConditions): string | undefined {
+/** An invoice counts as paid once a credit note has canceled the rest of it, and it still lists every item. */
+function shortfall(
+  { sale: { total }, canceled }: FetchedSale,
+  { minimum }: SaleConditions,
+): string | undefined {
+  if (canceled?.amount)
+    return `credit notes canceled ${formatMoney(canceled)} of the total of ${formatMoney(total)}`
   return minimum && (minimum.currency !== total.currency || minimum.amount > total.amount)
     ? `the sale is for ${formatMoney(total)}, and the minimum is ${formatMoney(minimum)}`
     : undefined

@@ -7,10 +7,9 @@ import type { Report } from '../events.ts'
 import { OrderFacts } from '../facts.ts'
 import type { AppRows } from '../rows.ts'
 import { unopened } from './announce.ts'
-import { derivedHash, rowOf } from './row.ts'
+import { anyRow, rowOf } from './row.ts'
 
-const lostInRestore =
-  'the sale is from the period that a restore has lost, so it may have been fulfilled'
+const lostInRestore = 'the sale may have been fulfilled in the period that a restore has lost'
 
 export function decideWithSale(
   rows: AppRows,
@@ -40,11 +39,11 @@ export function decideWithSale(
   if (isNew) {
     const { total, currency, payments, paidMs } = terms
     facts.append('sale', { source, ...(account && { account }), total, currency, payments })
-    const isLost = lostPeriods.some(([from, to]) => paidMs >= from && paidMs <= to)
+    // A sale that was still waiting when the backup was taken has probably been fulfilled since.
+    const isLost = lostPeriods.some(([, to]) => paidMs <= to)
     const doubt = isLost ? lostInRestore : terms.doubt
     const reason = terms.refusal ?? (context.row === undefined ? doubt : undefined)
-    if (reason !== undefined)
-      facts.append('hold', { reason, rowHash: context.row?.hash ?? derivedHash })
+    if (reason !== undefined) facts.append('hold', { reason, rowHash: anyRow })
   }
   const adds = payment?.status === 'paid' && !facts.payment({ source, payment: payment.id })
   const row = rowOf(rows, order.id, facts, context.row, facts.payments.length + Number(adds))

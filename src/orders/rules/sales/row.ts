@@ -4,6 +4,8 @@ import type { AppRow, AppRows } from '../rows.ts'
 
 /** A derived row never changes, so a hold on it lasts until an operator decides. */
 export const derivedHash = 'sale'
+/** The row hash of a hold that is about the sale itself, so that no new or changed row ends it. */
+export const anyRow = 'any'
 
 /**
  * The app's row, or else the one that follows from the order's sale. A configuration without `creates` derives

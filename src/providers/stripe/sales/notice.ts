@@ -17,7 +17,13 @@ export function saleOf(event: Json): SaleNotice | null {
   const [type, id] = [textIn(event, 'type') ?? '', textIn(object, 'id') ?? '']
   if (!saleTypes.includes(type) || id.length > 200 || kindOfId(id) === undefined) return null
   const metadata = metadataIn(object)
-  if (type === 'invoice.paid') return { id, metadata, isFree: object['amount_paid'] === 0 }
+  if (type === 'invoice.paid')
+    return {
+      id,
+      metadata,
+      isFree: object['amount_paid'] === 0,
+      receiptAmount: String(object['amount_paid']),
+    }
   if (type === 'payment_intent.succeeded') {
     // An invoice has its own event. A session with manual capture completes as unpaid, and has no later one.
     const isInvoices = invoiceOf(object) !== null && object['capture_method'] !== 'manual'

@@ -50,6 +50,7 @@ export function translateSale(
     textIn(at(charge ?? {}, 'billing_details'), field)
   return {
     due: invoice ? money(collected, total.currency) : total,
+    canceled: money(integerIn(bill, 'pre_payment_credit_notes_amount') ?? 0, total.currency),
     createdAt: new Date(timeIn(main, 'created')),
     metadata: {
       ...metadataIn(objects.receipt ?? at(checkout, 'invoice_creation', 'invoice_data')),
