@@ -96,7 +96,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   const captured = payment === null ? undefined : recordPayment(facts, payment, origin)
   if (captured !== undefined) recordIfLate(facts, row, { source: sourceId, payment: captured.id })
   if (command?.notLost !== undefined) facts.append('notLost', { times: command.notLost })
-  advanceRequests(facts, report, context, event.receivedAt.getTime())
+  advanceRequests(facts, report, context, event.receivedAt.getTime(), autoCapture)
   if (command !== undefined) applyCommand(facts, command, row)
 
   const wasPaused = (hadPayments || isFree(facts)) && order.state === 'processing'

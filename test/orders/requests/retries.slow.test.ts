@@ -135,6 +135,7 @@ it('reports a failure again when its dismissal ends', async () => {
 
 it.each([
   ['refund', 'paid'],
+  ['refund', 'authorized'],
   ['cancel', 'authorized'],
 ] as const)('has a %s wait for the dead letter of a payment that is %s', async (kind, state) => {
   let isBroken = true
@@ -151,7 +152,8 @@ it.each([
   await replayKeys(shop.parts.database(), 'dead', keys, { reason: 'fixed', actor: 'ada' })
   await shop.decide().then(shop.send)
   expect([await shop.statuses(), await shop.summary()]).toEqual([
-    ['done'],
+    // The second is the automatic capture.
+    kind === 'refund' && state === 'authorized' ? ['done', 'done'] : ['done'],
     kind === 'refund' ? 'refunded' : 'unpaid',
   ])
 })

@@ -3,6 +3,7 @@ import { PermanentError } from '../../../core/errors.ts'
 import type { Command, Report } from '../events.ts'
 import { isSame, type OrderFacts } from '../facts.ts'
 import type { RowContext } from '../lookup.ts'
+import { wantedRequest } from './automatic.ts'
 import { endRequest } from './end.ts'
 import { requestsOf } from './facts.ts'
 import { recordIfOverdue } from './findings.ts'
@@ -16,6 +17,7 @@ export function advanceRequests(
   { payment, command }: Report,
   { row, requests: open, sourceId, isAwaited, isFollowed, history }: RowContext,
   receivedMs: number,
+  autoCapture: boolean,
 ): void {
   addAsked(facts, open, receivedMs)
   if (command?.retry !== undefined) addAsked(facts, [command.retry], 0)
@@ -33,9 +35,13 @@ export function advanceRequests(
       isUnread: command?.isUnread === true,
     })
   }
+  // A refund must not end as "nothing to do" in the decision that goes on to capture.
+  const mayGetPayment = (key: string): boolean =>
+    isFollowed ||
+    history.behindEvents.includes(key) ||
+    (autoCapture && facts.payments.length === 0 && wantedRequest(facts, row)?.kind === 'capture')
   // A refund or dispute that overtook its payment is decided next, and changes what is left.
-  if (!isAwaited)
-    planRequests(facts, row, (key) => isFollowed || history.behindEvents.includes(key))
+  if (!isAwaited) planRequests(facts, row, mayGetPayment)
   if (command !== undefined) recordIfOverdue(facts, command)
   const retry = command?.retry && requestsOf(facts).at(-1)
   if (retry?.status === 'failed') throw new PermanentError(retry.reason ?? 'it failed again')

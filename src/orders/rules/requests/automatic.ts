@@ -38,7 +38,9 @@ export function wantedRequest(
     const targets = authorizations(facts).filter(isUntouched)
     return targets.length === 0 ? null : { kind: 'cancel', targets }
   }
-  if (requests.some((each) => isPending(each) && !each.plan)) return null
+  // A refund of an order without a payment waits for this capture, so it must not block it.
+  const blocks = ({ kind }: Request): boolean => kind !== 'refund' || facts.payments.length > 0
+  if (requests.some((each) => isPending(each) && !each.plan && blocks(each))) return null
   // An approval cannot be released, so no cancellation has it as a target.
   const isWithdrawn = (each: Authorization): boolean =>
     isApproval(facts, each) &&
