@@ -55,6 +55,7 @@ export async function runAndWrite(
     const afterSteps = await steps.writes.finish({ settled: steps.settled, retried: retried() })
     await runClosers(ctx, afterSteps, closers)
     ctx.pacing?.measured(steps.savepoints.quickestMs)
+    ctx.pacing?.nested(steps.finished, steps.savepoints.userSavepoints)
     result = { written: steps.writes.written, postponed: postponedOf(batch, steps) }
     tracer?.written(batch, result.written)
   }

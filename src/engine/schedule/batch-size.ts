@@ -22,6 +22,8 @@ export class Pacing {
   #share: number
   #functionMs: number
   #conflictLimit = maxFunctions
+  /** How many functions fit into `maxFunctions` together with the savepoints that they make. */
+  #savepointLimit = maxFunctions
   #roundTripMs = Infinity
 
   /** With `startSmall`, the first batch assumes that every event runs a function. */
@@ -39,7 +41,8 @@ export class Pacing {
   /** How many events to claim so that their functions fit into `workBatchMs` with a margin. */
   get size(): number {
     const { workBatch, workBatchMs } = this.#limits
-    const functions = Math.min(this.functionLimit, (0.85 * workBatchMs) / this.#functionMs)
+    const inTime = (0.85 * workBatchMs) / this.#functionMs
+    const functions = Math.min(this.functionLimit, this.#savepointLimit, inTime)
     return Math.min(workBatch, Math.max(1, Math.round(functions / this.#share)))
   }
 
@@ -50,6 +53,11 @@ export class Pacing {
   /** Records a batch's shortest round trip. Load lengthens most of them, so the recent minimum counts. */
   measured(ms: number): void {
     if (ms < Infinity) this.#roundTripMs = Math.min(ms, this.#roundTripMs * 1.05)
+  }
+
+  /** Records the savepoints of a batch's functions. An event that no longer fits is read and decided twice. */
+  nested(functions: number, savepoints: number): void {
+    if (functions > 0) this.#savepointLimit = maxFunctions / (1 + savepoints / functions)
   }
 
   isSlow(eventType: string): boolean {

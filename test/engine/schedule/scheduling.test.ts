@@ -44,6 +44,15 @@ it('sizes batches by time, and keeps those without functions large', () => {
   expect(pacing.size).toBe(defaultLimits.workBatch)
 })
 
+it('claims only as many events as fit with the savepoints of their functions', () => {
+  const pacing = new Pacing(defaultLimits, true)
+  for (let run = 0; run < 100; run++) pacing.ran('type', 1, false)
+  pacing.nested(12, 36)
+  expect(pacing.size).toBe(12)
+  pacing.nested(12, 0)
+  expect(pacing.size).toBe(48)
+})
+
 it('repeats under a tenth of the runs when every shared batch has a lock conflict', () => {
   const pacing = new Pacing(defaultLimits, true)
   let repeats = 0
