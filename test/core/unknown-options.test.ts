@@ -98,7 +98,7 @@ it.each([
 it('lists the options if none is near', async () => {
   await tried(() => hookledger.orders.confirm({ subject: 'user:1' }))
   expect(warnings).toEqual([
-    'orders.confirm() ignores the unknown option "subject": it takes id, source, payment, timeoutMs',
+    'orders.confirm() ignores the unknown option "subject": it takes id, source, payment, account, timeoutMs',
   ])
 })
 

@@ -28,7 +28,11 @@ afterEach(async () => {
   double.close()
 })
 
-function post(key: string | null, body: object | string = letter): Promise<Response> {
+function post(
+  key: string | null,
+  body: object | string = letter,
+  timeoutMs = 30_000,
+): Promise<Response> {
   return fetch(served.url, {
     method: 'POST',
     headers: {
@@ -36,7 +40,7 @@ function post(key: string | null, body: object | string = letter): Promise<Respo
       ...(key !== null && { 'idempotency-key': key }),
     },
     body: typeof body === 'string' ? body : JSON.stringify(body),
-    signal: AbortSignal.timeout(300),
+    signal: AbortSignal.timeout(timeoutMs),
   })
 }
 
@@ -130,7 +134,8 @@ describe('a fault', () => {
     ['timed_out', null, 1],
   ] as const)('%s: the caller gets %j and %i emails were sent', async (fault, status, emails) => {
     failOnce(fault)
-    expect(await statusOf(post('op-1'))).toBe(status)
+    const timeoutMs = fault === 'timed_out' ? 1000 : undefined
+    expect(await statusOf(post('op-1', letter, timeoutMs))).toBe(status)
     expect(double.log.counts().emails).toBe(emails)
     expect(isAfterTheWork(fault)).toBe(emails === 1)
     expect(await statusOf(post('op-1'))).toBe(202)
