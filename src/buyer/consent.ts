@@ -12,8 +12,8 @@ import { invalid } from '../config/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { partsOf, type Hookledger } from '../hookledger.ts'
 import { badInput, choose, lowers, type Chosen, type Plan } from './choices.ts'
-import { familyOf } from './families.ts'
-import type { ListedOffer, OfferList } from './offers.ts'
+import { replaces } from './families.ts'
+import type { ListedOffer, OfferList, PricedProduct } from './offers.ts'
 import type { Buyer, BuyerOptions, ChangeChoice, Choice, Offer } from './options.ts'
 import type { Shelf, Shelves } from './shelves.ts'
 
@@ -75,26 +75,55 @@ export async function decidedQuantity(
   throw invalid(`the quantity of the offer "${offer.product}" must return a positive integer`)
 }
 
+/** The products of the buyer's running subscriptions, apart from the order `except`. */
+async function heldProducts({ hookledger, buyer }: Visit, except?: string): Promise<string[]> {
+  const parts = partsOf(hookledger)
+  const db = parts.database()
+  return (await subscriptionsOf(db.schema, db, buyer.subject, billingOf(parts.config).catalogue))
+    .filter(({ state, order }) => runningStates.includes(state) && order !== except)
+    .flatMap(({ items }) => items.map(({ product }) => product))
+}
+
 /** Returns a function that says how a product stands beside the plan, or undefined if it can replace the plan. */
 export async function besidePlan(
-  { hookledger, buyer }: Visit,
+  visit: Visit,
   list: OfferList,
   plan: Plan,
 ): Promise<(product: string) => ListedOffer['beside']> {
-  const parts = partsOf(hookledger)
-  const { catalogue } = billingOf(parts.config)
-  const db = parts.database()
-  const held = (await subscriptionsOf(db.schema, db, buyer.subject, catalogue))
-    .filter(({ state }) => runningStates.includes(state))
-    .flatMap(({ items }) => items.map(({ product }) => product))
-  const family = (product: string): string => familyOf(catalogue, list, product)
+  const { catalogue } = billingOf(partsOf(visit.hookledger).config)
+  const held = await heldProducts(visit)
   return (product) => {
-    // A plan that has left the catalogue has no known group, so nothing is sold beside it.
-    if (!catalogue.products.has(plan.product) || family(product) === family(plan.product))
-      return undefined
+    if (replaces(catalogue, list, plan.product, product)) return undefined
     if (held.includes(product)) return 'held'
-    return held.map(family).includes(family(product)) ? 'alternative' : 'available'
+    // A plan that has left the catalogue may include the product, so nothing is sold beside it.
+    if (!catalogue.products.has(plan.product)) return 'alternative'
+    return held.some((each) => replaces(catalogue, list, each, product))
+      ? 'alternative'
+      : 'available'
   }
+}
+
+/** On two subscriptions, an add-on is billed twice, and a meter's usage is not billed at all. */
+export async function refuseDuplicates(
+  visit: Visit,
+  { offer, addOns }: Chosen,
+  changed?: Plan,
+): Promise<void> {
+  const { products } = billingOf(partsOf(visit.hookledger).config).catalogue
+  const isAmong = (names: readonly string[], { product, meter }: PricedProduct): boolean =>
+    names.some((name) => name === product || products.get(name)?.meter === meter)
+  const elsewhere = await heldProducts(visit, changed?.order)
+  const present = changed?.items.map(({ product }) => product) ?? []
+  const duplicate = [
+    ...(offer.meter === null ? [] : [offer]),
+    ...offer.with,
+    ...offer.addOns.filter(({ product }) => addOns[product]),
+  ].find((each) => isAmong(elsewhere, each) && !isAmong(present, each))
+  if (duplicate !== undefined)
+    throw new HookledgerError(
+      'HKL_BUYER_REFUSED',
+      `You already have "${duplicate.name}" in another subscription.`,
+    )
 }
 
 /** Checks a choice against the offers and the app's own rule. */
@@ -139,6 +168,7 @@ export async function changeOf(
       'HKL_BUYER_REFUSED',
       `"${offer.name}" is sold separately, and cannot replace your plan.`,
     )
+  await refuseDuplicates(visit, chosen, plan)
   const isMetered = offer.meter !== null && price.amount === null && quantity === 1
   const waits = plan.state !== 'trialing' && (await isLowered(visit, shelf, plan, chosen))
   return {

@@ -18,6 +18,7 @@ import {
   once,
   planIn,
   pricesOf,
+  refuseDuplicates,
   stale,
   type Visit,
 } from './consent.ts'
@@ -180,13 +181,15 @@ async function checkout(visit: Visit, body: Agreed & Choice): Promise<unknown> {
   const { hookledger, options, buyer, page } = visit
   const { can, plan } = await agreedAccount(visit, body)
   const shelf = await visit.shelf()
-  const { offer, price, choice: chosen } = await chosenBy(visit, shelf, body)
+  const checked = await chosenBy(visit, shelf, body)
+  const { offer, price, choice: chosen } = checked
   const beside = plan && (await besidePlan(visit, shelf, plan))(offer.product)
   if (price.interval !== null && !can.checkout && beside !== 'available')
     throw new HookledgerError(
       'HKL_BILLING_SUBSCRIBED',
       'a buyer with a plan tried to start another',
     )
+  if (price.interval !== null && !can.checkout) await refuseDuplicates(visit, checked)
   const [seller] = sellersOf(partsOf(hookledger).config, price.source)
   // A subscriber was shown the price in the subscription's currency, if it has that.
   const shown = plan && (await visit.shelf(await pricesOf(visit, plan))).prices
