@@ -31,6 +31,10 @@ const { billing } = hookledger
 check<Equal<Parameters<typeof billing.has>[1], 'pro' | 'seats'>>()
 check<Equal<Parameters<typeof billing.balance>[1], 'tokens'>>()
 check<Equal<Parameters<typeof billing.checkout>[0]['product'], 'lifetime' | 'team'>>()
+void billing.checkout({ ...JSON.parse('{}'), subject: 'a' }).then(({ url }) => url)
+void billing
+  .checkout({ subject: 'a', product: 'team', successUrl: '', embedded: true })
+  .then(({ clientSecret }) => clientSecret)
 // @ts-expect-error a misspelled credit
 void billing.spend({ subject: 'a', credit: 'token', amount: 1, key: 'k' })
 

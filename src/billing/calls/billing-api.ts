@@ -62,15 +62,20 @@ export interface Billing<
     Reads<Product, Entitlement, Credit, Meter>,
     Purchases<Product, Credit>,
     Corrections<Credit> {
-  /** Creates Stripe's embedded Checkout, under the same rules as a hosted one. */
-  checkout(
-    request: CheckoutRequest<Product> & { readonly embedded: true },
-  ): Promise<EmbeddedCheckout>
+  // TypeScript takes the first signature for an argument of type `any`, and the last for `ReturnType`.
   /**
    * Creates a checkout. Redirect the buyer to its `url`.
    *
    * @throws HookledgerError HKL_BILLING_SUBSCRIBED if the subject already subscribes to the product
    */
+  checkout(
+    request: CheckoutRequest<Product> & { readonly embedded?: undefined },
+  ): Promise<{ readonly url: string; readonly id: string }>
+  /** Creates Stripe's embedded Checkout, under the same rules as a hosted one. */
+  checkout(
+    request: CheckoutRequest<Product> & { readonly embedded: true },
+  ): Promise<EmbeddedCheckout>
+  /** Creates a hosted checkout, as without `embedded`. */
   checkout(
     request: CheckoutRequest<Product> & { readonly embedded?: false | undefined },
   ): Promise<{ readonly url: string; readonly id: string }>
