@@ -38,3 +38,22 @@ it('accepts a subscriber from before the meter existed', async () => {
   await shop.report(50)
   expect(await shop.reconciled()).toEqual([])
 })
+
+it('reports the usage of such a plan if its checkout is paid after the rollback', async () => {
+  const shop = await open()
+  await shop.store.deploy({ billing: { products: { solo } } })
+  await shop.store.deploy({ billing: { products } })
+  await shop.store.bench.rows(`update workflow_versions v set retired_at = now() where exists (
+    select from workflow_versions where workflow = v.workflow and first_registered_at < v.first_registered_at)`)
+  await shop.subscribe('ada', { more: [] })
+  await shop.report(50)
+  expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_withheld' }])
+})
+
+it('accepts a plan that the seller agreed without its metered price after the meter was added', async () => {
+  const shop = await open({ billing: { products: { solo } } })
+  await shop.store.deploy({ billing: { products } })
+  await shop.subscribe('ada', { more: [] })
+  await shop.report(50)
+  expect(await shop.reconciled()).toEqual([])
+})

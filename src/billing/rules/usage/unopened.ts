@@ -38,14 +38,20 @@ export function planMeters({ products }: Catalogue): string {
 /**
  * SQL for whether the order `o` lacks its plan's metered price for `p.meter`, because it was sold while a
  * deploy had dropped that meter. A subscriber from before the meter first existed rightly has none.
+ * A checkout from that deploy can be paid for another day, and is then recorded by the next catalogue.
  */
 export function unsoldSql(s: string): string {
   const meter = `jsonb_build_array(jsonb_build_object('meter', p.meter))`
-  return `exists (select from jsonb_array_elements(d.memo -> 'items') i
-      where $2::text::jsonb @> jsonb_build_array(jsonb_build_object('product', i -> 'product', 'meter', p.meter)))
-    and not coalesce(d.memo #> '{metered,items}', '[]') @> ${meter}
-    and (select bool_or(v.first_registered_at < coalesce((d.memo ->> 'createdAt')::timestamptz, o.opened_at))
-        and not bool_or(v.version = (select workflow_version from ${s}ledger_decisions
-          where order_id = o.order_id and evidence ? 'memo' order by decision_id limit 1))
-      from ${s}workflow_versions v where v.meters @> ${meter})`
+  const createdAt = `coalesce((d.memo ->> 'createdAt')::timestamptz, o.opened_at)`
+  return `not coalesce(d.memo #> '{metered,items}', '[]') @> ${meter}
+    and exists (select from jsonb_array_elements(d.memo -> 'items') i,
+        (select min(first_registered_at) as since, array_agg(version) as versions from ${s}workflow_versions where meters @> ${meter}) metered
+      where $2::text::jsonb @> jsonb_build_array(jsonb_build_object('product', i -> 'product', 'meter', p.meter))
+        and metered.since < ${createdAt}
+        and ((select workflow_version from ${s}ledger_decisions where order_id = o.order_id
+              and evidence #> '{memo,items}' @> jsonb_build_array(jsonb_build_object('product', i -> 'product'))
+            order by decision_id limit 1) <> all (metered.versions)
+          or exists (select from ${s}workflow_versions v where v.workflow like 'billing-%-sale' and v.version <> all (metered.versions)
+            and v.last_registered_at between metered.since and o.opened_at
+            and greatest(v.seen_at, v.last_registered_at) > ${createdAt} - interval '25 hours')))`
 }
