@@ -1,6 +1,7 @@
 /**
  * One batch is one transaction: claim, decide, run the user's functions, write. `recover-batch.ts` handles a
  * rollback. Orders are locked from the decision to the commit, and `decide/decide.ts` says what that forbids.
+ * The events were stored, and their webhooks answered, by `../inbox/receiver.ts`.
  */
 import { reach } from '../core/failpoints.ts'
 import type { Signals } from '../core/signals.ts'

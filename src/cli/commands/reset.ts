@@ -27,7 +27,7 @@ export const resetCommand: CommandDef = command(
     const project = await openProject(world, args.config)
     if (project.dev !== null)
       throw usageError(
-        `"hookledger dev" is running: stop it, and delete ${world.environment.dataDir} to reset its own database, or set DATABASE_URL to reset another`,
+        `"hookledger dev" is running, and reset does not apply to its database: stop it and delete ${world.environment.dataDir} instead, or set DATABASE_URL to reset another`,
       )
     const { environment, limits } = project.parts.config
     const dropped = args.drop === true
