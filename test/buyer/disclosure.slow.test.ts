@@ -1,5 +1,5 @@
 /** What buyers and sellers are told about groups, seats, expiry, refunds, pauses and declines. */
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { explainText } from '../../src/cli/format/explain-text.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { explain } from '../../src/operator/explain/explain.ts'
@@ -221,4 +221,41 @@ it("quotes a renewal in a coupon's second currency", async () => {
   const body = { ...coupon, currency_options: { eur: { amount_off: 150 } } }
   stripe.fault({ match: { path: /coupons/ }, respond: { status: 200, body } })
   expect((await billing.quote({ subject, quantity: 3 })).next.amount).toBe(2550)
+})
+
+it("reports a failed payment while Stripe's lookup of the reason is down", async () => {
+  const facts = []
+  const { enter, stripe, ask } = await open(
+    {},
+    { afterCommit: { pastDue: ({ fact }) => facts.push(fact) } },
+  )
+  stripe.fault({
+    match: { path: /payment_intents\/pi_/ },
+    respond: { status: 503, headers: { 'stripe-should-retry': 'false' }, body: { error: {} } },
+  })
+  await enter.past_due(subject)
+  expect(facts.map(({ failure }) => failure)).toEqual([undefined])
+  const { owed } = (await ask(subject, 'statement')).body
+  expect(owed).toEqual({ amount: 6000, total: 6000, url: expect.any(String) })
+})
+
+it("reports a failed payment while Polar's lookup of the reason is down", async () => {
+  const seller = await mockPolar()
+  const { billing, checkout, settle } = await sellerShop({ seller })
+  const { id } = await checkout('seller', 'monthly', { customer_email: 'a@example.com' })
+  const { subscription } = seller.pay(id, false)
+  await settle()
+  const { fetch } = globalThis
+  const outage = vi.fn(async () => new Response('{}', { status: 503 }))
+  const spy = vi
+    .spyOn(globalThis, 'fetch')
+    .mockImplementation((url, init) =>
+      /\/v1\/payments/.test(String(url)) ? outage() : fetch(url, init),
+    )
+  onTestFinished(() => spy.mockRestore())
+  seller.renew(subscription, false)
+  await settle()
+  expect((await billing.account('user:42')).plan.state).toBe('past_due')
+  expect((await billing.statement({ subject: 'user:42' })).owed.amount).toBeGreaterThan(0)
+  expect(outage).toHaveBeenCalled()
 })

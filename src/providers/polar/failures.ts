@@ -2,9 +2,9 @@
 import type { PaymentFailure } from '../../billing/rules/facts.ts'
 import { paymentFailure } from '../payment-failure.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { RestError, type RestApi } from '../seller/rest-api.ts'
+import type { RestApi } from '../seller/rest-api.ts'
 
-/** Undefined if the token lacks the optional scope `payments:read`. */
+/** Undefined if the lookup fails, as without the scope `payments:read`. The reason is optional, so it must not hold up `pastDue`. */
 export async function fetchFailure(
   api: RestApi,
   order: string,
@@ -13,8 +13,7 @@ export async function fetchFailure(
     const query = { order_id: order, sorting: '-created_at' }
     const { items } = await api.get<{ items?: Json[] }>('/v1/payments/', query)
     return paymentFailure(items?.find((each) => each['order_id'] === order)?.['decline_reason'])
-  } catch (error) {
-    if (error instanceof RestError && [403, 404, 422].includes(error.status)) return undefined
-    throw error
+  } catch {
+    return undefined
   }
 }

@@ -2,17 +2,17 @@
 import type Stripe from 'stripe'
 import type { PaymentFailure } from '../../../billing/rules/facts.ts'
 import { paymentFailure } from '../../payment-failure.ts'
-import { unlessRefused } from '../subscription/pages.ts'
 import { intentOf } from './card-invoices.ts'
 
-/** Undefined if nothing was attempted, or the key may not read payments. */
+/** Undefined if nothing was attempted, or the lookup fails. The reason is optional, so it must not hold up `pastDue`. */
 export async function fetchFailure(
   api: Stripe,
   invoice: string,
 ): Promise<PaymentFailure | undefined> {
-  const intent = await unlessRefused(
-    api.invoices.retrieve(invoice).then((found) => intentOf(api, found)),
-  )
+  const intent = await api.invoices
+    .retrieve(invoice)
+    .then((found) => intentOf(api, found))
+    .catch(() => undefined)
   if (
     intent?.status === 'requires_action' &&
     /^(use_stripe_sdk|redirect_to_url)$/.test(intent.next_action?.type ?? 'use_stripe_sdk')
