@@ -57,3 +57,18 @@ it('accepts a plan that the seller agreed without its metered price after the me
   await shop.report(50)
   expect(await shop.reconciled()).toEqual([])
 })
+
+it('reports the usage of a plan that was sold while only its `with` was dropped', async () => {
+  const shop = await buyDuring({ ...products, solo }, { more: [] })
+  expect(await shop.reconciled()).toMatchObject([
+    { kind: 'usage_withheld', evidence: { units: '50' } },
+  ])
+})
+
+it('accepts a subscriber from before the plan came with an existing meter', async () => {
+  const shop = await open({ billing: { products: { ...products, solo } } })
+  await shop.subscribe('ada', { more: [] })
+  await shop.store.deploy({ billing: { products } })
+  await shop.report(50)
+  expect(await shop.reconciled()).toEqual([])
+})

@@ -7,6 +7,7 @@ import { callLocking } from '../credits/call.ts'
 import type { Subscription } from '../facts.ts'
 import type { BillingSetup } from '../routing.ts'
 import { memoSql, recalled, type Memo } from '../subscription/memo.ts'
+import { planMeters } from './unopened.ts'
 
 /** The meters of the catalogue, or of its products on one source. */
 export function meterNames({ products }: Catalogue, source?: string): string[] {
@@ -25,8 +26,12 @@ export async function registerMeters(
     providers,
   }: { readonly catalogue: Catalogue; readonly providers: readonly { readonly sale: Workflow }[] },
 ): Promise<void> {
+  const plansWith = (meter: string): string[] =>
+    planMeters(catalogue).flatMap((each) => (each.meter === meter ? each.product : []))
   const meters: MetersById = [...catalogue.byId].flatMap(([source, products]) =>
-    [...products].flatMap(([id, { meter }]) => (meter === undefined ? [] : { source, id, meter })),
+    [...products].flatMap(([id, { meter }]) =>
+      meter === undefined ? [] : { source, id, meter, plans: plansWith(meter) },
+    ),
   )
   if (meters.length === 0) return
   await db.query({
@@ -67,7 +72,12 @@ export function meteredMemo(
     status === 'trialing' ? 'trial' : invoiced.includes(status) ? 'billable' : 'stopped'
   // The provider applies one event to all prices of its meter, so one item per meter is enough.
   const distinct = [...new Map(items.map((item) => [item.meter, item])).values()]
-  return { metered: { source, customer, standing, endsAt, endedAt, items: distinct } }
+  // A catalogue's version does not cover `with`, so `unsoldSql` needs it from the memo.
+  const held = recalled(seen.subscription.items, context?.memo).map(
+    (item) => productOf(catalogue, source, item)?.name,
+  )
+  const planned = planMeters(catalogue).filter(({ product }) => held.includes(product))
+  return { metered: { source, customer, standing, endsAt, endedAt, items: distinct, planned } }
 }
 
 /** Runs for every decision about a subscription, because a renewal records no effect. */

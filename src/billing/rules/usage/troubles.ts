@@ -62,7 +62,7 @@ export async function unmeteredUsage(
       cross join lateral (select amount from ${s}usage_records where account_id = p.account_id and meter = p.meter
         and period_id = p.period_id and recorded_at >= gap.since and recorded_at < gap.until offset 0) r
       where p.order_id is null and p.ends_at > ${s}billing_time() - interval '7 days' group by p.period_id order by p.period_id`,
-    values: [ids, planMeters(catalogue)],
+    values: [ids, JSON.stringify(planMeters(catalogue))],
   })
 }
 
