@@ -5,6 +5,7 @@ import type { ResumeRequest } from '../billing/calls/actions.ts'
 import type { PlanChange } from '../billing/calls/commands/change-request.ts'
 import { findSubscription } from '../billing/calls/commands/subscription-commands.ts'
 import { ownPrices, type OwnPrices } from '../billing/calls/reads/own-prices.ts'
+import { readBuyerAccount } from '../billing/calls/reads/reads.ts'
 import { billingOf } from '../billing/calls/sellers.ts'
 import { runningStates, subscriptionsOf } from '../billing/rules/overview.ts'
 import type { Account } from '../billing/rules/account/account.ts'
@@ -12,7 +13,7 @@ import { invalid } from '../config/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { partsOf, type Hookledger } from '../hookledger.ts'
 import { badInput, choose, lowers, type Chosen, type Plan } from './choices.ts'
-import { replaces } from './families.ts'
+import { mainOrder, replaces } from './families.ts'
 import type { ListedOffer, OfferList, PricedProduct } from './offers.ts'
 import type { Buyer, BuyerOptions, ChangeChoice, Choice, Offer } from './options.ts'
 import type { Shelf, Shelves } from './shelves.ts'
@@ -41,12 +42,32 @@ export function actorOf({ actor = 'buyer' }: Buyer): string {
   return actor
 }
 
+/** The account with the main plan as its `plan`. Of several subscriptions, `billing.account` may name another. */
+export async function managedAccount({
+  hookledger,
+  options,
+  buyer: { subject },
+}: Visit): Promise<Account> {
+  const account = await hookledger.billing.account(subject)
+  if (account.otherSubscriptions === 0) return account
+  const parts = partsOf(hookledger)
+  const db = parts.database()
+  const { catalogue } = billingOf(parts.config)
+  const all = await subscriptionsOf(db.schema, db, subject, catalogue)
+  const order = mainOrder(catalogue, options.offers, all)
+  if (order === account.plan?.order) return account
+  return readBuyerAccount(parts.config, db.schema, db, subject, order)
+}
+
 /** The revision includes the subject, so this also notices a team that was switched in another tab. */
 export async function agreedAccount(
-  { hookledger, buyer }: Visit,
+  visit: Visit,
   { revision }: { readonly revision: string },
 ): Promise<Account> {
-  const account = await hookledger.billing.account(buyer.subject)
+  const managed = await managedAccount(visit)
+  if (managed.revision === revision) return managed
+  // A page that was rendered from `billing.account` acts on the plan that it shows.
+  const account = await visit.hookledger.billing.account(visit.buyer.subject)
   if (account.revision !== revision) throw stale()
   return account
 }

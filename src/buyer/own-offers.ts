@@ -2,7 +2,7 @@
 import type { ListedPrice } from '../billing/calls/prices.ts'
 import type { OwnPrices, PricedItem } from '../billing/calls/reads/own-prices.ts'
 import { daysOf, withSavings } from './offers.ts'
-import type { OfferedPrice, OfferList, PricedProduct } from './offers.ts'
+import type { ListedOffer, OfferedPrice, OfferList, PricedProduct } from './offers.ts'
 
 /**
  * Puts the subscriber's own prices in place of today's, and leaves out those that the subscription cannot take.
@@ -52,7 +52,7 @@ export function shownTo(
   prices: readonly OfferedPrice[],
   currency: string,
 ): OfferList {
-  const shown = <P extends PricedProduct>(of: P): P => {
+  const shown = <P extends PricedProduct>(of: P, { beside }: ListedOffer): P => {
     const kept = prices
       .filter(({ product, isOwn }) => isOwn && product === of.product)
       .filter((own) => !of.prices.some((each) => isSame(each, own)))
@@ -63,12 +63,18 @@ export function shownTo(
       price.isOwn === true ||
       (!kept.some((own) => daysOf(own) === daysOf(price)) &&
         !of.prices.some((each) => daysOf(each) === daysOf(price) && rank(each) > rank(price)))
-    return { ...of, prices: withSavings([...kept, ...of.prices.filter(isBest)]) }
+    // The plan's discount does not carry over to another subscription.
+    const best = [...kept, ...of.prices.filter(isBest)].map((price) =>
+      beside === undefined || (beside === 'held' && price.isOwn) || !price.isBeforeDiscount
+        ? price
+        : { ...price, isBeforeDiscount: false },
+    )
+    return { ...of, prices: withSavings(best) }
   }
   const offers = list.offers.map((offer) => ({
-    ...shown(offer),
-    addOns: offer.addOns.map(shown),
-    with: offer.with.map(shown),
+    ...shown(offer, offer),
+    addOns: offer.addOns.map((each) => shown(each, offer)),
+    with: offer.with.map((each) => shown(each, offer)),
   }))
   return { ...list, offers }
 }

@@ -1,9 +1,9 @@
 /** `GET /statement`: every amount that the page shows to a manager, apart from invoices and quotes. */
 import type { PricedItem } from '../billing/calls/reads/own-prices.ts'
-import type { Statement } from '../billing/calls/reads/statement.ts'
+import { statement as statementOf, type Statement } from '../billing/calls/reads/statement.ts'
 import { sellersOf } from '../billing/calls/sellers.ts'
 import { partsOf } from '../hookledger.ts'
-import { besidePlan, type Visit } from './consent.ts'
+import { besidePlan, managedAccount, type Visit } from './consent.ts'
 import { nameIn, type OfferList } from './offers.ts'
 import { shownTo } from './own-offers.ts'
 
@@ -24,10 +24,8 @@ export async function pageStatement(visit: Visit): Promise<PageStatement> {
   const topUps = options.offers.flatMap(({ product, topUp, quantity }) =>
     topUp ? { product, quantity: (typeof quantity === 'object' && quantity.min) || 1 } : [],
   )
-  const [{ plan, can }, statement] = await Promise.all([
-    hookledger.billing.account(subject),
-    hookledger.billing.statement({ subject, topUps }),
-  ])
+  const { plan, can } = await managedAccount(visit)
+  const statement = await statementOf(partsOf(hookledger), { subject, topUps }, plan?.order)
   const { currency, isDiscounted, items } = statement
   // A subscription that was never paid is replaced by a checkout, at list prices.
   const isListed = plan === null || can.checkout

@@ -1,7 +1,7 @@
 /** The routes of a signed-in buyer. Each body is an allow list, and none names a subject, a URL or a timing. */
 import * as z from 'zod'
 import type { Action } from '../billing/calls/action-operations.ts'
-import { withReturns } from '../billing/calls/reads/invoices.ts'
+import { invoices as invoicesOf, upcoming, withReturns } from '../billing/calls/reads/invoices.ts'
 import { topUpCost } from '../billing/calls/reads/statement.ts'
 import { sellersOf } from '../billing/calls/sellers.ts'
 import { HookledgerError } from '../core/errors.ts'
@@ -15,6 +15,7 @@ import {
   changeOf,
   chosenBy,
   decidedQuantity,
+  managedAccount,
   once,
   planIn,
   pricesOf,
@@ -82,9 +83,10 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
   },
   'GET /statement': route(nothing, pageStatement),
   'GET /invoices': route(z.strictObject({ cursor: name.optional() }), invoices),
-  'GET /upcoming': route(nothing, ({ hookledger, buyer }) =>
-    hookledger.billing.upcoming({ subject: buyer.subject }),
-  ),
+  'GET /upcoming': route(nothing, async (visit) => {
+    const { plan } = await managedAccount(visit)
+    return upcoming(partsOf(visit.hookledger), { subject: visit.buyer.subject }, plan?.order)
+  }),
   'POST /checkout': route(agreed.extend(choice), checkout),
   'POST /confirm': {
     ...route(agreed.partial().extend({ id: name }), ({ hookledger, buyer }, { id }) =>
@@ -151,13 +153,14 @@ const mostPurchases = 20
 type Agreed = z.infer<typeof agreed>
 
 /** A quantity whose function fails is left out, so that the buyer can still pay or cancel. Choosing it reports the error. */
-async function pageAccount({ hookledger, options, buyer }: Visit): Promise<unknown> {
+async function pageAccount(visit: Visit): Promise<unknown> {
+  const { options, buyer } = visit
   const canManage = buyer.canManage === true
   const decided = options.offers
     .filter(({ quantity }) => canManage && typeof quantity === 'function')
     .map(async (offer) => [offer.product, await decidedQuantity(offer, buyer).catch(() => {})])
   return {
-    ...(await hookledger.billing.account(buyer.subject)),
+    ...(await managedAccount(visit)),
     canManage,
     ...(decided.length > 0 && { quantities: Object.fromEntries(await Promise.all(decided)) }),
   }
@@ -165,10 +168,13 @@ async function pageAccount({ hookledger, options, buyer }: Visit): Promise<unkno
 
 /** A one-time checkout usually has no invoice, so the first page also lists the latest purchases. */
 async function invoices(
-  { hookledger, buyer: { subject } }: Visit,
+  visit: Visit,
   { cursor }: { readonly cursor?: string | undefined },
 ): Promise<unknown> {
-  const page = await hookledger.billing.invoices({ subject, cursor })
+  const { hookledger } = visit
+  const { subject } = visit.buyer
+  const { plan } = await managedAccount(visit)
+  const page = await invoicesOf(partsOf(hookledger), { subject, cursor }, plan?.order)
   if (cursor !== undefined) return page
   const latest = (await hookledger.billing.overview(subject)).purchases.slice(0, mostPurchases)
   return {

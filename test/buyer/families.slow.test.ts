@@ -82,3 +82,71 @@ it.each([
   expect(await answers(post, choice)).toEqual(isRefused)
   expect(await answers(post, { product: 'plus', addOns: { servers: 0 } })).toEqual(replaces)
 })
+
+async function withSideProduct(groups = {}, names = ['base', 'plus', 'secret', 'servers']) {
+  const shop = await open(offered(...names), grouped({ servers: 'hosting', ...groups }))
+  const buy = async (product) => {
+    shop.stripe.completeSession((await shop.post(subject, 'checkout', { product })).body.id)
+    await shop.store.deliver()
+  }
+  const read = async (path) => (await shop.ask(subject, path)).body
+  const ending = async () =>
+    (await shop.billing.overview(subject)).subscriptions.flatMap(({ endsAt, items }) =>
+      endsAt ? items[0].product : [],
+    )
+  return { ...shop, buy, read, ending }
+}
+
+it.each([
+  ['is older', ['base', 'servers'], {}, undefined],
+  ['is newer', ['servers', 'base'], {}, undefined],
+  [
+    'has no group',
+    ['base', 'servers'],
+    { base: undefined, plus: undefined, secret: undefined },
+    undefined,
+  ],
+  ['is listed last', ['base', 'servers'], { servers: undefined }, ['servers', 'base', 'secret']],
+])('upgrades and cancels a main plan that %s', async (_, bought, groups, names) => {
+  const { buy, read, change, act, ending } = await withSideProduct(groups, names)
+  for (const product of bought) await buy(product)
+  expect((await read('account')).plan.product).toBe('base')
+  expect((await read('upcoming')).amount).toBe(1000)
+  await change(subject, { product: 'secret' })
+  await act(subject, 'cancel')
+  expect(await ending()).toEqual(['secret'])
+})
+
+it('offers to pay a past-due main plan, while billing.account keeps the active one', async () => {
+  const { enter, buy, read, billing, act, ending, stripe } = await withSideProduct()
+  stripe.setCard((await enter.past_due(subject)).customer, 'works')
+  await buy('servers')
+  expect(await read('account')).toMatchObject({ status: 'past_due', can: { pay: true } })
+  expect((await read('statement')).owed).toMatchObject({ amount: 6000, url: expect.any(String) })
+  const { plan, revision } = await billing.account(subject)
+  expect(plan.product).toBe('servers')
+  await act(subject, 'cancel', { revision })
+  expect(await ending()).toEqual(['servers'])
+})
+
+it("promises the plan's discount only on offers that replace it", async () => {
+  const { subscribe, stripe, read } = await withSideProduct({ scale: 'other' }, [
+    'base',
+    'secret',
+    'scale',
+  ])
+  const coupon = stripe.createCoupon({ id: 'loyal', amountOff: 200, duration: 'forever' }).id
+  await subscribe(subject, { price: 'base_monthly', discounts: [{ coupon }] })
+  const cards = (await read('statement')).offers.offers.flatMap((each) => [each, ...each.with])
+  expect(cards.map(({ prices }) => prices[0].isBeforeDiscount)).toEqual([true, true, false, false])
+})
+
+it('does not guess the group of a plan that has left the catalogue', async () => {
+  const { subscribe, store } = await open()
+  await subscribe(subject, { price: 'secret_monthly', quantity: 1 })
+  const { secret: _, ...rest } = grouped({ servers: 'hosting' }).products
+  await store.deploy({ billing: { products: rest } })
+  const { post } = mount(store.hookledger, offered('base', 'servers'))
+  for (const product of ['servers', 'base'])
+    expect(await answers(post, { product })).toEqual(isRefused)
+})

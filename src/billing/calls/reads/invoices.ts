@@ -29,13 +29,14 @@ const timeoutMs = 10_000
 export async function invoices(
   parts: BillingParts,
   request: InvoicesRequest,
+  planOrder?: string,
 ): Promise<InvoicePage> {
   checkFields(parts, 'invoices', request, ['subject', 'cursor', 'source'])
   const subject = checkedSubject(request?.subject)
   const cursor = request.cursor ?? undefined
   if (cursor !== undefined) checkedName(cursor, 'cursor', 'HKL_BILLING_INVALID')
   const sellers = sellersOf(parts.config, request.source)
-  const plan = await payingSubscription(parts, subject)
+  const plan = await payingSubscription(parts, subject, planOrder)
   for (const seller of sellers) {
     const { statements } = seller.adapter
     const customer = await portalCustomer(parts.database(), seller, subject, plan?.order)
@@ -116,10 +117,11 @@ function unknownCursor(): never {
 export async function upcoming(
   parts: BillingParts,
   request: { readonly subject: string },
+  planOrder?: string,
 ): Promise<UpcomingInvoice | null> {
   checkFields(parts, 'upcoming', request, ['subject'])
   const subject = checkedSubject(request?.subject)
-  const plan = await payingSubscription(parts, subject)
+  const plan = await payingSubscription(parts, subject, planOrder)
   if (plan === null || plan.state === 'paused') return null
   const { statements } = (await sellerOfOrder(parts, plan.order)).adapter
   if (statements === undefined) return null

@@ -32,9 +32,10 @@ export function readBuyerAccount(
   s: string,
   q: Queryable,
   subject: string,
+  planOrder?: string,
 ): Promise<Account> {
   const { catalogue } = billingOf(config)
   const selling = [...config.sources.values()].filter(({ name }) => catalogue.byId.has(name))
   const adapters = new Map(selling.map(({ source }) => [source.provider, source.billing]))
-  return accountOf({ catalogue, adapters }, s, q, checkedSubject(subject))
+  return accountOf({ catalogue, adapters }, s, q, checkedSubject(subject), planOrder)
 }

@@ -70,6 +70,7 @@ const nothing: Omit<Statement, 'topUps'> = {
 export async function statement(
   parts: BillingParts,
   request: StatementRequest,
+  planOrder?: string,
 ): Promise<Statement> {
   checkFields(parts, 'statement', request, ['subject', 'topUps'])
   const subject = checkedSubject(request?.subject)
@@ -84,7 +85,7 @@ export async function statement(
     requireKnown('product', String(product), catalogue.products.keys())
   const db = parts.database()
   const all = await subscriptionsOf(db.schema, db, subject, catalogue)
-  const order = (currentPlan(catalogue, all) ?? all[0])?.order
+  const order = planOrder ?? (currentPlan(catalogue, all) ?? all[0])?.order
   const rules = (await topUpsOf(db.schema, db, subject)).filter(({ state }) => state !== 'stopped')
   const unruled = baskets.filter(({ product }) => !rules.some((rule) => rule.product === product))
   const [own, topUps] = await Promise.all([

@@ -80,17 +80,18 @@ export interface Account<
   readonly revision: string
 }
 
-/** Reads it in three statements. */
+/** Reads it in three statements. `planOrder` chooses the plan among the running subscriptions. */
 export async function accountOf(
   setup: AccountSetup,
   s: string,
   q: Queryable,
   subject: string,
+  planOrder?: string,
 ): Promise<Account> {
   const { catalogue } = setup
   const stored = await readStored(s, q, subject, meterNames(catalogue))
   const held = await holdingsOf(catalogue, s, q, { subject, withCredits: true })
-  const standing = standingOf(setup, stored)
+  const standing = standingOf(setup, stored, planOrder)
   const { status, plan, scheduled } = standing
   const seen = JSON.stringify([subject, status, plan?.order, plan?.items, plan?.endsAt, scheduled])
   return {
@@ -122,12 +123,14 @@ type Holdings =
 function standingOf(
   setup: AccountSetup,
   stored: StoredAccount,
+  planOrder: string | undefined,
 ): Omit<Account, Holdings | 'revision'> {
   const { catalogue } = setup
   const running = stored.subscriptions
     .filter(({ state }) => runningStates.includes(state))
     .map((each) => ({ ...each, items: itemsOf(catalogue, each.memo?.items) }))
-  const current = currentPlan(catalogue, running)
+  const chosen = running.filter(({ order }) => order === planOrder)
+  const current = currentPlan(catalogue, chosen) ?? currentPlan(catalogue, running)
   if (current === null) {
     const status = statusOf(stored, undefined)
     const ends = stored.subscriptions.flatMap(({ state, memo }) =>
