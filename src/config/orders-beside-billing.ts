@@ -3,6 +3,7 @@
  * only on its payment looks like any other, so billing fetches that payment before it decides.
  */
 import type { BulkReader, SaleEvents } from '../billing/rules/adapter.ts'
+import { tagKey } from '../orders/rules/options.ts'
 import type { ProviderPayment } from '../orders/rules/payments.ts'
 import { fetchPayment } from '../orders/rules/records.ts'
 import { namedOrder } from '../orders/rules/routing.ts'
@@ -88,18 +89,22 @@ async function marked(
 ): Promise<unknown> {
   const payments = orders.sources.get(source)?.payments
   const { opens, subscription, tag } = events.route(event)
-  const isBillings = tag !== undefined || (subscription !== undefined && !orders.options.creates)
+  const { creates, fetchSale: fetches } = orders.options
+  const isBillings = tag !== undefined || (subscription !== undefined && !creates && !fetches)
   if (payments === undefined || (opens !== undefined && isBillings)) return fetched
   const { sale, payment } = events.facts(event, fetched)
   const listed = orders.catalogueIds(source)
-  const mayBeCreated =
-    (event.occurredAt ?? event.receivedAt).getTime() >= createsFromMs(orders) &&
+  const mayBeCreated = (event.occurredAt ?? event.receivedAt).getTime() >= createsFromMs(orders)
+  const mayBeOurs =
+    (mayBeCreated || (fetches && sale?.record === 'invoice')) &&
     sale?.lines.every(({ ids }) => !ids.some((id) => listed.includes(id)))
-  if (sale !== undefined && mayBeCreated && payments.sale !== undefined) {
+  if (sale !== undefined && mayBeOurs && payments.sale !== undefined) {
     const found = await fetchSale(orders, { source, id: sale.id }, signal)
     // A checkout completes a moment after its first invoice.
     if (found === 'unpaid') throw new RetryAfter(1000)
-    if (found !== null && (await judgeSale(orders, found, event.occurredAt)).parts.length > 0)
+    // Without `creates`, only a tag announces a sale.
+    const isAnnounced = found !== null && (mayBeCreated || Boolean(found.metadata[tagKey]))
+    if (isAnnounced && (await judgeSale(orders, found, event.occurredAt)).parts.length > 0)
       return { ownOrder: { id: sale.id, of: `${found.sale.id} in your orders` } } satisfies Marked
   }
   if (sale === undefined || payment === undefined || sale.subscription !== undefined) return fetched

@@ -91,6 +91,7 @@ function checkPayments(maker: string, payments: Payments): void {
     'saleTypes',
     'saleOf',
     'sale',
+    'returns',
     'list',
     'endpoints',
     'refund',

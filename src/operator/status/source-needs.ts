@@ -21,7 +21,8 @@ export interface SourceNeeds {
 /** Lists them for every source. */
 export function sourceNeeds({ sources, registry, billing, orders }: ResolvedConfig): SourceNeeds[] {
   return [...sources].map(([name, { source }]) => {
-    const types = [...(registry.types.get(name) ?? [])].sort()
+    const ofSales = orders?.options.fetchSale ? orders.sources.get(name)?.payments.saleTypes : []
+    const types = [...new Set([...(registry.types.get(name) ?? []), ...(ofSales ?? [])])].sort()
     const permissions = source.records?.needs?.(types).permissions ?? []
     const adapter = billing?.catalogue.byId.has(name) ? source.billing : undefined
     const [selling, acting] = [adapter?.permissions, adapter?.actions?.permissions]

@@ -8,6 +8,7 @@ import { fetchPayment } from '../rules/records.ts'
 import { namedOrder } from '../rules/routing.ts'
 import { saleEvents } from '../rules/sales/events.ts'
 import { fetchSale, judgeSale } from '../rules/sales/fetch.ts'
+import { withoutTakenPayments } from '../rules/sales/taken-payments.ts'
 import type { OrdersSetup, PayingSource } from '../rules/setup.ts'
 
 type Request = Readonly<Record<'id' | 'source' | 'payment', string>> & {
@@ -27,7 +28,7 @@ export async function fetchConfirmed(
   const { id, source } = request
   const { payments } = setup.sources.get(source) as PayingSource
   const mayCreate = setup.options.creates && payments.sale && id === request.payment
-  const created = mayCreate ? await fetchCreated(setup, request, signal) : 'unknown'
+  const created = mayCreate ? await fetchCreated(db, setup, request, signal) : 'unknown'
   // `idOf` may give a row the id of its payment too.
   if (mayCreate && (typeof created === 'object' || setup.options.idOf === undefined)) return created
   const account = await accountToFetch(db, setup, source, id)
@@ -50,6 +51,7 @@ export async function fetchConfirmed(
 
 /** The browser may choose the account, because `creates` still names the seller. */
 async function fetchCreated(
+  db: Database,
   setup: OrdersSetup,
   { id, source, account: given }: Request,
   signal: AbortSignal,
@@ -59,7 +61,14 @@ async function fetchCreated(
   const found = await fetchSale(setup, { source, account, id }, signal)
   if (found === 'unpaid') return 'pending'
   const judged = found?.sale.id === id ? await judgeSale(setup, found, null) : undefined
-  return judged?.parts[0]?.terms ? { account, events: saleEvents(judged) } : 'unknown'
+  if (!judged?.parts[0]?.terms) return 'unknown'
+  const paying = setup.sources.get(source) as PayingSource
+  const [stored] = await db.query<{ id: number }>({
+    text: `select source_id as id from ${db.schema}sources where provider = $1 and provider_account = $2`,
+    values: [paying.provider, account ?? paying.account],
+  })
+  const events = saleEvents(stored ? await withoutTakenPayments(db, stored.id, judged) : judged)
+  return events.length > 0 ? { account, events } : 'unknown'
 }
 
 /** After such an error, the webhook still finishes the order. */

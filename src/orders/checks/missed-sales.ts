@@ -3,13 +3,17 @@
  * keeps a position of its own, because that configuration's runs have moved all the others.
  */
 import type { InjectedEvent } from '../../inbox/inject.ts'
+import { readOrders } from '../../ledger/read-orders.ts'
+import { openFindings } from '../../reconciliation/findings/read.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import { replayKeys } from '../../repair/replay/replay.ts'
 import { commandEvent } from '../rules/events.ts'
+import { OrderFacts } from '../rules/facts.ts'
 import { ordersWorkflowName } from '../rules/options.ts'
+import { followedTypes } from '../rules/sales/announce.ts'
 import { announcedEvent, announcedType, saleType } from '../rules/sales/events.ts'
 import { createsFromMs } from '../rules/sales/fetch.ts'
 import { payingAccounts } from './paying-accounts.ts'
@@ -19,8 +23,8 @@ import type { WaitingDeps } from './waiting-orders.ts'
 const overlapMs = 300_000
 
 interface Missed {
-  /** A provider's event that announced nothing, an internal event that was ignored, or a created order. */
-  readonly what: 'event' | 'internal' | 'order'
+  /** A sale's event that announced nothing, a refund or dispute, an ignored internal event, or a created order. */
+  readonly what: 'event' | 'return' | 'internal' | 'order'
   readonly id: string
   readonly source_id: number
   readonly key: string
@@ -44,8 +48,9 @@ export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<v
     new Date(Number(position?.ms ?? fromMs - overlapMs)).toISOString(),
     new Date(fromMs).toISOString(),
     selling.map(([id]) => id),
-    creates ? [...new Set(selling.flatMap(([, { payments }]) => payments.saleTypes ?? []))] : [],
+    creates ? [...new Set(selling.flatMap(([, { payments }]) => followedTypes(payments)))] : [],
     orders.workflow.version,
+    selling.flatMap(([, { payments }]) => payments.returns?.types ?? []),
   ]
   const missed: Missed[] = []
   await readByTime<Missed>(db, missedSql(db.schema), values, (rows) => missed.push(...rows) > 0)
@@ -63,6 +68,23 @@ export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<v
   await recovered.waitUntilDecided(
     Math.min(settings.settleMs, (run.options.listUntil ?? Infinity) - performance.now()),
   )
+  await closeAcceptedSales(deps, run)
+}
+
+/** A free sale has no payment whose record would close its finding. */
+async function closeAcceptedSales({ db, findings }: WaitingDeps, run: SourceRun): Promise<void> {
+  for await (const page of openFindings(db, ['foreign_account'])) {
+    const open = page.flatMap(({ id, sourceId, evidence: { sale } }) =>
+      typeof sale === 'string' ? [{ id, sourceId, sale }] : [],
+    )
+    const orders = await readOrders(db.schema, db, [...new Set(open.map(({ sale }) => sale))])
+    const resolved = open
+      .filter(
+        ({ sale, sourceId }) => OrderFacts.of(orders.get(sale)).last('sale')?.source === sourceId,
+      )
+      .map(({ id }) => ({ id, because: 'the sale has its order' }))
+    run.count(await findings.write({ resolved }))
+  }
 }
 
 /** A worker may not read the payload of a finished event, so the provider is asked by the event's id. */
@@ -71,7 +93,10 @@ function eventFor({ what, id, source_id: sourceId, key, ms }: Missed): InjectedE
   const event =
     what === 'order'
       ? commandEvent({ order: id, action: 'review' }, `after decision ${key}`)
-      : announcedEvent({ object: id, isLate: true }, new Date(Number(ms)))
+      : announcedEvent(
+          { object: id, isLate: true, ...(what === 'return' && { isReturn: true }) },
+          new Date(Number(ms)),
+        )
   return [{ sourceId, event }]
 }
 
@@ -80,12 +105,14 @@ function missedSql(s: string): string {
   const isMarked = (kind: string): string => `exists (select from ${s}ledger_decisions m
     where m.event_key = d.event_key and ${kind} and m.evidence ? 'followed' offset 0)`
   return `select m.* from ${s}ledger_decisions d cross join lateral (
-      select case when e.event_type = any ($4::text[]) then 'event' else 'internal' end as what,
+      select case when e.event_type = any ($6::text[]) then 'return'
+          when e.event_type = any ($4::text[]) then 'event' else 'internal' end as what,
         e.event_id as id, e.source_id, e.event_key::text as key,
         floor(extract(epoch from coalesce(e.occurred_at, e.received_at)) * 1000)::text as ms
       from ${s}inbox_events e
       where e.event_key = d.event_key and d.workflow is distinct from '${ordersWorkflowName}' and e.source_id = any ($3::integer[])
         and (e.event_type = any ($4::text[]) and coalesce(e.occurred_at, e.received_at) >= $2::timestamptz
+            and (e.event_type <> all ($6::text[]) or d.order_id is null)
             and not ${isMarked('m.final')} and not ${isMarked('not m.final')}
           or e.event_type in ('${announcedType}', '${saleType}') and e.via <> 'webhook' and d.kind = 'ignored')
       union all select 'order', x.order_id, (x.data ->> 'source')::integer, d.decision_id::text, null

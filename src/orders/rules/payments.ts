@@ -159,6 +159,8 @@ export interface ProviderSale {
   readonly due: Money
   /** The part of the total that credit notes canceled before the payment. */
   readonly canceled?: Money | undefined
+  /** What the provider has collected in a way that `payments` cannot report. */
+  readonly untracked?: Money | undefined
   /** As `fetch` returns them. */
   readonly payments: readonly ProviderPayment[]
   /** What may name the order of those payments. A subscription's metadata must not, or all renewals would share one. */
@@ -192,6 +194,16 @@ export interface Payments<Body = unknown> {
    * Return null if it does not exist.
    */
   sale?(id: string, signal: AbortSignal, account?: string): Promise<ProviderSale | 'unpaid' | null>
+  /** Lets `creates` catch up on the refunds and disputes that a deployment without `orders` has received. */
+  readonly returns?: {
+    readonly types: readonly string[]
+    /** The payments that such an event concerns, with all their refunds and disputes. Null for an unknown event. */
+    fetch(
+      event: string,
+      signal: AbortSignal,
+      account?: string,
+    ): Promise<readonly ProviderPayment[] | null>
+  }
   /** Together with `fetch`, enables reconciliation. */
   list?(query: PaymentQuery): Promise<PaymentPage>
   /** With `list`: the provider's webhook endpoints, so that reconciliation can report a missing event type. */

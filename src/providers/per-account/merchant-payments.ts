@@ -21,6 +21,14 @@ export function merchantPayments(
     if (payments?.sale === undefined) throw noKey(account)
     return payments.sale(id, signal)
   }
+  const returns: Payments['returns'] = template.returns && {
+    types: template.returns.types,
+    async fetch(event, signal, account) {
+      const { payments } = await readerOf(merchants, account)
+      if (payments?.returns === undefined) throw noKey(account)
+      return payments.returns.fetch(event, signal)
+    },
+  }
   const { saleTypes, saleOf, sale } = template
   const listPage: Payments['list'] = async ({ account, ...query }) => {
     const { payments } = await readerOf(merchants, account)
@@ -34,6 +42,7 @@ export function merchantPayments(
     ...(fetch && { fetch: fetchOne }),
     ...(saleOf && { saleTypes, saleOf }),
     ...(sale && { sale: fetchSale }),
+    ...(returns && { returns }),
     ...(list && isListed && { list: listPage }),
     refund: refund && { ...refund, ...delegated(refund, merchants, (own) => own.refund) },
     capture: capture && delegated(capture, merchants, (own) => own.capture),

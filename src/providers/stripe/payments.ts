@@ -3,6 +3,7 @@
  * sale needs no request, and reconciliation uses the source's records.
  */
 import type Stripe from 'stripe'
+import { RetryAfter } from '../../core/errors.ts'
 import { priority } from '../../core/priority.ts'
 import type { Payments, ProviderPayment } from '../../orders/rules/payments.ts'
 import type { Records } from '../../workflow/records.ts'
@@ -16,7 +17,7 @@ import { plainCaptureVersion, stripeRequests, type StripeAccess } from './paymen
 import { idIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
-import { fetchSaleObjects } from './sales/fetch.ts'
+import { fetchReturned, fetchSaleObjects } from './sales/fetch.ts'
 import { saleOf, saleTypes } from './sales/notice.ts'
 import { catalogueIds, translateSale } from './sales/translate.ts'
 import { tagKey } from '../../orders/rules/options.ts'
@@ -66,7 +67,7 @@ export const stripePaymentEvents: Payments = {
 export function stripePayments(records: Records, access: StripeAccess): Payments {
   const { calls, accountOf } = access
   const failed = (error: unknown): never => {
-    throw readFailure(calls, error)
+    throw error instanceof RetryAfter ? error : readFailure(calls, error)
   }
   return {
     ...stripePaymentEvents,
@@ -86,6 +87,16 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
       const metadata = { ...(session && sessionMetadata(session)), ...payment.metadata }
       // An intent without metadata may have been tagged through its session.
       return { ...payment, metadata: isEmpty(metadata) ? undefined : metadata }
+    },
+    returns: {
+      types: stripePaymentEvents.types.filter((type) => /^(?:refund|charge)\./.test(type)),
+      async fetch(event, signal, account) {
+        const api = calls.client(accountOf(account), signal) as Stripe
+        const object = await fetchReturned(api, event).catch(failed)
+        const id = object && idIn(object, 'payment_intent')
+        if (id === null) return object && []
+        return [{ id, ...returnsOf(await fetchReturns(api, [id]).catch(failed)) }]
+      },
     },
     async sale(id, signal, account) {
       const api = calls.client(accountOf(account), signal) as Stripe

@@ -1,10 +1,17 @@
-import { money } from 'hookledger'
+import { handle, money, stripe } from 'hookledger'
+import { perAccount } from 'hookledger/providers'
 import { describe, expect, it } from 'vitest'
+import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
 import { club, useSalesShop } from './scene.ts'
 import { withoutCreates } from './shop.ts'
 
 const open = useSalesShop()
 const minutes = 60_000
+const days = 1440 * minutes
+const tag = { hookledger_order: 'shop:7' }
+const answer = (shop, path, body) =>
+  shop.stripe.fault({ match: { path }, respond: { status: 200, body } })
+const list = (...data) => ({ object: 'list', data, has_more: false })
 const confirm = (shop, id) => shop.hookledger.orders.confirm({ id, payment: id, source: 'stripe' })
 
 describe('a sale is held', () => {
@@ -89,13 +96,45 @@ describe('beside billing', () => {
     },
   )
 
-  it('a sale that billing took without creates is reported', async () => {
+  it.each(['reconciliation', 'confirm'])(
+    'a sale that billing took without creates is held by %s',
+    async (by) => {
+      const shop = await open({}, { billing, orders: undefined })
+      const { id, payment_intent: paymentIntent } = shop.buy()
+      await shop.deliver()
+      await shop.deploy({}, { billing })
+      await (by === 'confirm' ? confirm(shop, id) : shop.reconcile())
+      expect(await shop.summary()).toBe('held payment_held unknown_price')
+      await shop.repair('accept')
+      await shop.reconcile()
+      expect(await shop.summary()).toBe('paid delivered unknown_price')
+      await shop.expectAudited()
+      shop.stripe.refund({ paymentIntent })
+      await shop.deliver()
+      expect(await shop.column(`select state from orders where workflow <> 'app-orders'`)).toEqual([
+        'refunded',
+      ])
+    },
+  )
+
+  it('a sale that billing took and that was refunded makes no order', async () => {
     const shop = await open({}, { billing, orders: undefined })
-    shop.buy()
+    shop.stripe.refund({ paymentIntent: shop.buy().payment_intent })
     await shop.deliver()
     await shop.deploy({}, { billing })
     await shop.reconcile()
-    expect(await shop.summary()).toBe('unpaid fulfilled_twice unknown_price')
+    expect(await shop.summary()).toBe('')
+  })
+
+  it('a tagged subscription pays its row with fetchSale alone', async () => {
+    const shop = await open(
+      { ...withoutCreates, fetchSale: true },
+      { billing: { ...billing, sharedAccount: true } },
+    )
+    await shop.rows(`insert into shop.carts (id, total) values ('7', 900)`)
+    shop.buy({ lines: club, metadata: tag })
+    await shop.deliver().then(() => shop.reconcile())
+    expect(await shop.summary()).toBe('paid delivered')
   })
 })
 
@@ -115,12 +154,20 @@ it.each([
   },
 )
 
-it('runs changed for what a deployment without orders has recently ignored', async () => {
+it.each([
+  ['recently ignored', 50 * minutes, []],
+  ['ignored long ago', 10 * days, []],
+  [
+    'handled long ago',
+    10 * days,
+    [handle('stripe', ['refund.created', 'refund.updated', 'charge.refunded'], async () => {})],
+  ],
+])('runs changed for what a deployment without orders has %s', async (_, agoMs, handlers) => {
   const shop = await open()
-  shop.agoMs = 50 * minutes
+  shop.agoMs = agoMs
   const [first, second] = [shop.buy(), shop.buy()]
   await shop.deliver().then(() => shop.reconcile())
-  await shop.deploy({}, { orders: undefined })
+  await shop.deploy({}, { orders: undefined, handlers })
   shop.stripe.refund({ paymentIntent: first.payment_intent })
   shop.stripe.closeDispute(
     shop.stripe.openDispute({ paymentIntent: second.payment_intent }).id,
@@ -130,7 +177,125 @@ it('runs changed for what a deployment without orders has recently ignored', asy
   await shop.deploy()
   await shop.reconcile()
   expect(await shop.summary()).toBe('lost refunded delivered delivered')
+  expect(await shop.column('select state from shop.told order by 1')).toEqual([
+    'lost',
+    'paid',
+    'paid',
+    'refunded',
+  ])
 })
+
+it('catches up on an old refund with the key of a perAccount merchant', async () => {
+  const shop = await open()
+  shop.agoMs = 10 * days
+  shop.stripe.setKey('sk_test_ann', { account: 'acct_ann' })
+  const find = async () => ({ ...shop.access, apiKey: 'sk_test_ann' })
+  const deploy = (more = {}) =>
+    shop.deploy({ accounts: true }, { sources: { shops: perAccount(stripe, { find }) }, ...more })
+  const deliver = () => shop.deliver(undefined, { source: 'shops', account: 'ann' })
+  const ann = shop.stripe.forAccount('acct_ann')
+  const { payment_intent: paymentIntent } = shop.buy({ metadata: { seller: 'ann' } }, {}, ann)
+  await deploy().then(deliver)
+  ann.refund({ paymentIntent })
+  await deploy({ orders: undefined }).then(deliver)
+  await deploy()
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('refunded delivered')
+})
+
+it('does not catch up on a refund that a deployment with creates has seen', async () => {
+  const shop = await open()
+  shop.stripe.refund({ paymentIntent: shop.buy({ metadata: { declined: 'yes' } }).payment_intent })
+  await shop.deliver()
+  await shop.rows('update inbox_deferred set deadline_at = now()').then(shop.work)
+  await shop.reconcile()
+  expect(await shop.rows(`select from inbox_events where event_id like 'announced:evt%'`)).toEqual(
+    [],
+  )
+})
+
+it('reports a missed event that Stripe no longer has, and stops fetching it', async () => {
+  const shop = await open({}, { orders: undefined })
+  shop.agoMs = 31 * days
+  const { id } = shop.buy({ coupon: 'FREE' })
+  for (const event of shop.events) shop.stripe.forget(event.id)
+  await shop.deliver()
+  await shop.deploy()
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('dead_event')
+  expect(await shop.rows('select from inbox_gathers where waiting')).toEqual([])
+  expect(await confirm(shop, id)).toMatchObject({ fulfilled: true })
+})
+
+it('makes an order of a paid invoice whose session stays open and then expires', async () => {
+  const shop = await open({ creates: () => ({ minimum: money(5000, 'usd') }) })
+  const session = { ...shop.buy({ lines: club }), payment_status: 'unpaid', invoice: null }
+  const stillOpen = answer(shop, '/v1/checkout/sessions', list({ ...session, status: 'open' }))
+  await shop.deliver(shop.events.filter(({ type }) => type === 'invoice.paid'))
+  expect(await shop.summary()).toBe('')
+  stillOpen.remove()
+  answer(shop, '/v1/checkout/sessions', list({ ...session, status: 'expired' }))
+  answer(shop, `/v1/checkout/sessions/${session.id}`, { ...session, status: 'expired' })
+  await shop.rows('update fetches set due_at = now()').then(shop.work)
+  await shop.repair('accept')
+  expect(await shop.column('select sale from shop.delivered')).toEqual([session.id])
+})
+
+it.each([
+  [{}, 'held payment_held'],
+  [tag, 'payment_without_order'],
+])('reports an invoice that a bare charge has paid (%j)', async (metadata, expected) => {
+  const shop = await open()
+  const invoice = shop.stripe.payInvoice(shop.invoice({ metadata }))
+  const payment = { type: 'charge', charge: 'ch_bare' }
+  const payments = list({ ...shop.stripe.all('invoice_payment')[0], payment })
+  answer(shop, `/v1/invoices/${invoice.id}`, { ...invoice, payments })
+  await shop.deliver(shop.events.filter(({ type }) => type === 'invoice.paid'))
+  expect(await shop.summary()).toBe(expected)
+})
+
+it('holds an invoice whose deposit has become an order', async () => {
+  const shop = await open()
+  const pay = (amount) =>
+    shop.stripe.payPaymentIntent(shop.stripe.createPaymentIntent({ amount }).id).id
+  const [invoice, deposit] = [shop.invoice(), pay(900)]
+  await shop.deliver()
+  for (const intent of [deposit, pay(4000)]) shop.stripe.attachPayment(invoice, intent)
+  await shop.deliver()
+  expect(await shop.summary()).toBe('held paid delivered payment_held')
+  await shop.repair('accept')
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('paid paid delivered delivered')
+  await shop.expectAudited()
+})
+
+it('closes foreign_account for a free sale once it has its order', async () => {
+  const shop = await open()
+  const [{ id }] = [1, 2].map(() => shop.buy({ coupon: 'FREE', metadata: { seller: 'acct_ann' } }))
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe('foreign_account foreign_account')
+  await shop.deploy({ creates: () => true })
+  await confirm(shop, id)
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('paid delivered foreign_account')
+})
+
+it.each([{}, { ...withoutCreates, fetchSale: true }])(
+  'tells doctor what sales need (%j)',
+  async (own) => {
+    const [needs] = sourceNeeds((await open(own)).parts.config)
+    expect(needs.event_types).toContain('invoice.paid')
+    expect(needs.read_permissions).toEqual([
+      'Events',
+      'Webhook Endpoints',
+      'Payment Intents',
+      'Charges and Refunds',
+      'Disputes',
+      'Checkout Sessions',
+      'Invoices',
+    ])
+  },
+)
 
 it("accepts the id of the source's own account", async () => {
   const shop = await open()

@@ -1,5 +1,5 @@
 /** Announces the sales that a provider's events complete, and handles those announcements. */
-import { RetryAfter } from '../../../core/errors.ts'
+import { PermanentError, RetryAfter } from '../../../core/errors.ts'
 import { NotYet, type FollowUps } from '../../../workflow/built-in.ts'
 import { skip, type Decision } from '../../../workflow/decision.ts'
 import { withExtras, type Extras } from '../../../workflow/extras.ts'
@@ -8,12 +8,19 @@ import { RecordsError } from '../../../workflow/records.ts'
 import { name, notOurs } from '../../../workflow/resolution.ts'
 import type { AnyEvent, AnyHandler, DecideInput } from '../../../workflow/workflow.ts'
 import { otherAccount } from '../accounts.ts'
-import { paymentJson } from '../events.ts'
+import { fetchedEvent, paymentJson } from '../events.ts'
 import { tagKey } from '../options.ts'
+import type { Payments, ProviderPayment } from '../payments.ts'
 import { appNames, capturedName, saleName } from '../routing.ts'
 import type { OrdersSetup } from '../setup.ts'
 import { announcedEvent, saleEvents, type Announcement, type SaleParts } from './events.ts'
-import { createsFromMs, fetchSale, judgeSale } from './fetch.ts'
+import { createsFromMs, fetchReturns, fetchSale, judgeSale } from './fetch.ts'
+import { withoutTakenPayments } from './taken-payments.ts'
+
+/** The event types whose decisions record that a configuration with `creates` made them. */
+export function followedTypes({ saleTypes = [], returns }: Payments): string[] {
+  return [...saleTypes, ...(returns?.types ?? [])]
+}
 
 /** The provider's event is not claimed, because billing or a handler may need it. */
 export function announcer(setup: OrdersSetup): FollowUps {
@@ -24,7 +31,7 @@ export function announcer(setup: OrdersSetup): FollowUps {
   const isInTime = (at: Date | null): boolean =>
     (at?.getTime() ?? Date.now()) >= createsFromMs(setup)
   return {
-    types: new Set([...sources.values()].flatMap(({ payments }) => payments.saleTypes ?? [])),
+    types: new Set([...sources.values()].flatMap(({ payments }) => followedTypes(payments))),
     // The next configuration may have `accounts` or an earlier `createsFrom`, and must then find the others.
     marks: options.creates && ((source, at) => isCovered(source) && isInTime(at)),
     of(source, { body, occurredAt }) {
@@ -67,9 +74,50 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
         effects.length > 0 ? skip('the order already has this sale') : undefined,
     },
     gather: ({ event, signal }) => gatherSale(setup, event, signal),
-    decide: ({ evidence }: { readonly evidence: SaleParts }) =>
-      unopened(evidence.reason, { followUps: saleEvents(evidence).map((event) => ({ event })) }),
+    lookup: (sql, inputs) =>
+      Promise.all(
+        inputs.map(async ({ sourceId, fetched }) =>
+          fetched === undefined
+            ? undefined
+            : withoutTakenPayments(sql, sourceId, fetched as SaleParts),
+        ),
+      ),
+    decide: ({
+      evidence,
+      context,
+    }: {
+      readonly evidence: SaleParts
+      readonly context?: SaleParts
+    }) => decideFetched(context ?? evidence),
   }
+}
+
+function decideFetched(fetched: SaleParts): Decision {
+  const { reason, isGone, uncounted, returned = [] } = fetched
+  if (isGone) throw new PermanentError(reason)
+  const returns = returned.map((each) => fetchedEvent(each as ProviderPayment))
+  return unopened(reason, {
+    followUps: [...saleEvents(fetched), ...returns].map((event) => ({ event })),
+    findings: uncounted
+      ? [finding('payment_without_order', `sale:${uncounted.sale}`, uncounted)]
+      : [],
+  })
+}
+
+/** How long Stripe keeps an event. A younger one that is missing points to the wrong key. */
+const eventLifeMs = 30 * 86_400_000
+
+function notFound(event: AnyEvent): SaleParts {
+  const { object: id, isLate, isReturn } = bodyOf(event)
+  if (!isLate || Date.now() - Number(event.occurredAt ?? event.receivedAt) < eventLifeMs)
+    throw new RecordsError(
+      'garbage',
+      `the provider does not know ${id}: check that the API key is of the account that sent the event`,
+    )
+  const action = isReturn
+    ? 'run hookledger reconcile --from with a time before its refund or dispute began'
+    : 'if its sale was not delivered, call orders.confirm for it'
+  return { reason: `the provider no longer has event ${id}: ${action}`, isGone: true, parts: [] }
 }
 
 async function gatherSale(
@@ -77,14 +125,12 @@ async function gatherSale(
   event: AnyEvent,
   signal: AbortSignal,
 ): Promise<SaleParts> {
-  const { object: id, order, isLate } = bodyOf(event)
+  const { object: id, order, isLate, isReturn } = bodyOf(event)
   const account = otherAccount(setup.sources, event.source)
-  const found = await fetchSale(setup, { source: event.source.name ?? '', account, id }, signal)
-  if (found === null)
-    throw new RecordsError(
-      'garbage',
-      `the provider does not know ${id}: check that the API key is of the account that sent the event`,
-    )
+  const wanted = { source: event.source.name ?? '', account, id }
+  if (isReturn) return (await fetchReturns(setup, wanted, signal)) ?? notFound(event)
+  const found = await fetchSale(setup, wanted, signal)
+  if (found === null) return notFound(event)
   if (order === undefined)
     return found === 'unpaid'
       ? { reason: 'the sale is not complete, and a later event announces it', parts: [] }

@@ -21,6 +21,8 @@ export interface Announcement {
   readonly receiptAmount?: string | undefined
   /** A configuration without `creates` has decided the provider's event. */
   readonly isLate?: true
+  /** Beside `isLate`: the event reported a refund or a dispute. */
+  readonly isReturn?: true
   /** An existing order needs the sale for `fulfill`, so `creates` is not asked. */
   readonly order?: string
 }
@@ -45,6 +47,12 @@ export interface Terms {
 /** A fetched sale as plain data. The parts become events, which share the sale. */
 export interface SaleParts {
   readonly reason: string
+  /** Payments with only their refunds and disputes. They open no order, and are ignored unless one has them. */
+  readonly returned?: readonly object[]
+  /** The provider no longer has the event, so no retry can succeed. */
+  readonly isGone?: true
+  /** The row that the sale names, if some of its money cannot be counted. */
+  readonly uncounted?: { readonly row: string; readonly sale: string; readonly reason: string }
   readonly sale?: object
   readonly parts: readonly { readonly terms?: Terms; readonly [member: string]: unknown }[]
 }

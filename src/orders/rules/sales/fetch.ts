@@ -1,5 +1,5 @@
 /** Fetches a sale and decides whose it is: a row's, billing's, or one that `creates` accepts. No lock is held. */
-import { HookledgerError } from '../../../core/errors.ts'
+import { HookledgerError, RetryAfter } from '../../../core/errors.ts'
 import { formatMoney, money } from '../../../core/money.ts'
 import { RecordsError } from '../../../workflow/records.ts'
 import { otherAccount } from '../accounts.ts'
@@ -30,7 +30,26 @@ export async function fetchSale(
     const sale = { ...found.sale, source, account: account ?? null }
     return { ...found, sale, payments: found.payments.map(checkedPayment) }
   } catch (error) {
-    throw failure('sale', error)
+    throw error instanceof RetryAfter ? error : failure('sale', error)
+  }
+}
+
+/** Null if the provider does not know the event. */
+export async function fetchReturns(
+  { sources }: OrdersSetup,
+  { source, account, id: event }: Parameters<typeof fetchSale>[1],
+  signal: AbortSignal,
+): Promise<SaleParts | null> {
+  try {
+    const found = await sources.get(source)?.payments.returns?.fetch(event, signal, account)
+    const returned = found?.map(({ id, refunds, disputes }) =>
+      paymentJson(checkedPayment({ id, refunds, disputes })),
+    )
+    return returned
+      ? { reason: 'a deployment without creates received the event', returned, parts: [] }
+      : null
+  } catch (error) {
+    throw failure('returns.fetch', error)
   }
 }
 
@@ -66,9 +85,13 @@ export async function judgeSale(
     const own = sale.invoice === null ? [] : payments.filter((_, index) => named[index])
     const parts = own.map((each) => ({ payment: paymentJson(each) }))
     const reason = 'a tag or idOf names the order of the sale'
-    return parts.length > 0 && setup.options.fetchSale
-      ? { reason, parts, sale: paymentJson(sale) }
-      : { reason, parts }
+    const [row, problem] = [named.find(Boolean), whyUntracked(found)]
+    return {
+      reason,
+      parts,
+      ...(parts.length > 0 && setup.options.fetchSale && { sale: paymentJson(sale) }),
+      ...(row && problem && { uncounted: { row, sale: sale.id, reason: problem } }),
+    }
   }
   const fromMs = createsFromMs(setup)
   if (paidAt.getTime() < fromMs) return none('the sale was paid before createsFrom')
@@ -85,7 +108,8 @@ export async function judgeSale(
     currency: due.currency,
     payments: payments.length,
     paidMs: paidAt.getTime(),
-    refusal: shortfall(found, conditions),
+    refusal:
+      [shortfall(found, conditions), whyUntracked(found)].filter(Boolean).join('; ') || undefined,
     doubt: found.createdAt.getTime() < fromMs ? begunEarlier : isLate ? takenEarlier : undefined,
     isForeign: (seller ?? null) !== sale.account,
   }
@@ -115,6 +139,11 @@ async function isBillings({ catalogueIds }: OrdersSetup, found: FetchedSale): Pr
   if (metadata['hookledger'] !== undefined) return true
   const listed = catalogueIds(source)
   return listed.length > 0 && (await found.catalogueIds()).some((id) => listed.includes(id))
+}
+
+function whyUntracked({ untracked }: FetchedSale): string | undefined {
+  if (!untracked?.amount) return undefined
+  return `${formatMoney(untracked)} was paid by a charge that orders cannot record: check its refunds and disputes at the provider`
 }
 
 /** An invoice counts as paid once a credit note has canceled the rest of it, and it still lists every item. */

@@ -1,5 +1,6 @@
 /** Leads from a session, an invoice or a PaymentIntent to the whole sale, before and after API version 2025-03-31. */
 import type Stripe from 'stripe'
+import { RetryAfter } from '../../../core/errors.ts'
 import { fetchPayments, hasInvoicePayments, listPayments } from '../billing/invoice-payments.ts'
 import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
 import { invoiceOf } from '../records/stripe-facts.ts'
@@ -25,6 +26,17 @@ export async function fetchSaleObjects(
   return event && (notice === null ? 'unpaid' : fetchSaleObjects(api, notice.id))
 }
 
+/** The refund, dispute or charge that an event is about. Null if Stripe no longer has the event. */
+export async function fetchReturned(api: Stripe, event: string): Promise<Json | null> {
+  const [, type, id = ''] = event.split(':')
+  const read = async (): Promise<object> => {
+    if (type === undefined) return (await api.events.retrieve(event)).data.object
+    if (type.startsWith('refund.')) return api.refunds.retrieve(id)
+    return type === 'charge.refunded' ? api.charges.retrieve(id) : api.disputes.retrieve(id)
+  }
+  return (await unlessMissing(read())) as Json | null
+}
+
 /** Reads each object of one sale once. */
 class SaleReader {
   readonly #api: Stripe
@@ -32,6 +44,7 @@ class SaleReader {
   #session: Found | null = null
   #invoice: Found | null = null
   #payments: readonly Json[] = []
+  #charges: readonly Json[] = []
 
   constructor(api: Stripe) {
     this.#api = api
@@ -47,8 +60,10 @@ class SaleReader {
     if (session?.['mode'] === 'setup') return null
     // In payment mode an invoice is only the receipt, which Stripe may create later.
     const invoice = session?.['mode'] === 'payment' ? null : this.#invoice
-    if ((session && session['status'] !== 'complete') || (invoice && invoice['status'] !== 'paid'))
+    if (invoice ? invoice['status'] !== 'paid' : session && session['status'] !== 'complete')
       return 'unpaid'
+    // The session of a paid invoice usually completes in a moment. If it expires instead, no event announces the sale.
+    if (session?.['status'] === 'open') throw new RetryAfter(1000)
     const payments = invoice ? this.#payments : []
     const ids = invoice
       ? payments.map(intentIdOf)
@@ -64,6 +79,7 @@ class SaleReader {
       receipt: invoice ? null : this.#invoice,
       intents,
       payments,
+      charges: invoice ? this.#charges : [],
     }
   }
 
@@ -72,8 +88,25 @@ class SaleReader {
       ...(await this.#api.checkout.sessions.retrieve(id, { expand: ['line_items'] })),
     }
     this.#session = session
-    const invoice = idIn(session, 'invoice')
-    if (session.mode === 'subscription' && invoice !== null) await this.#readInvoice(invoice)
+    if (session.mode !== 'subscription') return
+    const invoice = idIn(session, 'invoice') ?? (await this.#firstInvoice(session))
+    if (invoice !== null) await this.#readInvoice(invoice)
+  }
+
+  /** A session that never completed may name only its subscription. */
+  async #firstInvoice(session: Json): Promise<string | null> {
+    const subscription = idIn(session, 'subscription')
+    if (session['status'] !== 'expired' || subscription === null) return null
+    const all = await allOf({
+      path: 'GET /v1/invoices',
+      ask: (page) => this.#api.invoices.list({ subscription, ...page }),
+    })
+    const first = all.find(
+      (each) =>
+        each['billing_reason'] === 'subscription_create' &&
+        subscriptionDetails(each).id === subscription,
+    )
+    return idIn(first ?? {}, 'id')
   }
 
   async #fromInvoice(id: string): Promise<void> {
@@ -110,6 +143,10 @@ class SaleReader {
         ? recordsIn(embedded, 'data').filter(({ status }) => status === 'paid')
         : await fetchPayments(this.#api, invoice)
     this.#payments = paid.filter((each) => intentIdOf(each) !== null)
+    this.#charges = paid.filter(
+      (each) =>
+        intentIdOf(each) === null && idIn(recordIn(each, 'payment') ?? {}, 'charge') !== null,
+    )
     return (this.#invoice = invoice)
   }
 

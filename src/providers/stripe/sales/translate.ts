@@ -25,6 +25,8 @@ export interface SaleObjects {
   readonly intents: readonly Json[]
   /** The invoice's paid PaymentIntents, in the shape of invoice payments. */
   readonly payments: readonly Json[]
+  /** Those of its payments that are charges without a PaymentIntent. */
+  readonly charges: readonly Json[]
 }
 
 export function translateSale(
@@ -35,7 +37,11 @@ export function translateSale(
   const main = session ?? invoice ?? intent
   const charge = chargeOf(intent)
   const total = totalOf(objects)
-  const collected = payments.reduce((sum, each) => sum + moneyIn(each, 'amount_paid').amount, 0n)
+  const collected = (paid: readonly Json[]): Money =>
+    money(
+      paid.reduce((sum, each) => sum + moneyIn(each, 'amount_paid').amount, 0n),
+      total.currency,
+    )
   const subscription = subscriptionDetails(bill)
   const reference = textIn(checkout, 'client_reference_id')
   const metadata = {
@@ -49,7 +55,8 @@ export function translateSale(
     (field === 'email' ? textIn(intent, 'receipt_email') : null) ??
     textIn(at(charge ?? {}, 'billing_details'), field)
   return {
-    due: invoice ? money(collected, total.currency) : total,
+    due: invoice ? collected(payments) : total,
+    untracked: collected(objects.charges),
     canceled: money(integerIn(bill, 'pre_payment_credit_notes_amount') ?? 0, total.currency),
     createdAt: new Date(timeIn(main, 'created')),
     metadata: {
