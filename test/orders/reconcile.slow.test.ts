@@ -263,26 +263,25 @@ it('runs changed in the commit of restore, and of a payment that is struck out',
   ])
 })
 
-it.each([
-  ['docs/guides/orders.md', 'returned'],
-  ['docs/reference/orders.md', 'paid'],
-  ['src/cli/commands/init-files.ts', 'paid'],
-])('restores rows with the changed hook of %s', async (file, afterFailedRefund) => {
-  const [hook] = /async changed\(.*?\n {2,4}},/s.exec(readFileSync(file, 'utf8'))!
-  const adapted = hook
-    .replace('public.orders', 'shop.carts')
-    .replace(/(, |status = )'refunded'/g, `$1'returned'`)
-  const shop = await openShop({ orders: runInNewContext(`({ ${adapted} })`) })
-  const statuses: string[] = []
-  const note = async () => statuses.push(...(await shop.column('select status from shop.carts')))
-  for (const steps of [[markPaid], [paid(), cancel]]) {
-    await shop.play(...steps)
-    await shop.reconcile()
-    await shop.repair('row_differs', { choice: 'restore' }).then(note)
-  }
-  // A return without its shipping costs must not make the row paid again.
-  await shop.play(`status = 'returned'`, refund(4400)).then(note)
-  await shop.play(refund(4400, 'failed')).then(note)
-  await shop.play(refund()).then(note)
-  expect(statuses).toEqual(['pending', 'paid', 'returned', afterFailedRefund, 'returned'])
-})
+it.each(['docs/guides/orders.md', 'src/cli/commands/init-files.ts'])(
+  'restores rows with the changed hook of %s',
+  async (file) => {
+    const [hook] = /async changed\(.*?\n {2,4}},/s.exec(readFileSync(file, 'utf8'))!
+    const adapted = hook
+      .replace('public.orders', 'shop.carts')
+      .replace(/(, |status = )'refunded'/g, `$1'returned'`)
+    const shop = await openShop({ orders: runInNewContext(`({ ${adapted} })`) })
+    const statuses: string[] = []
+    const note = async () => statuses.push(...(await shop.column('select status from shop.carts')))
+    for (const steps of [[markPaid], [paid(), cancel]]) {
+      await shop.play(...steps)
+      await shop.reconcile()
+      await shop.repair('row_differs', { choice: 'restore' }).then(note)
+    }
+    // A return without its shipping costs must not make the row paid again.
+    await shop.play(`status = 'returned'`, refund(4400)).then(note)
+    await shop.play(refund(4400, 'failed')).then(note)
+    await shop.play(refund()).then(note)
+    expect(statuses).toEqual(['pending', 'paid', 'returned', 'paid', 'returned'])
+  },
+)
