@@ -241,7 +241,7 @@ async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
 
   // From here on, the page must be right before any webhook arrives.
   const review = async (seats: string, action = 'Review change') => {
-    await page.getByLabel('Yearly', { exact: true }).check()
+    await page.getByRole('radio', { name: /^Yearly/ }).check()
     await page.getByRole('spinbutton', { name: 'Seats' }).fill(seats)
     await click(action)
   }
