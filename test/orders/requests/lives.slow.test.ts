@@ -151,8 +151,13 @@ function traceOf({ shop }: World, order: number): Promise<string[]> {
       left join outbox_answers w using (attempt_id) where o.order_id = '${order}' order by o.sequence, a.number)`)
 }
 
-/** Returns each life's notes, with the errors that its steps threw. */
-async function playLives(world: World) {
+const attemptsOf = ({ shop }: World) =>
+  shop.column(`select w.outcome from outbox_answers w
+      join outbox_attempts using (attempt_id) join outbox_operations using (operation_id)
+      where destination like 'orders:%'`)
+
+/** Returns each life's notes, with the errors that its steps threw. Adds the calls that a restore loses to `attempts`. */
+async function playLives(world: World, attempts: string[]) {
   const all = Array.from({ length: size }, (_, at) => ({ ...lifeOf(world, at + 1), errors: [] }))
   const checked = new Set<string>()
   const check = async () => (await checkedOrders(world)).forEach((id) => checked.add(id))
@@ -164,6 +169,7 @@ async function playLives(world: World) {
       restore = await backUp(world)
     }
     if (world.isRestored && round === backupRound + 2) {
+      attempts.push(...(await attemptsOf(world)))
       await restore()
       if (world.random() < 0.5) await world.shop.reconcile()
     }
@@ -213,8 +219,8 @@ it.each(shops)(
       isRestored,
       random: seededRandom(seed),
     }
-    const faults = []
-    for (const { notes, errors } of await playLives(world)) {
+    const [faults, attempts] = [[], []]
+    for (const { notes, errors } of await playLives(world, attempts)) {
       const [account, outcome] = [
         accountOf(world, notes.order),
         await outcomeOf(world, notes.order),
@@ -238,9 +244,7 @@ it.each(shops)(
       if (own.some((each) => each !== 'a false finding')) count('failures')
       if (own.includes('a false finding')) count('false alarms')
     }
-    const attempts = await shop.column(`select w.outcome from outbox_answers w
-      join outbox_attempts using (attempt_id) join outbox_operations using (operation_id)
-      where destination like 'orders:%'`)
+    attempts.push(...(await attemptsOf(world)))
     for (const outcome of attempts) count(`attempts ${outcome}`)
     const strays = await shop.column(
       `select kind from findings where state = 'open' and order_id is null`,
