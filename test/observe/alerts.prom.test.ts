@@ -118,6 +118,7 @@ const afterwards = [
      (gen_random_uuid(), 'crm', 'b', sha256(''), 0, 'once', 1000, 'uncertain', null, now())`,
   `insert into usage_due (period_id, due_at) values (1, now() - interval '1 hour')`,
   `update outbox_destinations set closed_until = now() + interval '1 hour'`,
+  `update retention set last_error = 'x'`,
   `insert into reconciliation_runs (run_id, source, how, actor, state, started_at, finished_at)
    values (gen_random_uuid(), 'probe', 'scheduled', 'hookledger', 'complete', now() - interval '3 hours', now() - interval '3 hours')`,
   `insert into findings (finding_id, class, kind, severity, owner, evidence, due_at, first_seen_at)
