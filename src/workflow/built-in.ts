@@ -79,7 +79,7 @@ export type Projection = (
   }[],
 ) => Promise<void>
 
-/** Derives an internal event from a provider's. It is stored with that event's decision, whoever makes it. */
+/** Derives an internal event from a provider's. It is stored with that event's decision, by any workflow or handler. */
 export interface FollowUps {
   readonly types: ReadonlySet<string>
   /** Whether such an event's decision records that it was followed, so that the others can be found later. */

@@ -33,7 +33,7 @@ const prototype = {
 }
 
 export function joinPool(pool: Pool, waits = false): Pool {
-  // A pool calls back in the context of whoever freed a connection, which may be a hook.
+  // A pool calls back in the context of the code that freed a connection, which may be a hook.
   const outside = (method: 'connect' | 'query', args: unknown[]): unknown =>
     (pool[method] as Method)(...args.map((each) => wrapCallback(each, withoutScope)))
   const members = Object.assign(Object.create(prototype) as object, {
