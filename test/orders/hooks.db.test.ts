@@ -1,7 +1,7 @@
 /** What hooks are told, and what they can answer. */
 import { expect, it } from 'vitest'
 import { custom, hold, type OrderDetails, type OrderHookContext } from 'hookledger'
-import { appOrderChecks } from '../../src/operator/audit/app-orders.ts'
+import { appOrderChecks } from '../../src/orders/schema/audit.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
 import { explain } from '../../src/operator/explain/explain.ts'
 import { startApi } from '../support/console-api.ts'

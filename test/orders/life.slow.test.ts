@@ -1,7 +1,7 @@
 /** A payment's whole life: authorizations, approvals, partial disputes, and orders that change after they are paid. */
 import { expect, it } from 'vitest'
 import type { ProviderDispute, ProviderPayment } from 'hookledger'
-import { appOrderChecks } from '../../src/operator/audit/app-orders.ts'
+import { appOrderChecks } from '../../src/orders/schema/audit.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
 import { stripePaymentEvents } from '../../src/providers/stripe/payments.ts'
 import { attempt, authorized, dispute, paid, refund, useOwnShop, type Step } from './own-scene.ts'

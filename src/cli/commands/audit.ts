@@ -1,13 +1,13 @@
 /** `hookledger audit`: every promise as a query. Exit 3 when one of them is broken. */
 import type { CommandDef } from 'citty'
-import { promiseNames } from '../../operator/audit/check.ts'
+import { promiseNames } from '../../app/audit-check.ts'
 import {
   audit,
   defaultAuditLimits,
   type AuditReport,
   type AuditResult,
 } from '../../operator/audit/audit.ts'
-import { appOrderChecks } from '../../operator/audit/app-orders.ts'
+import { appOrderChecks } from '../../orders/schema/audit.ts'
 import { command, usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'

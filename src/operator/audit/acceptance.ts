@@ -1,5 +1,5 @@
 /** P1: every acknowledged event is in the inbox, with the bytes that arrived. */
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 /** Every event that is not finished, with the day under which its body is kept. */
 export function unfinishedSql(s: string): string {

@@ -1,5 +1,5 @@
 /** P7: a checkpoint is never ahead of what a reconciliation run has scanned. */
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 export const checkpointChecks: readonly AuditCheck[] = [
   {

@@ -1,6 +1,6 @@
 /** P2: no effect happens twice. P3: what belongs together was committed together. */
 import { promisedIndexes } from '../../postgres/schema/schema-checks.ts'
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 function twice(
   name: string,

@@ -1,6 +1,6 @@
 /** P4: an entitlement is active exactly when its order grants it. */
 import { promisedConstraints } from '../../postgres/schema/schema-checks.ts'
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 /** Whether the evidence of decision `d` names this as granted; what evidence can hold only changed is not compared. */
 const namesGrant = `(jsonb_typeof(d.evidence -> 'granted') = 'array'

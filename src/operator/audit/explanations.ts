@@ -1,6 +1,6 @@
 /** P8: every change has a recorded reason, and records are only ever added. */
 import { appendOnlyTables } from '../../postgres/schema/schema-checks.ts'
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 /**
  * Decisions of one order have no total order by id (ids are given out before locks are taken), so the

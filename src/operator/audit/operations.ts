@@ -2,7 +2,7 @@
  * P6: an operation has one request, is called only after its commit, and is never repeated
  * in a way that its destination cannot deduplicate.
  */
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 export const operationChecks: readonly AuditCheck[] = [
   {

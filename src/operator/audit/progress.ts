@@ -1,6 +1,6 @@
 /** P5: unfinished work has a deadline and, after it, a finding with an owner. */
 import { coveredEventsSql } from '../../billing/checks/subject-waits.ts'
-import { milliseconds, type AuditCheck } from './check.ts'
+import { milliseconds, type AuditCheck } from '../../app/audit-check.ts'
 
 export const progressChecks: readonly AuditCheck[] = [
   {

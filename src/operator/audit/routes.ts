@@ -5,9 +5,9 @@ import { cached } from '../shared/cached.ts'
 import { flag, text, time } from '../shared/columns.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { requiredTime } from '../shared/row-values.ts'
-import { appOrderChecks } from './app-orders.ts'
+import { appOrderChecks } from '../../orders/schema/audit.ts'
 import { audit, auditResult, defaultAuditLimits } from './audit.ts'
-import { promiseNames } from './check.ts'
+import { promiseNames } from '../../app/audit-check.ts'
 
 const answer = z.strictObject({
   /** When these answers began to be read: they are kept for a minute. */

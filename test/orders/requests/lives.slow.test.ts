@@ -5,7 +5,7 @@
  */
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
-import { appOrderChecks } from '../../../src/operator/audit/app-orders.ts'
+import { appOrderChecks } from '../../../src/orders/schema/audit.ts'
 import { defaultAuditLimits, runCheck } from '../../../src/operator/audit/audit.ts'
 import { startScript } from '../../support/failpoint-process.ts'
 import { seededRandom } from '../../support/seeded-random.ts'

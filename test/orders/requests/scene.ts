@@ -1,6 +1,6 @@
 /** The shop, with the mocks of the built-in providers as its sources. */
 import { expect } from 'vitest'
-import { appOrderChecks } from '../../../src/operator/audit/app-orders.ts'
+import { appOrderChecks } from '../../../src/orders/schema/audit.ts'
 import { audit } from '../../../src/operator/audit/audit.ts'
 import type { FullAccount } from '../../providers/payments/account.ts'
 import { mollieAccount } from '../../providers/payments/mollie-account.ts'

@@ -2,7 +2,7 @@
  * One check of the audit: a query whose rows are the violations. A check that cannot fail is worse
  * than none, so every one of them has a test that breaks what it watches.
  */
-import type { Executor, Value } from '../../postgres/executor.ts'
+import type { Executor, Value } from '../postgres/executor.ts'
 
 /** The promises of the design that a query can check. */
 export type AuditedPromise = 'P1' | 'P2' | 'P3' | 'P4' | 'P5' | 'P6' | 'P7' | 'P8'

@@ -1,5 +1,5 @@
 /** The checks of top-up. They read only the tables, and share nothing with the rules. */
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 /** The checks. */
 export const topUpChecks: readonly AuditCheck[] = [

@@ -1,5 +1,5 @@
 /** P3 for usage: the totals agree with the records, and the batches cover each billable unit once. */
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 /** The checks of the usage tables. */
 export const usageChecks: readonly AuditCheck[] = [

@@ -1,5 +1,5 @@
 /** P3 for credits: the lots that balances are read from agree with the append-only entries. */
-import type { AuditCheck } from './check.ts'
+import type { AuditCheck } from '../../app/audit-check.ts'
 
 /** The checks of the credit store. */
 export const creditChecks: readonly AuditCheck[] = [
