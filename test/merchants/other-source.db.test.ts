@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { handle, stripe, type HookledgerOptions } from 'hookledger'
 import { shopify } from 'hookledger/providers'
-import { resolveOptions } from '../../src/config/options.ts'
+import { resolveOptions } from '../../src/config/resolve-options.ts'
 import { withAccounts } from '../../src/dev/drill/world/stand-in-records.ts'
 import { simulateStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
 import { partsOf } from '../../src/hookledger.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { resolveOptions } from '../../src/config/options.ts'
+import { resolveOptions } from '../../src/config/resolve-options.ts'
 import { runUpkeep, upkeepOnArrival } from '../../src/maintenance/upkeep.ts'
 import { defaultLimits } from '../../src/core/limits.ts'
 import { createSignals } from '../../src/core/signals.ts'

@@ -1,7 +1,7 @@
 import { handle, stripe } from 'hookledger'
 import { expect, test } from 'vitest'
 import { ticketOrders } from '../../../examples/tickets/box-office.ts'
-import { resolveOptions } from '../../../src/config/options.ts'
+import { resolveOptions } from '../../../src/config/resolve-options.ts'
 import { crashPoints, familyOf } from '../../../src/dev/drill/drill-case.ts'
 import { drillConfigOf } from '../../../src/dev/drill/drill-config.ts'
 import { handlerHistories } from '../../../src/dev/drill/handler-histories.ts'

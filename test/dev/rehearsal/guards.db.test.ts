@@ -2,7 +2,7 @@
 import { stripe } from 'hookledger'
 import { expect, test } from 'vitest'
 import { catalogueProblems } from '../../../src/billing/calls/check-ids.ts'
-import { resolveOptions } from '../../../src/config/options.ts'
+import { resolveOptions } from '../../../src/config/resolve-options.ts'
 import { parseRecording } from '../../../src/dev/rehearsal/recording.ts'
 import { cleanSandbox } from '../../../src/dev/rehearsal/rehearse.ts'
 import { shouldHave } from '../../../src/dev/rehearsal/should-have.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { resolveOptions } from '../../../src/config/options.ts'
+import { resolveOptions } from '../../../src/config/resolve-options.ts'
 import { repairableByRule } from '../../../src/config/reconcile-options.ts'
 import { findingKinds } from '../../../src/workflow/finding-kinds.ts'
 

@@ -1,0 +1,270 @@
+/** Checks the options of `createHookledger` and resolves them, once. Nothing is connected here. */
+import { isAbsolute } from 'node:path'
+import { resolveConsoleOptions } from './console-options.ts'
+import { defaultLimits, type Limits } from '../core/limits.ts'
+import { warnUnknown } from '../core/unknown-options.ts'
+import type { Combine } from '../ledger/register.ts'
+import type { FindingPolicy } from '../ledger/findings.ts'
+import { contractProblem } from '../outbox/promise.ts'
+import type { Destination } from '../outbox/destination.ts'
+import { defaultSchema, schemaPrefix } from '../postgres/schema-name.ts'
+import type { Environment } from '../workflow/event.ts'
+import { createRegistry } from '../workflow/registry.ts'
+import { shadowed } from '../workflow/shadowed.ts'
+import { isBuiltIn, type Workflow } from '../workflow/workflow.ts'
+import { realPool } from '../adapters/joinable/pool.ts'
+import type { Database } from '../postgres/executor.ts'
+import { withBilling } from './billing.ts'
+import { invalid, requireKnown } from './config-problem.ts'
+import { resolveEntitlementChanges } from './entitlement-changes-option.ts'
+import type { ConfiguredSource } from './sources.ts'
+import { checkMerchantUse } from './merchant-use.ts'
+import { environmentVariable } from './environment.ts'
+import { statedEnvironment } from './schema-environment.ts'
+import { besideBilling, besideOrders } from './orders-beside-billing.ts'
+import { resolveOrders, withOrderRecords } from './orders.ts'
+import { resolveGatherOptions } from './gather-options.ts'
+import { resolveReconcileOptions } from './reconcile-options.ts'
+import { resolveNotifications } from './notification-options.ts'
+import { handlersWorkflow } from '../workflow/handler-fetches.ts'
+import type { FenceOptions, FindingOptions, HookledgerOptions, ResolvedConfig } from './options.ts'
+
+const known: readonly (keyof HookledgerOptions)[] = [
+  'database',
+  'schema',
+  'environment',
+  'sources',
+  'billing',
+  'orders',
+  'workflows',
+  'handlers',
+  'prepare',
+  'destinations',
+  'entitlements',
+  'entitlementChanges',
+  'findings',
+  'notifications',
+  'reconcile',
+  'gather',
+  'autoRepair',
+  'shadow',
+  'appEntitlements',
+  'limits',
+  'console',
+  'log',
+  'traces',
+  'fence',
+  'acceptDurability',
+]
+
+/**
+ * Checks and resolves options.
+ *
+ * @throws HookledgerError HKL_CONFIG_INVALID or HKL_CONFIG_UNKNOWN_NAME, one line that names the culprit
+ */
+export function resolveOptions(
+  given: HookledgerOptions,
+  database: () => Database = notConnected,
+): ResolvedConfig {
+  if (typeof given !== 'object' || given === null)
+    throw invalid('createHookledger takes an object of options')
+  for (const key of Object.keys(given)) requireKnown('option', key, known)
+  for (const key of Object.keys(given.limits ?? {}))
+    requireKnown('limit', key, [...Object.keys(defaultLimits), 'creditRetentionDays'])
+  const environment = statedEnvironment(given) ?? 'test'
+  const sources = resolveSources(given, environment)
+  const schemaName = given.schema ?? environmentVariable('HOOKLEDGER_SCHEMA') ?? defaultSchema
+  const schema = schemaPrefix(schemaName)
+  const orders = besideBilling(resolveOrders(given, sources, schema), given.billing)
+  const { options, billing } = withBilling(given, besideOrders(sources, orders), {
+    schema,
+    database,
+  })
+  const inShadow = new Set(options.shadow ?? [])
+  const workflows = [...(options.workflows ?? []), ...(orders ? [orders.workflow] : [])].map(
+    (each) => (inShadow.has(each.name) ? shadowed(each) : each),
+  )
+  const handlers = [...(options.handlers ?? [])]
+  workflows.push(...handlersWorkflow(handlers))
+  const notifications = resolveNotifications(options)
+  const destinations = resolveDestinations({
+    ...orders?.destinations,
+    ...options.destinations,
+    ...notifications.channels,
+  })
+  for (const workflow of workflows) {
+    for (const name of workflow.sources)
+      requireKnown(`source of workflow "${workflow.name}"`, name, sources.keys())
+    for (const name of workflow.destinations ?? [])
+      requireKnown(`destination of workflow "${workflow.name}"`, name, destinations.keys())
+  }
+  for (const handler of handlers)
+    requireKnown('source of a handler', handler.source, sources.keys())
+  checkSimpleOptions(options)
+  const gather = resolveGatherOptions(options.gather)
+  const reconciling = resolveReconcileOptions(
+    { ...options, escalate: options.findings?.escalate },
+    destinations.keys(),
+    workflows.length > 0 && handlers.length === 0 && workflows.every(isBuiltIn),
+  )
+  const rates = [gather.callsPerSecondPerAccount, reconciling.reconcileByHand.callsPerSecond]
+  for (const { source } of sources.values()) source.calls?.allow?.(Math.max(...rates))
+  return Object.freeze({
+    // Through a joinable pool, an event that a hook receives would be rolled back with that hook.
+    database: options.database === '' ? undefined : realPool(options.database),
+    schemaName,
+    environment,
+    sources,
+    billing,
+    orders,
+    workflows,
+    handlers,
+    prepare: options.prepare,
+    destinations,
+    notifications,
+    registry: createRegistry(workflows, handlers),
+    limits: resolveLimits(options.limits ?? {}),
+    console: resolveConsoleOptions(options.console),
+    findings: resolveFindings(options.findings ?? {}),
+    gather,
+    ...reconciling,
+    shadow: resolveShadow(options.shadow ?? [], workflows),
+    appEntitlements: options.appEntitlements,
+    entitlementRules: resolveRules(options.entitlements ?? {}),
+    entitlementChanges: resolveEntitlementChanges(options.entitlementChanges, destinations.keys()),
+    traces: options.traces === true,
+    acceptDurability: options.acceptDurability,
+    fenceFile: resolveFence(options.fence),
+  })
+}
+
+function checkSimpleOptions(options: HookledgerOptions): void {
+  if (options.appEntitlements !== undefined && typeof options.appEntitlements !== 'function')
+    throw invalid('appEntitlements must be a function: async ({ db, subjects }) => rows')
+  if (options.prepare !== undefined && typeof options.prepare !== 'function')
+    throw invalid('prepare must be a function: async () => { … }')
+  if (options.traces !== undefined && typeof options.traces !== 'boolean')
+    throw invalid('traces must be true or false')
+  if (options.acceptDurability !== undefined && options.acceptDurability.trim() === '') {
+    throw invalid('acceptDurability must be a string that explains why the setting is safe')
+  }
+}
+
+function notConnected(): never {
+  throw invalid('this configuration has no database: use createHookledger')
+}
+
+function resolveFence(fence: FenceOptions | undefined): string | null {
+  for (const key of Object.keys(fence ?? {})) requireKnown('option of fence', key, ['file'])
+  const file = fence?.file ?? environmentVariable('HOOKLEDGER_FENCE_FILE')
+  if (file === undefined) return null
+  if (typeof file !== 'string' || !isAbsolute(file))
+    throw invalid('fence.file (HOOKLEDGER_FENCE_FILE) must be an absolute path')
+  return file
+}
+
+function resolveSources(
+  options: HookledgerOptions,
+  environment: Environment,
+): Map<string, ConfiguredSource> {
+  if (typeof options.sources !== 'object' || options.sources === null)
+    throw invalid('sources must be an object: name → source')
+  const sources = new Map<string, ConfiguredSource>()
+  for (const [name, given] of Object.entries(options.sources)) {
+    if (!/^[a-z0-9][a-z0-9_-]{0,62}$/.test(name)) {
+      throw invalid(
+        `source "${name.slice(0, 80)}": a name must be lower-case letters, digits, - or _, at most 63`,
+      )
+    }
+    if (typeof given?.verify !== 'function')
+      throw invalid(`source "${name}" is not a source: use stripe(…) or standardWebhooks(…)`)
+    if (name === 'hookledger') throw invalid('the source name "hookledger" is reserved')
+    const { apiIn, configure } = given
+    const source =
+      configure?.(name, environment) ??
+      (apiIn && environment === 'live' ? { ...given, ...apiIn(environment) } : given)
+    if (source.forAccount) checkMerchantUse(name, source, options)
+    sources.set(name, {
+      name,
+      source: options.orders ? withOrderRecords(source, source.account ?? name) : source,
+      account: source.account ?? name,
+      environment,
+    })
+  }
+  return sources
+}
+
+function resolveDestinations(
+  given: Readonly<Record<string, Destination>>,
+): ReadonlyMap<string, Destination> {
+  const destinations = new Map(Object.entries(given))
+  for (const [name, destination] of destinations) {
+    if (!/^[a-z0-9][a-z0-9_-]{0,62}$/i.test(name)) {
+      throw invalid(
+        `destination "${name.slice(0, 80)}": a name must be letters, digits, - or _, at most 63`,
+      )
+    }
+    if (typeof destination?.call !== 'function' || typeof destination.encode !== 'function')
+      throw invalid(
+        `destination "${name}" is not a destination: use http(…), stripeCalls(…) or custom(…)`,
+      )
+    const problem = contractProblem(destination.contract)
+    if (problem !== null) throw invalid(`destination "${name}": ${problem}`)
+  }
+  return destinations
+}
+
+function resolveLimits(given: Partial<Limits>): Limits {
+  const limits = { ...defaultLimits, ...given }
+  for (const [name, value] of Object.entries(limits)) {
+    if (!Number.isSafeInteger(value) || value < 1)
+      throw invalid(`limits.${name} must be a positive integer`)
+  }
+  if (limits.identityRetentionDays < limits.payloadRetentionDays) {
+    throw invalid(
+      'limits.identityRetentionDays must be at least limits.payloadRetentionDays, so that no payload outlives its event',
+    )
+  }
+  if (limits.creditRetentionDays !== undefined && limits.creditRetentionDays < 35)
+    throw invalid(
+      'limits.creditRetentionDays must be at least 35, so that a key outlasts its billing month',
+    )
+  return Object.freeze(limits)
+}
+
+function resolveFindings(given: FindingOptions): FindingPolicy {
+  warnUnknown('findings', given, ['owner', 'owners', 'dueHours', 'escalate'])
+  warnUnknown('findings.dueHours', given.dueHours, ['lag', 'contradiction'])
+  warnUnknown('findings.escalate', given.escalate, ['to', 'afterHours'])
+  const hours = {
+    lag: given.dueHours?.lag ?? 24,
+    contradiction: given.dueHours?.contradiction ?? 72,
+  }
+  for (const [name, value] of Object.entries(hours)) {
+    if (!Number.isFinite(value) || value <= 0)
+      throw invalid(`findings.dueHours.${name} must be a positive number`)
+  }
+  return {
+    owner: given.owner ?? 'operations',
+    owners: given.owners ?? {},
+    dueMs: {
+      lag: Math.round(hours.lag * 3_600_000),
+      contradiction: Math.round(hours.contradiction * 3_600_000),
+    },
+  }
+}
+
+function resolveShadow(
+  given: readonly string[],
+  workflows: readonly Workflow[],
+): ReadonlySet<string> {
+  const names = workflows.map(({ name }) => name)
+  for (const name of given) requireKnown('workflow in shadow', name, names)
+  return new Set(given)
+}
+
+function resolveRules(rules: Readonly<Record<string, Combine>>): Readonly<Record<string, Combine>> {
+  for (const [name, rule] of Object.entries(rules))
+    requireKnown(`rule of entitlement "${name}"`, rule, ['any', 'max', 'sum'])
+  return rules
+}
