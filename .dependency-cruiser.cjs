@@ -7,7 +7,8 @@ const layers = [
   // Processing
   ['billing/rules', 'orders/rules', 'providers', 'config', 'maintenance', 'engine'],
   // Library
-  ['reconciliation', 'repair', 'app', 'import', 'billing', 'orders', 'parts.ts', 'hookledger.ts'],
+  ['reconciliation', 'repair', 'app', 'import', 'billing', 'orders'],
+  ['features', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'dev', 'cli'],
 ].flat()
@@ -103,9 +104,9 @@ module.exports = {
     },
     {
       name: 'generic-without-features',
-      comment: 'billing and orders plug in through their feature.ts',
+      comment: 'billing and orders plug in through their feature.ts and src/features',
       severity: 'error',
-      from: { path: generic },
+      from: { path: [generic, '^src/operator/(audit/|status/gauges)'] },
       to: { path: '^src/(billing|orders)/' },
     },
     {

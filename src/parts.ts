@@ -42,6 +42,7 @@ import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
 import { Invocations } from './app/invocations.ts'
 import type { Feature } from './app/feature.ts'
+import { schemaGuards } from './features/guards.ts'
 import { coveredWaitsOf } from './reconciliation/checks/check.ts'
 import type { Job } from './runtime/jobs.ts'
 import type { Destinations } from './outbox/outbox-port.ts'
@@ -176,6 +177,7 @@ export class HookledgerParts {
       signals: this.signals,
       database: () => this.database(),
       features: () => this.features('configured'),
+      guards: schemaGuards,
       installation: () => this.installation(),
       onInstallation: (read) => void (this.#installation ??= Promise.resolve(read)),
     })

@@ -1,9 +1,11 @@
 /** The one way in which billing and orders reach the generic code, which imports neither. */
+import type { ResolvedConfig } from '../config/options.ts'
 import type { FeatureStart } from '../maintenance/registration.ts'
 import type { Destinations } from '../outbox/outbox-port.ts'
 import type { ReconcileFeature } from '../reconciliation/setup.ts'
 import type { FeatureRepairs } from '../repair/findings/ports.ts'
 import type { Job } from '../runtime/jobs.ts'
+import type { AuditCheck } from './audit-check.ts'
 
 /** What a feature adds, beside its workflows. `checks` and `recover` are its part in reconciliation. */
 export interface Feature extends ReconcileFeature {
@@ -12,4 +14,25 @@ export interface Feature extends ReconcileFeature {
   /** Destinations that need the database or other parts, which the configuration alone cannot make. */
   readonly destinations?: () => Destinations
   readonly repair?: () => Promise<FeatureRepairs>
+}
+
+/** What operators check of a feature's tables. Every schema has them, so this applies without the feature's option too. */
+export interface FeatureSchema {
+  readonly audit?: readonly AuditCheck[]
+  /** The audit checks that need the feature's option. */
+  readonly configuredAudit?: (config: ResolvedConfig) => readonly AuditCheck[]
+  /** By name, without the prefix `hookledger_`. */
+  readonly gauges: Readonly<Record<string, Gauge>>
+  /** Selects the keys of waiting events that one of the feature's findings covers. */
+  readonly coveredWaitsSql?: (schema: string) => string
+}
+
+/** A metric that is read from the database. */
+export interface Gauge {
+  readonly help: string
+  readonly label?: string
+  /** True if it only grows. It also counts what earlier processes did. */
+  readonly isCounter?: true
+  /** An expression or, with a label, a query for rows of that label and a value. Times are in seconds. */
+  readonly sql: (schema: string) => string
 }

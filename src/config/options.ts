@@ -12,9 +12,17 @@ import type { ReconcileSettings } from './reconcile-settings.ts'
 import type { Environment } from '../workflow/event.ts'
 import type { PlainHandler, Registry } from '../workflow/registry.ts'
 import type { Workflow } from '../workflow/workflow.ts'
-import type { BillingOptions, DefaultFreePlan, FreePlan, Products } from '../billing/rules/options.ts'
+import type {
+  BillingOptions,
+  DefaultFreePlan,
+  FreePlan,
+  Products,
+} from '../billing/rules/options.ts'
 import type { ResolvedBilling } from './billing.ts'
-import type { EntitlementChangesOption, ResolvedEntitlementChanges } from './entitlement-changes-option.ts'
+import type {
+  EntitlementChangesOption,
+  ResolvedEntitlementChanges,
+} from './entitlement-changes-option.ts'
 import type { ConfiguredSource } from './sources.ts'
 import type { OrdersOptions } from '../orders/rules/options.ts'
 import type { ResolvedOrders } from './orders.ts'
@@ -123,8 +131,7 @@ export interface FindingOptions {
   readonly owners?: Readonly<Record<string, string>> | undefined
   /** Hours until a finding is due. Defaults: lag 24, contradiction 72. */
   readonly dueHours?:
-    | { readonly lag?: number | undefined; readonly contradiction?: number | undefined }
-    | undefined
+    { readonly lag?: number | undefined; readonly contradiction?: number | undefined } | undefined
   /** Sends an operation to this destination when a finding has been overdue for so many hours. Default `[0, 24]`. */
   readonly escalate?: EscalateOption | undefined
 }

@@ -19,6 +19,7 @@ import { createOutboxPort } from '../outbox/outbox-port.ts'
 import { requireHealthy } from '../postgres/schema/doctor.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import type { Installation } from '../postgres/schema/migrate.ts'
+import type { SchemaGuards } from '../postgres/schema/schema-checks.ts'
 import { checkWorkflow } from '../workflow/check-workflow.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import { requireApis } from '../config/sources.ts'
@@ -44,6 +45,7 @@ export interface RegistrationParts {
   readonly signals: Signals
   readonly database: () => Database
   readonly features: () => Promise<readonly { readonly start?: FeatureStart }[]>
+  readonly guards: SchemaGuards
   readonly installation: () => Promise<Installation>
   /** Receives the installation if a start has read it anyway. */
   readonly onInstallation: (installed: Installation) => void
@@ -192,14 +194,11 @@ export class Registration {
   }
 
   async #requireHealthy(): Promise<string[]> {
-    const { config, database } = this.#parts
-    const { acceptDurability, environment, limits } = config
+    const { config, database, guards } = this.#parts
+    const { acceptDurability, environment } = config
+    const { lockTimeoutMs } = config.limits
     this.#requireUsable()
-    return requireHealthy(database(), {
-      acceptDurability,
-      environment,
-      lockTimeoutMs: limits.lockTimeoutMs,
-    })
+    return requireHealthy(database(), { acceptDurability, environment, lockTimeoutMs, guards })
   }
 }
 

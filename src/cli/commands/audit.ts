@@ -3,11 +3,11 @@ import type { CommandDef } from 'citty'
 import { promiseNames } from '../../app/audit-check.ts'
 import {
   audit,
+  configuredChecks,
   defaultAuditLimits,
   type AuditReport,
   type AuditResult,
 } from '../../operator/audit/audit.ts'
-import { appOrderChecks } from '../../orders/schema/audit.ts'
 import { command, usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
@@ -36,7 +36,7 @@ export const auditCommand: CommandDef = command(
         db,
         limits,
         (result) => out.progress(`audit: ${result.promise} ${result.check}`),
-        appOrderChecks(parts.config.orders),
+        configuredChecks(parts.config),
       )
       const warnings = await neverRun(db, parts.config)
       out.result({ ...report, never_run: warnings }, withNeverRun(auditText))

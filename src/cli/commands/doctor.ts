@@ -8,6 +8,7 @@ import { describeRollback } from '../../maintenance/rollbacks.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { checkOrders } from '../../orders/rules/start.ts'
 import type { Diagnosis } from '../../postgres/schema/diagnosis.ts'
+import { schemaGuards } from '../../features/guards.ts'
 import { diagnose } from '../../postgres/schema/doctor.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration, schemaVersion } from '../../postgres/schema/migrate.ts'
@@ -57,7 +58,8 @@ export const doctorCommand: CommandDef = command(
     const project = await openProject(world, args.config)
     return withConnection(world, project, async (db) => {
       const { limits, environment, acceptDurability: accepted } = project.parts.config
-      const found = await diagnose(db, { lockTimeoutMs: limits.lockTimeoutMs, environment })
+      const { lockTimeoutMs } = limits
+      const found = await diagnose(db, { lockTimeoutMs, environment, guards: schemaGuards })
       const [message] = await asked(db, async () => [
         await describeRollback(runningOf(db, project.parts.config)),
       ])

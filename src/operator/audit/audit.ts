@@ -3,6 +3,8 @@
  * moment, and none holds a snapshot longer than it runs. Read-only; safe beside workers.
  */
 import { z } from 'zod'
+import type { ResolvedConfig } from '../../config/options.ts'
+import { featureSchemas } from '../../features/schemas.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { count, flag, text, type View } from '../shared/columns.ts'
@@ -11,9 +13,6 @@ import { acceptedChecks } from './acceptance.ts'
 import type { AuditCheck, AuditLimits } from '../../app/audit-check.ts'
 import { checkpointChecks } from './checkpoints.ts'
 import { commitChecks } from './commits.ts'
-import { creditChecks } from '../../billing/schema/audit-credits.ts'
-import { topUpChecks } from '../../billing/schema/audit-top-ups.ts'
-import { usageChecks } from '../../billing/schema/audit-usage.ts'
 import { entitledChecks } from './entitlements.ts'
 import { explainedChecks } from './explanations.ts'
 import { operationChecks } from './operations.ts'
@@ -23,15 +22,18 @@ import { progressChecks } from './progress.ts'
 export const auditChecks: readonly AuditCheck[] = [
   ...acceptedChecks,
   ...commitChecks,
-  ...creditChecks,
-  ...topUpChecks,
-  ...usageChecks,
+  ...featureSchemas.flatMap((each) => each.audit ?? []),
   ...entitledChecks,
   ...progressChecks,
   ...operationChecks,
   ...checkpointChecks,
   ...explainedChecks,
 ]
+
+/** The further checks that this configuration allows. */
+export function configuredChecks(config: ResolvedConfig): AuditCheck[] {
+  return featureSchemas.flatMap((each) => each.configuredAudit?.(config) ?? [])
+}
 
 export const auditResult = z.strictObject({
   promise: z.enum(['P1', 'P2', 'P3', 'P4', 'P5', 'P6', 'P7', 'P8']),

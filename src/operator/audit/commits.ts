@@ -1,5 +1,5 @@
 /** P2: no effect happens twice. P3: what belongs together was committed together. */
-import { promisedIndexes } from '../../postgres/schema/schema-checks.ts'
+import { schemaGuards } from '../../features/guards.ts'
 import type { AuditCheck } from '../../app/audit-check.ts'
 
 function twice(
@@ -59,7 +59,7 @@ export const commitChecks: readonly AuditCheck[] = [
       left join pg_index i on i.indexrelid = c.oid
       where i.indexrelid is null or not (i.indisunique and i.indisvalid and i.indisready and i.indimmediate)
         or exists (select 1 from unnest(i.indcollation) as o(oid) where o.oid <> 0 and o.oid <> 'pg_catalog."C"'::regcollation)`,
-    values: (_, schemaName) => [promisedIndexes.map(([, , index]) => index), schemaName],
+    values: (_, schemaName) => [schemaGuards.indexes.map(([, , index]) => index), schemaName],
   },
   {
     promise: 'P3',

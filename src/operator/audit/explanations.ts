@@ -1,5 +1,5 @@
 /** P8: every change has a recorded reason, and records are only ever added. */
-import { appendOnlyTables } from '../../postgres/schema/schema-checks.ts'
+import { schemaGuards } from '../../features/guards.ts'
 import type { AuditCheck } from '../../app/audit-check.ts'
 
 /**
@@ -92,7 +92,7 @@ export const explainedChecks: readonly AuditCheck[] = [
       cross join lateral aclexplode(r.relacl) a
       left join pg_roles g on g.oid = a.grantee
       where r.relname = any ($1::text[]) and a.privilege_type in ('UPDATE', 'DELETE', 'TRUNCATE') and a.grantee <> r.relowner`,
-    values: (_, schemaName) => [[...appendOnlyTables, 'repairs', 'evidence'], schemaName],
+    values: (_, schemaName) => [[...schemaGuards.appendOnly, 'repairs', 'evidence'], schemaName],
   },
   {
     promise: 'P8',

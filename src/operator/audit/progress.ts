@@ -1,5 +1,5 @@
 /** P5: unfinished work has a deadline and, after it, a finding with an owner. */
-import { coveredEventsSql } from '../../billing/checks/subject-waits.ts'
+import { featureSchemas } from '../../features/schemas.ts'
 import { milliseconds, type AuditCheck } from '../../app/audit-check.ts'
 
 export const progressChecks: readonly AuditCheck[] = [
@@ -67,7 +67,7 @@ export const progressChecks: readonly AuditCheck[] = [
       from ${s}inbox_deferred w
       where w.overdue and w.deadline_at < now() - ${milliseconds('$1')}
         and not exists (select 1 from ${s}findings f where f.event_key = w.event_key)
-        and w.event_key not in (${coveredEventsSql(s)})`,
+        and w.event_key not in (${featureSchemas.flatMap((each) => each.coveredWaitsSql?.(s) ?? []).join(' union all ')})`,
     values: (limits) => [String(limits.graceMs)],
   },
   {

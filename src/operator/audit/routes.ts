@@ -5,8 +5,7 @@ import { cached } from '../shared/cached.ts'
 import { flag, text, time } from '../shared/columns.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { requiredTime } from '../shared/row-values.ts'
-import { appOrderChecks } from '../../orders/schema/audit.ts'
-import { audit, auditResult, defaultAuditLimits } from './audit.ts'
+import { audit, auditResult, configuredChecks, defaultAuditLimits } from './audit.ts'
 import { promiseNames } from '../../app/audit-check.ts'
 
 const answer = z.strictObject({
@@ -27,7 +26,7 @@ const answer = z.strictObject({
 const askPromises = cached(60_000, async (db, config: ResolvedConfig) => {
   const now = await db.query<{ at: Date }>({ text: 'select now() as at', values: [] })
   const limits = { ...defaultAuditLimits, pendingMs: config.limits.deferralMs }
-  const { holds, checks } = await audit(db, limits, undefined, appOrderChecks(config.orders))
+  const { holds, checks } = await audit(db, limits, undefined, configuredChecks(config))
   const promises = Object.entries(promiseNames).map(([promise, name]) => {
     const own = checks.filter((each) => each.promise === promise)
     return { promise, name, holds: own.every((each) => each.holds), checks: own }

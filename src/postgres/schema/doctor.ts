@@ -8,15 +8,16 @@ import type { Environment } from '../../workflow/event.ts'
 import type { Diagnosis } from './diagnosis.ts'
 import type { Database } from '../executor.ts'
 import { newerMessage, newestMigration, readVersions, schemaEnvironment } from './migrate.ts'
-import { diagnoseSchema } from './schema-checks.ts'
+import { diagnoseSchema, genericGuards, type SchemaGuards } from './schema-checks.ts'
 import { describeSchema } from '../schema-name.ts'
 import { diagnoseHorizon, diagnoseServer } from './server-checks.ts'
 
 export type { Diagnosis } from './diagnosis.ts'
-export { promisedIndexes } from './schema-checks.ts'
 
 /** What to compare with. */
 export interface DiagnoseOptions {
+  /** Default: those of the tables that belong to no feature. */
+  readonly guards?: SchemaGuards
   /** A worker's lock timeout, which must be shorter than the server's deadlock timeout. */
   readonly lockTimeoutMs?: number
   /** The environment that the configuration says. */
@@ -63,7 +64,7 @@ async function diagnoseContents(db: Database, options: DiagnoseOptions): Promise
   return [
     ...newer,
     ...(await diagnoseEnvironment(db, options.environment)),
-    ...(await diagnoseSchema(db)),
+    ...(await diagnoseSchema(db, options.guards ?? genericGuards)),
     ...(await diagnosePartitions(db)),
     ...(await diagnoseHorizon(db, options.heldHorizonSeconds ?? 3600)),
   ]

@@ -6,7 +6,7 @@ import type { Diagnosis } from './diagnosis.ts'
 import type { Database } from '../executor.ts'
 
 /** A uniqueness that a promise rests on: key columns with commas between, and the condition of a partial one. */
-export type PromisedIndex = readonly [
+type PromisedIndex = readonly [
   promise: string,
   table: string,
   index: string,
@@ -14,8 +14,14 @@ export type PromisedIndex = readonly [
   predicate?: string,
 ]
 
-/** Every uniqueness that promises rest on. */
-export const promisedIndexes: readonly PromisedIndex[] = [
+/** The indexes and triggers that the guarantees rest on. */
+export interface SchemaGuards {
+  readonly indexes: readonly PromisedIndex[]
+  /** Tables whose rows never change. Each has a trigger named `<table>_append_only`. */
+  readonly appendOnly: readonly string[]
+}
+
+const promisedIndexes: readonly PromisedIndex[] = [
   ['P1', 'sources', 'sources_identity_key', 'provider,provider_account,environment'],
   ['P1', 'inbox_events', 'inbox_events_identity_key', 'source_id,event_id'],
   ['P1', 'inbox_ready', 'inbox_ready_pkey', 'event_key'],
@@ -28,10 +34,6 @@ export const promisedIndexes: readonly PromisedIndex[] = [
   ['P2', 'ledger_payments', 'ledger_payments_pkey', 'source_id,payment_id'],
   ['P2', 'order_names', 'order_names_pkey', 'source_id,kind,name'],
   ['P2', 'orders', 'orders_pkey', 'order_id'],
-  ['P2', 'credit_accounts', 'credit_accounts_subject_key', 'subject'],
-  ['P2', 'credit_lots', 'credit_lots_sale_key', 'order_id,lot_key'],
-  ['P2', 'credit_holds', 'credit_holds_pkey', 'account_id,credit,key'],
-  ['P2', 'credit_entries', 'credit_entries_once_key', 'account_id,credit,key,kind,part'],
   ['P3', 'ledger_decisions', 'ledger_decisions_final_key', 'event_key', 'final'],
   ['P3', 'inbox_delayed', 'inbox_delayed_pkey', 'event_key'],
   ['P3', 'inbox_deferred', 'inbox_deferred_pkey', 'event_key'],
@@ -69,8 +71,7 @@ export const promisedConstraints: readonly (readonly [
   ['entitlements', 'entitlements_active_check', 'check'],
 ]
 
-/** Tables that nobody changes, by a trigger of that name with `_append_only` behind it. */
-export const appendOnlyTables: readonly string[] = [
+const appendOnlyTables: readonly string[] = [
   'ledger_decisions',
   'fulfillment_effects',
   'operator_acts',
@@ -80,8 +81,13 @@ export const appendOnlyTables: readonly string[] = [
   'operation_reads',
   'erasures',
   'erased_events',
-  'credit_entries',
 ]
+
+/** The guards of the tables that belong to no feature. */
+export const genericGuards: SchemaGuards = {
+  indexes: promisedIndexes,
+  appendOnly: appendOnlyTables,
+}
 
 /** Triggers of other tables whose rows are added, and of which only what is named there ever changes. */
 const keptTables: readonly (readonly [table: string, trigger: string])[] = [
@@ -91,12 +97,11 @@ const keptTables: readonly (readonly [table: string, trigger: string])[] = [
 ]
 
 /** Looks at everything. */
-export async function diagnoseSchema(db: Database): Promise<Diagnosis[]> {
+export async function diagnoseSchema(db: Database, guards: SchemaGuards): Promise<Diagnosis[]> {
   return [
-    ...(await diagnoseIndexes(db)),
+    ...(await diagnoseIndexes(db, guards)),
     ...(await diagnoseConstraints(db)),
-    ...(await diagnoseTriggers(db)),
-    ...(await diagnoseKept(db)),
+    ...(await diagnoseTriggers(db, guards)),
     ...(await diagnosePersistence(db)),
   ]
 }
@@ -112,7 +117,7 @@ interface IndexRow {
   readonly collated: boolean
 }
 
-async function diagnoseIndexes(db: Database): Promise<Diagnosis[]> {
+async function diagnoseIndexes(db: Database, { indexes }: SchemaGuards): Promise<Diagnosis[]> {
   const rows = await db.query<IndexRow>({
     text: `select t.relname as table, c.relname as index, i.indisunique as unique,
         (i.indisvalid and i.indisready and i.indislive) as valid, i.indimmediate as immediate,
@@ -129,9 +134,9 @@ async function diagnoseIndexes(db: Database): Promise<Diagnosis[]> {
       join pg_class t on t.oid = i.indrelid
       join pg_namespace n on n.oid = t.relnamespace
       where n.nspname = $1 and t.relname = any ($2::text[])`,
-    values: [db.schemaName, [...new Set(promisedIndexes.map(([, table]) => table))]],
+    values: [db.schemaName, [...new Set(indexes.map(([, table]) => table))]],
   })
-  return promisedIndexes.flatMap((promised) => {
+  return indexes.flatMap((promised) => {
     const [promise, table, index] = promised
     const problem = problemOf(
       promised,
@@ -167,62 +172,41 @@ function problemOfIndex(promised: PromisedIndex, row: IndexRow): string | null {
 }
 
 async function diagnoseConstraints(db: Database): Promise<Diagnosis[]> {
-  const rows = await db.query<{
-    name: string
-    table: string
-    validated: boolean
-    enforced: boolean
-  }>({
+  const rows = await db.query<{ name: string; table: string; problem: string | null }>({
     // newer servers have keys that are declared and not enforced
-    text: `select c.conname as name, t.relname as table, c.convalidated as validated,
-        coalesce((to_jsonb(c) ->> 'conenforced')::boolean, true)
-          and not exists (select from pg_trigger g where g.tgconstraint = c.oid and g.tgenabled not in ('O', 'A')) as enforced
+    text: `select c.conname as name, t.relname as table, case when not c.convalidated then 'is not validated'
+        when to_jsonb(c) ->> 'conenforced' = 'false'
+          or exists (select from pg_trigger g where g.tgconstraint = c.oid and g.tgenabled not in ('O', 'A'))
+          then 'is not enforced' end as problem
       from pg_constraint c join pg_class t on t.oid = c.conrelid
       where t.relnamespace = to_regnamespace($1) and c.contype in ('f', 'c')`,
     values: [db.schema.slice(0, -1)],
   })
   return promisedConstraints.flatMap(([table, name, what]) => {
     const row = rows.find((each) => each.table === table && each.name === name)
-    const problem =
-      row === undefined
-        ? 'is missing'
-        : !row.validated
-          ? 'is not validated'
-          : !row.enforced
-            ? 'is not enforced'
-            : null
+    const problem = row === undefined ? 'is missing' : row.problem
     if (problem === null) return []
     return [broken('P4', `${what} ${name} on ${table} ${problem}`)]
   })
 }
 
-async function diagnoseTriggers(db: Database): Promise<Diagnosis[]> {
-  const rows = await db.query<{ table: string }>({
+async function diagnoseTriggers(db: Database, { appendOnly }: SchemaGuards): Promise<Diagnosis[]> {
+  const rows = await db.query<{ table: string; name: string; refuses_all: boolean }>({
     // 58: before, on delete, update and truncate; a condition or a list of columns would leave gaps
-    text: `select c.relname as table from pg_trigger t join pg_class c on c.oid = t.tgrelid
-      join pg_proc p on p.oid = t.tgfoid
-      where c.relnamespace = to_regnamespace($1) and p.pronamespace = c.relnamespace and p.proname = 'refuse_change'
-        and t.tgenabled in ('O', 'A') and t.tgtype & 58 = 58 and t.tgqual is null and t.tgattr::text = ''`,
-    values: [db.schema.slice(0, -1)],
-  })
-  return appendOnlyTables
-    .filter((table) => !rows.some((row) => row.table === table))
-    .map((table) =>
-      broken('P8', `the trigger that keeps ${table} append-only is missing or disabled`),
-    )
-}
-
-async function diagnoseKept(db: Database): Promise<Diagnosis[]> {
-  const rows = await db.query<{ table: string; name: string }>({
-    text: `select c.relname as table, t.tgname as name from pg_trigger t join pg_class c on c.oid = t.tgrelid
+    text: `select c.relname as table, t.tgname as name, p.pronamespace = c.relnamespace and p.proname = 'refuse_change'
+        and t.tgtype & 58 = 58 and t.tgqual is null and t.tgattr::text = '' as refuses_all
+      from pg_trigger t join pg_class c on c.oid = t.tgrelid join pg_proc p on p.oid = t.tgfoid
       where c.relnamespace = to_regnamespace($1) and not t.tgisinternal and t.tgenabled in ('O', 'A')`,
     values: [db.schema.slice(0, -1)],
   })
-  return keptTables
-    .filter(([table, trigger]) => !rows.some((row) => row.table === table && row.name === trigger))
-    .map(([table, trigger]) =>
-      broken('P8', `the trigger ${trigger} that keeps ${table} immutable is missing or disabled`),
-    )
+  return [
+    ...appendOnly
+      .filter((table) => !rows.some((row) => row.table === table && row.refuses_all))
+      .map((table) => `that keeps ${table} append-only`),
+    ...keptTables
+      .filter(([table, name]) => !rows.some((row) => row.table === table && row.name === name))
+      .map(([table, name]) => `${name} that keeps ${table} immutable`),
+  ].map((trigger) => broken('P8', `the trigger ${trigger} is missing or disabled`))
 }
 
 async function diagnosePersistence(db: Database): Promise<Diagnosis[]> {

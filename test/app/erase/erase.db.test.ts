@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { applyErasure, planErasure, type ErasureReport } from '../../../src/app/erase.ts'
 import { audit, defaultAuditLimits } from '../../../src/operator/audit/audit.ts'
 import { createDatabase } from '../../../src/postgres/connection/pool.ts'
+import { schemaGuards } from '../../../src/features/guards.ts'
 import { diagnoseSchema } from '../../../src/postgres/schema/schema-checks.ts'
 import type { Decision } from '../../../src/workflow/decision.ts'
 import type { DecideInput } from '../../../src/workflow/workflow.ts'
@@ -192,7 +193,7 @@ describe('erasing a subject', () => {
     expect(await standsIn()).toEqual([])
     expect(await bench.rows(kept)).toEqual(before)
     expect(await brokenPromises()).toEqual([])
-    expect(await diagnoseSchema(bench.db)).toEqual([])
+    expect(await diagnoseSchema(bench.db, schemaGuards)).toEqual([])
     expect(await bench.hookledger.entitlements(ada)).toEqual([])
     const [act] = await bench.rows(
       `select act, target, reason, actor from operator_acts where act_id = $1`,

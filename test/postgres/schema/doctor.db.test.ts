@@ -1,16 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger } from 'hookledger'
-import {
-  diagnose,
-  promisedIndexes,
-  requireHealthy,
-  type Diagnosis,
-} from '../../../src/postgres/schema/doctor.ts'
-import {
-  appendOnlyTables,
-  promisedConstraints,
-} from '../../../src/postgres/schema/schema-checks.ts'
+import { diagnose, requireHealthy, type Diagnosis } from '../../../src/postgres/schema/doctor.ts'
+import { promisedConstraints } from '../../../src/postgres/schema/schema-checks.ts'
+import { schemaGuards as guards } from '../../../src/features/guards.ts'
 import { migrate, newestMigration } from '../../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../../src/postgres/connection/pool.ts'
 import type { Database } from '../../../src/postgres/executor.ts'
@@ -43,12 +36,15 @@ async function diagnoseAfter(...statements: string[]): Promise<Diagnosis[]> {
   await db
     .transaction(async (tx) => {
       for (const text of statements) await tx.query({ text })
-      diagnoses = await diagnose({
-        ...db,
-        schema: db.schema,
-        schemaName: db.schemaName,
-        query: tx.query.bind(tx),
-      })
+      diagnoses = await diagnose(
+        {
+          ...db,
+          schema: db.schema,
+          schemaName: db.schemaName,
+          query: tx.query.bind(tx),
+        },
+        { guards },
+      )
       throw undone
     })
     .catch((error: unknown) => {
@@ -67,13 +63,13 @@ const found = (code: Diagnosis['code'], message: string, breaks?: string): unkno
 
 describe('a fresh schema', () => {
   it('is healthy, and a start has nothing to warn of', async () => {
-    expect(await diagnose(db)).toEqual([])
+    expect(await diagnose(db, { guards })).toEqual([])
     expect(await requireHealthy(db, { environment: 'test', lockTimeoutMs: 500 })).toEqual([])
   })
 })
 
 describe('promised indexes', () => {
-  it.each(promisedIndexes.map(([promise, table, index]) => [index, table, promise]))(
+  it.each(guards.indexes.map(([promise, table, index]) => [index, table, promise]))(
     'misses %s',
     async (index, table, promise) => {
       const diagnoses = await diagnoseAfter(
@@ -172,7 +168,7 @@ describe('keys, conditions and triggers', () => {
     )
   })
 
-  it.each(appendOnlyTables)('sees that %s can be changed', async (table) => {
+  it.each(guards.appendOnly)('sees that %s can be changed', async (table) => {
     const broken = found('HKL_SCHEMA_BROKEN', `${table} append-only is missing or disabled`, 'P8')
     const trigger = `${table}_append_only`
     expect(await diagnoseAfter(`alter table ${table} disable trigger ${trigger}`)).toEqual(broken)
@@ -352,6 +348,23 @@ describe('a database with another default collation', () => {
 })
 
 describe('a start', () => {
+  it("refuses a schema without one of billing's indexes, also if billing is not configured", async () => {
+    const broken = await createHookledgerDatabase()
+    const hookledger = createHookledger({ ...shopOptions, database: broken.pool() })
+    try {
+      await broken
+        .pool()
+        .query('alter table hookledger.credit_holds drop constraint credit_holds_pkey')
+      await expect(hookledger.start()).rejects.toMatchObject({
+        code: 'HKL_SCHEMA_BROKEN',
+        message: expect.stringContaining('credit_holds_pkey on credit_holds is missing'),
+      })
+    } finally {
+      await hookledger.stop()
+      await broken.drop()
+    }
+  })
+
   it('refuses a schema that is not there, or broken by an index that failed to be built', async () => {
     const empty = await createTestDatabase()
     try {
