@@ -1,6 +1,6 @@
 /** `hot-subject`: the calls of every request beside hand-written SQL, and on accounts that have grown. */
 import type { ChildProcess } from 'node:child_process'
-import { creditChecks } from '../../src/billing/schema/audit-credits.ts'
+import { creditChecks } from '../../src/billing/schema/audit.ts'
 import { startDelayProxy } from '../end-to-end/delay-proxy.ts'
 import { median, rounded } from '../figures.ts'
 import { ask, onSite, type Site } from '../renewal-day/site.ts'

@@ -1,7 +1,7 @@
 /** The parts of `hot-subject` that measure what a long history costs: erasure, and a year with retention. */
 import { randomUUID } from 'node:crypto'
 import { stepRows } from '../../src/billing/jobs/roll-up.ts'
-import { creditChecks } from '../../src/billing/schema/audit-credits.ts'
+import { creditChecks } from '../../src/billing/schema/audit.ts'
 import { median, rounded } from '../figures.ts'
 import type { Site } from '../renewal-day/site.ts'
 import { openOn, opening } from './calls.ts'

@@ -1,12 +1,10 @@
 import type { FeatureSchema } from '../../app/feature.ts'
 import { coveredEventsSql } from '../checks/subject-waits.ts'
 import { overdueSql } from '../rules/usage/troubles.ts'
-import { creditChecks } from './audit-credits.ts'
-import { topUpChecks } from './audit-top-ups.ts'
-import { usageChecks } from './audit-usage.ts'
+import { billingChecks } from './audit.ts'
 
 export const billingSchema: FeatureSchema = {
-  audit: [...creditChecks, ...topUpChecks, ...usageChecks],
+  audit: billingChecks,
   coveredWaitsSql: coveredEventsSql,
   gauges: {
     top_ups_stopped: {

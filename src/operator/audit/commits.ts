@@ -106,20 +106,16 @@ export const commitChecks: readonly AuditCheck[] = [
     promise: 'P3',
     name: 'order_missing',
     holds: 'every ledger row belongs to an existing order',
-    sql: (s) => `select m.order_id as key, m.what || ' of an order that does not exist' as detail
+    sql: (
+      s,
+    ) => `select distinct m.order_id as key, m.what || ' of an order that does not exist' as detail
       from (
-        select distinct e.order_id, 'an effect' as what from ${s}fulfillment_effects e
-        where not exists (select 1 from ${s}orders o where o.order_id = e.order_id)
-        union all
-        select distinct p.order_id, 'a payment' from ${s}ledger_payments p
-        where not exists (select 1 from ${s}orders o where o.order_id = p.order_id)
-        union all
-        select distinct t.order_id, 'an entitlement' from ${s}entitlements t
-        where not exists (select 1 from ${s}orders o where o.order_id = t.order_id)
-        union all
-        select distinct n.order_id, 'a name' from ${s}order_names n
-        where n.order_id is not null and not exists (select 1 from ${s}orders o where o.order_id = n.order_id)
-      ) m`,
+        select order_id, 'an effect' as what from ${s}fulfillment_effects
+        union all select order_id, 'a payment' from ${s}ledger_payments
+        union all select order_id, 'an entitlement' from ${s}entitlements
+        union all select order_id, 'a name' from ${s}order_names where order_id is not null
+      ) m
+      where not exists (select 1 from ${s}orders o where o.order_id = m.order_id)`,
   },
   {
     promise: 'P3',

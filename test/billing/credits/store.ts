@@ -8,7 +8,7 @@ import {
 } from '../../../src/billing/rules/credits/sale-credits.ts'
 import { grantCredits, spend, unspend } from '../../../src/billing/rules/credits/spending.ts'
 import type { Database } from '../../../src/postgres/executor.ts'
-import { creditChecks } from '../../../src/billing/schema/audit-credits.ts'
+import { creditChecks } from '../../../src/billing/schema/audit.ts'
 import { defaultAuditLimits, runCheck } from '../../../src/operator/audit/audit.ts'
 
 export const by = { reason: 'welcome', actor: 'app' }
