@@ -10,8 +10,11 @@ import { namedOrder } from '../orders/rules/routing.ts'
 import type { Source } from '../providers/provider.ts'
 import type { ResolvedOrders } from './orders.ts'
 import { joinableWorkflow } from '../billing/rules/joined-transaction.ts'
-import { createsFromMs, fetchSale, judgeSale } from '../orders/rules/sales/fetch.ts'
+import { createsFromMs } from '../orders/rules/setup.ts'
 import { RetryAfter } from '../core/errors.ts'
+import { lazily } from '../runtime/load.ts'
+
+const { fetchSale, judgeSale } = lazily(() => import('../orders/rules/sales/fetch.ts'))
 
 /** Stored in place of what billing gathered. */
 interface Marked {

@@ -11,3 +11,22 @@ export function load<Module>(importing: Promise<Module>): Promise<Module> {
     )
   })
 }
+
+type AsyncFunction = (...given: never[]) => Promise<unknown>
+type AsyncMembers<Module> = {
+  readonly [
+    Name in keyof Module as NonNullable<Module[Name]> extends AsyncFunction ? Name : never
+  ]-?: Module[Name]
+}
+
+/** Destructure the result to get a module's async functions. Each loads the module when it is first called. */
+export function lazily<Module>(importing: () => Promise<Module>): AsyncMembers<Module> {
+  let loaded: Record<string, AsyncFunction> | undefined
+  const get =
+    (_: object, name: string) =>
+    async (...given: never[]) => {
+      loaded ??= (await load(importing())) as Record<string, AsyncFunction>
+      return loaded[name]?.(...given)
+    }
+  return new Proxy({}, { get }) as AsyncMembers<Module>
+}

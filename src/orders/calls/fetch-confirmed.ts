@@ -1,23 +1,23 @@
 /** Fetches what `orders.confirm` names, and makes the events that decide its order. */
 import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { lazily } from '../../runtime/load.ts'
 import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
 import { accountToFetch, allowedAccount } from '../rules/accounts.ts'
 import { fetchedEvent, paymentJson } from '../rules/events.ts'
 import { fetchPayment } from '../rules/records.ts'
 import { namedOrder } from '../rules/routing.ts'
 import { saleEvents } from '../rules/sales/events.ts'
-import { fetchSale, judgeSale } from '../rules/sales/fetch.ts'
 import { withoutTakenPayments } from '../rules/sales/taken-payments.ts'
 import type { OrdersSetup, PayingSource } from '../rules/setup.ts'
+
+const { fetchSale, judgeSale } = lazily(() => import('../rules/sales/fetch.ts'))
 
 type Request = Readonly<Record<'id' | 'source' | 'payment', string>> & {
   readonly account?: string | null | undefined
 }
 type Fetched =
-  | { readonly account: string | undefined; readonly events: MadeEvent[] }
-  | 'unknown'
-  | 'pending'
+  { readonly account: string | undefined; readonly events: MadeEvent[] } | 'unknown' | 'pending'
 
 export async function fetchConfirmed(
   db: Database,

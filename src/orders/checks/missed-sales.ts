@@ -15,7 +15,7 @@ import { OrderFacts } from '../rules/facts.ts'
 import { ordersWorkflowName } from '../rules/options.ts'
 import { followedTypes } from '../rules/sales/announce.ts'
 import { announcedEvent, announcedType, saleType } from '../rules/sales/events.ts'
-import { createsFromMs } from '../rules/sales/fetch.ts'
+import { createsFromMs } from '../rules/setup.ts'
 import { payingAccounts } from './paying-accounts.ts'
 import type { WaitingDeps } from './waiting-orders.ts'
 

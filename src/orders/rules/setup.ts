@@ -26,3 +26,8 @@ export interface OrdersSetup extends Routing {
   /** The ids that billing's catalogue lists for a source. */
   readonly catalogueIds: (source: string) => readonly unknown[]
 }
+
+/** The time from which sales are this code's. Providers give whole seconds. Infinite without `creates`. */
+export function createsFromMs({ options }: OrdersSetup): number {
+  return Math.floor(((options.creates && options.createsFrom?.getTime()) ?? Infinity) / 1000) * 1000
+}

@@ -6,6 +6,7 @@ import type Stripe from 'stripe'
 import { RetryAfter } from '../../core/errors.ts'
 import { priority } from '../../core/priority.ts'
 import type { Payments, ProviderPayment } from '../../orders/rules/payments.ts'
+import { lazily, load } from '../../runtime/load.ts'
 import type { Records } from '../../workflow/records.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
 import { meaningOf, readFailure } from '../payment-calls.ts'
@@ -17,10 +18,10 @@ import { plainCaptureVersion, stripeRequests, type StripeAccess } from './paymen
 import { idIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
-import { fetchReturned, fetchSaleObjects } from './sales/fetch.ts'
 import { saleOf, saleTypes } from './sales/notice.ts'
-import { catalogueIds, translateSale } from './sales/translate.ts'
 import { tagKey } from '../../orders/rules/options.ts'
+
+const { fetchReturned, fetchSaleObjects } = lazily(() => import('./sales/fetch.ts'))
 
 /** The part that needs no API key. */
 export const stripePaymentEvents: Payments = {
@@ -104,6 +105,7 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
       if (objects === null || objects === 'unpaid') return objects
       const fetching = objects.intents.map((intent) => wholePayment(() => api, intent, records))
       const payments = await Promise.all(fetching).catch(failed)
+      const { catalogueIds, translateSale } = await load(import('./sales/translate.ts'))
       return {
         ...translateSale(objects),
         payments,

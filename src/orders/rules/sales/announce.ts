@@ -1,5 +1,6 @@
 /** Announces the sales that a provider's events complete, and handles those announcements. */
 import { PermanentError, RetryAfter } from '../../../core/errors.ts'
+import { lazily } from '../../../runtime/load.ts'
 import { NotYet, type FollowUps } from '../../../workflow/built-in.ts'
 import { skip, type Decision } from '../../../workflow/decision.ts'
 import { withExtras, type Extras } from '../../../workflow/extras.ts'
@@ -12,10 +13,11 @@ import { fetchedEvent, paymentJson } from '../events.ts'
 import { tagKey } from '../options.ts'
 import type { Payments, ProviderPayment } from '../payments.ts'
 import { appNames, capturedName, saleName } from '../routing.ts'
-import type { OrdersSetup } from '../setup.ts'
+import { createsFromMs, type OrdersSetup } from '../setup.ts'
 import { announcedEvent, saleEvents, type Announcement, type SaleParts } from './events.ts'
-import { createsFromMs, fetchReturns, fetchSale, judgeSale } from './fetch.ts'
 import { withoutTakenPayments } from './taken-payments.ts'
+
+const { fetchReturns, fetchSale, judgeSale } = lazily(() => import('./fetch.ts'))
 
 /** The event types whose decisions record that a configuration with `creates` made them. */
 export function followedTypes({ saleTypes = [], returns }: Payments): string[] {

@@ -7,7 +7,7 @@ import { checkedPayment, paymentJson } from '../events.ts'
 import type { ProviderSale } from '../payments.ts'
 import { failure } from '../records.ts'
 import { namedOrder } from '../routing.ts'
-import type { OrdersSetup } from '../setup.ts'
+import { createsFromMs, type OrdersSetup } from '../setup.ts'
 import type { SaleParts, Terms } from './events.ts'
 import type { Sale, SaleConditions } from './sale.ts'
 
@@ -51,11 +51,6 @@ export async function fetchReturns(
   } catch (error) {
     throw failure('returns.fetch', error)
   }
-}
-
-/** The time from which sales are this code's. Providers give whole seconds. Infinite without `creates`. */
-export function createsFromMs({ options }: OrdersSetup): number {
-  return Math.floor(((options.creates && options.createsFrom?.getTime()) ?? Infinity) / 1000) * 1000
 }
 
 /**

@@ -2,20 +2,23 @@
 import type Stripe from 'stripe'
 import type { BillingActions } from '../../../billing/rules/actions.ts'
 import { HookledgerError } from '../../../core/errors.ts'
+import { lazily } from '../../../runtime/load.ts'
 import { idOf } from '../../../workflow/resolution.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
 import { unlessRefused } from '../subscription/pages.ts'
-import { priceToSell } from './checkout.ts'
 import { findPromotion } from './coupons.ts'
-import { currentBills, currentSubscription } from './current.ts'
+import { needsAuthentication } from './failures.ts'
 import { metadataIn, required } from './fields.ts'
 import { fetchPayments, paymentFacts } from './invoice-payments.ts'
 import { priceTerms } from './price-terms.ts'
 import { fetchReturns, returnFacts } from './returns.ts'
 import type { Subscribed } from './schedules.ts'
 import { changeLog, deferred, discounts, forfeits } from './stakes.ts'
-import { needsAuthentication, prepare, preview, update, wasAccepted } from './updates.ts'
+
+const { priceToSell } = lazily(() => import('./checkout.ts'))
+const { currentBills, currentSubscription } = lazily(() => import('./current.ts'))
+const { prepare, preview, update, wasAccepted } = lazily(() => import('./updates.ts'))
 
 type Payment = { readonly id: string; readonly amount: number }
 

@@ -1,27 +1,26 @@
 /** Billing on Stripe. */
 import type Stripe from 'stripe'
 import type { BillingAdapter } from '../../../billing/rules/adapter.ts'
+import { lazily } from '../../../runtime/load.ts'
 import { unlessRefused } from '../subscription/pages.ts'
-import { readInBulk } from './bulk.ts'
 import { stripeActions } from './actions.ts'
-import {
-  checkSetup,
-  createCheckout,
-  createEmbeddedCheckout,
-  findCheckout,
-  findPriceOrProduct,
-} from './checkout.ts'
-import { stripePurchases } from './card-invoices.ts'
 import { creditNoteEvents } from './credit-notes.ts'
 import { stripeEventKind } from './event-kind.ts'
 import { paymentEvents } from './invoice-payments.ts'
 import { invoiceEvents } from './invoices.ts'
 import { purchaseEvents } from './purchases.ts'
-import { followDefaultCard } from './renewal-card.ts'
 import { returnEvents } from './returns.ts'
 import { stripeOutlook, stripeStatements } from './statements.ts'
 import { subscriptionEvents } from './subscriptions.ts'
 import { stripeUsage } from './usage.ts'
+
+const { readInBulk } = lazily(() => import('./bulk.ts'))
+const { followDefaultCard } = lazily(() => import('./renewal-card.ts'))
+const { checkSetup, createCheckout, createEmbeddedCheckout, findCheckout, findPriceOrProduct } =
+  lazily(() => import('./checkout.ts'))
+const { cannotCharge, prices, find, create, fetch, advance, withdraw } = lazily(
+  async () => (await import('./card-invoices.ts')).stripePurchases,
+)
 
 /** The adapter of every Stripe source. */
 export const stripeBilling: BillingAdapter<Stripe> = {
@@ -75,6 +74,7 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   actions: stripeActions,
   statements: stripeStatements,
   outlook: stripeOutlook,
-  purchases: stripePurchases,
+  // An invoice embeds ten lines.
+  purchases: { mostAddOns: 9, cannotCharge, prices, find, create, fetch, advance, withdraw },
   usage: stripeUsage,
 }

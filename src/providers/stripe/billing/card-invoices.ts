@@ -10,11 +10,11 @@ import type {
   PurchaseAdapter,
 } from '../../../billing/rules/purchases.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
-import { idIn, recordIn } from '../records/json-fields.ts'
+import { idIn } from '../records/json-fields.ts'
 import { unlessMissing } from '../subscription/pages.ts'
 import { invalid, priceToSell } from './checkout.ts'
 import { required } from './fields.ts'
-import { hasInvoicePayments, listPayments } from './invoice-payments.ts'
+import { hasInvoicePayments, intentOf } from './invoice-payments.ts'
 import { priceTerms, taxOf } from './price-terms.ts'
 import { invoiceSettings, invoiceTerms } from './saved-card.ts'
 
@@ -55,20 +55,6 @@ async function read(api: Stripe, invoice: Stripe.Invoice): Promise<CardInvoice> 
 /** Before 2025-03-31, a line has `price` instead of `pricing`. */
 function priceOf(line: Stripe.InvoiceLineItem): string | null {
   return idIn({ ...(line.pricing?.price_details ?? line) }, 'price')
-}
-
-/** The PaymentIntent that collects an open invoice. */
-export async function intentOf(
-  api: Stripe,
-  invoice: Stripe.Invoice,
-): Promise<Stripe.PaymentIntent | undefined> {
-  const payments = hasInvoicePayments(api)
-    ? (await listPayments(api, { invoice: String(invoice.id) }, { limit: 100 })).data
-    : [{ payment: invoice }]
-  const [id] = payments.flatMap(
-    (each) => idIn(recordIn({ ...each }, 'payment') ?? {}, 'payment_intent') ?? [],
-  )
-  return id === undefined ? undefined : api.paymentIntents.retrieve(id)
 }
 
 async function fetch(api: Stripe, id: string): Promise<CardInvoice> {
@@ -144,8 +130,6 @@ async function pay(api: Stripe, id: string, operation: string, round = 1): Promi
 
 /** The purchases of every Stripe source. */
 export const stripePurchases: PurchaseAdapter<Stripe> = {
-  // An invoice embeds ten lines.
-  mostAddOns: 9,
   async find(api, { customer, operation, recordedAt }) {
     const created = { gte: Math.floor(recordedAt.getTime() / 1000) - skewSeconds }
     const own: Stripe.Invoice[] = []

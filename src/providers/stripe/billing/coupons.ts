@@ -5,7 +5,8 @@ import type { BillingActions } from '../../../billing/rules/actions.ts'
 import { idOf } from '../../../workflow/resolution.ts'
 import { idIn, recordIn, timeOf } from '../records/json-fields.ts'
 import { unlessRefused } from '../subscription/pages.ts'
-import { couponIdOf, type Subscribed } from './schedules.ts'
+import { couponIdOf } from './fields.ts'
+import type { Subscribed } from './schedules.ts'
 
 /** A subscriber is no first-time customer, and an update cannot take a code that has a minimum amount. */
 export const findPromotion: NonNullable<BillingActions<Stripe, Subscribed>['promotion']> = async (

@@ -2,7 +2,8 @@
 import type Stripe from 'stripe'
 import type { PaymentFailure } from '../../../billing/rules/facts.ts'
 import { paymentFailure } from '../../payment-failure.ts'
-import { intentOf } from './card-invoices.ts'
+import { fieldsOf } from '../records/stripe-trouble.ts'
+import { intentOf } from './invoice-payments.ts'
 
 /** Undefined if nothing was attempted, or the lookup fails. The reason is optional, so it must not hold up `pastDue`. */
 export async function fetchFailure(
@@ -21,4 +22,9 @@ export async function fetchFailure(
   return paymentFailure(
     intent?.last_payment_error?.decline_code ?? intent?.last_payment_error?.code,
   )
+}
+
+/** Whether a payment failed only because the card demands 3-D Secure. */
+export function needsAuthentication(error: unknown): boolean {
+  return /^authentication_required$|_requires_action$/.test(String(fieldsOf(error).code))
 }

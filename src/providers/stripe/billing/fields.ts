@@ -4,7 +4,7 @@ import type { Buyer } from '../../../billing/rules/facts.ts'
 import { PermanentError } from '../../../core/errors.ts'
 import { money, type Money } from '../../../core/money.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
-import { recordIn, textIn, timeOf, type Json } from '../records/json-fields.ts'
+import { idIn, recordIn, textIn, timeOf, type Json } from '../records/json-fields.ts'
 
 /** The error for a missing or malformed field. It never quotes the value. */
 export function unexpected(field: string): PermanentError {
@@ -59,4 +59,9 @@ export function metadataIn(object: Json): Buyer['metadata'] {
 /** An item as a request has it. Stripe refuses a quantity for a metered price. */
 export function itemParams({ price, quantity }: Plan): { price: string; quantity?: number } {
   return { price, ...(quantity > 0 && { quantity }) }
+}
+
+/** Before 2025-09-30, a discount has its coupon itself. */
+export function couponIdOf(discount: Json): string | null {
+  return idIn(recordIn(discount, 'source') ?? discount, 'coupon')
 }

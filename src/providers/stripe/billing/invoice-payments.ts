@@ -84,3 +84,17 @@ export function paymentFacts(payments: readonly Json[]): SaleFacts {
 export function paymentNames(object: Json): Name[] {
   return names({ payment_intent: idIn(object, 'payment_intent'), charge: idIn(object, 'charge') })
 }
+
+/** The PaymentIntent that collects an open invoice. */
+export async function intentOf(
+  api: Stripe,
+  invoice: Stripe.Invoice,
+): Promise<Stripe.PaymentIntent | undefined> {
+  const payments = hasInvoicePayments(api)
+    ? (await listPayments(api, { invoice: String(invoice.id) }, { limit: 100 })).data
+    : [{ payment: invoice }]
+  const [id] = payments.flatMap(
+    (each) => idIn(recordIn({ ...each }, 'payment') ?? {}, 'payment_intent') ?? [],
+  )
+  return id === undefined ? undefined : api.paymentIntents.retrieve(id)
+}

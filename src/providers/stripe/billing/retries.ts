@@ -2,7 +2,7 @@
 import type Stripe from 'stripe'
 import { unlessRefused } from '../subscription/pages.ts'
 import { recentInvoices } from '../subscription/unpaid.ts'
-import { intentOf } from './card-invoices.ts'
+import { intentOf } from './invoice-payments.ts'
 import { currentBills } from './current.ts'
 import type { Current } from './schedules.ts'
 

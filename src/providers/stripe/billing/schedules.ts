@@ -5,11 +5,11 @@ import { targetOf } from '../../../billing/rules/commands/items.ts'
 import type { Subscription } from '../../../billing/rules/facts.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { idOf } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
+import { timeOf, type Json } from '../records/json-fields.ts'
 import { unlessRefused } from '../subscription/pages.ts'
 import { intervalOf, termsOf } from '../subscription/period.ts'
 import { priceIds } from '../subscription/prices.ts'
-import { itemParams, required } from './fields.ts'
+import { couponIdOf, itemParams, required } from './fields.ts'
 import { isMetered } from './line-amounts.ts'
 
 type Phase = Stripe.SubscriptionSchedule.Phase
@@ -84,11 +84,6 @@ export async function readSchedule(
   const isElsewhere = next !== undefined && !renewals.includes(timeOf(next.start_date))
   const isForeign = another !== undefined || isElsewhere || end === 'cancel' || pauses?.length > 0
   return { schedule, next, isForeign }
-}
-
-/** Before 2025-09-30, a discount has its coupon itself. */
-export function couponIdOf(discount: Json): string | null {
-  return idIn(recordIn(discount, 'source') ?? discount, 'coupon')
 }
 
 /** What the schedule changes apart from prices and quantities. Nothing, if it is as `scheduleChange` wrote it. */

@@ -11,8 +11,9 @@ import { isCutShort, itemsOf, targetOf } from '../../../billing/rules/commands/i
 import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
 import { allOf, pagesOf, type PageParameters, unlessRefused } from '../subscription/pages.ts'
 import { priceFinder, priceIdOf } from '../subscription/prices.ts'
+import { couponIdOf } from './fields.ts'
 import { integerIn, isMetered, lineTotal } from './line-amounts.ts'
-import { couponIdOf, type Current } from './schedules.ts'
+import type { Current } from './schedules.ts'
 
 /** What Stripe discards when it gets a command. */
 export function forfeits(current: Current, command: Command): LossKind[] {

@@ -16,7 +16,9 @@ import { fetchSubscriber } from './buyer.ts'
 import { fetchFailure } from './failures.ts'
 import { metadataIn, objectOf, unexpected, wholeNumber } from './fields.ts'
 import { pricesOf } from './renewals.ts'
-import { fetchScheduled } from './schedules.ts'
+import { lazily } from '../../../runtime/load.ts'
+
+const { fetchScheduled } = lazily(() => import('./schedules.ts'))
 
 const updated = 'customer.subscription.updated'
 

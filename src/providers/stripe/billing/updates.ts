@@ -15,6 +15,7 @@ import { fieldsOf } from '../records/stripe-trouble.ts'
 import { pagesOf, type PageParameters, unlessRefused } from '../subscription/pages.ts'
 import { invoiceLines, lineDetails, priceIdOf } from '../subscription/prices.ts'
 import { currentBills } from './current.ts'
+import { needsAuthentication } from './failures.ts'
 import { itemParams, required } from './fields.ts'
 import { restoreRetries, stopRetries } from './retries.ts'
 import { scheduleChange, type Current } from './schedules.ts'
@@ -112,11 +113,6 @@ export async function update(
       throw error
     return send({ ...params, payment_behavior: possible }, secondTry)
   }
-}
-
-/** Whether a payment failed only because the card demands 3-D Secure. */
-export function needsAuthentication(error: unknown): boolean {
-  return /^authentication_required$|_requires_action$/.test(String(fieldsOf(error).code))
 }
 
 type End = Pick<
