@@ -4,11 +4,8 @@
  */
 import type { Executor, Value } from '../postgres/executor.ts'
 
-/** The promises of the design that a query can check. */
-export type AuditedPromise = 'P1' | 'P2' | 'P3' | 'P4' | 'P5' | 'P6' | 'P7' | 'P8'
-
-/** What the promises are called. */
-export const promiseNames: Readonly<Record<AuditedPromise, string>> = Object.freeze({
+/** The promises that a query can check, and what they are called. */
+export const promiseNames = {
   P1: 'durable acceptance',
   P2: 'one effect',
   P3: 'one commit',
@@ -17,7 +14,7 @@ export const promiseNames: Readonly<Record<AuditedPromise, string>> = Object.fre
   P6: 'one external operation',
   P7: 'reconciliation converges',
   P8: 'everything is explained',
-})
+} as const
 
 /** What the checks need to know of the configuration. */
 export interface AuditLimits {
@@ -31,7 +28,7 @@ export interface AuditLimits {
 
 /** A query that returns violations, as rows of `key` (what is concerned) and `detail` (what is wrong). */
 export interface AuditCheck {
-  readonly promise: AuditedPromise
+  readonly promise: keyof typeof promiseNames
   /** Stable, snake_case. */
   readonly name: string
   /** What holds when the check passes, as a sentence. */

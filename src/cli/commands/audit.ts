@@ -1,13 +1,7 @@
 /** `hookledger audit`: every promise as a query. Exit 3 when one of them is broken. */
 import type { CommandDef } from 'citty'
 import { promiseNames } from '../../app/audit-check.ts'
-import {
-  audit,
-  configuredChecks,
-  defaultAuditLimits,
-  type AuditReport,
-  type AuditResult,
-} from '../../operator/audit/audit.ts'
+import { auditFor, type AuditReport, type AuditResult } from '../../operator/audit/audit.ts'
 import { command, usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
@@ -27,16 +21,9 @@ export const auditCommand: CommandDef = command(
   },
   async ({ args, out, world }) =>
     withDatabase(world, args.config, async (db, { parts }) => {
-      const limits = {
-        ...defaultAuditLimits,
-        pendingMs: parts.config.limits.deferralMs,
-        ...(args.bodies === undefined ? {} : { bodies: wholeNumber(args.bodies) }),
-      }
-      const report = await audit(
-        db,
-        limits,
-        (result) => out.progress(`audit: ${result.promise} ${result.check}`),
-        configuredChecks(parts.config),
+      const bodies = args.bodies === undefined ? undefined : wholeNumber(args.bodies)
+      const report = await auditFor(db, parts.config, bodies, (result) =>
+        out.progress(`audit: ${result.promise} ${result.check}`),
       )
       const warnings = await neverRun(db, parts.config)
       out.result({ ...report, never_run: warnings }, withNeverRun(auditText))

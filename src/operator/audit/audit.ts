@@ -30,11 +30,6 @@ export const auditChecks: readonly AuditCheck[] = [
   ...explainedChecks,
 ]
 
-/** The further checks that this configuration allows. */
-export function configuredChecks(config: ResolvedConfig): AuditCheck[] {
-  return featureSchemas.flatMap((each) => each.configuredAudit?.(config) ?? [])
-}
-
 export const auditResult = z.strictObject({
   promise: z.enum(['P1', 'P2', 'P3', 'P4', 'P5', 'P6', 'P7', 'P8']),
   check: text,
@@ -82,6 +77,18 @@ export async function audit(
     onResult(result)
   }
   return { holds: checks.every((each) => each.holds), checks }
+}
+
+/** Runs the audit with this configuration's limits, and with the further checks that it allows. */
+export function auditFor(
+  db: Database,
+  config: ResolvedConfig,
+  bodies: number = defaultAuditLimits.bodies,
+  onResult?: (result: AuditResult) => void,
+): Promise<AuditReport> {
+  const limits = { ...defaultAuditLimits, pendingMs: config.limits.deferralMs, bodies }
+  const configured = featureSchemas.flatMap((each) => each.configuredAudit?.(config) ?? [])
+  return audit(db, limits, onResult, configured)
 }
 
 type ViolationRow = { key: string; detail: string; total: string; known: string; is_known: boolean }

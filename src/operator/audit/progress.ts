@@ -1,6 +1,7 @@
 /** P5: unfinished work has a deadline and, after it, a finding with an owner. */
 import { featureSchemas } from '../../features/schemas.ts'
 import { milliseconds, type AuditCheck } from '../../app/audit-check.ts'
+import { unfinishedSql } from './acceptance.ts'
 
 export const progressChecks: readonly AuditCheck[] = [
   {
@@ -12,13 +13,8 @@ export const progressChecks: readonly AuditCheck[] = [
     ) => `select 'event:' || e.event_key as key, e.event_type || ' ' || e.event_id || ' has no state and no decision' as detail
       from ${s}inbox_events e
       where not exists (select 1 from ${s}ledger_decisions d where d.event_key = e.event_key and d.final)
-        and not exists (select 1 from ${s}inbox_ready t where t.event_key = e.event_key)
-        and not exists (select 1 from ${s}inbox_delayed t where t.event_key = e.event_key)
-        and not exists (select 1 from ${s}inbox_suspects t where t.event_key = e.event_key)
-        and not exists (select 1 from ${s}inbox_gathers t where t.event_key = e.event_key and t.waiting)
-        and not exists (select 1 from ${s}inbox_deferred t where t.event_key = e.event_key)
-        and not exists (select 1 from ${s}inbox_ignored t where t.event_key = e.event_key)
-        and not exists (select 1 from ${s}inbox_dead t where t.event_key = e.event_key)`,
+        and not exists (select 1 from (${unfinishedSql(s)}) t where t.event_key = e.event_key)
+        and not exists (select 1 from ${s}inbox_ignored t where t.event_key = e.event_key)`,
   },
   {
     promise: 'P5',

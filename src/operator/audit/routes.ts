@@ -5,7 +5,7 @@ import { cached } from '../shared/cached.ts'
 import { flag, text, time } from '../shared/columns.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { requiredTime } from '../shared/row-values.ts'
-import { audit, auditResult, configuredChecks, defaultAuditLimits } from './audit.ts'
+import { auditFor, auditResult } from './audit.ts'
 import { promiseNames } from '../../app/audit-check.ts'
 
 const answer = z.strictObject({
@@ -25,8 +25,7 @@ const answer = z.strictObject({
 /** Whole tables are read: whoever asks while an answer is made, or within a minute, gets that one. */
 const askPromises = cached(60_000, async (db, config: ResolvedConfig) => {
   const now = await db.query<{ at: Date }>({ text: 'select now() as at', values: [] })
-  const limits = { ...defaultAuditLimits, pendingMs: config.limits.deferralMs }
-  const { holds, checks } = await audit(db, limits, undefined, configuredChecks(config))
+  const { holds, checks } = await auditFor(db, config)
   const promises = Object.entries(promiseNames).map(([promise, name]) => {
     const own = checks.filter((each) => each.promise === promise)
     return { promise, name, holds: own.every((each) => each.holds), checks: own }

@@ -2,20 +2,17 @@
  * The figures of `/metrics` that only the database knows: one query over small tables and partial indexes,
  * whatever the size of inbox, ledger and outbox.
  */
-import type { FeatureSchema } from '../../app/feature.ts'
+import type { Gauge } from '../../app/feature.ts'
 import { featureSchemas } from '../../features/schemas.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { tellingCheckpointsSql } from './telling-checkpoints.ts'
 
 /** One family of figures. */
-export interface GaugeFigures {
+export interface GaugeFigures extends Pick<Gauge, 'help' | 'isCounter'> {
   /** Without the prefix `hookledger_`. */
   readonly name: string
-  readonly help: string
   readonly labels: readonly string[]
   readonly values: readonly { readonly labels: readonly string[]; readonly value: number }[]
-  /** True where it only ever grows: the database counts what the processes before this one did, too. */
-  readonly isCounter?: boolean
 }
 
 /** The age in seconds of the earliest time in `column`, or 0 without rows. */
@@ -23,7 +20,7 @@ function oldest(column: string, from: string): string {
   return `coalesce((select greatest(0, extract(epoch from clock_timestamp() - min(${column}))) from ${from}), 0)`
 }
 
-const generic: FeatureSchema['gauges'] = {
+const generic: Readonly<Record<string, Gauge>> = {
   inbox_oldest_unprocessed_seconds: {
     help: 'The age of the oldest event that is neither decided nor waiting for something; 0 when there is none.',
     sql: (s) =>

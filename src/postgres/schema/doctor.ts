@@ -12,8 +12,6 @@ import { diagnoseSchema, genericGuards, type SchemaGuards } from './schema-check
 import { describeSchema } from '../schema-name.ts'
 import { diagnoseHorizon, diagnoseServer } from './server-checks.ts'
 
-export type { Diagnosis } from './diagnosis.ts'
-
 /** What to compare with. */
 export interface DiagnoseOptions {
   /** Default: those of the tables that belong to no feature. */
@@ -52,15 +50,11 @@ async function diagnoseContents(db: Database, options: DiagnoseOptions): Promise
   }
   if (runsFrom > newestMigration)
     return [{ code: 'HKL_SCHEMA_NEWER', message: newerMessage(db, version), breaks: 'all' }]
-  const newer: Diagnosis[] =
-    version === newestMigration
-      ? []
-      : [
-          {
-            code: 'advice',
-            message: `${describeSchema(db)} is at migration ${version}, newer than this code (${newestMigration}): it is compatible, but deploy the newer version soon`,
-          },
-        ]
+  const newer: Diagnosis[] = []
+  if (version > newestMigration) {
+    const message = `${describeSchema(db)} is at migration ${version}, newer than this code (${newestMigration}): it is compatible, but deploy the newer version soon`
+    newer.push({ code: 'advice', message })
+  }
   return [
     ...newer,
     ...(await diagnoseEnvironment(db, options.environment)),

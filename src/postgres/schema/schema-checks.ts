@@ -155,14 +155,11 @@ function problemOf(promised: PromisedIndex, rows: readonly IndexRow[]): string |
   return named === undefined ? 'is missing' : problemOfIndex(promised, named)
 }
 
-/** The order of columns matters to speed, not to uniqueness. */
-function columnsFit([, , , columns]: PromisedIndex, row: IndexRow): boolean {
-  return [...row.columns].sort().join() === columns.split(',').sort().join()
-}
-
 function problemOfIndex(promised: PromisedIndex, row: IndexRow): string | null {
   const [, , , columns, predicate = null] = promised
-  if (!columnsFit(promised, row)) return `covers (${row.columns.join()}) instead of (${columns})`
+  // The order of columns matters to speed, not to uniqueness.
+  const fits = [...row.columns].sort().join() === columns.split(',').sort().join()
+  if (!fits) return `covers (${row.columns.join()}) instead of (${columns})`
   if (!row.unique) return 'is not unique'
   if (!row.valid) return 'is invalid and enforces nothing'
   if (!row.immediate) return 'is deferrable, which no conflict clause can use'
