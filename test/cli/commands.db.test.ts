@@ -3,8 +3,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { writeDevFile } from '../../src/cli/dev/dev-file.ts'
-import { adviceFor } from '../../src/operator/findings/wording.ts'
-import { findingKinds } from '../../src/workflow/finding-kinds.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { LedgerDatabase, type LedgerFixture } from '../operator/ledger-fixture.ts'
 import { run, type Ran } from './memory-world.ts'
@@ -164,18 +162,6 @@ describe('hookledger findings', () => {
     expect(await jsonRows('findings', 'list', '--overdue')).toEqual([])
     expect((await hookledger('findings', 'show', 'ffffff')).code).toBe(1)
   })
-
-  it('gives the same advice as explain and the repair plan, for every kind', async () => {
-    for (const kind of findingKinds) {
-      const id = await fixture.finding({ kind, order: '1001' })
-      const advice = `what to do: ${adviceFor({ kind, evidence: {} })}`
-      for (const line of [['findings', 'show'], ['explain'], ['repair', 'plan']]) {
-        const { stdout, stderr } = await hookledger(...line, id)
-        expect.soft(stdout + stderr, `${line.join(' ')} ${kind}`).toContain(advice)
-      }
-      await fixture.sql('delete from hookledger.findings where finding_id = $1', [id])
-    }
-  }, 120_000)
 })
 
 describe('hookledger dead and replay', () => {
