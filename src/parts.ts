@@ -18,11 +18,12 @@ import { installation, type Installation } from './postgres/schema/migrate.ts'
 import { describeDatabaseError } from './postgres/sqlstate.ts'
 import type { AppOperation } from './workflow/outbox-port.ts'
 import { connect, type Connected } from './config/connect.ts'
-import { readingOf, workContexts, type WorkContexts } from './app/engine-contexts.ts'
+import { gatherContextOf, workContexts, type WorkContexts } from './app/engine-contexts.ts'
 import { requireFenceFile } from './maintenance/fence-file.ts'
 import type { Fence } from './maintenance/fence.ts'
 import { fenceOf } from './maintenance/create-fence.ts'
-import { asksProviders, gatherContextOf } from './engine/fetch/create-context.ts'
+import { emitReport } from './engine/write/outcome-signals.ts'
+import { lookedForTypes } from './workflow/registry.ts'
 import { userFunctionsOf } from './runtime/user-functions.ts'
 import { hearingUntilStopped } from './runtime/hearing.ts'
 import { createHeartbeat, type Heartbeat } from './maintenance/heartbeat.ts'
@@ -32,7 +33,7 @@ import { tellEntitlementChanges } from './engine/upkeep/entitlement-changes.ts'
 import { outboxActs, type OutboxActs, type OutboxParts } from './outbox/outbox.ts'
 import { Registration, requireUsable } from './maintenance/registration.ts'
 import type { Reconciler, ReconcilerOptions } from './reconciliation/reconciler.ts'
-import { decideGathering, emitReport, type RunOnceParts } from './engine/run-once.ts'
+import { decideGathering, type RunOnceParts } from './engine/run-once.ts'
 import { backgroundJobs } from './app/background-jobs.ts'
 import { inboxSources } from './config/sources.ts'
 import { runUpkeep, upkeepOnArrival } from './maintenance/upkeep.ts'
@@ -290,17 +291,12 @@ export class HookledgerParts {
 
   /** Whether the gather role has anything to do: some workflow mirrors or gathers. */
   get asksProviders(): boolean {
-    return asksProviders(this.config.registry)
+    return lookedForTypes(this.config.registry.workflows).length > 0
   }
 
   /** What a gatherer works with. */
   async gatherContext(): Promise<GatherContext> {
-    const { registry, sources, gather: settings, findings: policy, limits } = this.config
-    const { id: installationId } = await this.installation()
-    const { signals } = this
-    const reading = readingOf(this.config)
-    const parts = { registry, sources, reading, settings, policy, limits, signals }
-    return gatherContextOf({ db: this.database(), installationId, ...parts })
+    return gatherContextOf(this.database(), await this.installation(), this.config, this.signals)
   }
 
   /** The gather role of this process: no provider is asked before it is started. */

@@ -14,7 +14,7 @@ import type { Installation } from '../postgres/schema/migrate.ts'
 import { userFunctionsOf } from '../runtime/user-functions.ts'
 import { ApiVersions } from '../engine/write/api-versions.ts'
 import { contentOf, type EventReading } from '../engine/shared/stored-events.ts'
-import { unaskedFindings } from '../engine/fetch/create-context.ts'
+import type { GatherContext } from '../engine/fetch/context.ts'
 import type { SweepContext } from '../engine/upkeep/sweep.ts'
 import type { WorkContext } from '../engine/batch.ts'
 
@@ -53,7 +53,7 @@ export function workContexts(parts: ContextParts): WorkContexts {
     registry,
     environment,
     mayIgnore: (tx: Executor) => areNewest(db.schema, tx, config.workflows, version),
-    unaskedFindings: unaskedFindings(db, installed.id),
+    installationId: installed.id,
     limits,
     signals,
     functions: userFunctionsOf(parts),
@@ -66,6 +66,28 @@ export function workContexts(parts: ContextParts): WorkContexts {
   return {
     work,
     sweep: { db, ledger, sources: reading.sources, limits, worker, coveredWaits, onDeadBatches },
+  }
+}
+
+/** The context of a gatherer. */
+export function gatherContextOf(
+  db: Database,
+  installed: Installation,
+  config: ResolvedConfig,
+  signals: Signals,
+): GatherContext {
+  return {
+    db,
+    installationId: installed.id,
+    workflows: config.registry.workflows,
+    reading: readingOf(config),
+    apiOf: (name) => config.sources.get(name)?.source.calls,
+    settings: config.gather,
+    policy: config.findings,
+    signals,
+    answerBytes: config.limits.bodyBytes,
+    lockTimeoutMs: config.limits.lockTimeoutMs,
+    random: Math.random,
   }
 }
 

@@ -1,4 +1,4 @@
-/** Work within a budget, for hosts with no long-lived worker: decides, sends, and looks after retention. */
+/** Processes events, operations and background jobs within a time budget, for hosts without a long-lived worker. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Signals } from '../core/signals.ts'
 import { conditionsQuery } from '../postgres/conditions.ts'
@@ -14,9 +14,9 @@ import { createScan } from './schedule/scan.ts'
 import type { WorkContext } from './batch.ts'
 import { heldMs } from '../outbox/candidates.ts'
 import type { Dispatcher } from '../outbox/dispatcher.ts'
-import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './write/outcome-signals.ts'
+import { emitReport } from './write/outcome-signals.ts'
 
-/** What `runOnce` came to. */
+/** The result of `runOnce`. */
 export interface WorkDone {
   /** Events that were decided. */
   readonly events: number
@@ -26,13 +26,13 @@ export interface WorkDone {
   readonly idle: boolean
 }
 
-/** What it works with. */
+/** What it needs. */
 export interface RunOnceParts {
   readonly db: Database
   readonly signals: Signals
   readonly work: WorkContext
   readonly dispatcher: Dispatcher
-  /** Null where no workflow asks a provider. */
+  /** Null if no workflow fetches from a provider. */
   readonly gatherer: Gatherer | null
   /** The same list that a worker runs. */
   readonly jobs: readonly Job[]
@@ -143,17 +143,6 @@ function invocationJobs(parts: RunOnceParts): { jobs: Job[]; done: WorkDone } {
   }
 }
 
-/** Emits the signals of a batch. */
-export function emitReport(
-  signals: RunOnceParts['signals'],
-  { settled, asked, retried }: RunReport,
-): void {
-  emitOutcomes(signals, settled)
-  emitEntitled(signals, settled)
-  emitAsked(signals, asked)
-  emitRetried(signals, retried)
-}
-
 /** Decides until nothing is ready or `until` (by `performance.now()`) has come. Returns how many events. */
 export async function decideUntil(
   { work, signals }: Pick<RunOnceParts, 'work' | 'signals'>,
@@ -174,7 +163,7 @@ export async function decideUntil(
   return events
 }
 
-/** The same, and asks for what they wait for on the way. */
+/** The same, and also runs the fetches that those events wait for. */
 export async function decideGathering(
   parts: Pick<RunOnceParts, 'work' | 'signals' | 'gatherer'>,
   until: number,

@@ -20,7 +20,7 @@ import { createScan, type Scan } from './schedule/scan.ts'
 import { adoptDeadBatches } from './upkeep/crashed-batches.ts'
 import { runPeriodic } from './upkeep/due-jobs.ts'
 import type { SweepContext } from './upkeep/sweep.ts'
-import { emitAsked, emitEntitled, emitOutcomes, emitRetried } from './write/outcome-signals.ts'
+import { emitReport } from './write/outcome-signals.ts'
 
 /** How a worker runs. */
 export interface WorkerOptions {
@@ -143,18 +143,11 @@ class SharedWork {
     this.#watch?.enter()
     try {
       const done = await run()
-      const { settled, retried } = done.report
-      emitRetried(signals, retried)
-      emitAsked(signals, done.report.asked)
-      if (settled.length > 0) {
-        this.wasBusy = true
-        signals.emit('inbox.batch.finished', {
-          events: settled.length,
-          durationMs: performance.now() - startedAt,
-        })
-        emitOutcomes(signals, settled)
-        emitEntitled(signals, settled)
-      }
+      const events = done.report.settled.length
+      this.wasBusy ||= events > 0
+      if (events > 0)
+        signals.emit('inbox.batch.finished', { events, durationMs: performance.now() - startedAt })
+      emitReport(signals, done.report)
       return done
     } finally {
       this.#watch?.leave()

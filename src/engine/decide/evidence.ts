@@ -9,7 +9,13 @@ import type { FoldFailure } from '../../workflow/fold.ts'
 import { gatheredEvent, type Answered, type ClaimInputs } from '../../workflow/gathering.ts'
 import { lookedObject } from '../../workflow/looked-object.ts'
 import { looks, type Claim } from '../../workflow/resolve-event.ts'
-import { maxRefetches, targetColumns, targetKey, targetOfRow } from '../shared/fetch-targets.ts'
+import {
+  maxRefetches,
+  sameTarget,
+  targetColumns,
+  targetKey,
+  targetOfRow,
+} from '../shared/fetch-targets.ts'
 import type { FetchState, FetchTarget, TargetRow } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 
@@ -153,7 +159,7 @@ function targetsStatement(schema: string): string {
   return `with locked as materialized (
       select l.order_id, l.source_id, l.kind, l.object_id, l.sent, l.answered, l.applied, l.evidence_id as newest, k.events
       from unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[]) as k(order_id, source_id, kind, object_id, events)
-      join ${schema}looked_at l on l.order_id = k.order_id and l.source_id = k.source_id and l.kind = k.kind and l.object_id = k.object_id
+      join ${schema}looked_at l on ${sameTarget('l', 'k')}
       order by l.order_id, l.source_id, l.kind, l.object_id for update of l)
     select l.*, g.asked, e.* from locked l
     cross join lateral (select jsonb_object_agg(event_key, jsonb_build_array(wanted::text, tries)) as asked

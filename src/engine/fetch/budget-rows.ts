@@ -1,9 +1,6 @@
-/** The rows of budgets, locked in the order of their names: they are everybody's first lock. */
-import type { Executor } from '../../postgres/executor.ts'
-import { storable } from '../../postgres/storable-text.ts'
+/** The rows of `fetch_budgets`. A transaction locks them before anything else, in the order of their names. */
 import type { GatherSettings } from '../../workflow/gathering.ts'
-import { accountRules, capacityOf, sourceRules } from './budget.ts'
-import type { BudgetFigures, BudgetRules } from './budget.ts'
+import { capacityOf, type BudgetFigures, type BudgetRules } from './budget.ts'
 
 /** The budget of a source as a whole. */
 export function sourceBudget(name: string): string {
@@ -15,9 +12,12 @@ export function accountBudget(sourceId: number): string {
   return `account:${sourceId}`
 }
 
-/** What a budget goes by. */
+/** A source tolerates twice as many failures, so that a failing account is paused before the others are. */
 export function rulesOf(budget: string, settings: GatherSettings): BudgetRules {
-  return budget.startsWith('source:') ? sourceRules(settings) : accountRules(settings)
+  const { callsPerSecond, callsPerSecondPerAccount, breakerFailures } = settings
+  return budget.startsWith('source:')
+    ? { ...settings, ratePerSecond: callsPerSecond, breakerFailures: breakerFailures * 2 }
+    : { ...settings, ratePerSecond: callsPerSecondPerAccount }
 }
 
 /** A row of {@link budgetsStatement}. */
@@ -44,31 +44,7 @@ export function insertBudgetsStatement(s: string): string {
     on conflict (budget) do nothing`
 }
 
-/** Locks budgets until the transaction ends, and makes those that are missing. */
-export async function lockBudgets(
-  s: string,
-  tx: Executor,
-  budgets: readonly string[],
-  settings: GatherSettings,
-): Promise<Map<string, BudgetFigures>> {
-  const names = [...new Set(budgets)].sort()
-  const lock = {
-    text: `${budgetsStatement(s, '$1::text[]')} for update`,
-    repeated: true,
-    values: [names],
-  }
-  let rows = await tx.query<BudgetRow>(lock)
-  if (rows.length < names.length) {
-    await tx.query({
-      text: insertBudgetsStatement(s),
-      values: [names, names.map((name) => capacityOf(rulesOf(name, settings)))],
-    })
-    rows = await tx.query<BudgetRow>(lock)
-  }
-  return figuresOf(names, rows, settings)
-}
-
-/** The figures of these budgets. One that has no row yet is full. */
+/** The state of these budgets. One that has no row yet is full. */
 export function figuresOf(
   budgets: readonly string[],
   rows: readonly BudgetRow[],
@@ -89,38 +65,4 @@ export function figuresOf(
     })
   }
   return figures
-}
-
-/** A budget to be written; the error is kept where there is one. */
-export interface BudgetChange {
-  readonly budget: string
-  readonly figures: BudgetFigures
-  readonly error: string | null
-}
-
-/** Writes budgets that are locked. */
-export async function writeBudgets(
-  s: string,
-  tx: Executor,
-  changes: readonly BudgetChange[],
-): Promise<void> {
-  if (changes.length === 0) return
-  await tx.query({
-    text: `update ${s}fetch_budgets b set tokens = n.tokens, failures = n.failures,
-        refilled_at = clock_timestamp() - n.since_ms * interval '1 millisecond',
-        closed_until = clock_timestamp() + n.closed_ms * interval '1 millisecond',
-        last_error = case when n.failures = 0 then null else coalesce(n.error, b.last_error) end
-      from unnest($1::text[], $2::double precision[], $3::double precision[], $4::integer[], $5::double precision[], $6::text[])
-        as n(budget, tokens, since_ms, failures, closed_ms, error)
-      where b.budget = n.budget`,
-    repeated: true,
-    values: [
-      changes.map((each) => each.budget),
-      changes.map(({ figures }) => figures.tokens),
-      changes.map(({ figures }) => figures.sinceRefillMs),
-      changes.map(({ figures }) => figures.failures),
-      changes.map(({ figures }) => figures.closedForMs),
-      changes.map(({ error }) => (error === null ? null : storable(error))),
-    ],
-  })
 }

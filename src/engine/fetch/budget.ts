@@ -1,5 +1,4 @@
 /** The rate limits and circuit breakers of a source and its accounts, as pure rules. All gatherers share them. */
-import type { GatherSettings } from '../../workflow/gathering.ts'
 import type { FetchOutcome } from './context.ts'
 
 /** A budget's row, by the database's clock. */
@@ -7,49 +6,33 @@ export interface BudgetFigures {
   readonly tokens: number
   /** Milliseconds since the tokens were counted. */
   readonly sinceRefillMs: number
-  /** In a row. */
+  /** Consecutive failures. */
   readonly failures: number
-  /** Milliseconds until anything may be asked again; null: nothing is in the way. */
+  /** Milliseconds until requests may resume. Null if they are not paused. */
   readonly closedForMs: number | null
 }
 
-/** What one budget goes by. */
+/** The settings of one budget. */
 export interface BudgetRules {
   readonly ratePerSecond: number
-  /** Failures in a row after which one request at a time finds out whether it is over. */
+  /** After this many consecutive failures, only one request at a time probes the provider. */
   readonly breakerFailures: number
   readonly breakerMs: number
   readonly maxBreakerMs: number
 }
 
-/** How many requests there may be now, and when to ask again. */
+/** How many requests may be sent now. */
 export interface Allowance {
   readonly most: number
-  /** Milliseconds until it is worth asking again; null where something may be asked. */
+  /** Milliseconds until the next one may be sent. Null unless `most` is zero. */
   readonly waitMs: number | null
 }
 
-/** The rules of a source as a whole. */
-export function sourceRules(settings: GatherSettings): BudgetRules {
-  // twice as many: one account whose requests fail is left alone before the others suffer from it
-  return {
-    ...settings,
-    ratePerSecond: settings.callsPerSecond,
-    breakerFailures: settings.breakerFailures * 2,
-  }
-}
-
-/** The rules of one account. */
-export function accountRules(settings: GatherSettings): BudgetRules {
-  return { ...settings, ratePerSecond: settings.callsPerSecondPerAccount }
-}
-
-/** Tokens that gather while nothing is asked: half a second's worth, one at least. */
+/** The most tokens that an idle budget saves up: half a second's worth, and at least one. */
 export function capacityOf({ ratePerSecond }: BudgetRules): number {
   return Math.max(1, ratePerSecond / 2)
 }
 
-/** What may be asked at this moment. */
 export function allowanceOf(figures: BudgetFigures, rules: BudgetRules): Allowance {
   const { sinceRefillMs, failures, closedForMs } = figures
   const earned = (Math.max(0, sinceRefillMs) / 1000) * rules.ratePerSecond
@@ -61,15 +44,15 @@ export function allowanceOf(figures: BudgetFigures, rules: BudgetRules): Allowan
   return { most, waitMs }
 }
 
-/** How an outcome counts: whether the provider is there and lets itself be asked. */
+/** What a request's result shows about the provider's health. */
 export interface BudgetResult {
   readonly counts: 'good' | 'bad' | 'nothing'
-  /** It says that it is asked too much: nothing for so long, in milliseconds. */
+  /** The pause that a rate limit demands, in milliseconds. */
   readonly restMs: number | null
   readonly isProbe: boolean
 }
 
-/** How an outcome counts for its account. */
+/** How a result counts for its account. */
 export function accountResult(outcome: FetchOutcome, isProbe: boolean): BudgetResult {
   if (outcome.kind === 'answered') return { counts: 'good', restMs: null, isProbe }
   if (outcome.kind === 'released') return { counts: 'nothing', restMs: null, isProbe }
@@ -84,10 +67,7 @@ export function accountResult(outcome: FetchOutcome, isProbe: boolean): BudgetRe
   return { counts: 'bad', restMs, isProbe }
 }
 
-/**
- * How it counts for the source as a whole: what only says something about the account, or comes from one that
- * is known to be in trouble, does not.
- */
+/** A source ignores refusals and rate limits, which concern one account, and accounts that are already paused. */
 export function sourceResult(
   outcome: FetchOutcome,
   {
@@ -102,7 +82,7 @@ export function sourceResult(
   return { counts: isOwn && !isAccountTroubled ? 'bad' : 'nothing', restMs: null, isProbe }
 }
 
-/** The figures after an outcome. */
+/** The budget's state after a result. */
 export function afterResult(
   figures: BudgetFigures,
   { counts, restMs, isProbe }: BudgetResult,
@@ -114,7 +94,7 @@ export function afterResult(
   if (counts === 'nothing') return isProbe && wasOpen ? { ...figures, closedForMs: null } : figures
   if (counts === 'good')
     return { ...figures, failures: 0, closedForMs: wasOpen ? null : closedForMs }
-  // those that were under way when it opened do not prolong it
+  // Requests that were running when the breaker opened do not prolong its pause.
   if (wasOpen && closedForMs !== null && !isProbe) return figures
   const failures = Math.min(figures.failures + 1, 1_000_000)
   const doublings = Math.min(failures - rules.breakerFailures, 30)

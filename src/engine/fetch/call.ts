@@ -8,41 +8,29 @@ import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import type { FetchOutcome, GatherContext, LeasedFetch } from './context.ts'
 import { RecordsError } from '../../workflow/records.ts'
 
-/** After the deadline a request that ignores its signal is no longer waited for, in milliseconds. */
+/** How long a request that ignores its signal is awaited after the abort, in milliseconds. */
 const graceMs = 250
 
-/** The requests of one gatherer that are under way, so that all of them can be ended. */
+/** The running requests of one gatherer. */
 export class RequestsUnderWay {
-  readonly #ends = new Set<() => void>()
-  #stopped = false
+  readonly aborts: Set<() => void> = new Set()
+  stopped = false
 
-  get stopped(): boolean {
-    return this.#stopped
-  }
-
-  add(end: () => void): void {
-    this.#ends.add(end)
-  }
-
-  delete(end: () => void): void {
-    this.#ends.delete(end)
-  }
-
-  /** Ends what is under way, and lets nothing more begin. */
+  /** Aborts them, and lets no other begin. */
   stop(): void {
-    this.#stopped = true
-    for (const end of this.#ends) end()
+    this.stopped = true
+    for (const abort of this.aborts) abort()
   }
 }
 
-/** Asks the provider. Never rejects. */
+/** Never rejects. */
 export async function makeRequest(
   ctx: GatherContext,
   fetch: LeasedFetch,
   underWay: RequestsUnderWay,
 ): Promise<FetchOutcome> {
   const { settings } = ctx
-  // a process that was stopped meanwhile must not ask under a lease that others take for lost
+  // If the process was suspended, other gatherers may already treat this lease as expired.
   const left = settings.leaseMs - (performance.now() - fetch.leasedAt)
   if (underWay.stopped || left < settings.callMs) return { kind: 'released' }
   const api = ctx.apiOf(fetch.source.name)
@@ -54,10 +42,10 @@ export async function makeRequest(
   }
 }
 
-/** Thrown where this process stops before there is an answer. */
+/** This process is stopping, and there is no response yet. */
 class Stopped extends Error {}
 
-/** Thrown where there is no answer in time. */
+/** There was no response in time. */
 class TooLate extends Error {}
 
 async function withDeadline(
@@ -69,35 +57,23 @@ async function withDeadline(
   const { callMs } = ctx.settings
   const controller = new AbortController()
   const { signal } = controller
-  let hard: NodeJS.Timeout | undefined
-  let isStopped = false
-  let rejectLate: (error: Error) => void = () => {}
-  const late = new Promise<never>((_, reject) => (rejectLate = reject))
-  late.catch(() => {})
-  const end = (error: Error): void => {
-    controller.abort(error)
-    hard ??= setTimeout(() => {
-      rejectLate(error)
-    }, graceMs)
-  }
-  const stop = (): void => {
-    isStopped = true
-    end(new Stopped())
-  }
-  underWay.add(stop)
-  const soft = setTimeout(() => {
-    end(new TooLate(`timed out after ${callMs} ms`))
-  }, callMs)
+  const tooLate = (): Error => new TooLate(`timed out after ${callMs} ms`)
+  let grace: NodeJS.Timeout | undefined
+  const abandoned = new Promise<never>((_, reject) => {
+    signal.addEventListener('abort', () => (grace = setTimeout(reject, graceMs)))
+  })
+  const stop = (): void => controller.abort(new Stopped())
+  underWay.aborts.add(stop)
+  const deadline = setTimeout(() => controller.abort(tooLate()), callMs)
   try {
-    return await Promise.race([run(fetch, api, signal), late])
+    return await Promise.race([run(fetch, api, signal), abandoned])
   } catch (error) {
-    if (isStopped) throw new Stopped()
-    if (signal.aborted) throw new TooLate(`timed out after ${callMs} ms`)
-    throw error
+    if (underWay.stopped) throw new Stopped()
+    throw signal.aborted ? tooLate() : error
   } finally {
-    clearTimeout(soft)
-    clearTimeout(hard)
-    underWay.delete(stop)
+    clearTimeout(deadline)
+    clearTimeout(grace)
+    underWay.aborts.delete(stop)
   }
 }
 
@@ -126,15 +102,14 @@ async function run(
   return handler.gather?.({ event, order, ...input })
 }
 
-/** What an answer is once it is bytes that a worker can read. */
+/** Serializes a result, and checks that a worker will read the same value from those bytes. */
 function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): FetchOutcome {
   const isMirror = fetch.handler.mirror !== undefined
-  // an object that is gone ends access: a forgotten `return` must not
+  // A missing object ends access, so a forgotten `return` must not look like one.
   if (isMirror && value === undefined)
     return failed('fetch returned undefined: return the object, or null if it does not exist')
   let body: Uint8Array
   try {
-    // through JSON's own reading of it, so that what has a `toJSON` is what the worker will see
     body = Buffer.from(toJson({ value }))
   } catch {
     return failed('the result is not plain data: return a JSON-serializable value')
@@ -152,7 +127,7 @@ function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): F
   return { kind: 'answered', isFound: !isMirror || value !== null, body }
 }
 
-/** Why an answer is not what it would be read as; null: it is. An object must be gone only where the code says so. */
+/** Describes what serializing has lost, or returns null. A lost value must not look like a deleted object. */
 function lostIn(value: unknown, kept: unknown, isMirror: boolean): string | null {
   if (value === null || value === undefined) return null
   const asks = isMirror ? 'fetch' : 'gather'
@@ -175,7 +150,7 @@ function isPlain(value: unknown): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-/** What it is, never what it says. */
+/** Names a value's type. Its content may be personal data. */
 function wordFor(value: unknown): string {
   if (typeof value !== 'object' || value === null) return `a ${typeof value}`
   const name: unknown = value.constructor?.name
@@ -194,20 +169,20 @@ function outcomeOf(
   const { text } = failure
   if (failure.kind === 'later') {
     const asked: unknown = failure.retryAfterMs
-    // no answer can put a request off for longer than the longest pause
+    // No response may delay a retry beyond the longest pause.
     const retryAfterMs = typeof asked === 'number' && asked >= 0 ? Math.min(asked, longestMs) : null
     return { kind: 'failed', failure: { ...failure, retryAfterMs }, text: text.slice(0, 300) }
   }
   if (failure.kind !== 'gone') return { kind: 'failed', failure, text: text.slice(0, 300) }
   if (fetch.handler.mirror !== undefined)
     return { kind: 'answered', isFound: false, body: Buffer.from('{"value":null}') }
-  // what `gather` answers has a type that knows nothing of this: its code may catch it and answer null
+  // The type of `gather`'s result may not allow null, so its own code must decide what a missing object means.
   return failed(
     `${text.slice(0, 200)}: catch this in gather, and return a value that decide can handle`,
   )
 }
 
-/** What went wrong, by the source's own word where it has an API. Never throws. */
+/** Classifies an error, through the source if it has an API. Never throws. */
 export function failureOf(
   error: unknown,
   api: ProviderApi | undefined,
@@ -215,7 +190,7 @@ export function failureOf(
   try {
     return meaningOf(error, api)
   } catch {
-    // what was thrown is the workflow's, and its fields may throw themselves
+    // The workflow's code threw this value, and even reading its fields can throw.
     return unreadable
   }
 }
@@ -236,7 +211,7 @@ function meaningOf(
   if (error instanceof RecordsError || error instanceof HookledgerError)
     return { kind: 'unknown', text: error.message }
   const name = error instanceof Error && /^\w{1,60}$/.test(error.name) ? error.name : 'error'
-  // fetch() of Node says no more than this of a connection that failed
+  // Node's `fetch` reports every failed connection in this way.
   if (error instanceof TypeError && error.message === 'fetch failed') return later('no connection')
   if (name === 'AbortError' || name === 'TimeoutError') return later('timed out')
   return { kind: 'unknown', text: `${name} in fetch or gather` }

@@ -1,8 +1,8 @@
 /** What fetching needs, and what its steps pass to each other. */
 import type { Priority } from '../../core/priority.ts'
 import type { Signals } from '../../core/signals.ts'
+import type { FindingPolicy } from '../../ledger/findings.ts'
 import type { Database } from '../../postgres/executor.ts'
-import type { WritePart } from '../../postgres/write-parts.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
 import type { GatherSettings } from '../../workflow/gathering.ts'
 import type { Order } from '../../workflow/order.ts'
@@ -11,29 +11,16 @@ import type { AnyEvent, AnyHandler, Workflow } from '../../workflow/workflow.ts'
 import type { FetchTarget } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 
-/** Findings about requests, as the root wires them. */
-export interface FetchFindings {
-  parts(opened: readonly FetchFinding[], answered: readonly FetchTarget[]): readonly WritePart[]
-}
-
-/** An overdue fetch, which opens a finding. */
-export interface FetchFinding {
-  readonly about: FetchTarget
-  readonly source: SourceIdentity
-  readonly attempts: number
-  readonly waitingSince: string
-  readonly error: string
-}
-
-/** What one gatherer works with. */
+/** What a gatherer needs. */
 export interface GatherContext {
   readonly db: Database
+  readonly installationId: string
   readonly workflows: ReadonlyMap<string, Workflow>
   readonly reading: EventReading
-  /** By the source's name in the configuration; undefined: it has no API. */
+  /** Takes the source's configured name. Returns undefined if it has no API. */
   readonly apiOf: (source: string) => ProviderApi | undefined
   readonly settings: GatherSettings
-  readonly findings: FetchFindings
+  readonly policy: FindingPolicy
   readonly signals: Signals
   /** The largest response that is kept, in bytes. */
   readonly answerBytes: number
@@ -45,9 +32,9 @@ export interface GatherContext {
 
 /** A fetch that this gatherer has leased. */
 export interface LeasedFetch extends FetchTarget {
-  /** True if the money checks asked for this fetch. */
+  /** True if the money checks requested this fetch. */
   readonly isSuspect?: boolean
-  /** The number of this very request: no other has it. */
+  /** The request's number, which is unique for its target. */
   readonly number: bigint
   readonly workflow: string
   readonly eventKey: string
@@ -55,20 +42,20 @@ export interface LeasedFetch extends FetchTarget {
   readonly handler: AnyHandler
   /** Failed requests before this one. */
   readonly attempts: number
-  /** Milliseconds since the first event asked for it. */
+  /** Milliseconds since the first event required it. */
   readonly ageMs: number
   readonly askedAt: string
   /** By the database's clock, as ISO text. */
   readonly requestedAt: string
   readonly priority: Priority
-  /** The order's version before the request; null: there is no order. */
+  /** The order's version before the request, or null without an order. */
   readonly orderVersion: string | null
   readonly order: Order | null
-  /** For a gathering, and for billing's background fetches. Null if the event's body is no longer there. */
+  /** For `gather`, and for billing's background fetches. Null if the event's body has expired. */
   readonly event: AnyEvent | null
   /** Whether it probes an open circuit breaker of its source or account. */
   readonly probes: { readonly source: boolean; readonly account: boolean }
-  /** When its lease began at the latest, by `performance.now()`. */
+  /** The earliest time at which its lease can have begun, by `performance.now()`. */
   readonly leasedAt: number
 }
 

@@ -3,17 +3,18 @@ import { priorities, type Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
 import type { GatherSettings } from '../../workflow/gathering.ts'
+import { sameTarget } from '../shared/fetch-targets.ts'
 import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
 import { accountBudget, budgetsStatement, figuresOf, rulesOf, sourceBudget } from './budget-rows.ts'
 import type { BudgetRow } from './budget-rows.ts'
 import { allowanceOf, type BudgetFigures } from './budget.ts'
 import type { GatherContext } from './context.ts'
 
-/** An account of a configured source with something to ask. */
+/** An account of a configured source with a queued fetch. */
 export interface DueAccount {
   readonly sourceId: number
   readonly identity: SourceIdentity & { readonly name: string }
-  /** Milliseconds until its first request is due; not positive: it is. */
+  /** Milliseconds until its first fetch is due. Zero or less means now. */
   readonly dueInMs: number
 }
 
@@ -33,11 +34,6 @@ export interface FetchSelection {
   readonly classes?: readonly Priority[] | undefined
 }
 
-/** SQL for whether two rows are about the same object. */
-export function sameObject(a: string, b: string): string {
-  return `${a}.order_id = ${b}.order_id and ${a}.source_id = ${b}.source_id and ${a}.kind = ${b}.kind and ${a}.object_id = ${b}.object_id`
-}
-
 /** The objects that these events wait for. */
 export function awaitedObjects(s: string, keys: readonly bigint[]): string {
   return `(select distinct order_id, source_id, kind, object_id from ${s}inbox_gathers
@@ -47,7 +43,7 @@ export function awaitedObjects(s: string, keys: readonly bigint[]): string {
 /** When each account's first fetch is due. The recursion hops over the rest of a backlog. */
 function firstDueStatement(s: string, { only, classes = priorities }: FetchSelection): string {
   if (only !== undefined)
-    return `select g.source_id, min((select f.due_at from ${s}fetches f where ${sameObject('f', 'g')})) as due_at
+    return `select g.source_id, min((select f.due_at from ${s}fetches f where ${sameTarget('f', 'g')})) as due_at
       from ${awaitedObjects(s, only)} g group by g.source_id`
   return `with recursive hop(source_id) as (
       (select f.source_id from ${s}fetches f order by f.source_id limit 1)
@@ -89,14 +85,14 @@ export async function readDue(
   return { due, budgets: figuresOf(due.flatMap(budgetsOf), stored, settings) }
 }
 
-/** How many requests of each account may be made, and when it is worth asking again. */
+/** How many requests each account may make now. */
 export interface Shares {
   readonly shares: ReadonlyMap<number, number>
-  /** Milliseconds; null: nothing is waited for. */
+  /** Milliseconds until a fetch is due or a budget allows one. Null if nothing waits. */
   readonly waitMs: number | null
 }
 
-/** Deals `most` requests out to the accounts that are due, one each in turn, as far as the budgets go. */
+/** Divides `most` requests among the due accounts, one each in turn, within their budgets. */
 export function dealShares(
   due: readonly DueAccount[],
   budgets: ReadonlyMap<string, BudgetFigures>,

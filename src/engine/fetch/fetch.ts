@@ -52,7 +52,7 @@ const maxIdleMs = 1000
 const soonMs = 1000
 /** Urgent fetches may exceed `concurrency` by this many, because a slow backlog can hold every slot for seconds. */
 const urgentSlots = 2
-/** How often overdue requests are looked for. */
+/** How often overdue fetches are reported. */
 const sweepEveryMs = 5000
 /** Requests are aborted this long before a stop times out, so that their outcomes can be written. */
 const writingMs = 1500
@@ -61,7 +61,7 @@ const pollEveryMs = 25
 /** The most that `serve` adds to a wait for the rate limit. */
 const spreadMs = 400
 
-/** Creates a gatherer; nothing runs before `start`, `drain` or `gatherNow`. */
+/** Creates a gatherer. Nothing runs before `start`, `drain` or `gatherNow`. */
 export function createGatherer(ctx: GatherContext, poller?: Poller): Gatherer {
   const condition = `exists (select from ${ctx.db.schema}fetches)`
   const rounds = new Rounds(ctx, poller?.when(condition))
@@ -141,18 +141,9 @@ class Rounds {
   }
 
   async stopWithin(timeoutMs: number): Promise<boolean> {
-    const ending = setTimeout(
-      () => {
-        this.#requests.stop()
-      },
-      Math.max(timeoutMs / 2, timeoutMs - writingMs),
-    )
-    try {
-      const running = this.loop.stop()
-      return await within(timeoutMs, running)
-    } finally {
-      clearTimeout(ending)
-    }
+    const abortAfterMs = Math.max(timeoutMs / 2, timeoutMs - writingMs)
+    const abort = setTimeout(() => this.#requests.stop(), abortAfterMs)
+    return within(timeoutMs, this.loop.stop()).finally(() => clearTimeout(abort))
   }
 
   /** Returns the milliseconds until the next turn, or null for the usual pause. */
@@ -238,12 +229,7 @@ async function gatherNow(
   until: number,
 ): Promise<boolean> {
   const requests = new RequestsUnderWay()
-  const stop = setTimeout(
-    () => {
-      requests.stop()
-    },
-    Math.max(1, until - performance.now()),
-  )
+  const stop = setTimeout(() => requests.stop(), Math.max(1, until - performance.now()))
   try {
     for (;;) {
       if (performance.now() >= until) return !(await isWaiting(ctx, keys))

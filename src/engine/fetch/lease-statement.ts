@@ -6,9 +6,10 @@ import { priorities, priority } from '../../core/priority.ts'
 import { withLiterals } from '../../postgres/literal.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
 import { lookedForTypes } from '../../workflow/registry.ts'
+import { sameTarget } from '../shared/fetch-targets.ts'
 import { capacityOf } from './budget.ts'
 import { accountBudget, insertBudgetsStatement, rulesOf, sourceBudget } from './budget-rows.ts'
-import { awaitedObjects, budgetsOf, sameObject } from './due.ts'
+import { awaitedObjects, budgetsOf } from './due.ts'
 import type { DueAccount, FetchSelection } from './due.ts'
 import type { GatherContext } from './context.ts'
 import { isBilling } from '../../workflow/workflow.ts'
@@ -70,10 +71,10 @@ function lockedShare(s: string, { only, isEarly, classes = priorities }: FetchSe
   const [from, matches] =
     only === undefined
       ? [`unnest('{${classes.join()}}'::smallint[]) p`, 'f.priority = p']
-      : [`${awaitedObjects(s, only)} g`, sameObject('f', 'g')]
+      : [`${awaitedObjects(s, only)} g`, sameTarget('f', 'g')]
   return `select d.* from ${from} cross join lateral (
       select f.order_id, f.kind, f.object_id, f.leased_until is not null as has_expired
-      from ${s}fetches f join ${s}looked_at l on ${sameObject('l', 'f')}
+      from ${s}fetches f join ${s}looked_at l on ${sameTarget('l', 'f')}
       where f.source_id = a.source_id and ${matches} ${isEarly === true ? '' : 'and f.due_at <= statement_timestamp()'}
         and (f.leased_until is null or f.leased_until <= statement_timestamp())
         and f.workflow || ' ' || f.event_type = any ($9::text[])
@@ -89,11 +90,11 @@ function written(s: string): string {
       from allowed a cross join lateral (select count(*) as taken from k where a.budget in (k.account, k.source)) t
       where b.budget = a.budget and t.taken > 0),
     numbered as (
-      update ${s}looked_at l set sent = l.sent + 1 from k where ${sameObject('l', 'k')}
+      update ${s}looked_at l set sent = l.sent + 1 from k where ${sameTarget('l', 'k')}
       returning k.*, l.sent as number, (l.suspected_at > l.answered_at) is true as is_suspect),
     leased as (
       update ${s}fetches f set leased_until = ${until}, due_at = ${until}
-      from numbered n where ${sameObject('f', 'n')}
+      from numbered n where ${sameTarget('f', 'n')}
       returning n.*, f.workflow, f.event_type, f.event_key, f.attempts, f.asked_at, f.priority)`
 }
 

@@ -13,18 +13,16 @@ import type { GatherContext, LeasedFetch } from './context.ts'
 import { dealShares, readDue, type DueAccount, type FetchSelection } from './due.ts'
 import { leaseStatement } from './lease-statement.ts'
 
-/** What to take. */
+/** Which fetches to lease. */
 export interface LeaseRequest extends FetchSelection {
-  /** At most so many. */
   readonly most: number
   /** Accounts after this one come first. */
   readonly after?: number | undefined
 }
 
-/** What was taken. */
 export interface Lease {
   readonly leased: readonly LeasedFetch[]
-  /** Milliseconds until it is worth looking again; null: nobody knows, 0: at once. */
+  /** Milliseconds until another lease may succeed, or null if that is unknown. */
   readonly waitMs: number | null
 }
 
@@ -33,7 +31,7 @@ export function gatherSetup(lockTimeoutMs: number): string {
   return `set local lock_timeout = ${Math.trunc(lockTimeoutMs)}; ${keyedPlans}`
 }
 
-/** Takes what is due, as far as the budgets go. */
+/** Leases the due fetches that the budgets allow. */
 export async function leaseFetches(ctx: GatherContext, request: LeaseRequest): Promise<Lease> {
   const { due, budgets } = await readDue(ctx, request)
   const inTurn = rotated(due, request.after)
@@ -52,7 +50,7 @@ export async function leaseFetches(ctx: GatherContext, request: LeaseRequest): P
   const leases = rows.filter((row) => row.has_expired).length
   if (leases > 0) ctx.signals.emit('worker.leases.expired', { role: 'gather', leases })
   const leased = rows.flatMap((row) => leasedOf(ctx, row, accounts, leasedAt) ?? [])
-  // an account may have had less than its share: whoever looks again deals out what was left
+  // An account may have used less than its share, so the next lease can divide the rest at once.
   if (leased.length > 0) return { leased, waitMs: 0 }
   return { leased, waitMs: rows[0]?.is_short === true ? 1 : waitMs }
 }

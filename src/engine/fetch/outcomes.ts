@@ -6,21 +6,20 @@ import { classify, describeDatabaseError } from '../../postgres/sqlstate.ts'
 import type { FinishedFetch, GatherContext } from './context.ts'
 import { oneOfEach, settleFetches, type SettleReport } from './settle.ts'
 
-/** Outcomes written in one transaction at most. */
+/** The most results that one transaction writes. */
 const mostAtOnce = 50
-/** So often one is tried to be written by itself: what it costs to lose it is another request. */
-const maxRefetches = 10
+/** How often the write of a single result is attempted. Losing it costs only another request. */
+const maxWrites = 10
 
-/** What was written. */
 export interface Written {
   readonly report: SettleReport
   readonly requests: number
 }
 
-/** The outcomes of one gatherer that are not written yet. */
+/** The results that one gatherer has not written yet. */
 export class Outcomes {
   #waiting: FinishedFetch[] = []
-  /** So many of them are written one by one, since something among them failed together. */
+  /** How many are written one by one, because their common write has failed. */
   #alone = 0
   readonly #tries = new WeakMap<FinishedFetch, number>()
 
@@ -32,7 +31,7 @@ export class Outcomes {
     this.#waiting.push(finished)
   }
 
-  /** Writes the next of them; null: there is none. Rejects where that fails: what then waits comes last. */
+  /** Writes the next results, or returns null if there are none. One that fails alone goes to the end of the queue. */
   async write(ctx: GatherContext): Promise<Written | null> {
     const isAlone = this.#alone > 0
     const [now, rest] = oneOfEach(this.#waiting, isAlone ? 1 : mostAtOnce)
@@ -45,17 +44,17 @@ export class Outcomes {
       const [only] = now
       if (only === undefined || now.length > 1) {
         this.#alone = now.length
-        // those that came meanwhile may not be of these
+        // They go first, because `#alone` counts from the front.
         this.#waiting = [...now, ...this.#waiting]
       } else this.#waiting.push(...this.#after(only, error))
       throw error
     }
   }
 
-  /** What is left of an outcome that failed by itself. */
+  /** What to queue again after the write of this result alone has failed. */
   #after(finished: FinishedFetch, error: unknown): readonly FinishedFetch[] {
     const tries = (this.#tries.get(finished) ?? 0) + 1
-    if (tries >= maxRefetches) return []
+    if (tries >= maxWrites) return []
     if (classify(error) !== 'poison') {
       this.#tries.set(finished, tries)
       return [finished]

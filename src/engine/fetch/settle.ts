@@ -10,15 +10,14 @@ import { withLiterals } from '../../postgres/literal.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { runParts, type WritePart } from '../../postgres/write-parts.ts'
 import type { GatherSettings } from '../../workflow/gathering.ts'
-import { targetColumns, targetOfRow, targetKey, type TargetRow } from '../shared/fetch-targets.ts'
-import { accountBudget, lockBudgets, rulesOf, sourceBudget, writeBudgets } from './budget-rows.ts'
-import type { BudgetChange } from './budget-rows.ts'
-import { accountResult, afterResult, sourceResult, type BudgetFigures } from './budget.ts'
+import { sameTarget, targetColumns, targetKey } from '../shared/fetch-targets.ts'
+import { targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
+import { budgetNames, updateBreakers, type BreakerChange } from './breakers.ts'
 import type { FinishedFetch, GatherContext, LeasedFetch } from './context.ts'
-import { sameObject } from './due.ts'
+import { closeOverdue, openOverdue } from './findings.ts'
 import { gatherSetup } from './lease.ts'
 
-/** A request that failed, and when it is made again. */
+/** A failed request, and when it is retried. */
 export interface FailedFetch {
   readonly fetch: LeasedFetch
   readonly kind: 'later' | 'refused' | 'unknown'
@@ -26,17 +25,7 @@ export interface FailedFetch {
   readonly nextInMs: number
 }
 
-/** A budget whose breaker opened or shut. */
-export interface BreakerChange {
-  readonly source: string
-  /** Null: the source as a whole. */
-  readonly account: string | null
-  readonly failures: number
-  /** Null: it answers again. */
-  readonly forMs: number | null
-}
-
-/** What settling came to. */
+/** What one transaction has stored. */
 export interface SettleReport {
   /** Events that are ready to be decided. */
   readonly readied: number
@@ -68,20 +57,13 @@ export async function settleFetches(
 function lockIfHealthy(s: string, finished: readonly FinishedFetch[]): string {
   if (finished.some(({ outcome }) => outcome.kind !== 'answered')) return ''
   return withLiterals(
-    `select from (${lockLookedAtStatement(s)}) l
+    `select from (${lockTargets(s)}) l
       where not exists (select from ${s}fetch_budgets where budget = any ($5::text[]) and failures > 0)`,
     [...targetColumns(finished.map(({ fetch }) => fetch)), budgetNames(finished)],
   )
 }
 
-function budgetNames(finished: readonly FinishedFetch[]): string[] {
-  return finished.flatMap(({ fetch }) => [
-    sourceBudget(fetch.source.name),
-    accountBudget(fetch.sourceId),
-  ])
-}
-
-/** Parts finished requests into what can be written at once and what names an object a second time. */
+/** Takes at most `most` results for one transaction, each for another target. */
 export function oneOfEach(
   finished: readonly FinishedFetch[],
   most: number,
@@ -105,13 +87,13 @@ async function settleIn(
   isLocked: boolean,
 ): Promise<SettleReport> {
   const s = ctx.db.schema
-  const breakers = isLocked ? [] : await settleBudgets(ctx, tx, finished)
-  // before anything of the fetches' rows: a worker that asks holds these first
+  const breakers = isLocked ? [] : await updateBreakers(ctx, tx, finished)
+  // Targets are locked before their fetches, in the same order as by a worker.
   const fetches = finished.map((each) => each.fetch)
   const locked = isLocked
     ? []
     : await tx.query<TargetRow & { readonly sent: string }>({
-        text: lockLookedAtStatement(s),
+        text: lockTargets(s),
         repeated: true,
         values: targetColumns(fetches),
       })
@@ -121,57 +103,57 @@ async function settleIn(
   const released = finished.flatMap(({ fetch, outcome }) =>
     outcome.kind === 'released' ? [fetch] : [],
   )
-  // what a request was refused that somebody has made again meanwhile is not news
+  // A refusal is outdated if a newer request has been sent.
   const refused = failed.filter(
     ({ kind, fetch }) => kind === 'refused' && sent.get(targetKey(fetch)) === fetch.number,
   )
-  const counts = await runParts(
-    tx,
-    [
-      ...(answered.length === 0 ? [] : answeredParts(s, answered)),
-      ...(failed.length + released.length === 0 ? [] : [failedPart(s, failed, released)]),
-      ...ctx.findings.parts(
-        refused.map(({ fetch, text }) => ({
-          about: fetch,
-          source: fetch.source,
-          attempts: fetch.attempts + 1,
-          waitingSince: fetch.askedAt,
-          error: text,
-        })),
-        answered.flatMap(({ fetch }) => (mayBeTold(fetch, ctx.settings) ? [fetch] : [])),
-      ),
-    ],
-    finished.length <= 4,
+  const overdue = refused.map(({ fetch, text }) => ({
+    target: fetch,
+    account: fetch.source.account,
+    attempts: fetch.attempts + 1,
+    waitingSince: fetch.askedAt,
+    error: text,
+  }))
+  const reported = answered.flatMap(({ fetch }) =>
+    mayBeReported(fetch, ctx.settings) ? fetch : [],
   )
+  const parts = [
+    ...(answered.length === 0 ? [] : [answeredPart(s, answered)]),
+    ...(failed.length + released.length === 0 ? [] : [failedPart(s, failed, released)]),
+    ...openOverdue(ctx, overdue),
+    ...closeOverdue(ctx, reported, 'the fetch succeeded'),
+  ]
+  const counts = await runParts(tx, parts, finished.length <= 4)
   return { readied: counts.get('readied') ?? 0, answered: answered.length, failed, breakers }
 }
 
-/** Whether a person may have been told of it, however long its outcome could not be written. */
-function mayBeTold({ attempts, ageMs, leasedAt }: LeasedFetch, settings: GatherSettings): boolean {
+/** Whether it may have a finding, also one that opened while its result could not be written. */
+function mayBeReported(
+  { attempts, ageMs, leasedAt }: LeasedFetch,
+  settings: GatherSettings,
+): boolean {
   const heldMs = performance.now() - leasedAt
   return attempts > 0 || ageMs + heldMs + settings.leaseMs >= settings.overdueMs
 }
 
-/** The statement that locks what answers are about, exported so that its plan can be asserted. */
-export function lockLookedAtStatement(s: string): string {
+function lockTargets(s: string): string {
   return `select l.order_id, l.source_id, l.kind, l.object_id, l.sent from unnest($1::text[], $2::integer[], $3::text[], $4::text[]) as k(order_id, source_id, kind, object_id)
-    join ${s}looked_at l on l.order_id = k.order_id and l.source_id = k.source_id and l.kind = k.kind and l.object_id = k.object_id
+    join ${s}looked_at l on ${sameTarget('l', 'k')}
     order by l.order_id, l.source_id, l.kind, l.object_id for update of l`
 }
 
 /**
- * The writes of answers, judged under the lock of what they are about. The row of the request goes where
- * nobody asked later than it was sent; else it is due at once, if no other request is under way.
+ * Stores responses under their targets' locks. A fetch ends unless an event has required it after the request
+ * was sent. It is then due again at once, unless a newer request is running.
  *
- * A newer answer that no event will read is dropped: reconciliation takes the newest answer as applied.
+ * A newer response that no event will read is dropped, because reconciliation treats the newest as applied.
  */
-function answeredParts(s: string, answered: readonly Answered[]): WritePart[] {
+function answeredPart(s: string, answered: readonly Answered[]): WritePart {
   const fetches = answered.map((each) => each.fetch)
   const bodies = answered.map(({ outcome }) => Buffer.from(outcome.body))
-  return [
-    {
-      name: 'readied',
-      sql: `answers as materialized (
+  return {
+    name: 'readied',
+    sql: `answers as materialized (
         select * from unnest(:1::text[], :2::integer[], :3::text[], :4::text[], :5::bigint[], :6::text[], :7::bigint[], :8::bigint[],
           :9::boolean[], :10::timestamptz[], :11::text[], :12::integer[], :13::text[])
           as n(order_id, source_id, kind, object_id, number, workflow, event_key, order_version, is_found, requested_at, sha256, bytes, body)),
@@ -180,51 +162,50 @@ function answeredParts(s: string, answered: readonly Answered[]): WritePart[] {
           requested_at, body_sha256, body_bytes, body)
         select n.order_id, n.source_id, n.kind, n.object_id, n.number, n.workflow, n.event_key, n.order_version, n.is_found,
           coalesce(l.answered >= n.number, true), n.requested_at, decode(n.sha256, 'hex'), n.bytes, decode(n.body, 'base64')
-        from answers n left join ${s}looked_at l on ${sameObject('l', 'n')}
+        from answers n left join ${s}looked_at l on ${sameTarget('l', 'n')}
         where (l.answered < n.number and l.applied = l.answered) is not true
-          or exists (select from ${s}fetches f where ${sameObject('f', 'n')} offset 0)
+          or exists (select from ${s}fetches f where ${sameTarget('f', 'n')} offset 0)
         order by n.order_id, n.source_id, n.kind, n.object_id, n.number
         on conflict on constraint evidence_number_key do nothing
         returning evidence_id, order_id, source_id, kind, object_id, number, fetched_at),
       fenced as (
         update ${s}looked_at l set answered = s.number, evidence_id = s.evidence_id, answered_at = s.fetched_at
-        from stored s where ${sameObject('l', 's')} and l.answered < s.number
+        from stored s where ${sameTarget('l', 's')} and l.answered < s.number
         returning 1),
       fetched as (
-        delete from ${s}fetches f using answers n where ${sameObject('f', 'n')} and f.wanted <= n.number returning 1),
+        delete from ${s}fetches f using answers n where ${sameTarget('f', 'n')} and f.wanted <= n.number returning 1),
       again as (
         update ${s}fetches f set asked_at = statement_timestamp(), attempts = 0, last_error = null, told = false,
           leased_until = case when l.sent = n.number then null else f.leased_until end,
           due_at = case when l.sent = n.number then statement_timestamp() else f.due_at end
-        from answers n join ${s}looked_at l on ${sameObject('l', 'n')}
-        where ${sameObject('f', 'n')} and f.wanted > n.number
+        from answers n join ${s}looked_at l on ${sameTarget('l', 'n')}
+        where ${sameTarget('f', 'n')} and f.wanted > n.number
         returning 1),
       answered_waits as (
         update ${s}inbox_gathers g set waiting = false from answers n
-        where ${sameObject('g', 'n')} and g.waiting and g.wanted <= n.number
+        where ${sameTarget('g', 'n')} and g.waiting and g.wanted <= n.number
         returning g.event_key, g.received_on, g.attempts, g.deadline_at, g.waits_for, g.overdue,
-          (select f.priority from ${s}fetches f where ${sameObject('f', 'n')}) as priority),
+          (select f.priority from ${s}fetches f where ${sameTarget('f', 'n')}) as priority),
       readied as (
         insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue, priority)
         select * from answered_waits order by event_key
         on conflict (event_key) do nothing returning 1)`,
-      values: [
-        ...targetColumns(fetches),
-        fetches.map(({ number }) => number.toString()),
-        fetches.map(({ workflow }) => workflow),
-        fetches.map(({ eventKey }) => eventKey),
-        fetches.map(({ orderVersion }) => orderVersion),
-        answered.map(({ outcome }) => outcome.isFound),
-        fetches.map(({ requestedAt }) => requestedAt),
-        bodies.map((body) => createHash('sha256').update(body).digest('hex')),
-        bodies.map((body) => body.length),
-        bodies.map((body) => body.toString('base64')),
-      ],
-    },
-  ]
+    values: [
+      ...targetColumns(fetches),
+      fetches.map(({ number }) => number.toString()),
+      fetches.map(({ workflow }) => workflow),
+      fetches.map(({ eventKey }) => eventKey),
+      fetches.map(({ orderVersion }) => orderVersion),
+      answered.map(({ outcome }) => outcome.isFound),
+      fetches.map(({ requestedAt }) => requestedAt),
+      bodies.map((body) => createHash('sha256').update(body).digest('hex')),
+      bodies.map((body) => body.length),
+      bodies.map((body) => body.toString('base64')),
+    ],
+  }
 }
 
-/** Only whoever made the newest request says when it is made again: a lease that passed is somebody else's. */
+/** Only the newest request sets the time of the retry, because another gatherer may have taken over an expired lease. */
 function failedPart(
   s: string,
   failed: readonly FailedFetch[],
@@ -246,8 +227,8 @@ function failedPart(
         told = f.told or n.tells
       from unnest(:1::text[], :2::integer[], :3::text[], :4::text[], :5::bigint[], :6::boolean[], :7::double precision[], :8::text[], :9::boolean[])
         as n(order_id, source_id, kind, object_id, number, is_failure, next_ms, error, tells)
-      join ${s}looked_at l on ${sameObject('l', 'n')}
-      where ${sameObject('f', 'n')} and l.sent = n.number
+      join ${s}looked_at l on ${sameTarget('l', 'n')}
+      where ${sameTarget('f', 'n')} and l.sent = n.number
       returning 1)`,
     values: [
       ...targetColumns(rows.map(({ fetch }) => fetch)),
@@ -272,63 +253,6 @@ function failedFetch(
   // A missing object may never appear, so its retries slow down: hourly after a day, daily in the end.
   const isMissing = failure.kind === 'refused' && failure.isObjectMissing === true
   const agedMs = isMissing ? Math.min(Math.round(fetch.ageMs / 24), 86_400_000) : 0
-  // a provider that asks for more than the longest pause is asked again then
   const nextInMs = Math.max(pauseMs, Math.min(asked, settings.maxRetryMs), agedMs)
   return [{ fetch, kind: failure.kind, text, nextInMs }]
-}
-
-async function settleBudgets(
-  { db, settings }: GatherContext,
-  tx: Executor,
-  finished: readonly FinishedFetch[],
-): Promise<BreakerChange[]> {
-  const before = await lockBudgets(db.schema, tx, budgetNames(finished), settings)
-  const after = new Map(before)
-  const errors = new Map<string, string>()
-  const owners = new Map<string, LeasedFetch>()
-  const apply = (budget: string, next: BudgetFigures, { fetch, outcome }: FinishedFetch): void => {
-    after.set(budget, next)
-    owners.set(budget, fetch)
-    if (outcome.kind === 'failed') errors.set(budget, outcome.text)
-  }
-  for (const each of finished) {
-    const { fetch, outcome } = each
-    const source = sourceBudget(fetch.source.name)
-    const account = accountBudget(fetch.sourceId)
-    const [ofSource, ofAccount] = [after.get(source), after.get(account)]
-    if (ofSource === undefined || ofAccount === undefined) continue
-    const rules = { source: rulesOf(source, settings), account: rulesOf(account, settings) }
-    const isAccountTroubled = ofAccount.failures >= rules.account.breakerFailures
-    const result = sourceResult(outcome, { isProbe: fetch.probes.source, isAccountTroubled })
-    apply(source, afterResult(ofSource, result, rules.source), each)
-    const own = accountResult(outcome, fetch.probes.account)
-    apply(account, afterResult(ofAccount, own, rules.account), each)
-  }
-  const changes = [...after].flatMap(([budget, figures]): BudgetChange[] =>
-    figures === before.get(budget) ? [] : [{ budget, figures, error: errors.get(budget) ?? null }],
-  )
-  await writeBudgets(
-    db.schema,
-    tx,
-    changes.filter(({ budget, figures }) => {
-      const was = before.get(budget)
-      return was?.failures !== figures.failures || was.closedForMs !== figures.closedForMs
-    }),
-  )
-  return changes.flatMap(({ budget, figures }) => {
-    const was = before.get(budget)
-    const fetch = owners.get(budget)
-    const rules = rulesOf(budget, settings)
-    if (was === undefined || fetch === undefined) return []
-    const isOpen = figures.failures >= rules.breakerFailures
-    const wasOpen = was.failures >= rules.breakerFailures
-    if (isOpen === wasOpen) return []
-    const { name, account } = fetch.source
-    return {
-      source: name,
-      account: budget === sourceBudget(name) ? null : account,
-      failures: figures.failures,
-      forMs: isOpen ? (figures.closedForMs ?? 0) : null,
-    }
-  })
 }

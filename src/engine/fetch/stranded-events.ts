@@ -1,9 +1,10 @@
 /** Frees events that wait for a fetch which will never happen. */
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { runParts, type WritePart } from '../../postgres/write-parts.ts'
+import { runParts } from '../../postgres/write-parts.ts'
 import type { Registry } from '../../workflow/registry.ts'
-import { targetOfRow, type FetchTarget, type TargetRow } from '../shared/fetch-targets.ts'
+import { sameTarget, targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
+import { closeOverdue } from './findings.ts'
 
 /** Makes events ready whose fetch is missing, and returns their number. This safety net should find none. */
 export async function rescueGathers(db: Database): Promise<number> {
@@ -14,8 +15,7 @@ export async function rescueGathers(db: Database): Promise<number> {
         text: `with lost as materialized (
             select g.event_key from ${s}inbox_gathers g
             where g.waiting and g.asked_at < clock_timestamp() - interval '5 seconds' and not exists (
-              select from ${s}fetches f where f.order_id = g.order_id and f.source_id = g.source_id and f.kind = g.kind
-                and f.object_id = g.object_id and f.wanted >= g.wanted)
+              select from ${s}fetches f where ${sameTarget('f', 'g')} and f.wanted >= g.wanted)
             order by g.event_key limit 500 for update skip locked),
           gone as (delete from ${s}inbox_gathers g using lost l where g.event_key = l.event_key
             returning g.event_key, g.received_on, g.attempts, g.deadline_at, g.waits_for, g.overdue)
@@ -43,8 +43,7 @@ export interface ReleaseContext {
   readonly db: Database
   readonly registry: Registry
   readonly mayIgnore: (tx: Executor) => Promise<boolean>
-  /** Closes the findings about fetches that are no longer needed. */
-  readonly unaskedFindings: (targets: readonly FetchTarget[]) => readonly WritePart[]
+  readonly installationId: string
 }
 
 interface DroppedRow extends TargetRow {
@@ -57,7 +56,7 @@ interface DroppedRow extends TargetRow {
  * the newest configuration does so. Returns the number of events.
  */
 export async function releaseUnasked(context: ReleaseContext): Promise<number> {
-  const { db, registry, mayIgnore, unaskedFindings } = context
+  const { db, registry, mayIgnore } = context
   const s = db.schema
   return db.transaction(
     async (tx) => {
@@ -75,14 +74,12 @@ export async function releaseUnasked(context: ReleaseContext): Promise<number> {
             due as materialized (
               select f.order_id, f.source_id, f.kind, f.object_id, f.told
               from k join ${s}fetches f on f.workflow = k.workflow and f.event_type = k.event_type
-              join ${s}looked_at l on l.order_id = f.order_id and l.source_id = f.source_id and l.kind = f.kind and l.object_id = f.object_id
+              join ${s}looked_at l on ${sameTarget('l', 'f')}
               order by f.order_id, f.source_id, f.kind, f.object_id limit 500 for update of l, f skip locked),
             dropped as (
-              delete from ${s}fetches f using due d where f.order_id = d.order_id and f.source_id = d.source_id
-                and f.kind = d.kind and f.object_id = d.object_id),
+              delete from ${s}fetches f using due d where ${sameTarget('f', 'd')}),
             gone as (
-              delete from ${s}inbox_gathers g using due d where g.waiting and g.order_id = d.order_id and g.source_id = d.source_id
-                and g.kind = d.kind and g.object_id = d.object_id
+              delete from ${s}inbox_gathers g using due d where g.waiting and ${sameTarget('g', 'd')}
               returning g.event_key, g.received_on, g.attempts, g.deadline_at, g.waits_for, g.overdue),
             readied as (
               insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue)
@@ -90,7 +87,8 @@ export async function releaseUnasked(context: ReleaseContext): Promise<number> {
           select order_id, source_id, kind, object_id, told, (select count(*) from readied) as readied from due`,
         values: [unasked.map((each) => each.workflow), unasked.map((each) => each.event_type)],
       })
-      const findings = unaskedFindings(rows.filter(({ told }) => told).map(targetOfRow))
+      const reported = rows.filter(({ told }) => told).map(targetOfRow)
+      const findings = closeOverdue(context, reported, 'the fetch is no longer needed')
       if (findings.length > 0) await runParts(tx, findings)
       return Number(rows[0]?.readied ?? 0)
     },

@@ -31,13 +31,18 @@ export function targetKey({ orderId, sourceId, kind, objectId }: FetchTarget): s
 }
 
 /** Targets as four arrays, for `unnest`. */
-export function targetColumns(looked: readonly FetchTarget[]): (string | number)[][] {
+export function targetColumns(targets: readonly FetchTarget[]): (string | number)[][] {
   return [
-    looked.map((each) => each.orderId),
-    looked.map((each) => each.sourceId),
-    looked.map((each) => each.kind),
-    looked.map((each) => each.objectId),
+    targets.map((each) => each.orderId),
+    targets.map((each) => each.sourceId),
+    targets.map((each) => each.kind),
+    targets.map((each) => each.objectId),
   ]
+}
+
+/** SQL for whether two rows have the same target. */
+export function sameTarget(a: string, b: string): string {
+  return `${a}.order_id = ${b}.order_id and ${a}.source_id = ${b}.source_id and ${a}.kind = ${b}.kind and ${a}.object_id = ${b}.object_id`
 }
 
 /** The columns that identify a target. */

@@ -1,7 +1,6 @@
 /**
- * Tells that what a subject may use has changed: by a signal in the process that tells, and where it is
- * configured by an operation, recorded in the commit that takes the change off its list. So the operation of a
- * change is recorded once, whatever is killed in between; the signal is not repeated.
+ * Announces changes of entitlements: by a signal in this process, and by an operation if one is configured. The
+ * operation commits with the removal of the change from its list, so it is recorded once. A crash can lose the signal.
  */
 import { randomUUID } from 'node:crypto'
 import type { EntitlementsChanged, Signals } from '../../core/signals.ts'
@@ -11,7 +10,7 @@ import { takeChanges, type ToldChange } from '../../ledger/tell-changes.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { AppOperation } from '../../workflow/outbox-port.ts'
 
-/** What telling needs. */
+/** What announcing needs. */
 export interface TellingContext {
   readonly db: Database
   readonly to: string | null
@@ -19,7 +18,7 @@ export interface TellingContext {
   readonly addOperation: (tx: Executor, operation: AppOperation) => Promise<'added' | 'existed'>
 }
 
-/** Notes what ended by the clock and tells of what is noted; resolves with how many were told. */
+/** Records the entitlements that have expired, and announces the recorded changes. Returns their number. */
 export async function tellEntitlementChanges(context: TellingContext): Promise<number> {
   const { db, to, signals, addOperation } = context
   if (!(await anyEntitlementNews(db))) return 0
@@ -32,7 +31,7 @@ export async function tellEntitlementChanges(context: TellingContext): Promise<n
   if (to !== null && told.length > 0)
     signals.emit('outbox.operations.recorded', { destinations: [to] })
   for (const { subject, orderId, because } of told)
-    // an event's change was told by the worker that decided it
+    // The worker that decided an event has already emitted its change.
     if (because !== 'event') signals.emit('entitlements.changed', { subject, orderId, because })
   return told.length
 }
@@ -41,7 +40,7 @@ function operationOf(change: ToldChange, to: string): AppOperation {
   const { orderId, decisionId, ended } = change
   return {
     to,
-    // of no number: a database that went back gives those again. The change leaves its list in the commit of this
+    // A sequence number would not do, because a restored database issues it again.
     key: `entitlements:${randomUUID()}`,
     ...(orderId !== null && { order: orderId }),
     body: {
@@ -62,32 +61,17 @@ function operationOf(change: ToldChange, to: string): AppOperation {
   }
 }
 
-/**
- * Calls a function of the app's for every change that this process makes or tells of, with the subject as it is
- * now. Answers what stops it. What the function throws is nobody's failure.
- */
+/** Calls the listener for each change that this process announces, and ignores its errors. Returns a function that stops it. */
 export function onEntitlementsChanged(
   { db, signals }: { readonly db: () => Database; readonly signals: Signals },
   listener: (change: EntitlementsChanged) => unknown,
 ): () => void {
-  return signals.on('entitlements.changed', (change) => {
-    void told(db, change, listener)
-  })
+  const notify = async (change: EntitlementsChanged): Promise<unknown> =>
+    listener({ ...change, subject: await presentSubject(db, change) })
+  return signals.on('entitlements.changed', (change) => void notify(change).catch(() => {}))
 }
 
-async function told(
-  db: () => Database,
-  change: EntitlementsChanged,
-  listener: (change: EntitlementsChanged) => unknown,
-): Promise<void> {
-  try {
-    await listener({ ...change, subject: await presentSubject(db, change) })
-  } catch {
-    // a listener can neither delay nor break what it is told of
-  }
-}
-
-/** A subject that was merged away by this very change is told under its own name. */
+/** Follows merges. The merge itself is announced under the old subject. */
 async function presentSubject(
   db: () => Database,
   { subject, because }: EntitlementsChanged,
@@ -97,7 +81,7 @@ async function presentSubject(
     const database = db()
     return (await presentSubjects(database, database, [subject])).get(subject) ?? subject
   } catch {
-    // told under its old name rather than not at all
+    // The old subject is better than no notification.
     return subject
   }
 }

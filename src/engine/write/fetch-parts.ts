@@ -10,7 +10,8 @@ import { gatheredEvent } from '../../workflow/gathering.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { isFinal } from '../../workflow/outcome.ts'
 import type { Fetching, Retried, Settled } from '../shared/batch-data.ts'
-import { targetColumns, targetKey, maxRefetches, type FetchState } from '../shared/fetch-targets.ts'
+import { maxRefetches, sameTarget, targetColumns, targetKey } from '../shared/fetch-targets.ts'
+import type { FetchState } from '../shared/fetch-targets.ts'
 
 /** The events of a batch that need a fetch, and those that were decided from one. */
 export interface FetchWrites {
@@ -39,8 +40,7 @@ const keyColumns = 'order_id, source_id, kind, object_id'
 
 /** If a target's row was deleted, its numbers continue after those of the stored responses. */
 function lastNumber(s: string): string {
-  return `case when n.known then 0 else coalesce((select max(e.number) from ${s}evidence e where e.order_id = n.order_id
-        and e.source_id = n.source_id and e.kind = n.kind and e.object_id = n.object_id), 0) end`
+  return `case when n.known then 0 else coalesce((select max(e.number) from ${s}evidence e where ${sameTarget('e', 'n')}), 0) end`
 }
 
 /** The first event for each target. */
@@ -168,8 +168,7 @@ function doneParts(s: string, { settled, retried, fetches }: FetchWrites): Write
         update ${s}looked_at l set applied = n.number,
           applied_by = case when l.applied = n.number then l.applied_by else n.decision_id end
         from unnest(${columns}, :5::bigint[], :6::bigint[]) as n(${keyColumns}, number, decision_id)
-        where l.order_id = n.order_id and l.source_id = n.source_id and l.kind = n.kind and l.object_id = n.object_id
-        returning 1)`,
+        where ${sameTarget('l', 'n')} returning 1)`,
       values: [
         ...targetColumns(applied.map(({ fetch }) => fetch)),
         applied.map(({ fetch }) => fetch.answered.toString()),
@@ -187,8 +186,7 @@ function doneParts(s: string, { settled, retried, fetches }: FetchWrites): Write
       name: 'looks_done',
       sql: `looks_done as (
         delete from ${s}looked_at l using unnest(${columns}) as n(${keyColumns})
-        where l.order_id = n.order_id and l.source_id = n.source_id and l.kind = n.kind and l.object_id = n.object_id
-        returning 1)`,
+        where ${sameTarget('l', 'n')} returning 1)`,
       values: targetColumns(gathered),
       expected: gathered.length,
     })

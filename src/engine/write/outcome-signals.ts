@@ -1,6 +1,18 @@
 /** Emits the signals of a batch, after its commit. */
 import type { Signals } from '../../core/signals.ts'
+import type { RunReport } from '../batch-report.ts'
 import type { Settled } from '../shared/batch-data.ts'
+
+export function emitReport(signals: Signals, { settled, asked, retried }: RunReport): void {
+  emitOutcomes(signals, settled)
+  emitEntitled(signals, settled)
+  // This wakes the process's gatherer.
+  if (asked.length > 0) signals.emit('gather.answers.wanted', { events: asked.length })
+  for (const error of new Set(retried)) {
+    const events = retried.filter((each) => each === error).length
+    signals.emit('inbox.events.retried', { events, error })
+  }
+}
 
 /** Emits one signal per event, and one for the recorded operations. */
 export function emitOutcomes(signals: Signals, settled: readonly Settled[]): void {
@@ -35,7 +47,7 @@ export function emitOutcomes(signals: Signals, settled: readonly Settled[]): voi
 }
 
 /** Emits the entitlement changes by events. `upkeep/entitlement-changes.ts` emits all others. */
-export function emitEntitled(signals: Signals, settled: readonly Settled[]): void {
+function emitEntitled(signals: Signals, settled: readonly Settled[]): void {
   if (!signals.has('entitlements.changed')) return
   for (const { outcome } of settled) {
     for (const subject of outcome.entitled ?? []) {
@@ -51,17 +63,4 @@ function emitOperations(signals: Signals, settled: readonly Settled[]): void {
     for (const { destination } of outcome.operations) destinations.add(destination)
   if (destinations.size > 0)
     signals.emit('outbox.operations.recorded', { destinations: [...destinations] })
-}
-
-/** Wakes this process's gatherer. */
-export function emitAsked(signals: Signals, asked: readonly bigint[]): void {
-  if (asked.length > 0) signals.emit('gather.answers.wanted', { events: asked.length })
-}
-
-/** Emits one signal for each distinct error of the events that will be retried. */
-export function emitRetried(signals: Signals, errors: readonly string[]): void {
-  for (const error of new Set(errors)) {
-    const events = errors.filter((each) => each === error).length
-    signals.emit('inbox.events.retried', { events, error })
-  }
 }
