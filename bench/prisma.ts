@@ -1,4 +1,4 @@
-/** The CPU time of an event whose handler makes one Prisma query, next to that query in an ordinary request. */
+/** The CPU time of an event whose handler makes one Prisma query, on a joinable client and on an ordinary one. */
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -86,7 +86,7 @@ function generate(cwd: string, version: string): void {
 async function measure(
   { server, options }: BenchContext,
   load: NodeJS.Require,
-): Promise<Record<'ordinary' | 'joinable' | 'adapter', number>> {
+): Promise<Record<'request' | 'ordinary' | 'joinable' | 'adapter', number>> {
   const { PrismaClient } = load('@prisma/client') as {
     PrismaClient: new (options: object) => Client
   }
@@ -138,18 +138,21 @@ async function measure(
     await db.query({
       text: `create schema ${schema} create table m0 (id text primary key, name text, total int, at timestamp)`,
     })
-    const plain: number[] = []
-    const joined: number[] = []
-    for (let round = 0; round <= options.rounds; round++) {
-      plain.push(await cpuMsOfEach(options.events, inRequests))
-      joined.push(await inHandlers(options.events, () => shared))
+    const sides = {
+      request: () => cpuMsOfEach(options.events, inRequests),
+      ordinary: () => inHandlers(options.events, () => ordinary),
+      joinable: () => inHandlers(options.events, () => shared),
     }
-    const adapter = rounded(await inHandlers(30, (on) => prisma(on, PrismaClient, { schema })))
+    const turns: Record<string, number[]> = {}
+    for (let round = 0; round <= options.rounds; round++)
+      for (const [name, run] of Object.entries(sides)) (turns[name] ??= []).push(await run())
     // The first round warms up.
+    const warm = (name: keyof typeof sides): number => rounded(median(turns[name]!.slice(1)))
     return {
-      ordinary: rounded(median(plain.slice(1))),
-      joinable: rounded(median(joined.slice(1))),
-      adapter,
+      request: warm('request'),
+      ordinary: warm('ordinary'),
+      joinable: warm('joinable'),
+      adapter: rounded(await inHandlers(30, (on) => prisma(on, PrismaClient, { schema }))),
     }
   } finally {
     await db.query({ text: `drop schema if exists bench_prisma, ${schema} cascade` })

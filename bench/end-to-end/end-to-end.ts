@@ -14,6 +14,7 @@ const cases: Readonly<Record<string, Case>> = {
   local_lone: { delayMs: 0, share: 0.05, isLone: true },
   cold: { delayMs: 0, share: 3 },
   '2ms': { delayMs: 2, share: 1 },
+  '2ms_cold': { delayMs: 2, share: 3 },
   '2ms_lone': { delayMs: 2, share: 0.012, isLone: true },
   '2ms_shared': { delayMs: 2, share: 1, sharedRows: 1000 },
   '2ms_throwing': { delayMs: 2, share: 1, throwsEvery: 50 },
@@ -25,6 +26,13 @@ const rateFloors: Readonly<Record<string, readonly [local: number, distant: numb
   billing: [0.3, 0.45],
   orders: [0.35, 0.65],
 }
+
+/** A handler is also compared with these routes, turn by turn. It must be as fast as pg-boss. */
+const rivals: readonly (readonly [route: string, floor?: number])[] = [
+  ['pg_boss', 1],
+  ['graphile_worker'],
+  ['bare'],
+]
 
 /** Code that runs once per batch is called rarely, so V8 still compiles it after 5,000 events. */
 const warmUpTurns = 6
@@ -59,14 +67,22 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
   const results = [...runs].map(([name, turns]) => {
     const [side = '', scenario = ''] = name.split(' ')
     if (side.endsWith('baseline')) return { name, ...summaryOf(turns) }
-    const baseline = runs.get(`${baselineOf(side)} ${scenario}`)
-    const shares = turns.map(({ rate }, at) => rate / (baseline?.[at]?.rate ?? NaN))
+    const shares = sharesOf(turns, runs.get(`${baselineOf(side)} ${scenario}`))
     ratios[name] = rounded(median(shares))
     const floor = rateFloors[side]?.[scenario === 'local' ? 0 : 1]
     if (floor !== undefined && !/lone|cold/.test(scenario)) floors[name] = floor
     if (name === 'orders 2ms') {
       ratios['orders 300MB_vs_memory'] = rounded(300 / summaryOf(turns).memoryMb)
       floors['orders 300MB_vs_memory'] = 1
+    }
+    for (const [rival, least] of side === 'handler' ? rivals : []) {
+      const theirs = [...runs].find(
+        ([key]) => key.startsWith(rival) && key.endsWith(` ${scenario}`),
+      )
+      if (theirs === undefined) continue
+      const key = `${name} vs ${rival}`
+      ratios[key] = rounded(median(sharesOf(turns, theirs[1])))
+      if (least !== undefined) floors[key] = least
     }
     const range = [Math.min(...shares), Math.max(...shares)].map((each) => rounded(each))
     return { name, ratio: ratios[name], range, ...summaryOf(turns) }
@@ -85,6 +101,10 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
   }
 }
 
+function sharesOf(turns: readonly Measured[], others: readonly Measured[] = []): number[] {
+  return turns.map(({ rate }, at) => rate / (others[at]?.rate ?? NaN))
+}
+
 /** All sides keep running and take turns, so that a slow minute of the machine affects each alike. */
 async function takeTurns(
   { server, options, log }: BenchContext,
@@ -96,7 +116,7 @@ async function takeTurns(
   const turn = async (side: Side, name: string): Promise<Measured> => {
     const { delayMs, share, ...load } = cases[name] as Case
     const events = Math.ceil(options.events * share)
-    if (name === 'cold')
+    if (name.endsWith('cold'))
       return using(server.url, { ...side, delayMs }, (app) => app.measure({ events }))
     let app = warm.get(side)
     if (app === undefined) {

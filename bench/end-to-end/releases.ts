@@ -1,10 +1,17 @@
 /** Builds today's benchmark app against a released version, from this repository's history. */
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-export const commits: Readonly<Record<string, string>> = { '0.4.0': 'a4dffc5', '0.5.0': '7705db48' }
+export const commits: Readonly<Record<string, string>> = {
+  '0.4.0': 'a4dffc5',
+  '0.5.0': '7705db48',
+  '0.6.0': 'd5324275',
+}
+
+/** Files that the app imports, and that those releases have one folder higher. */
+const moved = ['src/postgres/connection/pool.ts', 'src/postgres/schema/migrate.ts']
 
 /** Returns the app's entry file. The build is kept between runs. */
 export function releasedApp(version: string): string {
@@ -17,6 +24,10 @@ export function releasedApp(version: string): string {
     const paths = ['src', 'package.json', 'tsconfig.json']
     const input = execFileSync('git', ['archive', commit, ...paths], { maxBuffer: 1 << 28 })
     execFileSync('tar', ['-x', '-C', folder], { input })
+    for (const path of moved) {
+      fs.mkdirSync(join(folder, dirname(path)))
+      fs.writeFileSync(join(folder, path), `export * from '../${basename(path)}'`)
+    }
     fs.symlinkSync(resolve('bench'), join(folder, 'bench'))
   }
   const script = `import { compile } from '${pathToFileURL('scripts/compile.mjs').href}'
