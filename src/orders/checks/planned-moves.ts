@@ -3,17 +3,24 @@ import type { Database } from '../../postgres/executor.ts'
 import { doubtedTimes } from '../rules/exclusions.ts'
 import type { OrderFacts } from '../rules/facts.ts'
 
-/** The times of the order's payments that are held for no loss. A hold that an operator has dismissed stays. */
+/** Before this migration, a dismissal ended no hold. */
+const releasingMigration = 71
+
+/**
+ * The times of the order's payments that are held for no loss. A hold stays if an operator may have handled the
+ * order by hand: if it is from an earlier release, or was ever dismissed, even if that has expired.
+ */
 export async function timesNotLost(db: Database, id: string, facts: OrderFacts): Promise<number[]> {
   const times = facts.fulfillment === undefined ? doubtedTimes(facts) : []
   if (times.length === 0) return []
   const s = db.schema
   const rows = await db.query<{ ms: string }>({
     text: `select distinct ms::text from unnest($1::bigint[]) ms
-      where (select not bool_or(lost) from ${s}incarnations
-          where to_timestamp(ms / 1000.0) between coalesce(known_until - interval '1 second', '-infinity') and noticed_at)
+      where (select bool_and(not lost and noticed_at > m.applied_at) from ${s}incarnations, ${s}migrations m
+          where m.migration_id = ${releasingMigration} and lost is not null
+            and to_timestamp(ms / 1000.0) between coalesce(known_until - interval '1 second', '-infinity') and noticed_at)
         and not exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing'))
-        and not exists (select from ${s}findings where order_id = $2 and kind = 'payment_held' and state = 'dismissed')
+        and not exists (select from ${s}findings where order_id = $2 and kind = 'payment_held' and dismissed_until is not null)
       order by 1`,
     values: [times, id],
   })
