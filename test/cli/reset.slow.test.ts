@@ -42,6 +42,27 @@ it('empties a test schema once that is confirmed, and drops it so that it can be
   expect((await pool.query('table public.mine')).rowCount).toBe(1)
 })
 
+it('keeps the old schema whole if the connection ends during the rebuild', async () => {
+  const { pool, reset, events } = await open()
+  await pool.query(`create function public.die() returns event_trigger language plpgsql
+      as 'begin perform pg_terminate_backend(pg_backend_pid()); end';
+    create event trigger die on ddl_command_end when tag in ('create view') execute function public.die()`)
+  expect((await reset(...confirm)).code).not.toBe(0)
+  expect(await events()).toBe(1)
+})
+
+it('leaves the schema with its owner when an administrator resets it', async () => {
+  const { pool, reset } = await open()
+  const owner = `"Shop ${crypto.randomUUID()}"`
+  await pool.query(`create role ${owner}; alter schema hookledger owner to ${owner}`)
+  onTestFinished(() => pool.query(`drop owned by ${owner} cascade; drop role ${owner}`))
+  expect((await reset(...confirm)).code).toBe(0)
+  const { rows } = await pool.query(
+    `select distinct relowner::regrole::text as name from pg_class where relnamespace = 'hookledger'::regnamespace`,
+  )
+  expect(rows).toEqual([{ name: owner }])
+})
+
 it('keeps a test schema that holds a live event', async () => {
   const { reset, events } = await open(true)
   expect((await reset(...confirm)).stderr).toMatch(/holds live events.*reconcile --from \d{4}-/)

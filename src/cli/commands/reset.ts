@@ -3,8 +3,6 @@ import { createInterface } from 'node:readline/promises'
 import type { CommandDef } from 'citty'
 import { describeSchema } from '../../postgres/schema-name.ts'
 import { dropTestSchema, requireDisposable } from '../../postgres/schema/drop-test-schema.ts'
-import { migrate } from '../../postgres/schema/migrate.ts'
-import { makeRoles, rolesExist } from '../../postgres/schema/roles.ts'
 import { command, usageError } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { openProject, withConnection } from '../project.ts'
@@ -40,12 +38,8 @@ export const resetCommand: CommandDef = command(
       const answer = args.confirm ?? (canAsk && (await ask(`${warning}.\nType its name: `)))
       if (answer !== db.schemaName)
         throw usageError(`nothing was changed; ${warning}, so add --confirm ${db.schemaName}`)
-      const hadRoles = await rolesExist(db)
-      await dropTestSchema(db)
-      if (!dropped) {
-        await migrate(db, { environment, partitionsAheadDays: limits.partitionsAheadDays })
-        if (hadRoles) await makeRoles(db)
-      }
+      const rebuild = { environment, partitionsAheadDays: limits.partitionsAheadDays }
+      const hadRoles = await dropTestSchema(db, dropped ? null : rebuild)
       const next = `run "hookledger migrate${hadRoles ? ' --roles' : ''}" to create it again`
       out.result(
         { schema: db.schemaName, dropped },

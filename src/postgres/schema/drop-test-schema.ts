@@ -1,16 +1,14 @@
-/** Drops a schema that holds only Hookledger's test data. The checks and the drop are one transaction. */
+/** Drops a schema that holds only Hookledger's test data. The checks, the drop and the rebuild are one transaction. */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database, Executor } from '../executor.ts'
 import { retryOnLocks } from '../lock-retry.ts'
 import { describeSchema } from '../schema-name.ts'
-import { installation } from './migrate.ts'
+import { baseSql, installation, migrate } from './migrate.ts'
 import { migrations } from './migrations.generated.ts'
+import { makeRoles, rolesExist } from './roles.ts'
 
 /** @throws HookledgerError HKL_SCHEMA_RESET_REFUSED if dropping it would lose anything but test data */
-export async function requireDisposable(
-  db: Database,
-  tx: Pick<Executor, 'query'> = db,
-): Promise<void> {
+export async function requireDisposable(db: Database): Promise<void> {
   const refuse = (why: string): never => {
     throw new HookledgerError(
       'HKL_SCHEMA_RESET_REFUSED',
@@ -18,9 +16,9 @@ export async function requireDisposable(
     )
   }
   const s = db.schema
-  const { environment } = await installation({ ...db, query: (each) => tx.query(each) })
+  const { environment } = await installation(db)
   if (environment !== 'test') refuse('is live: only a test schema can be reset')
-  const [live] = await tx.query<{ day: string | null }>({
+  const [live] = await db.query<{ day: string | null }>({
     text: `select min(least(e.occurred_at, e.received_at) at time zone 'UTC')::date::text as day
       from ${s}inbox_events e join ${s}sources n using (source_id) where n.environment = 'live'`,
   })
@@ -29,37 +27,60 @@ export async function requireDisposable(
       `holds live events: migrate another HOOKLEDGER_SCHEMA as live, and serve those customers with "hookledger reconcile --from ${live.day}"`,
     )
   // A process that keeps running would take the new schema for a restored backup, and hold payments.
-  const running = await tx.query({
+  const running = await db.query({
     text: `select from ${s}fence_marks where seen_at > now() - interval '30 seconds' limit 1`,
   })
   if (running.length > 0)
     refuse('is in use: stop your app and its workers, and try again in 30 seconds')
   if (db.schemaName === 'public') refuse('belongs to the whole database: use a new database')
-  const others = await otherObjects(tx, s.slice(0, -1))
+  const others = await otherObjects(db, s.slice(0, -1))
   if (others.length > 0)
     refuse(
       `would take objects of yours with it: move or drop ${others.slice(0, 5).join(', ')}${others.length > 5 ? ' and others' : ''} first, or use another HOOKLEDGER_SCHEMA`,
     )
 }
 
-export async function dropTestSchema(db: Database): Promise<void> {
-  await retryOnLocks(() =>
-    db.transaction(
-      async (tx) => {
-        // No live event can be stored between the check and the drop.
-        await tx.query({ text: `lock table ${db.schema}inbox_events` })
-        await requireDisposable(db, tx)
-        await tx.query({ text: `drop schema ${db.schema.slice(0, -1)} cascade` })
-      },
-      { setup: `set local lock_timeout = '500ms'` },
-    ),
-  )
+/** With `rebuild`, an empty schema with the same owner and roles takes its place. Returns whether it had roles. */
+export function dropTestSchema(
+  db: Database,
+  rebuild: Parameters<typeof migrate>[1] | null,
+): Promise<boolean> {
+  const schema = db.schema.slice(0, -1)
+  const reset = async (tx: Executor): Promise<boolean> => {
+    const inside: Database = {
+      ...db,
+      query: (each) => tx.query(each),
+      transaction: (work) => work(tx),
+    }
+    // No live event can be stored between the check and the drop.
+    await tx.query({ text: `lock table ${db.schema}inbox_events` })
+    await requireDisposable(inside)
+    const hadRoles = await rolesExist(inside)
+    const [owner] = await tx.query<{ name: string }>({
+      text: `select nspowner::regrole::text as name from pg_namespace where nspname = $1`,
+      values: [db.schemaName],
+    })
+    await tx.query({ text: `drop schema ${schema} cascade` })
+    if (rebuild === null) return hadRoles
+    // `migrate` reads its table first, and a missing one would abort this transaction.
+    await tx.query({ text: baseSql(db.schema).join(';') })
+    // `makeRoles` hands everything to the owner role itself.
+    if (!hadRoles)
+      await tx.query({
+        text: `alter schema ${schema} owner to ${owner?.name}; alter table ${db.schema}migrations owner to ${owner?.name}`,
+      })
+    await migrate(inside, rebuild)
+    if (hadRoles) await makeRoles(inside)
+    return hadRoles
+  }
+  const setup = `set local statement_timeout = 0; set local lock_timeout = '500ms'`
+  return retryOnLocks(() => db.transaction(reset, { setup }))
 }
 
 /** What `cascade` would also drop: objects in the schema that no migration names, and outside ones that depend on it. */
-async function otherObjects(tx: Pick<Executor, 'query'>, schema: string): Promise<string[]> {
+async function otherObjects(db: Database, schema: string): Promise<string[]> {
   const ours = migrations.flatMap(({ sql }) => sql.match(/(?<=\/\* schema \*\/)\w+/g) ?? [])
-  const rows = await tx.query<{ name: string }>({
+  const rows = await db.query<{ name: string }>({
     text: `select distinct pg_describe_object(d.classid, d.objid, d.objsubid) as name
       from pg_depend d, pg_identify_object(d.classid, d.objid, 0) o, pg_identify_object_as_address(d.classid, d.objid, 0) a
       where d.deptype = 'n' and case when d.refclassid = 'pg_namespace'::regclass

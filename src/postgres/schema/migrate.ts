@@ -101,7 +101,8 @@ async function missingBase(tx: Executor, db: Database): Promise<string[]> {
   ]
 }
 
-function baseSql(schema: string): readonly [schema: string, migrations: string] {
+/** The statements that come before the first migration. */
+export function baseSql(schema: string): readonly [schema: string, migrations: string] {
   return [
     `create schema if not exists ${schema.slice(0, -1)}`,
     `create table if not exists ${schema}migrations (
