@@ -1310,6 +1310,7 @@ interface Responses {
         state: 'pending' | 'deferred' | 'dead' | 'processed' | 'ignored'
         events: number
       }[]
+      estimated: boolean
     }
   }
   'GET /events/{source}/{event_id}': {
@@ -3031,6 +3032,7 @@ interface Responses {
         in_shadow: boolean
         orders: string
       }[]
+      estimated: boolean
     }
   }
   'GET /workflows/{name}': {
@@ -3041,6 +3043,7 @@ interface Responses {
       initial: string | null
       opens: string | null
       sources: string[]
+      estimated: boolean
       states: {
         state: string
         entitles: boolean

@@ -9,7 +9,8 @@ import { statusAdvice } from '../../src/operator/status/status-advice.ts'
 import { status } from '../../src/operator/status/status.ts'
 import { diagnoseUpkeep } from '../../src/operator/status/upkeep.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
-import { paid, useOwnShop } from '../orders/own-scene.ts'
+import { mountConsole } from '../../src/server/console/console.ts'
+import { paid, refund, useOwnShop } from '../orders/own-scene.ts'
 import { deliver, Provider } from '../orders/own-shop.ts'
 import { createRoleBench } from '../postgres/schema/role-logins.ts'
 
@@ -126,26 +127,59 @@ it('runs the other steps after one fails, and reports it until a round succeeds'
   expect(await reports()).toEqual([0])
 })
 
-it.each([
-  [false, `kind = 'database_went_back'`, 'paid fulfilled'],
-  [true, `kind = 'database_went_back'`, 'held payment_held'],
-  [false, 'true', 'held'],
-])(
-  'with lost = %s, after dismissing the findings where %s, an order is %s',
-  async (lost, which, summary) => {
-    const shop = await openShop({
-      before: `${before}; insert into incarnations (lost, known_until) values (${lost}, now() - interval '30 minutes');
+const dismiss = (kind) =>
+  `update findings set state = 'dismissed', dismissed_evidence = evidence, dismissed_until = now() + interval '1 day' where kind = '${kind}'`
+
+/** A shop whose only payment is from the pause of a move. */
+async function movedShop() {
+  const shop = await openShop({
+    before: `${before}; update migrations set applied_at = now() - interval '1 day';
+      insert into incarnations (lost, known_until) values (false, now() - interval '30 minutes');
       insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
       values (gen_random_uuid(), 'lag', 'database_went_back', 'high', 'ops', '{}', now() + interval '1 day')`,
-    })
-    await shop.play({ ...paid(), paidAt: new Date(Date.now() - 600_000) })
+  })
+  await shop.play({ ...paid(), paidAt: new Date(Date.now() - 600_000) })
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('held database_went_back payment_held')
+  return shop
+}
+
+it.each([
+  ['nothing else happened', 'select', 'paid fulfilled'],
+  ['commits were lost', 'update incarnations set lost = true', 'held payment_held'],
+  ['the hold was dismissed', dismiss('payment_held'), 'held'],
+  [
+    "the hold's dismissal has expired",
+    `${dismiss('payment_held')}; update findings set dismissed_until = now() where kind = 'payment_held'`,
+    'held payment_held',
+  ],
+  [
+    'the move was before the upgrade to 0.7.0',
+    'update migrations set applied_at = now() where migration_id > 67',
+    'held payment_held',
+  ],
+  [
+    'the app has marked the row as paid',
+    `update shop.carts set status = 'paid' where id = 1`,
+    'held payment_held',
+  ],
+])("releases a move's payment on dismissal only if that is safe: %s", async (_, sql, summary) => {
+  const shop = await movedShop()
+  await shop.rows(`${sql}; ${dismiss('database_went_back')}`)
+  await shop.reconcile()
+  await shop.reconcile()
+  expect(await shop.summary()).toBe(summary)
+})
+
+it.each(['by the repair', 'at the provider'])(
+  'does not fulfill a held order of a move that is being refunded %s',
+  async (how) => {
+    const shop = await movedShop()
+    if (how === 'by the repair') await shop.repair('payment_held', { choice: 'refund' })
+    else await shop.play(refund(4900, 'pending'))
+    await shop.rows(dismiss('database_went_back'))
     await shop.reconcile()
-    expect(await shop.summary()).toBe('held database_went_back payment_held')
-    await shop.rows(
-      `update findings set state = 'dismissed', dismissed_evidence = evidence, dismissed_until = now() + interval '1 day' where ${which}`,
-    )
-    await shop.reconcile()
-    expect(await shop.summary()).toBe(summary)
+    expect(await shop.summary()).not.toContain('fulfilled')
   },
 )
 
@@ -162,4 +196,10 @@ it('estimates the totals of a long history, and still counts a lone held order a
     { state: 'held', orders: 1 },
   ])
   expect(Math.abs(orders[1].orders - 30_000)).toBeLessThan(300)
+  const api = mountConsole(shop.parts, { authorize: () => ({ actor: 'ada', roles: ['operator'] }) })
+  const flags = ['/workflows', '/workflows/app-orders', '/events/counts'].map(async (path) => {
+    const response = await api.fetch(new Request(`http://shop.test/api${path}`))
+    return (await response.json()).estimated
+  })
+  expect(await Promise.all(flags)).toEqual([true, true, false])
 })

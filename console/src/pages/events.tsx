@@ -121,6 +121,7 @@ function StateCounts(): ReactNode {
           aria-pressed={each === state}
           onClick={() => set({ state: each === state ? null : each })}
         >
+          {counts.data?.estimated && (each === 'processed' || each === 'ignored') && 'about '}
           <strong>{groupedText(given.get(each) ?? 0)}</strong> {wordsOf(each)}
         </button>
       ))}

@@ -30,6 +30,8 @@ const listColumns: readonly Column<Listed>[] = [
   { head: 'Orders', align: 'end', cell: ({ orders }) => groupedText(orders) },
 ]
 
+const estimate: ReactNode = <span className="muted">Order counts are estimated</span>
+
 /** The list. */
 export function WorkflowsPage(): ReactNode {
   const read = useGet('GET /workflows', {})
@@ -40,6 +42,7 @@ export function WorkflowsPage(): ReactNode {
           <Rows
             title="All workflows"
             label="Workflows"
+            aside={data.estimated && estimate}
             columns={listColumns}
             rows={data.workflows}
             keyOf={({ workflow }) => workflow}
@@ -86,6 +89,7 @@ function WorkflowBody({ record }: { record: Record }): ReactNode {
       <div className="columns">
         <Rows
           title="States"
+          aside={record.estimated && estimate}
           columns={stateColumns}
           rows={states}
           keyOf={({ state }) => state}

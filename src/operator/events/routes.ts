@@ -1,13 +1,14 @@
 /** The inbox: its lists, failures, replay, re-evaluation and payloads. */
 import { z } from 'zod'
 import { replayEvent } from '../../repair/replay/replay.ts'
-import { count, fromRow, text } from '../shared/columns.ts'
+import { count, flag, fromRow, text } from '../shared/columns.ts'
 import { by, eventParams, reasonBody, timeFilter } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
 import { deliveryList } from './deliveries.ts'
 import { eventStates } from './event-keys.ts'
 import { requireEvent } from './event-named.ts'
 import { failureGroup, listFailures } from './failures.ts'
+import { isEstimated } from '../shared/sampled.ts'
 import { countEvents, eventList } from './list.ts'
 import { recordedDecision, redecideRoutes } from './redecide.ts'
 import { rejectionList } from './rejections.ts'
@@ -27,9 +28,13 @@ export const eventRoutes: readonly ApiRoute[] = [
     shape: {
       answer: z.strictObject({
         counts: z.array(z.strictObject({ state: z.enum(eventStates), events: count })),
+        estimated: flag,
       }),
     },
-    handle: async ({ db }) => ({ counts: await countEvents(db) }),
+    handle: async ({ db }) => ({
+      counts: await countEvents(db),
+      estimated: await isEstimated(db, 'inbox_events', 'inbox_ignored'),
+    }),
   }),
   defineRoute({
     method: 'GET',

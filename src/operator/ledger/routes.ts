@@ -9,13 +9,13 @@ import { configuredWorkflow } from '../shared/config.ts'
 import { csvDownload } from '../shared/csv.ts'
 import { idText, period, textFilter, timeFilter } from '../shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { isEstimated } from '../shared/sampled.ts'
 import { actList } from './acts.ts'
 import { exportCsv, exportNames, type ExportName } from './export.ts'
 import { decisionList, effectList, orderList, paymentFilters, paymentList } from './lists.ts'
 import { salesRoutes } from './sales.ts'
 import { countOrders, readWorkflow, workflowView } from './workflows.ts'
 
-/** Counting reads every order. */
 const presentCounts = cached(30_000, countOrders)
 
 const workflowsAnswer = z.strictObject({
@@ -27,6 +27,7 @@ const workflowsAnswer = z.strictObject({
       orders: digits,
     }),
   ),
+  estimated: flag,
 })
 
 const exportFilters: Partial<Record<ExportName, z.ZodRawShape>> = {
@@ -88,6 +89,7 @@ export const ledgerRoutes: readonly ApiRoute[] = [
             orders: String(orders.reduce((sum, each) => sum + BigInt(each.orders), 0n)),
           }
         }),
+        estimated: await isEstimated(db, 'orders'),
       }
     },
   }),

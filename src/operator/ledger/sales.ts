@@ -79,8 +79,10 @@ const subscribersByPlan = cached(30_000, (db) =>
 
 const outstandingCredits = cached(30_000, (db) =>
   report(db, creditTotal, {
+    // The index on `live` skips the used and closed lots, which are most of a long history.
+    before: ['set local enable_seqscan = off'],
     text: `select credit, sum(remaining)::text as outstanding from ${db.schema}credit_lots
-      where remaining > 0 and not closed and expires_at > ${db.schema}billing_time() group by credit order by credit`,
+      where live and remaining > 0 and not closed and expires_at > ${db.schema}billing_time() group by credit order by credit`,
   }),
 )
 

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
 import { count, digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
-import { sampled, withSamples } from '../shared/sampled.ts'
+import { isEstimated, sampled, withSamples } from '../shared/sampled.ts'
 
 export interface StateCount {
   readonly workflow: string
@@ -29,6 +29,8 @@ export const workflowView = z.strictObject({
   /** Who opens its orders: `app` or `event`. */
   opens: text.nullable(),
   sources: z.array(text),
+  /** The states' `orders` may come from a sample. */
+  estimated: flag,
   states: z.array(
     z.strictObject({
       state: text,
@@ -93,6 +95,7 @@ export async function readWorkflow(
     initial: workflow?.initial ?? null,
     opens: workflow?.opens ?? null,
     sources: workflow?.sources ?? [],
+    estimated: await isEstimated(db, 'orders'),
     states: statesOf(name, declared, registered, counts),
     transitions: [...(workflow?.transitions ?? [])].flatMap(([from, targets]) =>
       targets.map((to) => ({ from, to })),

@@ -13,6 +13,10 @@ export function isSampled(s: string, ...tables: string[]): string {
   return `greatest(${tables.map((table) => pagesOf(s + table)).join(', ')}) > ${mostPages}`
 }
 
+export async function isEstimated(db: Database, ...tables: string[]): Promise<boolean> {
+  return (await db.query({ text: `select where ${isSampled(db.schema, ...tables)}` })).length > 0
+}
+
 /**
  * A subquery with all rows of a small table, or those on evenly spaced pages of a large one. The sum of
  * `weight` counts them. TABLESAMPLE would take a random number of pages, which adds an error of several percent.
