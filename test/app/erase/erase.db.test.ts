@@ -45,10 +45,11 @@ function decide({ event, order }: DecideInput): Decision | undefined {
   } as never) as Decision
 }
 
+let duringApply: (() => Promise<void>) | undefined
 let bench: Probe
 beforeAll(async () => {
   bench = await createProbe({
-    workflows: [probeWorkflow({ decide })],
+    workflows: [probeWorkflow({ decide, apply: async () => duringApply?.() })],
     destinations: { crm },
   })
 })
@@ -391,6 +392,44 @@ describe('erasing a subject', () => {
     await client.query('commit').finally(() => client.release())
     expect([(await erasing).remaining, await standsIn()]).toEqual([[], []])
   })
+
+  it.each(['batch', 'call'])(
+    'erases what a slow %s commits after its search, under keys that others have overtaken',
+    async (slow) => {
+      await bench.deliver(pay('o1'))
+      await bench.work()
+      const client = await bench.pool.connect()
+      let erasing: Promise<ErasureReport> | undefined
+      const overtake = async () => {
+        duringApply = undefined
+        await client.query(`insert into ledger_decisions (kind, final, reason, actor, decision_id)
+          values ('ignored', false, 'later', 'worker', nextval('ledger_decisions_decision_id_seq') + 2000);
+          insert into outbox_attempts (attempt_id, operation_id, number, kind, key_generation, lease, dispatcher) overriding system value
+          select attempt_id + 2000, operation_id, 2, kind, key_generation, lease + 2000, dispatcher from outbox_attempts order by attempt_id limit 1;
+          insert into outbox_operations overriding system value select later.* from outbox_operations o, jsonb_populate_record(o,
+            jsonb_build_object('operation_id', gen_random_uuid(), 'sequence', o.sequence + 2000)) later where o.order_id = 'o1'`)
+        await client.query('begin; lock subject_merges in row exclusive mode')
+        erasing = erase()
+        await expect
+          .poll(
+            async () =>
+              (
+                await client.query(
+                  `select from pg_locks where relation = 'subject_merges'::regclass and not granted`,
+                )
+              ).rows,
+            { timeout: 20_000 },
+          )
+          .toHaveLength(1)
+      }
+      if (slow === 'batch') duringApply = overtake
+      else crm.next(() => overtake().then(() => ({ kind: 'sent', receipt: { cc: mail } })))
+      await bench.deliver(pay('o2', 'user:4', slow === 'call' ? { email: 'bob@example.com' } : {}))
+      await bench.work()
+      await client.query('commit').finally(() => client.release())
+      expect([(await erasing)?.remaining, await standsIn()]).toEqual([[], []])
+    },
+  )
 
   it('changes texts of append-only rows in its own transaction only, and nothing else ever', async () => {
     await live()
