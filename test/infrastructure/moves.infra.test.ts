@@ -3,13 +3,15 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
+import { createDatabase, createPool } from '../../src/postgres/connection/pool.ts'
+import { diagnoseHorizon } from '../../src/postgres/schema/server-checks.ts'
 import { config, payingShop } from '../compatibility/paying-shop.ts'
 import { current, runCliIn } from '../compatibility/released.ts'
 import { startRemoteApp } from '../compatibility/remote-app.ts'
 import { shopTables } from '../compatibility/shop.ts'
 import { page, section } from '../docs/pages.ts'
 import { localEnv } from '../support/compiled.ts'
-import { createCluster, serverAccount } from './support/cluster.ts'
+import { createCluster, createStandby, serverAccount } from './support/cluster.ts'
 
 const [oldBin, newBin] = [14, 18].map((version) => `/opt/hookledger/postgres-${version}/bin`)
 const patiently = { timeout: 60_000, interval: 200 }
@@ -97,4 +99,36 @@ it.each(['Major upgrade in place', 'Move with a dump', 'Move with logical replic
     ).toEqual([{ fulfillments: 1, schema: null }])
   },
   300_000,
+)
+
+it.each([{}, { primary_slot_name: 'kept' }])(
+  'names a standby whose query holds back vacuum, also to a plain login: %o',
+  async (slot) => {
+    const primary = await createCluster()
+    onTestFinished(() => primary.remove())
+    await primary.ask('create role plain login')
+    if ('primary_slot_name' in slot)
+      await primary.ask(`select pg_create_physical_replication_slot('kept')`)
+    const settings = { hot_standby_feedback: 'on', wal_receiver_status_interval: '1s', ...slot }
+    const standby = await createStandby(primary, 'reports', settings)
+    onTestFinished(() => standby.remove())
+    const pool = createPool({ connectionString: primary.url.replace('postgres@', 'plain@') })
+    onTestFinished(() => pool.end())
+    // One second stands for 25 transactions.
+    const reported = async () =>
+      (await diagnoseHorizon(createDatabase(pool, 'hookledger'), 1)).map(({ message }) => message)
+    const sleeping = `from pg_stat_activity where wait_event = 'PgSleep'`
+    const query = standby.ask('select pg_sleep(100)').catch(() => {})
+    await expect.poll(() => standby.ask(`select ${sleeping}`), patiently).toHaveLength(1)
+    expect(await reported()).toEqual([])
+    await primary.ask(
+      'do $$ begin for n in 1 .. 50 loop perform pg_current_xact_id(); commit; end loop; end $$',
+    )
+    await expect.poll(reported, patiently).toEqual([expect.stringContaining("standby 'reports'")])
+    await standby.ask(`select pg_cancel_backend(pid) ${sleeping}`)
+    await query
+    await primary.ask('create table flushed ()')
+    await expect.poll(reported, patiently).toEqual([])
+  },
+  120_000,
 )
