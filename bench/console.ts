@@ -30,7 +30,7 @@ const order = 'order-77001'
  * What somebody looks at: each list, each filter that a person at night sets, and each of them once more with a value
  * that nothing has, since that is what looks through most.
  */
-const paths = [
+export const paths: readonly string[] = [
   '/overview',
   '/overview/series?window=1h',
   '/overview/series?window=7d',

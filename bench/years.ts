@@ -7,12 +7,12 @@ import { indexCustomers } from '../src/maintenance/customer-index.ts'
 import { status } from '../src/operator/status/status.ts'
 import { createDatabase } from '../src/postgres/connection/pool.ts'
 import { migrate } from '../src/postgres/schema/migrate.ts'
-import { mountConsole } from '../src/server/console/console.ts'
 import { createCluster } from '../test/infrastructure/support/cluster.ts'
 import { deliver, eur, Provider, shopConfig, shopTables } from '../test/orders/own-shop.ts'
 import { rounded } from './figures.ts'
 import type { BenchContext, Report } from './report.ts'
 import { createBenchPool } from './server.ts'
+import { consoleRequests } from './years-console.ts'
 
 type Figures = Record<string, number>
 
@@ -22,7 +22,6 @@ const payment = {
   status: 'paid',
   amount: eur(4900),
 } as const
-const paths = ['/events/counts', '/workflows', '/sales/standing']
 
 /** It starts a server of its own, because `pg_stat_statements` must be loaded at the start. */
 export async function benchYears({ options }: BenchContext): Promise<Report> {
@@ -34,6 +33,8 @@ export async function benchYears({ options }: BenchContext): Promise<Report> {
     budget_vs_migrate: rounded(30 / old['migrate_round_trips']!),
     budget_vs_reconcile: rounded(100_000 / old['reconcile']!),
   }
+  // A request that reads a handful of pages doubles when an index gains a level.
+  const paths = Object.keys(old).filter((name) => name.startsWith('/') && old[name]! > 50)
   for (const name of ['status', ...paths, 'erase_under_locks'])
     ratios[`twice_young_vs_old ${name}`] = rounded((2 * young[name]!) / old[name]!)
   const floors = Object.fromEntries(Object.keys(ratios).map((name) => [name, 1]))
@@ -68,12 +69,6 @@ async function measure(orders: number): Promise<Figures> {
     // The first use of a connection also reads the catalogs.
     await status(parts.database())
     figures['status'] = await buffers(() => status(parts.database()))
-    const api = mountConsole(parts, { authorize: () => ({ actor: 'bench', roles: ['operator'] }) })
-    for (const path of paths)
-      figures[path] = await buffers(async () => {
-        const response = await api.fetch(new Request(`http://bench.test/api${path}`))
-        if (!response.ok) throw new Error(await response.text())
-      })
     const reconciler = await parts.reconciler({ decides: true })
     const reconcile = async (): Promise<void> => {
       const { runs } = await reconciler.run({ how: 'scheduled', actor: 'bench' })
@@ -84,7 +79,10 @@ async function measure(orders: number): Promise<Figures> {
     figures['reconcile'] = await buffers(reconcile)
     figures['findings'] = (await pool.query('select from findings')).rows.length
     figures['estimated_events'] = (await status(parts.database())).events.total
-    return { ...figures, ...(await measureErasure(pool)) }
+    Object.assign(figures, await measureErasure(pool), await measureGuard(pool))
+    for (const [path, ask] of await consoleRequests(pool, hookledger, orders))
+      figures[path] = await buffers(ask)
+    return figures
   } finally {
     await hookledger.stop()
     await pool.end()
@@ -110,6 +108,21 @@ async function countMigrate(url: string): Promise<number> {
   return trips
 }
 
+/** The trigger that runs before each statement that stores or claims events, and the check at a worker's start. */
+async function measureGuard(pool: pg.Pool): Promise<Figures> {
+  const times = 1000
+  const guarded = `insert into inbox_batches select * from inbox_batches where false;`
+  const client = await pool.connect()
+  await client.query(`${guarded.repeat(10)} select require_sequences()`)
+  await client.query(`select pg_stat_statements_reset(); ${guarded.repeat(times)}`)
+  await client.query('select require_sequences()').finally(() => client.release())
+  return {
+    sequence_guard:
+      (await buffersOf(pool, `toplevel and query ~ '^insert into inbox_batches'`)) / times,
+    sequences_at_start: await buffersOf(pool, `toplevel and query ~ 'require_sequences'`),
+  }
+}
+
 /** Stops the erasure at its first lock, and subtracts the two searches that it has finished by then. */
 async function measureErasure(pool: pg.Pool): Promise<Figures> {
   const blocker = await pool.connect()
@@ -131,14 +144,16 @@ const copied =
   `shop.carts inbox_events deliveries payloads customer_index ledger_decisions orders order_names ledger_payments
   fulfillment_effects outbox_operations outbox_attempts outbox_answers`.split(/\s+/)
 
-/** The value of a column in copy number `n` of order 1. */
-function copyOf(column: string): string {
+/** The value of a column in copy number `n` of order 1. More orders go further back, at the same daily rate. */
+function copyOf(column: string, orders: number): string {
   if (/^(?:id|event_key|sequence|(?:decision|delivery|attempt)_id)$/.test(column)) return 'n'
-  if (column.endsWith('_at')) return `${column} - interval '400 days' + n * interval '10 seconds'`
+  if (column.endsWith('_at'))
+    return `${column} - interval '3 days' - (${orders} - n) * interval '5 minutes'`
   if (['order_id', 'event_id'].includes(column)) return 'n::text'
   if (['subject', 'buyer'].includes(column)) return `'other:' || n`
   if (['terms', 'links'].includes(column)) return 'array[n]'
-  if (column === 'operation_id') return 'md5(n::text)::uuid'
+  if (column === 'operation_id')
+    return `overlay(overlay(md5(n::text) placing '4' from 13) placing '8' from 17)::uuid`
   const text = `replace(replace(${column}::text, 'pay_first', 'pay_' || n), 'user:1', 'other:' || n)`
   if (['data', 'evidence'].includes(column)) return `${text}::jsonb`
   return ['payment_id', 'name', 'effect_reference', 'reason'].includes(column) ? text : column
@@ -154,7 +169,7 @@ async function fill(pool: pg.Pool, hookledger: Hookledger, orders: number): Prom
   for (const table of copied) {
     const { fields } = await pool.query(`select * from ${table} limit 0`)
     await pool.query(`begin; set local session_replication_role = replica; insert into ${table} overriding system value
-      select ${fields.map(({ name }) => copyOf(name)).join()} from ${table}, generate_series(2, ${orders}) n; commit`)
+      select ${fields.map(({ name }) => copyOf(name, orders)).join()} from ${table}, generate_series(2, ${orders}) n; commit`)
   }
   await pool.query(
     `select raise_sequences(); insert into customer_index_progress (event_key) values (${orders})`,
