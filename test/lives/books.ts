@@ -119,9 +119,19 @@ export interface Provider {
 }
 
 export function termsOf(items: readonly { price: Price; quantity: number }[]): Terms {
-  const { price, quantity } = items.find((each) => each.price.kind === 'plan')!
-  const servers = items.find((each) => each.price.kind === 'addOn')?.quantity ?? 0
+  const { price, quantity } = items.find((each) => each.price.kind === 'plan') ?? items[0]!
+  const servers = items.find((each) => each.price.product === 'servers')?.quantity ?? 0
   return { plan: price.product, interval: price.interval, quantity, servers }
+}
+
+/** The plan's books with the purchases, and those of the subscriptions to `support`. */
+export function splitBooks({ subscriptions, bills }: Books): Record<'main' | 'beside', Books> {
+  const ids = subscriptions.flatMap(({ id, terms }) => (terms.plan === 'support' ? id : []))
+  const part = (isBeside: boolean): Books => ({
+    subscriptions: subscriptions.filter(({ id }) => ids.includes(id) === isBeside),
+    bills: bills.filter(({ subscription = '' }) => ids.includes(subscription) === isBeside),
+  })
+  return { main: part(false), beside: part(true) }
 }
 
 /** The terms after a choice. What it omits stays. */

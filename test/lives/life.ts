@@ -3,12 +3,15 @@ import { isDeepStrictEqual } from 'node:util'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { drain, type RunOnceParts } from '../../src/engine/run-once.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { day, hour, minute, sum, type Books, type Provider, type Subscription } from './books.ts'
+import { day, hour, minute, splitBooks, sum } from './books.ts'
+import type { Books, Provider, Subscription } from './books.ts'
+import { checkBeside } from './oracle/beside.ts'
 import { checkRetries, observe, type Finding } from './oracle/findings.ts'
 import { demand, History } from './oracle/history.ts'
 import { checkAccess, checkCredits } from './oracle/holdings.ts'
 import { checkAnnouncement, checkStatement } from './oracle/statements.ts'
 import type { Announcement, Statement } from './oracle/statements.ts'
+import { readStatement } from './page.ts'
 import { productsOf, type Shop, type Step } from './script.ts'
 import type { World } from './world.ts'
 
@@ -36,6 +39,8 @@ export class Life {
   told: Statement | undefined
   /** The next charges that the buyer was told since anybody last acted. */
   announced: Announcement[] = []
+  /** The books of `support`, as of the last call of `books`. */
+  beside: Books = { subscriptions: [], bills: [] }
   readonly #world: World
   #parts!: RunOnceParts
   #books: Books = { subscriptions: [], bills: [] }
@@ -93,15 +98,26 @@ export class Life {
     this.history.mergedInto = into
   }
 
+  /** Without the subscriptions to `support`, which are in `beside`. */
   books(): Books {
     const before = this.#books
-    this.#books = this.provider.books()
+    const { main, beside } = splitBooks(this.provider.books())
+    // The subscription that is billed first gets the customer's balance.
+    if (beside.bills.slice(this.beside.bills.length).some(({ due, total }) => due !== total))
+      this.announced = this.announced.filter(({ kind }) => kind !== 'charge')
+    this.#books = main
+    this.beside = beside
     observe(before, this.#books, this.history)
     return this.#books
   }
 
   running(): Subscription | undefined {
     return this.books().subscriptions.find(({ status }) => status !== 'ended')
+  }
+
+  support(): Subscription | undefined {
+    this.books()
+    return this.beside.subscriptions.find(({ status }) => status !== 'ended')
   }
 
   /** Delivers webhooks and does a worker's work, until neither causes more. */
@@ -175,7 +191,11 @@ export class Life {
   /** Reads what the buyer's page would show. */
   async checkStatement(): Promise<void> {
     const topUps = [{ product: 'pack', quantity: 1 }]
-    const told = (this.told = await this.app.billing.statement({ subject: this.subject, topUps }))
+    // Without a plan, the statement is about `support`.
+    if (!this.running() && this.beside.subscriptions.length > 0) return
+    const told = (this.told = this.support()
+      ? await readStatement(this)
+      : await this.app.billing.statement({ subject: this.subject, topUps }))
     this.trace('statement', told)
     const books = this.books()
     const of = books.subscriptions.at(-1)!
@@ -216,7 +236,9 @@ export class Life {
     )) {
       const access = await this.app.billing.access(subject)
       this.trace(subject, access)
-      checkAccess(books, this.history, subject, access.entitlements)
+      const { support = 0, ...entitlements } = access.entitlements
+      checkAccess(books, this.history, subject, entitlements)
+      if (subject === this.subject) checkBeside(this.beside, this.history, support > 0)
       all.push(access)
     }
     if (mergedInto) demand(isDeepStrictEqual(all[0], all[1]), 'merged subjects differ', all)

@@ -1,12 +1,18 @@
 /** What a buyer does and reads on the billing page. */
 import { isDeepStrictEqual } from 'node:util'
 import { createBuyer, type BuyerOptions, type Choice } from 'hookledger/buyer'
-import { minute } from './books.ts'
+import { minute, type Bill, type Subscription } from './books.ts'
 import type { Life } from './life.ts'
 import { demand } from './oracle/history.ts'
-import { productsOf } from './script.ts'
+import type { Statement } from './oracle/statements.ts'
+import { plans, priceOf, productsOf } from './script.ts'
 
-type Reply = Record<'id' | 'code' | 'revision', string> & { quantities: Record<string, number> }
+interface Reply extends Statement, Record<'id' | 'code' | 'revision' | 'status', string> {
+  readonly quantities: Record<string, number>
+  readonly plan: { readonly order: string } | null
+  readonly can: Record<string, boolean>
+  readonly dueNow: number | null
+}
 
 const origin = 'https://app.example'
 
@@ -25,7 +31,70 @@ async function openPage(
       headers: { origin, 'content-type': 'application/json' },
       body: JSON.stringify({ ...body, revision: account.revision }),
     })
-  return { account, post }
+  return { account, send, post }
+}
+
+/** The page with every plan and `support`. It manages the plan, whichever subscription is newer or healthier. */
+async function openFullPage(life: Life) {
+  const products = productsOf(life.history.shop, 0)
+  const offer = (product: string) => ({ product, prices: [products[product]!.ids['shop']!].flat() })
+  const units = { quantity: { min: 1, max: 50 }, addOns: { servers: { max: 3 } } }
+  const page = await openPage(life, {
+    offers: [...plans.map((plan) => ({ ...offer(plan), ...units })), offer('support')],
+    checkoutParams: () => ({ customer_email: `${life.subject.replace(':', '')}@example.com` }),
+  })
+  const isPlan = page.account.plan?.order.endsWith(`:${life.running()!.id}`)
+  demand(isPlan, 'the page manages another subscription', page.account)
+  return page
+}
+
+export const readStatement = async (life: Life): Promise<Statement> =>
+  (await openFullPage(life)).send('statement')
+
+/** Buys `support` as a second subscription, which is sold only once. Returns its first bill. */
+export async function buySupport(life: Life): Promise<Bill> {
+  // Only the first webhook of a sale names its subject on Lemon Squeezy.
+  if (life.history.shop.provider === 'lemon' && life.webhooks === 'lost') life.webhooks = undefined
+  const choice = { product: 'support', price: priceOf('support', 'month').id }
+  const before = life.books()
+  const made = await (await openFullPage(life)).post('checkout', choice)
+  demand(made.id, 'another group is not sold beside the plan', made)
+  life.provider.pay(made.id, false, {})
+  await life.settle()
+  demand(life.support() && isDeepStrictEqual(life.books(), before), 'a purchase changed the plan')
+  if (!life.isBehind) {
+    const again = await (await openFullPage(life)).post('checkout', choice)
+    demand(again.code === 'HKL_BILLING_SUBSCRIBED', 'a product is sold twice', again)
+  }
+  return life.beside.bills.at(-1)!
+}
+
+/** A button of the page acts on the plan, and leaves `support` alone. */
+export async function actOnPage(
+  life: Life,
+  was: Subscription,
+  action: 'change' | 'cancel' | 'resume',
+  product?: string,
+) {
+  if (!life.support() || product === was.terms.plan) return
+  const { beside, history } = life
+  const { account, post } = await openFullPage(life)
+  if (!account.can[action]) return
+  const choice = product && { product, price: priceOf(product, was.terms.interval).id }
+  const quote = choice && { dueNow: (await post('quote', choice)).dueNow ?? null }
+  const result = await post(action, { ...choice, ...quote, key: life.key() })
+  life.trace('result', result)
+  const is = life.books().subscriptions.at(-1)!
+  demand(isDeepStrictEqual(life.beside, beside), 'the page acted on another subscription', result)
+  // A change has other reasons to be refused, which the library's calls are checked for.
+  if (action === 'change' && result.status !== 'done') return
+  const hasActed = product
+    ? [is.terms.plan, is.next?.plan].includes(product)
+    : (is.endsAt !== undefined) === (action === 'cancel')
+  demand(hasActed, 'the page did not act on the plan', { result, is })
+  if (action !== 'cancel') return
+  history.isCanceled = true
+  history.orderedSinceCancel.clear()
 }
 
 /** A member joins after the page has loaded, and leaves again. */

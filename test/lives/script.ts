@@ -3,7 +3,7 @@ import type { Product } from '../../src/billing/rules/options.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 const providers = ['flexible', 'classic', 'polar', 'paddle', 'flexible', 'lemon', 'polar'] as const
-const plans = ['basic', 'pro', 'max'] as const
+export const plans = ['basic', 'pro', 'max'] as const
 
 export type Plan = (typeof plans)[number]
 export type Interval = 'month' | 'year'
@@ -285,6 +285,22 @@ export function generate(seed: number): Script {
       do: 'chooseSupport',
       webhooks: undefined,
     })
+  // The library's calls need a `subscription` once there are two, so only these steps follow the second.
+  const besideSupport = ['pageChange', 'pageCancel', 'renewal', 'declineCard', 'dashboardEnd']
+  const next: Record<string, string> = {
+    pageCancel: pick('pageResume', 'renewal'),
+    declineCard: 'renewal',
+    dashboardEnd: 'subscribe',
+  }
+  if (page.support && maybe(0.7, true)) {
+    const chosen = [pick(...besideSupport), pick(...besideSupport)]
+    for (const name of ['addSupport', ...chosen.flatMap((each) => [each, next[each] ?? []].flat())])
+      steps.push({
+        do: name,
+        ...(name === 'pageChange' && { plan: pick(...plans) }),
+        webhooks: maybe(0.16, 'lost', 'reversed', 'twice'),
+      })
+  }
   // JSON drops the undefined fields.
   return JSON.parse(
     JSON.stringify({

@@ -7,6 +7,7 @@ import {
   hour,
   keptShare,
   minute,
+  splitBooks,
   sum,
   withChoice,
   type Bill,
@@ -24,7 +25,7 @@ import {
 } from './oracle/actions.ts'
 import { demand } from './oracle/history.ts'
 import { checkTopUp } from './oracle/statements.ts'
-import { checkoutOnPage, chooseSupport } from './page.ts'
+import { actOnPage, buySupport, checkoutOnPage, chooseSupport } from './page.ts'
 import { isStripe, priceOf, type Step } from './script.ts'
 
 type Act = (life: Life, step: Step) => unknown
@@ -58,7 +59,7 @@ async function call(
     outcome = await send(key).catch(thrown)
   }
   life.trace('result', outcome)
-  return { step, outcome, before, after: life.provider.books() }
+  return { step, outcome, before, after: splitBooks(life.provider.books()).main }
 }
 
 async function action(
@@ -245,6 +246,20 @@ export const steps: Record<string, Act> = {
     life.history.owners.set(life.running()!.id, life.subject)
   },
   chooseSupport,
+  async addSupport(life, step) {
+    if (!life.history.shop.support || life.support() || life.history.facts.has('moved')) return
+    await steps['subscribe']!(life, step)
+    setCard(life, true)
+    await life.settle()
+    if (life.isBehind) await life.reconcile()
+    checkPayer(life, life.subject, await buySupport(life))
+  },
+  pageChange: subscribed((life, { plan = 'max' }, running) => {
+    noteChange(life, running)
+    return actOnPage(life, running, 'change', plan)
+  }),
+  pageCancel: subscribed((life, _, running) => actOnPage(life, running, 'cancel')),
+  pageResume: subscribed((life, _, running) => actOnPage(life, running, 'resume')),
   async pack(life, step) {
     const request = { product: 'pack', ...(isStripe(life.history.shop) && { saveCard: true }) }
     if (life.history.cardWorks)

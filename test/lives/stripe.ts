@@ -263,7 +263,7 @@ function subscriptionOf(double: StripeDouble, of: Stripe.Subscription): Subscrip
     quantity: each.quantity ?? 1,
     end: each.current_period_end,
   }))
-  const plan = items.find(({ price }) => price.kind === 'plan')!.price
+  const plan = (items.find(({ price }) => price.kind === 'plan') ?? items[0]!).price
   const endOf = (kind: string) => ms(items.find(({ price }) => price.kind === kind)?.end)
   const discount = (id: unknown) => double.find('discount', String(id))!
   const own = of.discounts.map(discount).filter(({ end }) => (ms(end) ?? Infinity) > Date.now())
@@ -291,7 +291,7 @@ function subscriptionOf(double: StripeDouble, of: Stripe.Subscription): Subscrip
     unitAmount:
       plan.amount * (of.items.data.some(({ price }) => price.id.endsWith('_moved')) ? 1.5 : 1),
     isCollectionPaused: of.pause_collection !== null,
-    periodEnd: endOf('plan')!,
+    periodEnd: endOf(plan.kind)!,
     usageEnd: endOf('usage'),
     trialEnd: ms(of.trial_end),
     endsAt: ms(of.ended_at ?? of.cancel_at),
