@@ -109,6 +109,7 @@ function versionOf({
       credits,
       ...more,
       ...(meter ? [meter] : []),
+      ...(product.with?.length ? [product.with.toSorted()] : []),
     ])
   })
   return fingerprint([

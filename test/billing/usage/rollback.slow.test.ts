@@ -5,6 +5,12 @@ import { products, useUsageShop } from './shop.ts'
 const open = useUsageShop()
 const solo = { ...products.solo, with: undefined }
 
+/** Otherwise the first catalogue leaves events of unknown types to the second for ten minutes. */
+async function retireNewer(shop) {
+  await shop.store.bench.rows(`update workflow_versions v set retired_at = now() where exists (
+    select from workflow_versions where workflow = v.workflow and first_registered_at < v.first_registered_at)`)
+}
+
 async function buyDuring(catalogue, input = {}) {
   const shop = await open()
   await shop.store.deploy({ billing: { products: catalogue } })
@@ -43,8 +49,7 @@ it('reports the usage of such a plan if its checkout is paid after the rollback'
   const shop = await open()
   await shop.store.deploy({ billing: { products: { solo } } })
   await shop.store.deploy({ billing: { products } })
-  await shop.store.bench.rows(`update workflow_versions v set retired_at = now() where exists (
-    select from workflow_versions where workflow = v.workflow and first_registered_at < v.first_registered_at)`)
+  await retireNewer(shop)
   await shop.subscribe('ada', { more: [] })
   await shop.report(50)
   expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_withheld' }])
@@ -71,4 +76,30 @@ it('accepts a subscriber from before the plan came with an existing meter', asyn
   await shop.store.deploy({ billing: { products } })
   await shop.report(50)
   expect(await shop.reconciled()).toEqual([])
+})
+
+it('reports a plan whose `with` was added later, dropped and restored', async () => {
+  const without = { billing: { products: { ...products, solo } } }
+  const shop = await open(without)
+  await shop.store.deploy({ billing: { products } })
+  await shop.store.deploy(without)
+  await retireNewer(shop)
+  await shop.subscribe('ada', { more: [] })
+  await shop.store.deploy({ billing: { products } })
+  await shop.report(50)
+  expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_withheld' }])
+})
+
+it('reports a checkout without `with` that is paid after the restore, also if that deploy returns', async () => {
+  const without = { billing: { products: { ...products, solo } } }
+  const shop = await open()
+  await shop.store.deploy(without)
+  await shop.store.deploy({ billing: { products } })
+  await retireNewer(shop)
+  await shop.subscribe('ada', { more: [] })
+  await shop.report(50)
+  expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_withheld' }])
+  await shop.store.deploy(without)
+  await shop.store.deploy({ billing: { products } })
+  expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_withheld' }])
 })

@@ -72,12 +72,7 @@ export function meteredMemo(
     status === 'trialing' ? 'trial' : invoiced.includes(status) ? 'billable' : 'stopped'
   // The provider applies one event to all prices of its meter, so one item per meter is enough.
   const distinct = [...new Map(items.map((item) => [item.meter, item])).values()]
-  // A catalogue's version does not cover `with`, so `unsoldSql` needs it from the memo.
-  const held = recalled(seen.subscription.items, context?.memo).map(
-    (item) => productOf(catalogue, source, item)?.name,
-  )
-  const planned = planMeters(catalogue).filter(({ product }) => held.includes(product))
-  return { metered: { source, customer, standing, endsAt, endedAt, items: distinct, planned } }
+  return { metered: { source, customer, standing, endsAt, endedAt, items: distinct } }
 }
 
 /** Runs for every decision about a subscription, because a renewal records no effect. */

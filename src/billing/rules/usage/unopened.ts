@@ -39,23 +39,21 @@ export function planMeters({
  * SQL for whether the order `o` lacks its plan's metered price for `p.meter`, because it was sold while a
  * deploy had dropped that meter or the plan's `with`. A subscriber from before either existed rightly has none.
  * A checkout from that deploy can be paid for another day, and is then recorded by the next catalogue.
+ * Releases before 0.7.0 stored a meter without its plans, so each of the two is looked for.
  */
 export function unsoldSql(s: string): string {
   const meter = `jsonb_build_array(jsonb_build_object('meter', p.meter))`
-  const pair = `jsonb_build_array(jsonb_build_object('product', i -> 'product', 'meter', p.meter))`
+  const withPlan = `jsonb_build_array(jsonb_build_object('meter', p.meter, 'plans', jsonb_build_array(i -> 'product')))`
   const createdAt = `coalesce((d.memo ->> 'createdAt')::timestamptz, o.opened_at)`
   return `not coalesce(d.memo #> '{metered,items}', '[]') @> ${meter}
-    and exists (select from jsonb_array_elements(d.memo -> 'items') i,
-        (select min(first_registered_at) as since, array_agg(version) as versions from ${s}workflow_versions where meters @> ${meter}) metered
-      where $2::text::jsonb @> ${pair}
+    and exists (select from jsonb_array_elements(d.memo -> 'items') i, unnest(array[${meter}, ${withPlan}]) dropped,
+        lateral (select min(first_registered_at) as since, array_agg(version) as versions from ${s}workflow_versions where meters @> dropped) metered
+      where $2::text::jsonb @> jsonb_build_array(jsonb_build_object('product', i -> 'product', 'meter', p.meter))
         and metered.since < ${createdAt}
-        and ((select workflow_version <> all (metered.versions) or (not evidence #> '{memo,metered,planned}' @> ${pair}
-              and exists (select from ${s}workflow_versions v where v.first_registered_at < ${createdAt}
-                and v.meters @> jsonb_build_array(jsonb_build_object('meter', p.meter, 'plans', jsonb_build_array(i -> 'product')))))
-            from ${s}ledger_decisions where order_id = o.order_id
+        and ((select workflow_version from ${s}ledger_decisions where order_id = o.order_id
               and evidence #> '{memo,items}' @> jsonb_build_array(jsonb_build_object('product', i -> 'product'))
-            order by decision_id limit 1)
-          or exists (select from ${s}workflow_versions v where v.workflow like 'billing-%-sale' and v.version <> all (metered.versions)
-            and v.last_registered_at between metered.since and o.opened_at
-            and greatest(v.seen_at, v.last_registered_at) > ${createdAt} - interval '25 hours')))`
+            order by decision_id limit 1) <> all (metered.versions)
+          or exists (select from ${s}workflow_versions v, unnest(array[v.first_registered_at, v.last_registered_at]) deployed
+            where v.workflow like 'billing-%-sale' and v.version <> all (metered.versions) and deployed between metered.since and o.opened_at
+              and greatest(v.seen_at, v.last_registered_at) > ${createdAt} - interval '25 hours')))`
 }
