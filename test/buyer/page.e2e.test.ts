@@ -272,8 +272,11 @@ it('states agreed terms, limits per seat and a charge without a preview correctl
   await button('Switch to yearly').click()
   await see(/80 seats, yearly.*give up your earlier price.*The full new price.*\$24,000/s)
 
+  await edit('statement', (statement) => (statement.next.amount = null))
+  await visit('ada', /Renews on [^.]+\. Your plan costs \$2,000\.00 \(tax may be added\)\./)
+
   await subscribe('bob', {}, negotiate)
-  await visit('bob', /9 seats/)
+  await visit('bob', /Renews on [^.]+\.\n.*9 seats/s)
   await page.getByRole('spinbutton', { name: 'Seats' }).fill('3')
   await button('Review change').click()
   await see(/scheduled change still applies/)

@@ -22,6 +22,15 @@ function chargeText(statement: Statement, charge: Statement['next'], isLast = fa
   return charge.hasUsage ? `${text} ${texts.plusUsage}` : text
 }
 
+/** For a renewal whose amount the provider does not preview. */
+function priceText(statement: Statement): string | false {
+  const [item, another] = statement.items
+  const amount = amountIn(statement, item?.total)
+  if (!item?.total || !amount || another) return false
+  const notes = [texts.tax(item.tax ?? null), statement.isDiscounted && texts.beforeDiscount]
+  return texts.planPrice(amount, notes.filter(Boolean).join(', '))
+}
+
 /** Where the plan stands, in one or two sentences. */
 export function outlook({ status, plan, accessUntil }: Account, statement?: Statement): string {
   const { owed } = statement ?? {}
@@ -77,6 +86,7 @@ export function Plan({ account }: { account: Account }) {
     !isOwing && outlook(account, statement),
     status !== 'paused' && plan?.isCollectionPaused && texts.collectionPaused,
     statement && chargeText(statement, next, isLast),
+    statement && next?.amount === null && !isLast && !scheduled && priceText(statement),
   ].filter(Boolean)
   // A switch such as single sign-on counts once per seat, and is no limit.
   const isLimit = (name: string) =>

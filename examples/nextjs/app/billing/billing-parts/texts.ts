@@ -45,6 +45,7 @@ export const texts = {
   ended: (day?: string) => `Your plan ended${day ? ` on ${day}` : ''}.`,
   trialEnds: (day: string) => `Your trial ends on ${day}.`,
   renews: (day: string) => `Renews on ${day}.`,
+  planPrice: (amount: string, notes: string) => `Your plan costs ${amount} (${notes}).`,
   nextCharge: (amount: string, day: string) => `Your next charge is ${amount} on ${day}.`,
   lastCharge: (amount: string, day: string) => `Your last charge is ${amount} on ${day}.`,
   unbilledOn: (day: string) => `Anything that is not billed yet is charged on ${day}.`,
