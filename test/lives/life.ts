@@ -71,6 +71,8 @@ export class Life {
       reconcile: { callsPerSecond: 10_000, sliceMs: 365 * day },
       limits: { partitionsAheadDays: 1, statementTimeoutMs: 60_000 },
     })
+    // A refusal that a life expects is no reason for a line in its output.
+    partsOf(this.app).signals.on('worker.loop.failed', (event) => this.trace('failed', event))
     await partsOf(this.app).register()
     const parts = await partsOf(this.app).runOnceParts()
     // Upkeep would create partitions after every jump in time.
