@@ -209,6 +209,25 @@ it("quotes the renewal of a price with a country's own amount from Paddle's prev
   ])
 })
 
+it("prices a Polar subscriber's plan and deferred proration in its second currency", async () => {
+  const seller = await mockPolar()
+  const { billing, checkout, settle } = await sellerShop({ seller })
+  const { id } = await checkout('seller', 'monthly', { customer_email: 'a@example.com' })
+  const row = seller.get('subscriptions', seller.pay(id, false).subscription)
+  await settle()
+  const { prices } = seller.get('products', row.product_id)
+  const seat_tiers = { tiers: [{ min_seats: 1, price_per_seat: 90_000 }] }
+  prices.push({ ...prices[0], id: 'yen', price_currency: 'jpy', seat_tiers })
+  Object.assign(row, { currency: 'jpy', prices: prices.slice(-1), seats: 2 })
+  const who = { subject: 'user:42' }
+  expect(await billing.statement(who)).toMatchObject({
+    currency: 'JPY',
+    items: [{ total: 180_000 }],
+  })
+  const { losses } = await billing.quote({ ...who, cancel: true, when: 'now' })
+  expect(losses.find(({ kind }) => kind === 'proration').detail).toMatch(/about \D*(89|90),?\d{3}/)
+})
+
 it("quotes a renewal in a coupon's second currency", async () => {
   const { subscribe, stripe, priceOf, billing } = await open()
   stripe.updatePrice(priceOf('base_monthly'), { currency_options: { eur: { unit_amount: 900 } } })
@@ -239,23 +258,29 @@ it("reports a failed payment while Stripe's lookup of the reason is down", async
   expect(owed).toEqual({ amount: 6000, total: 6000, url: expect.any(String) })
 })
 
-it("reports a failed payment while Polar's lookup of the reason is down", async () => {
-  const seller = await mockPolar()
-  const { billing, checkout, settle } = await sellerShop({ seller })
-  const { id } = await checkout('seller', 'monthly', { customer_email: 'a@example.com' })
-  const { subscription } = seller.pay(id, false)
-  await settle()
-  const { fetch } = globalThis
-  const outage = vi.fn(async () => new Response('{}', { status: 503 }))
-  const spy = vi
-    .spyOn(globalThis, 'fetch')
-    .mockImplementation((url, init) =>
-      /\/v1\/payments/.test(String(url)) ? outage() : fetch(url, init),
-    )
-  onTestFinished(() => spy.mockRestore())
-  seller.renew(subscription, false)
-  await settle()
-  expect((await billing.account('user:42')).plan.state).toBe('past_due')
-  expect((await billing.statement({ subject: 'user:42' })).owed.amount).toBeGreaterThan(0)
-  expect(outage).toHaveBeenCalled()
-})
+it.each([
+  ['Polar', mockPolar, /\/v1\/payments/],
+  ['Paddle', mockPaddle, /\/transactions\/[^/?]+$/],
+])(
+  "reports a failed payment while %s's lookup of the reason is down",
+  async (name, mock, lookup) => {
+    const seller = await mock()
+    const { billing, checkout, settle } = await sellerShop({ seller })
+    const { id } = await checkout('seller', 'monthly', { customer_email: 'a@example.com' })
+    const { subscription } = seller.pay(id, false)
+    await settle()
+    seller.renew(subscription, false)
+    // Paddle has the reason in the sale, which its events need.
+    if (name === 'Paddle') await settle()
+    const { fetch } = globalThis
+    const outage = vi.fn(async () => new Response('{}', { status: 503 }))
+    const spy = vi
+      .spyOn(globalThis, 'fetch')
+      .mockImplementation((url, init) => (lookup.test(String(url)) ? outage() : fetch(url, init)))
+    onTestFinished(() => spy.mockRestore())
+    await settle()
+    expect((await billing.account('user:42')).plan.state).toBe('past_due')
+    expect((await billing.statement({ subject: 'user:42' })).owed.amount).toBeGreaterThan(0)
+    expect(outage).toHaveBeenCalled()
+  },
+)

@@ -66,8 +66,12 @@ export const paddleOutlook: BillingOutlook<RestApi> = {
       return { ...known, amount: billed?.unit_totals.subtotal ?? null, tax: 'exclusive' as const }
     })
   },
-  failure: async (api, bill) =>
-    failureIn((await api.get<{ data: unknown }>(path`/transactions/${bill}`)).data),
+  // The reason is optional, so its lookup must not fail the statement.
+  failure: (api, bill) =>
+    api
+      .get<{ data: unknown }>(path`/transactions/${bill}`)
+      .then(({ data }) => failureIn(data))
+      .catch(() => undefined),
   async next(api, { id }, after) {
     // Paddle has no closing transaction, and no preview of a resumption.
     if (after !== undefined) return after === 'cancel' ? null : undefined

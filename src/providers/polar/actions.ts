@@ -232,7 +232,7 @@ async function deferredInPortal(api: RestApi, current: Current): Promise<number[
   )
     return []
   const costOf = async (id: string, quantity: number): Promise<number> =>
-    (await polarActions.price(api, id))?.costOf?.(quantity) ?? NaN
+    (await polarActions.price(api, id, true, current.currency))?.costOf?.(quantity) ?? NaN
   const added = (await costOf(plan.price, plan.quantity)) - (await costOf(billed, count))
   const share = lengthOf({ start: raw.changedAt ?? '', end }) / lengthOf({ start, end })
   return share > 0 && added > 0 ? [added * share] : []
