@@ -43,20 +43,12 @@ export function actorOf({ actor = 'buyer' }: Buyer): string {
 }
 
 /** The account with the main plan as its `plan`. Of several subscriptions, `billing.account` may name another. */
-export async function managedAccount({
-  hookledger,
-  options,
-  buyer: { subject },
-}: Visit): Promise<Account> {
-  const account = await hookledger.billing.account(subject)
-  if (account.otherSubscriptions === 0) return account
+export async function managedAccount({ hookledger, options, buyer }: Visit): Promise<Account> {
   const parts = partsOf(hookledger)
   const db = parts.database()
-  const { catalogue } = billingOf(parts.config)
-  const all = await subscriptionsOf(db.schema, db, subject, catalogue)
-  const order = mainOrder(catalogue, options.offers, all)
-  if (order === account.plan?.order) return account
-  return readBuyerAccount(parts.config, db.schema, db, subject, order)
+  return readBuyerAccount(parts.config, db.schema, db, buyer.subject, (running) =>
+    mainOrder(billingOf(parts.config).catalogue, options.offers, running),
+  )
 }
 
 /** The revision includes the subject, so this also notices a team that was switched in another tab. */

@@ -1,6 +1,7 @@
 /** Which offers can replace each other, and which are sold side by side. Pure. */
+import type { PlanChooser } from '../billing/rules/account/account.ts'
 import { planOf, type Catalogue, type CatalogueProduct } from '../billing/rules/catalogue.ts'
-import { currentPlan, runningStates, type BillingOverview } from '../billing/rules/overview.ts'
+import { currentPlan } from '../billing/rules/overview.ts'
 import type { ListedOffer } from './offers.ts'
 import type { Offer } from './options.ts'
 
@@ -14,7 +15,7 @@ type Related = Pick<ListedOffer, 'product' | 'prices'> &
 export function mainOrder(
   catalogue: Catalogue,
   listed: readonly Offer[],
-  subscriptions: BillingOverview['subscriptions'],
+  running: Parameters<PlanChooser>[0],
 ): string | undefined {
   const { products } = catalogue
   const offers = listed
@@ -32,7 +33,6 @@ export function mainOrder(
       group !== undefined || (meter === undefined && family.some(({ product }) => product !== held))
     return isPlan && family[0] ? offers.indexOf(family[0]) : Infinity
   }
-  const running = subscriptions.filter(({ state }) => runningStates.includes(state))
   const places = running.map(({ items }) =>
     Math.min(...items.map(({ product }) => placeOf(product))),
   )

@@ -1,5 +1,5 @@
 /** The page neither replaces an unrelated plan nor sells the same thing twice. */
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { mount, products, useShop } from './shop.ts'
 
 const open = useShop()
@@ -118,10 +118,12 @@ it.each([
 })
 
 it('offers to pay a past-due main plan, while billing.account keeps the active one', async () => {
-  const { enter, buy, read, billing, act, ending, stripe } = await withSideProduct()
+  const { enter, buy, read, billing, act, ending, stripe, store } = await withSideProduct()
   stripe.setCard((await enter.past_due(subject)).customer, 'works')
   await buy('servers')
+  const connect = vi.spyOn(store.bench.pool, 'connect')
   expect(await read('account')).toMatchObject({ status: 'past_due', can: { pay: true } })
+  expect(connect).toHaveBeenCalledTimes(3)
   expect((await read('statement')).owed).toMatchObject({ amount: 6000, url: expect.any(String) })
   const { plan, revision } = await billing.account(subject)
   expect(plan.product).toBe('servers')

@@ -1,5 +1,5 @@
 /** The reads behind a billing page. */
-import { accountOf, type Account } from '../../rules/account/account.ts'
+import { accountOf, type Account, type PlanChooser } from '../../rules/account/account.ts'
 import type { InvoicePage, UpcomingInvoice } from '../../rules/account/statements.ts'
 import type { Queryable } from '../../rules/credits/call.ts'
 import { billingOf, checkedSubject, type BillingParts } from '../sellers.ts'
@@ -32,10 +32,10 @@ export function readBuyerAccount(
   s: string,
   q: Queryable,
   subject: string,
-  planOrder?: string,
+  choosePlan?: PlanChooser,
 ): Promise<Account> {
   const { catalogue } = billingOf(config)
   const selling = [...config.sources.values()].filter(({ name }) => catalogue.byId.has(name))
   const adapters = new Map(selling.map(({ source }) => [source.provider, source.billing]))
-  return accountOf({ catalogue, adapters }, s, q, checkedSubject(subject), planOrder)
+  return accountOf({ catalogue, adapters }, s, q, checkedSubject(subject), choosePlan)
 }

@@ -4,7 +4,7 @@ import { presentName, type Catalogue } from '../catalogue.ts'
 import { holdingsOf } from '../credits/access.ts'
 import type { Queryable } from '../credits/call.ts'
 import type { Interval, SubscriptionStatus } from '../facts.ts'
-import { currentPlan, runningStates } from '../overview.ts'
+import { currentPlan, runningStates, type BillingOverview } from '../overview.ts'
 import type { MemoItem } from '../subscription/memo.ts'
 import { hasUsedTrial } from '../subscription/trials.ts'
 import { topUpsOf, type TopUp } from '../top-ups.ts'
@@ -80,18 +80,23 @@ export interface Account<
   readonly revision: string
 }
 
-/** Reads it in three statements. `planOrder` chooses the plan among the running subscriptions. */
+/** Returns the order of the plan among the running subscriptions, which come newest first. */
+export type PlanChooser = (
+  running: readonly Pick<BillingOverview['subscriptions'][number], 'order' | 'state' | 'items'>[],
+) => string | undefined
+
+/** Reads it in three statements. */
 export async function accountOf(
   setup: AccountSetup,
   s: string,
   q: Queryable,
   subject: string,
-  planOrder?: string,
+  choosePlan?: PlanChooser,
 ): Promise<Account> {
   const { catalogue } = setup
   const stored = await readStored(s, q, subject, meterNames(catalogue))
   const held = await holdingsOf(catalogue, s, q, { subject, withCredits: true })
-  const standing = standingOf(setup, stored, planOrder)
+  const standing = standingOf(setup, stored, choosePlan)
   const { status, plan, scheduled } = standing
   const seen = JSON.stringify([subject, status, plan?.order, plan?.items, plan?.endsAt, scheduled])
   return {
@@ -111,24 +116,18 @@ export async function accountOf(
 }
 
 type Holdings =
-  | 'free'
-  | 'trials'
-  | 'entitlements'
-  | 'balances'
-  | 'credits'
-  | 'frozen'
-  | 'usage'
-  | 'topUps'
+  'free' | 'trials' | 'entitlements' | 'balances' | 'credits' | 'frozen' | 'usage' | 'topUps'
 
 function standingOf(
   setup: AccountSetup,
   stored: StoredAccount,
-  planOrder: string | undefined,
+  choosePlan: PlanChooser | undefined,
 ): Omit<Account, Holdings | 'revision'> {
   const { catalogue } = setup
   const running = stored.subscriptions
     .filter(({ state }) => runningStates.includes(state))
     .map((each) => ({ ...each, items: itemsOf(catalogue, each.memo?.items) }))
+  const planOrder = choosePlan?.(running)
   const chosen = running.filter(({ order }) => order === planOrder)
   const current = currentPlan(catalogue, chosen) ?? currentPlan(catalogue, running)
   if (current === null) {
