@@ -23,8 +23,8 @@ export function entitlementParts(s: string, batch: LedgerBatch, tellsEvents: boo
       name: 'entitled',
       sql: `entitled as (
         insert into ${s}entitlements (order_id, subject, entitlement, quantity, valid_until, active, stated, granted_by, changed_by)
-        select * from unnest(${columns}) returning 1)`,
-      values: valuesOf(added),
+        select * from unnest(${entitlementColumns}) returning 1)`,
+      values: entitlementValues(added),
       expected: added.length,
     })
   }
@@ -34,10 +34,10 @@ export function entitlementParts(s: string, batch: LedgerBatch, tellsEvents: boo
       sql: `restated as (
         update ${s}entitlements e set quantity = n.quantity, valid_until = n.valid_until, active = n.active, stated = n.stated,
           granted_by = n.granted_by, changed_by = n.changed_by, version = e.version + 1
-        from unnest(${columns})
+        from unnest(${entitlementColumns})
           as n(order_id, subject, entitlement, quantity, valid_until, active, stated, granted_by, changed_by)
         where e.order_id = n.order_id and e.subject = n.subject and e.entitlement = n.entitlement returning 1)`,
-      values: valuesOf(changed),
+      values: entitlementValues(changed),
       expected: changed.length,
     })
   }
@@ -45,10 +45,13 @@ export function entitlementParts(s: string, batch: LedgerBatch, tellsEvents: boo
   return told === null ? parts : [...parts, told]
 }
 
-const columns =
+/** The placeholders of {@link entitlementValues}. */
+export const entitlementColumns =
   ':1::text[], :2::text[], :3::text[], :4::bigint[], :5::timestamptz[], :6::boolean[], :7::boolean[], :8::bigint[], :9::bigint[]'
 
-function valuesOf(rows: readonly ChangedRow[]): Value[] {
+type WrittenRow = Omit<ChangedRow, 'old'>
+
+export function entitlementValues(rows: readonly WrittenRow[]): Value[] {
   return [
     rows.map((each) => each.orderId),
     rows.map((each) => each.row.subject),
@@ -78,16 +81,16 @@ function differences(batch: LedgerBatch): {
       const old = earlier.find(
         (each) => each.subject === row.subject && each.entitlement === row.entitlement,
       )
-      if (old !== undefined && isSame(row, old)) continue
+      if (old !== undefined && hasSameTerms(row, old)) continue
       const written = { orderId, row, old, changedBy: latest.get(orderId) ?? row.grantedBy ?? 0n }
       if (old === undefined) added.push(written)
       else changed.push(written)
     }
   }
-  return { added: added.sort(byKey), changed: changed.sort(byKey) }
+  return { added: added.sort(byEntitlementKey), changed: changed.sort(byEntitlementKey) }
 }
 
-function byKey(a: ChangedRow, b: ChangedRow): number {
+export function byEntitlementKey(a: WrittenRow, b: WrittenRow): number {
   return (
     byteOrder(a.orderId, b.orderId) ||
     byteOrder(a.row.subject, b.row.subject) ||
@@ -95,7 +98,7 @@ function byKey(a: ChangedRow, b: ChangedRow): number {
   )
 }
 
-function isSame(a: LedgerEntitlement, b: LedgerEntitlement): boolean {
+export function hasSameTerms(a: LedgerEntitlement, b: LedgerEntitlement): boolean {
   return (
     a === b ||
     (a.quantity === b.quantity &&

@@ -7,22 +7,19 @@ import type { WritePart } from '../postgres/write-parts.ts'
 import type { LedgerBatch } from './batch.ts'
 import { byteOrder } from './byte-order.ts'
 import { storable } from '../postgres/storable-text.ts'
+import type { LedgerEffect, LedgerPayment } from '../workflow/order.ts'
 
-interface PaymentRow {
-  readonly sourceId: number
-  readonly id: string
+/** A row's order, and the decision that writes it. */
+interface Written {
   readonly orderId: string
-  readonly amount: string
-  readonly currency: string
-  readonly applied: boolean
-  readonly decisionId: string
+  readonly decisionId: bigint
 }
 
 /** The payments that decisions name for the first time. */
 export function paymentsPart(s: string, batch: LedgerBatch): WritePart | null {
   // a payment that is kept as not applied and accepted in the same batch is one row, of the decision that accepts it
   const acceptedBy = acceptedPayments(batch)
-  const rows: PaymentRow[] = []
+  const rows: (LedgerPayment & Written)[] = []
   for (const { outcome } of batch.decided) {
     const { payment, orderId, event, decisionId } = outcome
     if (payment === null || orderId === null) continue
@@ -33,12 +30,17 @@ export function paymentsPart(s: string, batch: LedgerBatch): WritePart | null {
       sourceId,
       id,
       orderId,
-      amount: amount.toString(),
+      amount,
       currency,
       applied: applied || accepted !== undefined,
-      decisionId: (accepted ?? decisionId).toString(),
+      decisionId: accepted ?? decisionId,
     })
   }
+  return paymentRows(s, rows)
+}
+
+/** Inserts payments. It sorts `rows` in place. */
+export function paymentRows(s: string, rows: (LedgerPayment & Written)[]): WritePart | null {
   if (rows.length === 0) return null
   rows.sort((a, b) => a.sourceId - b.sourceId || byteOrder(a.id, b.id))
   return {
@@ -51,10 +53,10 @@ export function paymentsPart(s: string, batch: LedgerBatch): WritePart | null {
       rows.map((row) => row.sourceId),
       rows.map((row) => row.id),
       rows.map((row) => row.orderId),
-      rows.map((row) => row.amount),
+      rows.map((row) => row.amount.toString()),
       rows.map((row) => row.currency),
       rows.map((row) => row.applied),
-      rows.map((row) => row.decisionId),
+      rows.map((row) => row.decisionId.toString()),
     ],
     expected: rows.length,
   }
@@ -111,6 +113,14 @@ export function effectsPart(s: string, batch: LedgerBatch): WritePart | null {
   const rows = batch.decided.flatMap(({ outcome: { effects, decisionId, orderId } }) =>
     effects.map((effect) => ({ effect, decisionId, orderId: orderId ?? '' })),
   )
+  return effectRows(s, rows)
+}
+
+/** Inserts effects. It sorts `rows` in place. */
+export function effectRows(
+  s: string,
+  rows: ({ readonly effect: LedgerEffect } & Written)[],
+): WritePart | null {
   if (rows.length === 0) return null
   rows.sort(
     (a, b) =>

@@ -6,8 +6,12 @@ import { toJson } from '../../core/json.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
 import type { AdoptedOrder } from './adoption.ts'
-import { byteOrder } from '../../ledger/byte-order.ts'
-import { appliedRows } from '../../ledger/money-parts.ts'
+import { appliedRows, effectRows, paymentRows } from '../../ledger/money-parts.ts'
+import {
+  byEntitlementKey,
+  entitlementColumns,
+  entitlementValues,
+} from '../../ledger/entitlement-parts.ts'
 
 /** The parts; those that would write nothing are left out. */
 export function adoptParts(
@@ -80,28 +84,10 @@ function ordersPart(s: string, adopted: readonly AdoptedOrder[]): WritePart {
 }
 
 function paymentsPart(s: string, adopted: readonly AdoptedOrder[]): WritePart | null {
-  const rows = adopted
-    .flatMap(({ payments, ledger, decisionId }) =>
-      payments.map((payment) => ({ ...payment, orderId: ledger.id, decisionId })),
-    )
-    .sort((a, b) => a.sourceId - b.sourceId || byteOrder(a.id, b.id))
-  if (rows.length === 0) return null
-  return {
-    name: 'paid',
-    sql: `paid as (
-      insert into ${s}ledger_payments (source_id, payment_id, order_id, amount, currency, applied, decision_id)
-      select source_id, payment_id, order_id, amount, currency, true, decision_id
-      from unnest(:1::integer[], :2::text[], :3::text[], :4::bigint[], :5::text[], :6::bigint[])
-        as n(source_id, payment_id, order_id, amount, currency, decision_id) returning 1)`,
-    values: [
-      rows.map((row) => row.sourceId),
-      rows.map((row) => row.id),
-      rows.map((row) => row.orderId),
-      rows.map((row) => row.amount.toString()),
-      rows.map((row) => row.currency),
-      rows.map((row) => row.decisionId.toString()),
-    ],
-  }
+  const rows = adopted.flatMap(({ payments, ledger, decisionId }) =>
+    payments.map((payment) => ({ ...payment, orderId: ledger.id, decisionId })),
+  )
+  return paymentRows(s, rows)
 }
 
 /** Payments that a contradicted decision kept: the app has them, so that they count from now on. */
@@ -114,55 +100,25 @@ function appliedPart(s: string, adopted: readonly AdoptedOrder[]): WritePart | n
 }
 
 function effectsPart(s: string, adopted: readonly AdoptedOrder[]): WritePart | null {
-  const rows = adopted
-    .flatMap(({ effects, ledger, decisionId }) =>
-      effects.map((effect) => ({ ...effect, orderId: ledger.id, decisionId })),
-    )
-    .sort(
-      (a, b) =>
-        byteOrder(a.orderId, b.orderId) ||
-        byteOrder(a.type, b.type) ||
-        byteOrder(a.reference, b.reference),
-    )
-  if (rows.length === 0) return null
-  return {
-    name: 'effected',
-    sql: `effected as (
-      insert into ${s}fulfillment_effects (order_id, effect_type, effect_reference, decision_id, amount, currency, payment_id, data)
-      select order_id, effect_type, effect_reference, decision_id, amount, currency, payment_id, data::jsonb
-      from unnest(:1::text[], :2::text[], :3::text[], :4::bigint[], :5::bigint[], :6::text[], :7::text[], :8::text[])
-        as n(order_id, effect_type, effect_reference, decision_id, amount, currency, payment_id, data) returning 1)`,
-    values: [
-      rows.map((row) => row.orderId),
-      rows.map((row) => row.type),
-      rows.map((row) => row.reference),
-      rows.map((row) => row.decisionId.toString()),
-      rows.map((row) => row.amount?.toString() ?? null),
-      rows.map((row) => row.currency),
-      rows.map((row) => row.payment),
-      rows.map((row) => (Object.keys(row.data).length === 0 ? null : storable(toJson(row.data)))),
-    ],
-  }
+  const rows = adopted.flatMap(({ effects, ledger, decisionId }) =>
+    effects.map((effect) => ({ effect, orderId: ledger.id, decisionId })),
+  )
+  return effectRows(s, rows)
 }
 
 /** Written under the order's lock: a row that is there is the one that was read. */
 function entitlementsPart(s: string, adopted: readonly AdoptedOrder[]): WritePart | null {
   const rows = adopted
     .flatMap(({ entitlements, ledger, decisionId }) =>
-      entitlements.map((row) => ({ ...row, orderId: ledger.id, decisionId })),
+      entitlements.map((row) => ({ row, orderId: ledger.id, changedBy: decisionId })),
     )
-    .sort(
-      (a, b) =>
-        byteOrder(a.orderId, b.orderId) ||
-        byteOrder(a.subject, b.subject) ||
-        byteOrder(a.entitlement, b.entitlement),
-    )
+    .sort(byEntitlementKey)
   if (rows.length === 0) return null
   return {
     name: 'entitled_told',
     sql: `entitled as (
       insert into ${s}entitlements as e (order_id, subject, entitlement, quantity, valid_until, active, stated, granted_by, changed_by)
-      select * from unnest(:1::text[], :2::text[], :3::text[], :4::bigint[], :5::timestamptz[], :6::boolean[], :7::boolean[], :8::bigint[], :9::bigint[])
+      select * from unnest(${entitlementColumns})
       on conflict (order_id, subject, entitlement) do update set quantity = excluded.quantity,
         valid_until = excluded.valid_until, active = excluded.active, stated = excluded.stated,
         granted_by = excluded.granted_by, changed_by = excluded.changed_by, version = e.version + 1
@@ -170,16 +126,6 @@ function entitlementsPart(s: string, adopted: readonly AdoptedOrder[]): WritePar
       entitled_told as (
         insert into ${s}entitlement_changes (subject, order_id, decision_id, because)
         select distinct subject, order_id, changed_by, 'adopt' from entitled returning 1)`,
-    values: [
-      rows.map((row) => row.orderId),
-      rows.map((row) => row.subject),
-      rows.map((row) => row.entitlement),
-      rows.map((row) => row.quantity),
-      rows.map((row) => row.validUntil?.toISOString() ?? null),
-      rows.map((row) => row.active),
-      rows.map((row) => row.stated),
-      rows.map((row) => row.grantedBy?.toString() ?? null),
-      rows.map((row) => row.decisionId.toString()),
-    ],
+    values: entitlementValues(rows),
   }
 }

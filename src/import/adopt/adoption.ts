@@ -15,6 +15,7 @@ import type {
   SourceName,
 } from '../../workflow/order.ts'
 import { grants, recordedEntitles } from '../../workflow/workflow.ts'
+import { hasSameTerms } from '../../ledger/entitlement-parts.ts'
 
 /** What is known of an order besides its ledger. */
 export interface AdoptStanding {
@@ -270,13 +271,5 @@ function missingFacts(ledger: OrderLedger, line: OrderLine, standing: AdoptStand
 }
 
 function isSame(a: LedgerEntitlement, b: LedgerEntitlement): boolean {
-  return (
-    a.subject === b.subject &&
-    a.entitlement === b.entitlement &&
-    a.quantity === b.quantity &&
-    a.validUntil?.getTime() === b.validUntil?.getTime() &&
-    a.active === b.active &&
-    a.stated === b.stated &&
-    a.grantedBy === b.grantedBy
-  )
+  return a.subject === b.subject && a.entitlement === b.entitlement && hasSameTerms(a, b)
 }
