@@ -70,6 +70,16 @@ export class Ledger {
     return new Map(rows.map((row) => [`${row.source_id}\n${row.payment_id}`, row.order_id]))
   }
 
+  /** Takes ids for decisions that are made outside a worker's batch. */
+  async newDecisionIds(tx: Executor, count: number): Promise<bigint[]> {
+    const rows = await tx.query<{ id: string }>({
+      text: `select nextval('${this.#db.schema}ledger_decisions_decision_id_seq'::regclass)::text as id
+        from generate_series(1, $1::integer)`,
+      values: [count],
+    })
+    return rows.map((row) => BigInt(row.id))
+  }
+
   /** Writes a batch and any further parts in one statement. With `isLater`, it does not wait for the result. */
   apply(
     tx: Executor,

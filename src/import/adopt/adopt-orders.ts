@@ -125,7 +125,7 @@ async function adoptionsOf(
   const { ledgers, held } = await ledger.lockOrders(tx, ids, mayOpen ? openable : [])
   if (mayOpen && held.size > 0) return { adoptions: new Map(), held: held.size }
   const moved = await movedOrders(db, tx, ids)
-  const decisionIds = mayOpen ? await newDecisionIds(db, tx, lines.length) : []
+  const decisionIds = mayOpen ? await ledger.newDecisionIds(tx, lines.length) : []
   const named = lines.flatMap((line) =>
     line.names.map((name) => ({ ...name, sourceId: sourceIds(name.source) })),
   )
@@ -202,15 +202,6 @@ async function movedOrders(
   return new Map(
     rows.map((row) => [row.order_id, new Set(JSON.parse(row.states) as readonly string[])]),
   )
-}
-
-async function newDecisionIds(db: Database, tx: Executor, count: number): Promise<bigint[]> {
-  const rows = await tx.query<{ id: string }>({
-    text: `select nextval('${db.schema}ledger_decisions_decision_id_seq'::regclass)::text as id
-      from generate_series(1, $1::integer)`,
-    values: [count],
-  })
-  return rows.map((row) => BigInt(row.id))
 }
 
 /** Names of the orders, and the orders' own ids; answers what is to be woken. */

@@ -104,7 +104,7 @@ async function draftAgain(
   { plan, asked, answers }: ApplyInput,
 ): Promise<[bigint, RepairDraft]> {
   const s = context.db.schema
-  const decisionId = await nextDecision(s, tx)
+  const [decisionId = 0n] = await context.ledger.newDecisionIds(tx, 1)
   const finding = await readFinding(s, tx, plan.findingId, false)
   const { length: earlier } = await earlierRepairs(s, tx, plan.findingId)
   const input = { finding, answers, earlier, asked, decisionId, writes: true }
@@ -114,14 +114,6 @@ async function draftAgain(
     if (!(error instanceof NothingToDo)) throw error
     throw changed(plan, ['no repair is needed now'])
   }
-}
-
-/** A number for the one decision of a repair. */
-async function nextDecision(schema: string, tx: Executor): Promise<bigint> {
-  const [row] = await tx.query<{ id: string }>({
-    text: `select nextval('${schema}ledger_decisions_decision_id_seq'::regclass)::text as id`,
-  })
-  return BigInt(row?.id ?? 0)
 }
 
 /** @throws HookledgerError HKL_FINDING_NOT_OPEN saying why, and who did something about it last */

@@ -162,11 +162,9 @@ async function fold(
   names: BoundNames,
   looked: DecidedAnew['fetches'],
 ): Promise<Pick<DecidedAnew, 'outcome' | 'after'>> {
-  const [row] = await tx.query<{ id: string }>({
-    text: `select nextval('${ctx.db.schema}ledger_decisions_decision_id_seq'::regclass)::text as id`,
-  })
+  const [id = 0n] = await ctx.ledger.newDecisionIds(tx, 1)
   const [{ outcomes, failures, asks, after }] = await foldClaims(ctx, tx, [
-    { claims: [claim], ledgers, names, decisionId: () => BigInt(row?.id ?? 0) },
+    { claims: [claim], ledgers, names, decisionId: () => id },
   ])
   const [outcome] = outcomes
   if (outcome !== undefined) return { outcome, after }
