@@ -16,7 +16,7 @@ import {
   type Opening,
   type OpeningAnswer,
 } from '../workflow/opening.ts'
-import type { OrderLedger } from '../workflow/order.ts'
+import type { LedgerPayment, OrderLedger } from '../workflow/order.ts'
 import { recordedEntitles, type Workflow } from '../workflow/workflow.ts'
 import { findingsPart, type FindingPolicy } from './findings.ts'
 import { orderKind } from './names.ts'
@@ -103,14 +103,8 @@ async function lockAndRead(
       'HKL_LEDGER_ORDER_INVALID',
       `order ${id} disappeared while being opened: retry`,
     )
-  const payments = await tx.query<{
-    source_id: number
-    payment_id: string
-    amount: string
-    currency: string
-    applied: boolean
-  }>({
-    text: `select source_id, payment_id, amount, currency, applied
+  const payments = await tx.query<Omit<LedgerPayment, 'amount'> & { readonly amount: string }>({
+    text: `select source_id as "sourceId", payment_id as id, amount, currency, applied
       from ${db.schema}ledger_payments where order_id = $1 order by recorded_at, payment_id`,
     values: [id],
   })
@@ -131,13 +125,7 @@ async function lockAndRead(
     expected: amount === null || currency === null ? null : { amount: BigInt(amount), currency },
     version: BigInt(row.version),
     stored: true,
-    payments: payments.map((each) => ({
-      sourceId: each.source_id,
-      id: each.payment_id,
-      amount: BigInt(each.amount),
-      currency: each.currency,
-      applied: each.applied,
-    })),
+    payments: payments.map((each) => ({ ...each, amount: BigInt(each.amount) })),
     effects: [],
     entitlements: entitled.map((each) => ({
       ...each,

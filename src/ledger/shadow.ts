@@ -72,8 +72,8 @@ export async function shadowSubjects(
   limit: number,
 ): Promise<{ readonly subject: string; readonly isYoung: boolean }[]> {
   const s = db.schema
-  const rows = await db.query<{ subject: string; is_young: boolean }>({
-    text: `select e.subject, bool_or(o.updated_at > now() - interval '${youngSeconds} seconds') as is_young
+  return db.query({
+    text: `select e.subject, bool_or(o.updated_at > now() - interval '${youngSeconds} seconds') as "isYoung"
       from (
         select distinct e.subject from ${s}entitlements e
         join ${s}orders o on o.order_id = e.order_id
@@ -84,7 +84,6 @@ export async function shadowSubjects(
       group by e.subject order by e.subject`,
     values: [after, limit],
   })
-  return rows.map((row) => ({ subject: row.subject, isYoung: row.is_young }))
 }
 
 /** So long after a change the app's own handler may not have come to its answer yet. */

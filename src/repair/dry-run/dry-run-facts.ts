@@ -8,7 +8,6 @@ import type {
   LedgerEntitlement,
   LedgerPayment,
   Operation,
-  OperationState,
   OrderLedger,
 } from '../../workflow/order.ts'
 import type { StatedFigures } from '../findings/standing.ts'
@@ -86,6 +85,13 @@ export async function readFacts(
   return facts
 }
 
+/** A ledger row with its order, and with its amount as text. */
+type DatedRow<T extends { readonly amount: bigint | null }> = Omit<T, 'amount'> &
+  Omit<Dated<T>, 'row'> & {
+    readonly orderId: string
+    readonly amount: T['amount'] extends bigint ? string : string | null
+  }
+
 /** What is read, and the facts that each reader adds to. */
 interface FactsRead {
   readonly db: Database
@@ -147,66 +153,29 @@ async function readOrders({ db, tx, ids, window, facts }: FactsRead): Promise<vo
 
 async function readMoney({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
   const s = db.schema
-  const payments = await tx.query<{
-    order_id: string
-    source_id: number
-    payment_id: string
-    amount: string
-    currency: string
-    applied: boolean
-    decision_id: string
-    is_before: boolean
-    by_before: boolean
-  }>({
-    text: `select p.order_id, p.source_id, p.payment_id, p.amount, p.currency, p.applied, p.decision_id::text as decision_id,
-        p.recorded_at < $2::timestamptz as is_before,
-        coalesce((select d.decided_at < $2::timestamptz from ${s}ledger_decisions d where d.decision_id = p.decision_id), true) as by_before
+  const payments = await tx.query<DatedRow<LedgerPayment>>({
+    text: `select p.order_id as "orderId", p.source_id as "sourceId", p.payment_id as id, p.amount, p.currency,
+        p.decision_id::text as "decisionId", p.recorded_at < $2::timestamptz as "isBefore",
+        -- not yet applied if it was kept aside before the window, and applied within it
+        p.applied and (p.recorded_at >= $2::timestamptz or coalesce((select d.decided_at < $2::timestamptz
+          from ${s}ledger_decisions d where d.decision_id = p.decision_id), true)) as applied
       from ${s}ledger_payments p where p.order_id = any ($1::text[]) order by p.recorded_at, p.decision_id, p.payment_id`,
     values: [ids, window.since],
   })
-  for (const row of payments) {
-    facts.get(row.order_id)?.payments.push({
-      row: Object.freeze({
-        sourceId: row.source_id,
-        id: row.payment_id,
-        amount: BigInt(row.amount),
-        currency: row.currency,
-        // kept aside before the window, and applied within it
-        applied: row.applied && (row.by_before || !row.is_before),
-      }),
-      decisionId: row.decision_id,
-      isBefore: row.is_before,
-    })
+  for (const { orderId, decisionId, isBefore, ...payment } of payments) {
+    const row = Object.freeze({ ...payment, amount: BigInt(payment.amount) })
+    facts.get(orderId)?.payments.push({ row, decisionId, isBefore })
   }
-  const effects = await tx.query<{
-    order_id: string
-    effect_type: string
-    effect_reference: string
-    amount: string | null
-    currency: string | null
-    payment_id: string | null
-    data: Record<string, unknown> | null
-    decision_id: string
-    is_before: boolean
-  }>({
-    text: `select f.order_id, f.effect_type, f.effect_reference, f.amount, f.currency, f.payment_id, f.data,
-        f.decision_id::text as decision_id, f.recorded_at < $2::timestamptz as is_before
+  const effects = await tx.query<DatedRow<LedgerEffect>>({
+    text: `select f.order_id as "orderId", f.effect_type as type, f.effect_reference as reference, f.amount, f.currency,
+        f.payment_id as payment, f.data, f.decision_id::text as "decisionId", f.recorded_at < $2::timestamptz as "isBefore"
       from ${s}fulfillment_effects f where f.order_id = any ($1::text[]) order by f.recorded_at, f.decision_id, f.effect_type`,
     values: [ids, window.since],
   })
-  for (const row of effects) {
-    facts.get(row.order_id)?.effects.push({
-      row: Object.freeze({
-        type: row.effect_type,
-        reference: row.effect_reference,
-        amount: row.amount === null ? null : BigInt(row.amount),
-        currency: row.currency,
-        payment: row.payment_id,
-        data: Object.freeze({ ...row.data }),
-      }),
-      decisionId: row.decision_id,
-      isBefore: row.is_before,
-    })
+  for (const { orderId, decisionId, isBefore, ...effect } of effects) {
+    const amount = effect.amount === null ? null : BigInt(effect.amount)
+    const row = Object.freeze({ ...effect, amount, data: Object.freeze({ ...effect.data }) })
+    facts.get(orderId)?.effects.push({ row, decisionId, isBefore })
   }
 }
 
@@ -276,36 +245,28 @@ export function figuresOf(stated: StoredFigures | null): StatedFigures {
   return { quantity, validUntil: until === null ? null : new Date(until) }
 }
 
+interface OperationRow extends Omit<Operation, 'effect'> {
+  readonly order_id: string
+  readonly type: string
+  readonly reference: string
+  readonly is_before: boolean
+  readonly finished_ms: string | null
+}
+
 async function readOperations({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
-  const rows = await tx.query<{
-    order_id: string
-    name: string
-    destination: string
-    effect_type: string
-    effect_reference: string
-    state: string
-    receipt: Record<string, unknown> | null
-    is_before: boolean
-    finished_ms: string | null
-  }>({
-    text: `select o.order_id, o.name, o.destination, o.effect_type, o.effect_reference, o.state, o.receipt,
+  const rows = await tx.query<OperationRow>({
+    text: `select o.order_id, o.name, o.destination, o.effect_type as type, o.effect_reference as reference, o.state, o.receipt,
         o.created_at < $2::timestamptz as is_before,
         floor(extract(epoch from o.finished_at) * 1000)::bigint::text as finished_ms
       from ${db.schema}outbox_operations o
       where o.order_id = any ($1::text[]) and o.effect_type is not null order by o.created_at, o.name`,
     values: [ids, window.since],
   })
-  for (const row of rows) {
-    facts.get(row.order_id)?.operations.push({
-      row: Object.freeze({
-        name: row.name,
-        destination: row.destination,
-        effect: Object.freeze({ type: row.effect_type, reference: row.effect_reference }),
-        state: row.state as OperationState,
-        receipt: row.receipt,
-      }),
-      isBefore: row.is_before,
-      finishedMs: row.finished_ms === null ? null : Number(row.finished_ms),
+  for (const { order_id, type, reference, is_before, finished_ms, ...operation } of rows) {
+    facts.get(order_id)?.operations.push({
+      row: Object.freeze({ ...operation, effect: Object.freeze({ type, reference }) }),
+      isBefore: is_before,
+      finishedMs: finished_ms === null ? null : Number(finished_ms),
     })
   }
 }

@@ -114,12 +114,11 @@ async function effectsOf(
   { db }: Pick<RepairContext, 'db'>,
   orderId: string,
 ): Promise<readonly Name[]> {
-  const rows = await db.query<{ kind: string; name: string }>({
-    text: `select effect_type as kind, effect_reference as name from ${db.schema}fulfillment_effects
+  return db.query<Name>({
+    text: `select effect_type as kind, effect_reference as value from ${db.schema}fulfillment_effects
       where order_id = $1 and effect_reference <> '' order by 1, 2 limit ${mostNames}`,
     values: [orderId],
   })
-  return rows.map(({ kind, name }) => ({ kind, value: name }))
 }
 
 /** The names of an order at one source. */
@@ -128,12 +127,11 @@ async function namesOf(
   orderId: string,
   sourceId: number,
 ): Promise<readonly Name[]> {
-  const rows = await db.query<{ kind: string; name: string }>({
-    text: `select kind, name from ${db.schema}order_names
+  return db.query<Name>({
+    text: `select kind, name as value from ${db.schema}order_names
       where order_id = $1 and source_id = $2 order by kind, name limit ${mostNames}`,
     values: [orderId, sourceId],
   })
-  return rows.map(({ kind, name }) => ({ kind, value: name }))
 }
 
 /** What facts say, as one line that is the same as long as they are. */

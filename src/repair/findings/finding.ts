@@ -30,7 +30,7 @@ export interface FindingRow {
 export interface EarlierRepair {
   readonly repairId: string
   readonly choice: string
-  readonly verifiedAt: Date | null
+  readonly isVerified: boolean
 }
 
 interface Row {
@@ -122,20 +122,12 @@ export async function earlierRepairs(
   tx: Pick<Executor, 'query'>,
   findingId: string,
 ): Promise<EarlierRepair[]> {
-  const rows = await tx.query<{
-    repair_id: string
-    choice: string | null
-    verified_at: Date | string | null
-  }>({
-    text: `select repair_id::text as repair_id, plan ->> 'choice' as choice, verified_at
-      from ${schema}repairs where finding_id = $1::uuid order by applied_at desc, repair_id`,
+  return tx.query<EarlierRepair>({
+    text: `select repair_id::text as "repairId", coalesce(plan ->> 'choice', '') as choice,
+        verified_at is not null as "isVerified"
+      from ${schema}repairs where finding_id = $1::uuid order by applied_at desc, repair_id::text`,
     values: [findingId],
   })
-  return rows.map((row) => ({
-    repairId: row.repair_id,
-    choice: row.choice ?? '',
-    verifiedAt: row.verified_at === null ? null : new Date(row.verified_at),
-  }))
 }
 
 /** What a person, or a rule, did last that could end the finding; null where nobody did. */

@@ -24,46 +24,32 @@ export interface RecordedRepair {
   readonly verifiedAt: Date | null
 }
 
+interface RepairRow extends Omit<RecordedRepair, 'decisionId' | 'appliedAt' | 'verifiedAt'> {
+  readonly decision_id: string | null
+  readonly applied_at: Date | string
+  readonly verified_at: Date | string | null
+}
+
 /** Reads a repair by its plan's id. */
 export async function recordedRepair(
   schema: string,
   tx: Pick<Executor, 'query'>,
   repairId: string,
 ): Promise<RecordedRepair | null> {
-  const [row] = await tx.query<{
-    repair_id: string
-    finding_id: string
-    kind: string
-    choice: string | null
-    order_id: string | null
-    decision_id: string | null
-    reason: string
-    actor: string
-    from: string | null
-    to: string | null
-    applied_at: Date | string
-    verified_at: Date | string | null
-  }>({
-    text: `select r.repair_id::text as repair_id, r.finding_id::text as finding_id, f.kind, r.plan ->> 'choice' as choice,
-        r.order_id, r.decision_id, r.reason, r.actor, r.previous_state ->> 'state' as "from", r.new_state ->> 'state' as "to",
+  const [row] = await tx.query<RepairRow>({
+    text: `select r.repair_id::text as "repairId", r.finding_id::text as "findingId", f.kind, coalesce(r.plan ->> 'choice', '') as choice,
+        r.order_id as "orderId", r.decision_id, r.reason, r.actor, r.previous_state ->> 'state' as "from", r.new_state ->> 'state' as "to",
         r.applied_at, r.verified_at
       from ${schema}repairs r join ${schema}findings f on f.finding_id = r.finding_id where r.repair_id = $1::uuid`,
     values: [repairId],
   })
   if (row === undefined) return null
+  const { decision_id: decision, applied_at: applied, verified_at: verified, ...rest } = row
   return {
-    repairId: row.repair_id,
-    findingId: row.finding_id,
-    kind: row.kind,
-    choice: row.choice ?? '',
-    orderId: row.order_id,
-    decisionId: row.decision_id === null ? null : BigInt(row.decision_id),
-    reason: row.reason,
-    actor: row.actor,
-    from: row.from,
-    to: row.to,
-    appliedAt: new Date(row.applied_at),
-    verifiedAt: row.verified_at === null ? null : new Date(row.verified_at),
+    ...rest,
+    decisionId: decision === null ? null : BigInt(decision),
+    appliedAt: new Date(applied),
+    verifiedAt: verified === null ? null : new Date(verified),
   }
 }
 

@@ -239,7 +239,7 @@ async function runningRepair(
   const { db } = context
   if (finding.state !== 'repairing') return null
   const [latest] = await earlierRepairs(db.schema, db, finding.id)
-  if (latest === undefined || latest.verifiedAt !== null) return null
+  if (latest === undefined || latest.isVerified) return null
   const { name } = readChoice(latest.choice)
   const repair = isAsked(latest.choice, asked)
     ? await recordedRepair(db.schema, db, latest.repairId)

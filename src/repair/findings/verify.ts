@@ -27,17 +27,12 @@ export async function unverifiedRepairs(
   { db }: RepairContext,
   limit: number,
 ): Promise<UnverifiedRepair[]> {
-  const rows = await db.query<{ finding_id: string; choice: string | null; actor: string }>({
-    text: `select finding_id::text as finding_id, plan ->> 'choice' as choice, actor
+  return db.query<UnverifiedRepair>({
+    text: `select finding_id::text as "findingId", coalesce(plan ->> 'choice', '') as choice, actor
       from (select * from ${db.schema}repairs where verified_at is null order by random() limit $1::integer) picked
       order by applied_at`,
     values: [limit],
   })
-  return rows.map((row) => ({
-    findingId: row.finding_id,
-    choice: row.choice ?? '',
-    actor: row.actor,
-  }))
 }
 
 /**
