@@ -24,6 +24,7 @@ import { memberDifferences } from './members.ts'
 import { payerDifferences } from './payers.ts'
 import { saleDifferences, unaskedRefunds, type Sale } from './sales.ts'
 import type { World } from './world.ts'
+import { creditsOfRun } from '../test/support/expected-credits.ts'
 
 /** What is judged. */
 export interface Judged {
@@ -189,9 +190,9 @@ export async function ledger({ pool, world }: Outcome): Promise<string[]> {
 }
 
 /** Each account has the credits of its paid invoices, each counted once. */
-async function credits({ pool, result }: Judged): Promise<string[]> {
+async function credits({ pool, result, world }: Judged): Promise<string[]> {
   const expected = new Map<string, number>()
-  for (const { account, credits: added } of result.credits)
+  for (const { account, credits: added } of creditsOfRun(world.double, result))
     expected.set(account, (expected.get(account) ?? 0) + added)
   const { rows } = await pool.query<{ account: string; credits: string }>(
     `select account_id as account, credits::text as credits from shop.accounts where credits <> 0`,

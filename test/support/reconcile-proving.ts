@@ -4,7 +4,7 @@
  * nothing.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expectedCredits } from '../../src/dev/demo/simulation/expected-outcome.ts'
+import { expectedCredits } from './expected-credits.ts'
 import { ledgerDifferences, ledgerOf, truthOf } from './ledger-truth.ts'
 import { expectedFindings, findingsOf, judgeFindings } from './reconcile-oracle.ts'
 import { workOff } from './probe.ts'

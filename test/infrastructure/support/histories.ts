@@ -12,7 +12,7 @@ export function together(...lives: readonly SimulationResult[]): SimulationResul
   return {
     ...last,
     outcomes: new Map(lives.flatMap(({ outcomes }) => [...outcomes])),
-    credits: lives.flatMap(({ credits }) => credits),
+    accounts: lives.flatMap(({ accounts }) => accounts),
     organizations: lives.flatMap(({ organizations }) => organizations),
   }
 }

@@ -13,7 +13,7 @@ import {
   planDeliveries,
   type DeliveryChances,
 } from './delivery-plan.ts'
-import { expectedCredits, expectedOutcomes } from './expected-outcome.ts'
+import { expectedOutcomes } from './expected-outcome.ts'
 import { planBuyer } from './buyer-lives.ts'
 import { dealOrders } from './deal-orders.ts'
 import { OrderLife, type Step } from './order-life.ts'
@@ -253,17 +253,15 @@ class Simulation {
     })
   }
 
-  #truth(): Pick<SimulationResult, 'orders' | 'lost' | 'outcomes' | 'credits' | 'organizations'> {
+  #truth(): Pick<SimulationResult, 'orders' | 'lost' | 'outcomes' | 'accounts' | 'organizations'> {
     const { double } = this.#options
     const all = expectedOutcomes(double)
     const outcomes = this.#orders.flatMap(({ id }) => all.get(id) ?? [])
-    const accounts = new Set(this.#accounts)
-    const credits = expectedCredits(double).filter((credit) => accounts.has(credit.account))
     return {
       orders: this.#orders,
       lost: this.#lost,
       outcomes: new Map(outcomes.map((outcome) => [outcome.orderId, outcome])),
-      credits,
+      accounts: this.#accounts,
       organizations: this.#organizations,
     }
   }

@@ -1,7 +1,7 @@
 /**
  * What a run of the simulation tells: while it goes, and in the end.
  */
-import type { ExpectedCredit, ExpectedOutcome } from './expected-outcome.ts'
+import type { ExpectedOutcome } from './expected-outcome.ts'
 import type { SimulatedOrder } from './simulated-order.ts'
 
 /** How far a run has come. */
@@ -59,8 +59,8 @@ export interface SimulationResult {
   lost: LostEvent[]
   /** By order id: what the shop must know of the orders of this run. */
   outcomes: Map<string, ExpectedOutcome>
-  /** What the paid invoices of this run must have added. */
-  credits: ExpectedCredit[]
+  /** The shop's accounts that subscribed in this run. */
+  accounts: string[]
   /** Names of the organizations that subscribed in this run. */
   organizations: string[]
   counts: SimulationCounts

@@ -20,6 +20,7 @@ import {
   type WebhookSender,
 } from '../../../../src/dev/testing/stripe/double/webhook-sender.ts'
 import { receiveWebhooks } from './webhook-receiver.ts'
+import { creditsOfRun } from '../../../support/expected-credits.ts'
 
 /** What each scenario leaves, written down by hand. */
 const ends: Record<
@@ -93,7 +94,7 @@ describe('a run of 300 orders', () => {
   test('plays every scenario, sends a fifth again and a tenth out of order, and tells the truth', async () => {
     await using setup = await bench()
     const opened: SimulatedOrder[] = []
-    const { orders, outcomes, counts, credits, stopped } = await setup.run({
+    const { orders, outcomes, counts, accounts, stopped } = await setup.run({
       openOrder: async (order) => void opened.push(order),
     })
 
@@ -148,6 +149,7 @@ describe('a run of 300 orders', () => {
     )
     expect(underpaid.map((payment) => payment.refusal)).toContain('underpaid')
     expect(underpaid.map((payment) => payment.refusal)).toContain('wrong_currency')
+    const credits = creditsOfRun(setup.double, { accounts })
     expect(credits.length).toBeGreaterThan(20)
     expect(new Set(credits.map((credit) => credit.invoice)).size).toBe(credits.length)
   })
@@ -206,7 +208,8 @@ describe('a second run', () => {
     )
     expect(second.outcomes.size).toBe(40)
     expect(setup.double.all('price')).toHaveLength(6)
-    const accounts = (run: typeof first) => new Set(run.credits.map((credit) => credit.account))
+    const accounts = (run: typeof first) =>
+      new Set(creditsOfRun(setup.double, run).map((credit) => credit.account))
     expect([...accounts(second)].some((account) => accounts(first).has(account))).toBe(false)
     expect(setup.received).toHaveLength(first.counts.deliveries + second.counts.deliveries)
   })

@@ -3,16 +3,14 @@ import {
   countReordered,
   planDeliveries,
 } from '../../../../src/dev/demo/simulation/delivery-plan.ts'
-import {
-  expectedCredits,
-  expectedOutcomes,
-} from '../../../../src/dev/demo/simulation/expected-outcome.ts'
+import { expectedOutcomes } from '../../../../src/dev/demo/simulation/expected-outcome.ts'
 import { Timeline } from '../../../../src/dev/demo/simulation/timeline.ts'
 import { createRandom } from '../../../../src/dev/testing/stripe/double/random.ts'
 import {
   createStripeDouble,
   type StripeDouble,
 } from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
+import { expectedCredits } from '../../../support/expected-credits.ts'
 
 function newDouble(): StripeDouble {
   return createStripeDouble({ signingSecret: 'whsec_test', seed: 'parts' })
