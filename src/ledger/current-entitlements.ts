@@ -1,6 +1,7 @@
 /** What a subject may use now: what the app asks on every request. */
 import type { Database, Executor } from '../postgres/executor.ts'
 import { presentSubject } from '../postgres/present-subject.ts'
+import { groupBy } from '../core/group-by.ts'
 
 /** One entitlement of a subject, combined over its orders as declared. */
 export interface CurrentEntitlement {
@@ -51,11 +52,6 @@ export async function entitlementsOf(
       where subject = any ($1::text[]) order by subject, entitlement`,
     values: [subjects],
   })
-  const found = new Map<string, CurrentEntitlement[]>()
-  for (const row of rows) {
-    const list = found.get(row.subject) ?? []
-    list.push(read(row))
-    found.set(row.subject, list)
-  }
-  return found
+  const bySubject = groupBy(rows, (row) => row.subject)
+  return new Map([...bySubject].map(([subject, own]) => [subject, own.map(read)]))
 }

@@ -16,6 +16,7 @@ import {
   type Resolved,
 } from './resolve-event.ts'
 import type { Workflow } from './workflow.ts'
+import { groupBy } from '../core/group-by.ts'
 
 /** Names bound to orders, by key. */
 export type BoundNames = ReadonlyMap<string, NamedOrder>
@@ -141,7 +142,7 @@ export function foldBatch(input: FoldBatchInput): FoldedBatch {
       return payers.get(key) ?? input.payers.get(key) ?? null
     },
   }
-  for (const [orderId, claims] of groupByOrder(input.claims)) {
+  for (const [orderId, claims] of groupBy(input.claims, (claim) => claim.orderId)) {
     const [first] = claims
     if (first === undefined) continue
     // an order that does not exist and that no event may open: its events wait for the app to open it
@@ -183,16 +184,6 @@ function adoptRenames(ledger: OrderLedger, workflow: Workflow): void {
       ? row
       : { ...row, type: suffix === undefined ? name : `${name}:${suffix}` }
   })
-}
-
-function groupByOrder(claims: readonly Claim[]): Map<string, Claim[]> {
-  const groups = new Map<string, Claim[]>()
-  for (const claim of claims) {
-    const group = groups.get(claim.orderId)
-    if (group === undefined) groups.set(claim.orderId, [claim])
-    else group.push(claim)
-  }
-  return groups
 }
 
 function snapshotOf(ledger: OrderLedger): OrderLedger {

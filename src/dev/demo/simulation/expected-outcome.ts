@@ -5,6 +5,7 @@
 import type Stripe from 'stripe'
 import type { StripeVerbs } from '../../testing/stripe/double/verbs.ts'
 import { listPrice } from './simulated-order.ts'
+import { groupBy } from '../../../core/group-by.ts'
 
 /** Where an order stands; `pending` also where the shop need not know the order at all. */
 export type OrderState = 'pending' | 'paid' | 'disputed' | 'refunded' | 'lost' | 'canceled'
@@ -154,19 +155,4 @@ function subjectOf(
   const named = intents.find((intent) => intent.status === 'succeeded')?.metadata['email']
   const email = typed ?? named
   return email === undefined || email === null ? null : `email:${email.toLowerCase()}`
-}
-
-export function groupBy<T>(
-  items: Iterable<T>,
-  keyOf: (item: T) => string | undefined,
-): Map<string, T[]> {
-  const groups = new Map<string, T[]>()
-  for (const item of items) {
-    const key = keyOf(item)
-    if (key === undefined) continue
-    const group = groups.get(key)
-    if (group) group.push(item)
-    else groups.set(key, [item])
-  }
-  return groups
 }
