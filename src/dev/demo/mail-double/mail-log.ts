@@ -7,24 +7,16 @@ import { join } from 'node:path'
 import { openJournal, type Journal } from '../../testing/stripe/double/journal.ts'
 import type { MailFault } from './mail-faults.ts'
 
-/** A call came in; written before anything else is done about it. */
-export interface MailCallEntry {
-  kind: 'call'
+interface Entry {
   /** Milliseconds since 1970. */
   at: number
   /** Which call this is, from 1. */
   call: number
-  /** What came as `Idempotency-Key`. */
-  key: string | null
-  /** SHA-256 of the body's bytes, as hex. */
-  sha256: string
 }
 
 /** An email was accepted: the only entry that means that somebody gets one. */
-export interface MailSentEntry {
+export interface MailSentEntry extends Entry {
   kind: 'email'
-  at: number
-  call: number
   key: string
   sha256: string
   /** What is answered to this key for as long as it is honored. */
@@ -33,36 +25,24 @@ export interface MailSentEntry {
   email: Readonly<Record<string, unknown>>
 }
 
-/** A key was known: no second email, the stored answer instead. */
-export interface MailAbsorbedEntry {
-  kind: 'absorbed'
-  at: number
-  call: number
-  key: string
-}
-
-/** How a call ended. */
-export interface MailAnswerEntry {
-  kind: 'answer'
-  at: number
-  call: number
-  /** HTTP status; null when the caller got no answer. */
-  status: number | null
-  /** The fault that met the call. */
-  fault: MailFault | null
-}
-
 /** Any entry. */
-export type MailLogEntry = MailCallEntry | MailSentEntry | MailAbsorbedEntry | MailAnswerEntry
+export type MailLogEntry =
+  /** A call came in, with its `Idempotency-Key` and its body's hash. Written before anything else is done about it. */
+  | (Entry & { kind: 'call'; key: string | null; sha256: string })
+  | MailSentEntry
+  /** A key was known: no second email, the stored answer instead. */
+  | (Entry & { kind: 'absorbed'; key: string })
+  /** How a call ended. The status is null if the caller got no answer. */
+  | (Entry & { kind: 'answer'; status: number | null; fault: MailFault | null })
 
 /** What is known of one key. */
 export interface MailKeyRecord {
   readonly key: string
-  readonly calls: number
+  calls: number
   /** The emails that were sent under it, oldest first: one, unless it was forgotten in between. */
-  readonly emails: readonly MailSentEntry[]
+  readonly emails: MailSentEntry[]
   /** The hashes of all bodies that came with it. */
-  readonly sha256: ReadonlySet<string>
+  readonly sha256: Set<string>
 }
 
 /** Figures over the whole log. */
@@ -75,17 +55,10 @@ export interface MailCounts {
   readonly faults: Readonly<Partial<Record<MailFault, number>>>
 }
 
-interface WrittenKeyRecord {
-  key: string
-  calls: number
-  emails: MailSentEntry[]
-  sha256: Set<string>
-}
-
 /** The log, in memory and (with a data directory) in `mail-log.jsonl`. */
 export class MailLog {
   readonly #journal: Journal | undefined
-  readonly #keys = new Map<string, WrittenKeyRecord>()
+  readonly #keys = new Map<string, MailKeyRecord>()
   readonly #emails: MailSentEntry[] = []
   readonly #faults: Partial<Record<MailFault, number>> = {}
   #calls = 0
