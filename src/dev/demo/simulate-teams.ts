@@ -25,12 +25,7 @@ export interface TeamsReport {
 }
 
 /** What an organization has by the database. */
-interface FoundTeam {
-  readonly entitlements: ReadonlyMap<string, number>
-  readonly credits: number
-  readonly receipts: number
-  readonly refunds: number
-}
+type FoundTeam = Omit<ExpectedTeam, 'org'>
 
 /** The ids of the subscriptions of these organizations. */
 export function subscriptionsOf(double: StripeVerbs, organizations: readonly string[]): string[] {

@@ -33,14 +33,7 @@ export interface AppActs {
 /** A call of `hookledger.billing`. */
 export interface AppCall {
   readonly method:
-    | 'refund'
-    | 'cancel'
-    | 'change'
-    | 'reserve'
-    | 'settle'
-    | 'balance'
-    | 'grantCredits'
-    | 'report'
+    'refund' | 'cancel' | 'change' | 'reserve' | 'settle' | 'balance' | 'grantCredits' | 'report'
   readonly args: readonly unknown[]
 }
 
@@ -98,13 +91,13 @@ export interface Outlook {
 
 /** What a check in memory came to. */
 export interface PureReport {
-  readonly faults: readonly PureFault[]
+  readonly faults: PureFault[]
   /** How many orders were played of each check. */
-  readonly cases: Readonly<Record<string, number>>
+  readonly cases: Record<string, number>
   /** By workflow and history: its end, to be compared with another process's. */
-  readonly ends: Readonly<Record<string, string>>
+  readonly ends: Record<string, string>
   /** By workflow and history: what cases can be made of it. */
-  readonly outlooks: Readonly<Record<string, Outlook>>
+  readonly outlooks: Record<string, Outlook>
 }
 
 /** From a child to the drill. */

@@ -33,15 +33,12 @@ export class Timeline {
   /** Adds an entry; a moment that has passed means "as soon as possible". */
   add(atMs: number, run: () => void | Promise<void>): void {
     const entry: Entry = { atMs: Math.max(atMs, this.#nowMs), run }
-    // A binary search keeps the queue sorted; moments that are equal keep their order.
-    let low = 0
-    let high = this.#entries.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#entries[middle]!.atMs <= entry.atMs) low = middle + 1
-      else high = middle
-    }
-    this.#entries.splice(low, 0, entry)
+    // Equal moments keep their order.
+    this.#entries.splice(
+      this.#entries.findLastIndex((each) => each.atMs <= entry.atMs) + 1,
+      0,
+      entry,
+    )
   }
 
   /** Runs all entries; resolves when none is left, or when the signal ends it. */

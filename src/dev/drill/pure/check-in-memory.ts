@@ -8,7 +8,7 @@ import { endOf, endText, HistoryRun, type RunEnd } from '../../../workflow/histo
 import { seededRandom } from '../../../workflow/orderings.ts'
 import type { PlayRun } from '../../../workflow/play.ts'
 import type { History, Workflow } from '../../../workflow/workflow.ts'
-import type { Outlook, PureFault, PureReport } from '../messages.ts'
+import type { PureReport } from '../messages.ts'
 import { atOtherTimes, toldTwice } from './derived-histories.ts'
 import { watchIo } from './io-watch.ts'
 import {
@@ -20,17 +20,9 @@ import {
 } from './money-checks.ts'
 import { atTime, otherTimes } from './other-clock.ts'
 
-/** How many of each check were played. */
-interface Found {
-  readonly faults: PureFault[]
-  readonly cases: Record<string, number>
-  readonly ends: Record<string, string>
-  readonly outlooks: Record<string, Outlook>
-}
-
 /** A history with its first run, and where its checks report. */
 interface Checked extends PlayedMoney {
-  readonly found: Found
+  readonly found: PureReport
   readonly tell: Tell
 }
 
@@ -48,7 +40,7 @@ export async function checkInMemory(
   workflows: readonly Workflow[],
   options: PureOptions,
 ): Promise<PureReport> {
-  const found: Found = { faults: [], cases: {}, ends: {}, outlooks: {} }
+  const found: PureReport = { faults: [], cases: {}, ends: {}, outlooks: {} }
   for (const workflow of workflows) {
     const idle: string[] = []
     for (const history of workflow.histories ?? []) {
@@ -78,12 +70,12 @@ export async function checkInMemory(
   return found
 }
 
-function teller(found: Found, workflow: string, history: string): Tell {
+function teller(found: PureReport, workflow: string, history: string): Tell {
   return (fault, detail, schedule = []) =>
     void found.faults.push({ fault, workflow, history, detail, schedule })
 }
 
-function count(found: Found, name: string, times = 1): void {
+function count(found: PureReport, name: string, times = 1): void {
   found.cases[name] = (found.cases[name] ?? 0) + times
 }
 
@@ -92,7 +84,7 @@ function checkOne(
   workflow: Workflow,
   history: History,
   { seed, samples, stripeSources }: PureOptions,
-  found: Found,
+  found: PureReport,
   tell: Tell,
 ): string | null {
   try {
