@@ -10,7 +10,7 @@ import type {
   Operation,
   OrderLedger,
 } from '../../workflow/order.ts'
-import type { StatedFigures } from '../findings/standing.ts'
+import { figuresOf, type StatedFigures } from '../findings/standing.ts'
 import type { HistoryWindow } from './dry-run-reads.ts'
 
 /** A row of the ledger, and when it was made by which decision. */
@@ -193,7 +193,7 @@ async function readEntitlements({ db, tx, ids, window, facts }: FactsRead): Prom
     was_there: boolean
     was_active: boolean
     stated_later: boolean
-    stated_before: StoredFigures | null
+    stated_before: unknown
   }>({
     text: `select t.order_id, t.subject, t.entitlement, t.quantity, t.valid_until, t.active, t.stated,
         t.changed_by::text as changed_by,
@@ -233,16 +233,6 @@ async function readEntitlements({ db, tx, ids, window, facts }: FactsRead): Prom
       wasActive: row.was_active,
     })
   }
-}
-
-/** Figures as the evidence of a decision has them. */
-export type StoredFigures = { readonly quantity: number; readonly valid_until: string | null }
-
-/** Figures that a decision stated; it states them unless they are plain. */
-export function figuresOf(stated: StoredFigures | null): StatedFigures {
-  if (stated === null) return { quantity: 1, validUntil: null }
-  const { quantity, valid_until: until } = stated
-  return { quantity, validUntil: until === null ? null : new Date(until) }
 }
 
 interface OperationRow extends Omit<Operation, 'effect'> {

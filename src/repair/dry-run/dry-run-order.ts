@@ -6,10 +6,10 @@ import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
 import { pairOf } from '../findings/draft.ts'
-import type { StatedFigures } from '../findings/standing.ts'
+import { statedIn } from '../findings/standing.ts'
 import { endDifference, outcomeDifference, stepText } from './dry-run-compare.ts'
 import type { DryRunDifference, RecordedStep } from './dry-run-compare.ts'
-import { figuresOf, type OrderFacts, type StoredFigures } from './dry-run-facts.ts'
+import type { OrderFacts } from './dry-run-facts.ts'
 import { textsOf } from '../../core/json-values.ts'
 
 /** What is decided of a claim, changing `ledger`; an error that the user's code threw comes back. */
@@ -63,9 +63,7 @@ export class OrderRun {
   }
 
   #note(evidence: Readonly<Record<string, unknown>>): void {
-    const { stated } = evidence
-    if (typeof stated !== 'object' || stated === null) return
-    for (const pair of Object.keys(stated)) this.#stated.add(pair)
+    for (const pair of statedIn(evidence['stated']).keys()) this.#stated.add(pair)
   }
 
   /** Its history is another one now: tells it, or only says that it is so, where another order tells it. */
@@ -110,7 +108,7 @@ export class OrderRun {
     const changed = new Map<string, boolean>()
     for (const pair of textsOf(evidence['granted'])) changed.set(pair, true)
     for (const pair of textsOf(evidence['revoked'])) changed.set(pair, false)
-    const figures = statedIn(evidence)
+    const figures = statedIn(evidence['stated'])
     const known = new Map(ledger.entitlements.map((row) => [pairOf(row), row]))
     const rows = this.#facts.entitlements
       .filter(
@@ -273,11 +271,4 @@ function isSame(
   b: { readonly type: string; readonly reference: string },
 ): boolean {
   return a.type === b.type && a.reference === b.reference
-}
-
-/** The figures that a decision stated, by subject and entitlement. */
-function statedIn({ stated }: RecordedStep['evidence']): ReadonlyMap<string, StatedFigures> {
-  if (typeof stated !== 'object' || stated === null) return new Map()
-  const entries = Object.entries(stated as Record<string, StoredFigures>)
-  return new Map(entries.map(([pair, figures]) => [pair, figuresOf(figures)]))
 }

@@ -1,5 +1,5 @@
 /** The order of a finding as it stands, and as its decisions say it should, read under its lock. */
-import { textsOf } from '../../core/json-values.ts'
+import { isRecord, textsOf } from '../../core/json-values.ts'
 import { parseFormattedMoney, type Money } from '../../core/money.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
@@ -76,7 +76,7 @@ export async function readStanding(
   }))
   const figures = new Map<string, StatedFigures[]>()
   for (const { stated } of [...rows].reverse())
-    for (const [pair, each] of figuresOf(stated))
+    for (const [pair, each] of statedIn(JSON.parse(stated ?? 'null')))
       figures.set(pair, [...(figures.get(pair) ?? []), each])
   const [subject = null] = rows.flatMap((row) => (row.subject === null ? [] : [row.subject]))
   const [expected = null] = rows.flatMap((row) => parseFormattedMoney(row.expected) ?? [])
@@ -101,18 +101,20 @@ const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed',
 /** Choices by which a person says how an order is to be. */
 const said = /^(?:target|accept|compensate|keep)\b/
 
-function figuresOf(json: string | null): [string, StatedFigures][] {
-  const read = json === null ? null : (JSON.parse(json) as unknown)
-  if (typeof read !== 'object' || read === null || Array.isArray(read)) return []
-  return Object.entries(
-    read as Record<string, { quantity?: unknown; valid_until?: unknown } | null>,
-  ).map(([pair, each]) => [
-    pair,
-    {
-      quantity: typeof each?.quantity === 'number' ? each.quantity : 1,
-      validUntil: typeof each?.valid_until === 'string' ? new Date(each.valid_until) : null,
-    },
-  ])
+/** The figures that a decision stated, by subject and entitlement. */
+export function statedIn(stated: unknown): ReadonlyMap<string, StatedFigures> {
+  return new Map(
+    Object.entries(isRecord(stated) ? stated : {}).map(([pair, each]) => [pair, figuresOf(each)]),
+  )
+}
+
+/** Figures that a decision stated; it states them unless they are plain. */
+export function figuresOf(stated: unknown): StatedFigures {
+  const { quantity, valid_until: until } = isRecord(stated) ? stated : {}
+  return {
+    quantity: typeof quantity === 'number' ? quantity : 1,
+    validUntil: typeof until === 'string' ? new Date(until) : null,
+  }
 }
 
 /**

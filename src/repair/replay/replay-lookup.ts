@@ -128,12 +128,12 @@ function conditionOf(
   }
 }
 
-/** How many events of a state fit. */
+/** How many events of a table or subquery fit. */
 export async function countIn(db: Database, table: string, filter: ReplayFilter): Promise<number> {
   const s = db.schema
   const { sql, values } = conditionOf(s, filter, 1)
   const [row] = await db.query<{ events: string }>({
-    text: `select count(*) as events from ${s}${table} t
+    text: `select count(*) as events from ${table} t
       join ${s}inbox_events e on e.event_key = t.event_key
       join ${s}sources n on n.source_id = e.source_id where ${sql}`,
     values,
@@ -142,16 +142,8 @@ export async function countIn(db: Database, table: string, filter: ReplayFilter)
 }
 
 /** How many events that fit have their final decision. */
-export async function countFinal(db: Database, filter: ReplayFilter): Promise<number> {
-  const s = db.schema
-  const { sql, values } = conditionOf(s, filter, 1)
-  const [row] = await db.query<{ events: string }>({
-    text: `select count(*) as events from ${s}ledger_decisions d
-      join ${s}inbox_events e on e.event_key = d.event_key
-      join ${s}sources n on n.source_id = e.source_id where d.final and ${sql}`,
-    values,
-  })
-  return Number(row?.events ?? 0)
+export function countFinal(db: Database, filter: ReplayFilter): Promise<number> {
+  return countIn(db, `(select event_key from ${db.schema}ledger_decisions where final)`, filter)
 }
 
 /** The next keys of a state that fit, after a key, in order of arrival. */

@@ -34,7 +34,8 @@ export async function planReplay(
   states: readonly ReplayableState[],
 ): Promise<ReplayPlan> {
   const matched: Partial<Record<ReplayableState, number>> = {}
-  for (const state of states) matched[state] = await countIn(db, replayableTables[state], filter)
+  for (const state of states)
+    matched[state] = await countIn(db, db.schema + replayableTables[state], filter)
   return { states, matched, recorded: filter.failedSince ? 0 : await countFinal(db, filter) }
 }
 
