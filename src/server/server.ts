@@ -37,18 +37,6 @@ export interface ServerOptions extends Omit<MountOptions, 'limits'> {
   readonly checkEveryMs?: number
 }
 
-/** A server that can be started once and stopped. */
-export interface HookledgerServer {
-  /**
-   * Starts to listen and resolves with the address.
-   *
-   * @throws HookledgerError HKL_SERVER_IN_USE when the port is taken.
-   */
-  listen(port: number, host?: string): Promise<AddressInfo>
-  /** Accepts nothing more, finishes what is in hand within `timeoutMs`, then cuts what is left. */
-  stop(timeoutMs?: number): Promise<void>
-}
-
 /** A sender may keep a connection for this long between requests; load balancers expect 60 s. */
 const keepAliveMs = 65_000
 
@@ -57,7 +45,7 @@ const requestsPerConnection = 10_000
 
 /** Creates the server; it listens to nothing yet. */
 export function createHookledgerServer(options: ServerOptions): HookledgerServer {
-  return new StandaloneServer(options)
+  return new HookledgerServer(options)
 }
 
 /** Why it cannot listen, with the variable to change: what Node says would read like a lost database. */
@@ -91,7 +79,8 @@ function cannotListen(error: NodeJS.ErrnoException, port: number, host?: string)
   }
 }
 
-class StandaloneServer implements HookledgerServer {
+/** A server that can be started once and stopped. */
+export class HookledgerServer {
   readonly #options: ServerOptions
   readonly #ready: ReadyCheck
   readonly #server: Server
@@ -106,6 +95,11 @@ class StandaloneServer implements HookledgerServer {
     this.#server = this.#createServer()
   }
 
+  /**
+   * Starts to listen and resolves with the address.
+   *
+   * @throws HookledgerError HKL_SERVER_IN_USE when the port is taken.
+   */
   listen(port: number, host?: string): Promise<AddressInfo> {
     const server = this.#server
     return new Promise((resolve, reject) => {
@@ -121,6 +115,7 @@ class StandaloneServer implements HookledgerServer {
     })
   }
 
+  /** Accepts nothing more, finishes what is in hand within `timeoutMs`, then cuts what is left. */
   stop(timeoutMs = 10_000): Promise<void> {
     this.#stopping ??= this.#stop(timeoutMs)
     return this.#stopping

@@ -53,6 +53,21 @@ export interface MirrorInput<
   readonly current: Current | null
 }
 
+/** How a handler finds an event's order. */
+interface Routing<Event> {
+  /** Which order the event belongs to (a text is its id). Pure: the event is all it sees. */
+  readonly order: (input: { readonly event: Event }) => Resolution | string | null | undefined
+  /** Other names of that order, learned whatever is decided; what is missing (null) is left out. */
+  readonly learn?: ((input: { readonly event: Event }) => readonly (Name | null)[]) | undefined
+  /** When a wait ends and no order is here for it: a finding (default), or ignored. One of a known order is a finding. */
+  readonly unclaimed?: 'finding' | 'ignore' | undefined
+  /**
+   * With `unclaimed: 'ignore'`, how long such a wait lasts, in milliseconds: what is ignored is woken by a name
+   * that comes later all the same. Default: the configuration's deadline (24 h).
+   */
+  readonly unclaimedAfterMs?: number | undefined
+}
+
 /** How types of events that only say "look again" are handled: what counts is the object's present state. */
 export interface MirrorHandler<
   Event = AnyEvent,
@@ -62,10 +77,7 @@ export interface MirrorHandler<
   Subject extends string | null = string | null,
   Destination extends string = string,
   Api = unknown,
-> {
-  /** Which order the event belongs to (a text is its id). Pure: the event is all it sees. */
-  readonly order: (input: { readonly event: Event }) => Resolution | string | null | undefined
-  readonly learn?: ((input: { readonly event: Event }) => readonly (Name | null)[]) | undefined
+> extends Routing<Event> {
   /** What to look at: `name('subscription', event.data.object.id)`. Pure. */
   readonly object: (input: { readonly event: Event }) => Name
   /**
@@ -85,13 +97,6 @@ export interface MirrorHandler<
   readonly decide: (
     input: MirrorInput<Event, Current, State, EffectType, Subject, Destination>,
   ) => MirrorDecision<State, EffectType, Destination>
-  /** When a wait ends and no order is here for it: a finding (default), or ignored. One of a known order is a finding. */
-  readonly unclaimed?: 'finding' | 'ignore' | undefined
-  /**
-   * With `unclaimed: 'ignore'`, how long such a wait lasts, in milliseconds: what is ignored is woken by a name
-   * that comes later all the same. Default: the configuration's deadline (24 h).
-   */
-  readonly unclaimedAfterMs?: number | undefined
 }
 
 /** How one type of event is handled. */
@@ -103,30 +108,18 @@ export interface EventHandler<
   Destination extends string = string,
   Evidence = undefined,
   Api = unknown,
-> {
-  /** Which order the event belongs to (a text is its id). Pure: the event is all it sees. */
-  readonly order: (input: { readonly event: Event }) => Resolution | string | null | undefined
-  /** Other names of that order, learned whatever is decided; what is missing (null) is left out. */
-  readonly learn?: ((input: { readonly event: Event }) => readonly (Name | null)[]) | undefined
+> extends Routing<Event> {
   /**
    * Asks the provider for what the event does not say. Called outside every transaction; when the order
    * changed meanwhile, or the answer is older than a minute, it is called again.
    */
   readonly gather?:
-    | ((input: GatherInput<Event, State, Subject, Api>) => Promise<Evidence>)
-    | undefined
+    ((input: GatherInput<Event, State, Subject, Api>) => Promise<Evidence>) | undefined
   /** The id of the provider's customer whose linked subject `decide` needs. Pure. */
   readonly customer?: ((input: { readonly event: Event }) => string | null | undefined) | undefined
   readonly decide: (
     input: DecideInput<Event, State, EffectType, Subject, Destination, Evidence>,
   ) => Decision<State, EffectType, Destination>
-  /** When a wait ends and no order is here for it: a finding (default), or ignored. One of a known order is a finding. */
-  readonly unclaimed?: 'finding' | 'ignore' | undefined
-  /**
-   * With `unclaimed: 'ignore'`, how long such a wait lasts, in milliseconds: what is ignored is woken by a name
-   * that comes later all the same. Default: the configuration's deadline (24 h).
-   */
-  readonly unclaimedAfterMs?: number | undefined
 }
 
 /** The SQL that an effect runs in the engine's own transaction. */
@@ -187,12 +180,10 @@ export interface UserExecutor {
 export interface EffectOptions {
   /** Runs after the effect's insert, once per effect that this transaction newly inserted. */
   readonly apply?:
-    | ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>)
-    | undefined
+    ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>) | undefined
   /** Runs when the reversal of an effect is recorded, once. */
   readonly reverse?:
-    | ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>)
-    | undefined
+    ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>) | undefined
   /** The name this effect had in earlier versions. */
   readonly renamedFrom?: string | undefined
 }
@@ -246,12 +237,9 @@ export interface History {
 }
 
 /** A handler as the engine has it: of `on`, or of `mirror` with `object` and `fetch`. */
-export interface AnyHandler {
-  readonly order: EventHandler['order']
-  readonly learn?: EventHandler['learn']
+export interface AnyHandler extends Routing<AnyEvent> {
   readonly gather?:
-    | ((input: GatherInput<AnyEvent, string, string | null, never>) => Promise<unknown>)
-    | undefined
+    ((input: GatherInput<AnyEvent, string, string | null, never>) => Promise<unknown>) | undefined
   /** Built-in workflows only: true for an event that is decided without `gather`. */
   readonly skipsGather?: ((event: AnyEvent) => boolean) | undefined
   /** Built-in workflows only. */
@@ -271,8 +259,6 @@ export interface AnyHandler {
     | undefined
   readonly lookup?: Lookup<AnyEvent> | undefined
   readonly decide: (input: never) => AnyDecision
-  readonly unclaimed?: 'finding' | 'ignore' | undefined
-  readonly unclaimedAfterMs?: number | undefined
 }
 
 /** Decides an event from its `lookup` alone, before anything is fetched for it. */
@@ -311,8 +297,7 @@ export interface Workflow {
    */
   readonly shadowOf?: Workflow | undefined
   readonly changed?:
-    | ((input: StateChange & { readonly onCommit: OnCommit }) => Promise<void>)
-    | undefined
+    ((input: StateChange & { readonly onCommit: OnCommit }) => Promise<void>) | undefined
   /** Set if Hookledger, and not the app, defines the workflow. */
   readonly builtIn?: BuiltIn | undefined
 }

@@ -1,12 +1,12 @@
 /** Plans and repairs as a person reads them, and as `--json` prints them. */
 import type { ChoiceOffer, RepairPlan, RepairReport } from '../../repair/findings/create-repairs.ts'
-import { HookledgerError } from '../../core/errors.ts'
 import { printableData } from '../../observe/printable.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
 import { moment } from './table.ts'
 import { planAnswer, reportAnswer } from '../../operator/findings/repair-views.ts'
 import { adviceFor } from '../../operator/findings/wording.ts'
+import { ChoiceNeeded } from '../../repair/findings/choices.ts'
 
 /** A plan with the keys that `--json` prints. */
 export function planJson(plan: RepairPlan): object {
@@ -96,12 +96,8 @@ export function choiceLines(error: unknown): {
   readonly choices: readonly ChoiceOffer[]
   readonly offers: readonly string[]
 } | null {
-  if (!(error instanceof HookledgerError) || error.code !== 'HKL_REPAIR_CHOICE') return null
-  const { why, offers } = error as {
-    readonly why?: string
-    readonly offers?: readonly ChoiceOffer[]
-  }
-  if (why === undefined || offers === undefined || offers.length === 0) return null
+  if (!(error instanceof ChoiceNeeded) || error.offers.length === 0) return null
+  const { why, offers } = error
   return {
     why: `${why}: select one with --choice or --to`,
     choices: offers,
