@@ -86,7 +86,7 @@ function noDatabase(world: CommandWorld): HookledgerError {
   )
 }
 
-/** Runs `work` on the database of the configuration, with its schema known to be there and current. */
+/** Runs `work` on the database of the configuration, with its schema known to be there and current, and closes what it opened. */
 export async function withDatabase(
   world: CommandWorld,
   config: string | undefined,
@@ -96,7 +96,7 @@ export async function withDatabase(
   return withConnection(world, project, async (db) => {
     await installation(db)
     await requireCurrent(db)
-    return work(db, project)
+    return work(db, project).finally(() => project.parts.close())
   })
 }
 

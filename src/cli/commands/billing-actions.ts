@@ -123,29 +123,25 @@ function run(
   if (args.apply === true && (key.trim() === '' || reason.trim() === ''))
     throw usageError('--apply needs --key, which makes it safe to repeat, and --reason')
   return withDatabase(world, args.config, async (_, { parts }) => {
-    try {
-      requireAllowed(parts, name)
-      if (args.apply !== true) {
-        out.result(
-          { applied: false, ...(await steps.preview(parts)) },
-          (safe) => `${safe.text}\nThis was a preview. Add --apply, --key and --reason to do it.`,
-        )
-        return 0
-      }
-      const outcome = outcomeOf(await steps.apply(parts, { key, reason, actor }))
-      out.result({ applied: true, ...outcome }, (safe) => {
-        const operation = `operation ${safe.operation_id}`
-        if (outcome.status === 'done')
-          return `The provider accepted it (${operation}).${lossText('lost', safe.losses)}`
-        if (outcome.detail === 'superseded')
-          return `It was not sent, because a later action or a change at the provider replaced it (${operation}).`
-        return outcome.status === 'refused'
-          ? `The provider refused it: ${safe.detail} (${operation}).`
-          : `Not finished: ${operation} is queued. Repeat this command with the same key to see its status.`
-      })
-      return exitCodes[outcome.status]
-    } finally {
-      await parts.close()
+    requireAllowed(parts, name)
+    if (args.apply !== true) {
+      out.result(
+        { applied: false, ...(await steps.preview(parts)) },
+        (safe) => `${safe.text}\nThis was a preview. Add --apply, --key and --reason to do it.`,
+      )
+      return 0
     }
+    const outcome = outcomeOf(await steps.apply(parts, { key, reason, actor }))
+    out.result({ applied: true, ...outcome }, (safe) => {
+      const operation = `operation ${safe.operation_id}`
+      if (outcome.status === 'done')
+        return `The provider accepted it (${operation}).${lossText('lost', safe.losses)}`
+      if (outcome.detail === 'superseded')
+        return `It was not sent, because a later action or a change at the provider replaced it (${operation}).`
+      return outcome.status === 'refused'
+        ? `The provider refused it: ${safe.detail} (${operation}).`
+        : `Not finished: ${operation} is queued. Repeat this command with the same key to see its status.`
+    })
+    return exitCodes[outcome.status]
   })
 }

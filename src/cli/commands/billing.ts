@@ -172,8 +172,6 @@ function run<
       throw new HookledgerError(code, `${cause.message}. Run the command again to continue`, {
         cause,
       })
-    } finally {
-      await parts.close()
     }
   })
 }

@@ -46,9 +46,7 @@ export const takeBackCommand: CommandDef = command(
       throw usageError('--key is missing: it makes the command safe to repeat')
     const terms = { subject, credit, amount: Number(args.amount), key }
     return withDatabase(world, args.config, async (_, { parts }) => {
-      const taken = await takeBack(parts, terms, by && { ...by, key: key ?? '' }).finally(() =>
-        parts.close(),
-      )
+      const taken = await takeBack(parts, terms, by && { ...by, key: key ?? '' })
       out.result({ applied: by !== undefined, ...terms, ...taken }, (safe) => {
         const what = `${safe.amount} ${safe.credit} back from ${safe.subject}`
         if (safe.replayed)
@@ -78,9 +76,7 @@ export const moveCommand: CommandDef = command(
     const { subscription, to, 'keep-customer': keepCustomer } = args
     const by = appliedBy(args, world)
     return withDatabase(world, args.config, async (_, { parts }) => {
-      const moved = await move(parts, { subscription, to, keepCustomer }, by).finally(() =>
-        parts.close(),
-      )
+      const moved = await move(parts, { subscription, to, keepCustomer }, by)
       for (const warning of moved.warnings) out.warn(printable(warning))
       out.result({ applied: by !== undefined, ...moved }, (safe) => {
         if (safe.replayed) return `${safe.order_id} already belongs to ${safe.to}.`

@@ -26,31 +26,25 @@ export async function runRedecide(
   if (reason.trim() === '')
     throw usageError('--redecide needs --reason: it is recorded with the decision')
   return withDatabase(world, args.config, async (_, { parts }) => {
-    try {
-      const { work } = await parts.contexts()
-      const redecider = createRedecider(work, parts.signals, (keys, ms) =>
-        parts.gatherNow(keys, ms),
-      )
-      const planned = await redecider.plan(event, { reason, actor })
-      if (planned.kind === 'recorded') return recorded(out, event.id, planned.decision)
-      const { plan } = planned
-      if (onlyPlan) {
-        out.result({ outcome: 'planned', plan }, (safe) => planText(safe.plan).join('\n'))
-        return 0
-      }
-      out.note(planText(plan).join('\n'))
-      const applied = await redecider.apply(planned, { reason, actor })
-      if (applied.kind === 'recorded') return recorded(out, event.id, applied.decision)
-      const { decisionId: decision_id, eventId: as_event } = applied
-      out.result(
-        { outcome: 'redecided', decision_id, as_event, plan },
-        (safe) =>
-          `${safe.plan.event.id} was re-evaluated: ${safe.plan.kind}${movement(safe.plan)}, decision ${safe.decision_id}; see "hookledger explain ${safe.plan.order.id}"`,
-      )
+    const { work } = await parts.contexts()
+    const redecider = createRedecider(work, parts.signals, (keys, ms) => parts.gatherNow(keys, ms))
+    const planned = await redecider.plan(event, { reason, actor })
+    if (planned.kind === 'recorded') return recorded(out, event.id, planned.decision)
+    const { plan } = planned
+    if (onlyPlan) {
+      out.result({ outcome: 'planned', plan }, (safe) => planText(safe.plan).join('\n'))
       return 0
-    } finally {
-      await parts.close()
     }
+    out.note(planText(plan).join('\n'))
+    const applied = await redecider.apply(planned, { reason, actor })
+    if (applied.kind === 'recorded') return recorded(out, event.id, applied.decision)
+    const { decisionId: decision_id, eventId: as_event } = applied
+    out.result(
+      { outcome: 'redecided', decision_id, as_event, plan },
+      (safe) =>
+        `${safe.plan.event.id} was re-evaluated: ${safe.plan.kind}${movement(safe.plan)}, decision ${safe.decision_id}; see "hookledger explain ${safe.plan.order.id}"`,
+    )
+    return 0
   })
 }
 
