@@ -17,6 +17,7 @@ import type {
 } from '../core/tracing.ts'
 import { messaging, own, system } from './trace-names.ts'
 import { requireOptional } from '../runtime/optional-packages.ts'
+import { groupBy } from '../core/group-by.ts'
 
 type Api = typeof opentelemetry
 type SpanName = 'send' | 'receive' | 'process' | 'settle' | 'lookup'
@@ -67,7 +68,7 @@ class OpenTelemetryTracing implements Tracing {
     const { SpanKind, trace, ROOT_CONTEXT } = this.#api
     const spans = new Map<bigint, { readonly span: Span; readonly event: TracedEvent }>()
     const settles: Span[] = []
-    for (const [source, of] of bySource(events)) {
+    for (const [source, of] of groupBy(events, ({ source }) => source)) {
       const attributes = { [messaging.batchCount]: of.length }
       const links = of.flatMap(({ context }) => linkTo(context))
       const receiving = { kind: SpanKind.CLIENT, startTime: moments.claimedAt, attributes, links }
@@ -190,14 +191,4 @@ function linkTo(context: TraceContext | null): Link[] {
     isRemote: true,
   }
   return [{ context: linked }]
-}
-
-function bySource(events: readonly TracedEvent[]): ReadonlyMap<string, readonly TracedEvent[]> {
-  const sources = new Map<string, TracedEvent[]>()
-  for (const event of events) {
-    const of = sources.get(event.source)
-    if (of === undefined) sources.set(event.source, [event])
-    else of.push(event)
-  }
-  return sources
 }

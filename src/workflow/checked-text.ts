@@ -20,22 +20,13 @@ export function keyText(value: unknown, what: string): string {
   if (value === '') throw new PermanentError(`the ${what} is empty`)
   if (
     value.length > maxKeyBytes ||
-    (value.length * 3 > maxKeyBytes && utf8Bytes(value) > maxKeyBytes)
+    (value.length * 3 > maxKeyBytes && new TextEncoder().encode(value).length > maxKeyBytes)
   ) {
     throw new PermanentError(`the ${what} is longer than ${maxKeyBytes} bytes`)
   }
   if (value.includes('\u0000')) throw new PermanentError(`the ${what} contains NUL`)
   if (!value.isWellFormed()) throw new PermanentError(`the ${what} is not valid Unicode`)
   return value
-}
-
-function utf8Bytes(value: string): number {
-  let bytes = 0
-  for (const character of value) {
-    const point = character.codePointAt(0) ?? 0
-    bytes += point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4
-  }
-  return bytes
 }
 
 /**

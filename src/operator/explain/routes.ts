@@ -94,7 +94,7 @@ export const explainRoutes: readonly ApiRoute[] = [
       const found = await findOrder(db, id)
       const own = await readAppOrder(db, parts.config.orders, id, identity)
       if (found === null && own === undefined) throw unknownOrder()
-      const record = await readRecord(db, id, found?.event_keys ?? [], [], sequencedOf(parts))
+      const record = await readRecord(db, id, found ?? [], [], sequencedOf(parts))
       return {
         order_id: id,
         ...(own && { app_order: own }),

@@ -2,6 +2,7 @@
 import type { Executor } from '../../postgres/executor.ts'
 import type { DecidedMove } from './decided.ts'
 import { isRecord, textsOf } from '../../core/json-values.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 /** How much of an entitlement a decision stated, and until when. */
 export interface StatedFigures {
@@ -33,8 +34,7 @@ export async function decisionsOf(
   tx: Pick<Executor, 'query'>,
   orderIds: readonly string[],
 ): Promise<ReadonlyMap<string, readonly OrderDecision[]>> {
-  const found = new Map<string, OrderDecision[]>()
-  if (orderIds.length === 0) return found
+  if (orderIds.length === 0) return new Map()
   const rows = await tx.query<DecisionRow>({
     text: `select d.order_id, d.decision_id, d.kind, d.from_state, d.to_state, d.entitles, d.evidence
       from unnest($1::text[]) as k(id)
@@ -42,12 +42,8 @@ export async function decisionsOf(
       order by d.order_id, d.decision_id`,
     values: [orderIds],
   })
-  for (const row of rows) {
-    const decisions = found.get(row.order_id) ?? []
-    decisions.push(decisionOf(row))
-    found.set(row.order_id, decisions)
-  }
-  return found
+  const byOrder = groupBy(rows, (row) => row.order_id)
+  return new Map([...byOrder].map(([id, own]) => [id, own.map(decisionOf)]))
 }
 
 function decisionOf(row: DecisionRow): OrderDecision {

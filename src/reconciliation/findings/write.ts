@@ -8,6 +8,7 @@ import type { Database, Executor } from '../../postgres/executor.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
 import { inSlices } from '../in-slices.ts'
 import type { Discrepancy, Resolution } from './discrepancy.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 export interface FindingChanges {
   readonly found?: readonly Discrepancy[]
@@ -53,9 +54,11 @@ export class FindingsWriter {
     let closed = 0
     for (const batch of inSlices(found, batchSize))
       opened += await commit((tx) => this.found(tx, batch))
-    for (const [because, ids] of byReason(resolved))
+    for (const [because, group] of groupBy(resolved, (each) => each.because)) {
+      const ids = group.map(({ id }) => id)
       for (const batch of inSlices(ids, batchSize))
         closed += await commit((tx) => this.close(tx, batch, because))
+    }
     for (const batch of inSlices(unchanged, batchSize)) await commit((tx) => this.#touch(tx, batch))
     return { opened, closed }
   }
@@ -101,16 +104,6 @@ export class FindingsWriter {
       values: [[...ids].sort()],
     })
   }
-}
-
-function byReason(resolved: readonly Resolution[]): ReadonlyMap<string, readonly string[]> {
-  const groups = new Map<string, string[]>()
-  for (const { id, because } of resolved) {
-    const ids = groups.get(because) ?? []
-    ids.push(id)
-    groups.set(because, ids)
-  }
-  return groups
 }
 
 /** Runs one part of the ledger's write as a statement of its own. */
