@@ -12,7 +12,13 @@ import { headerAccount, type ConnectOptions } from './records/connected.ts'
 import { StripeApi } from './records/stripe-api.ts'
 import { KeyAccount } from './records/stripe-key.ts'
 import { createStripeClient, NotStripes } from './records/stripe-sdk.ts'
-import { fieldsOf, invalidKeyFix, permissionFix, retryAfterMs } from './records/stripe-trouble.ts'
+import {
+  fieldsOf,
+  invalidKeyFix,
+  lineOf,
+  permissionFix,
+  retryAfterMs,
+} from './records/stripe-trouble.ts'
 import type { RequestLimits } from './request-limits.ts'
 
 /** How to call Stripe. */
@@ -79,7 +85,9 @@ interface StripeErrorLike {
 }
 
 function ofStatus(error: StripeErrorLike, status: number, isKeyVerified: boolean): Failure {
-  const text = lineOf(error, status)
+  const { requestId } = error
+  const isId = typeof requestId === 'string' && /^req_\w{1,60}$/.test(requestId)
+  const text = `Stripe's API: ${lineOf(error, status, isId ? requestId : undefined)}`
   const { code } = fieldsOf(error)
   const headers = textsOf(error.headers)
   if (status === 429 || code === 'rate_limit') {
@@ -139,22 +147,6 @@ function ofTrouble(error: RecordsError): Failure {
 
 function later(text: string): Extract<Failure, { kind: 'later' }> {
   return { kind: 'later', isRateLimit: false, retryAfterMs: null, text }
-}
-
-/** `HTTP 403 StripePermissionError more_permissions_required req_1`. */
-function lineOf(error: StripeErrorLike, status: number): string {
-  const { type, code, param } = fieldsOf(error)
-  const { requestId } = error
-  const isId = typeof requestId === 'string' && /^req_\w{1,60}$/.test(requestId)
-  return [
-    `Stripe's API: HTTP ${status}`,
-    type,
-    code,
-    ...(param === undefined ? [] : [`param ${param}`]),
-    ...(isId ? [requestId] : []),
-  ]
-    .filter((part) => part !== undefined)
-    .join(' ')
 }
 
 function textsOf(headers: unknown): Readonly<Record<string, string>> {

@@ -70,7 +70,7 @@ export function stripeTrouble(
     return make('garbage', `the response is larger than ${largestAnswerBytes / 1024 / 1024} MiB`)
   }
   if (status === undefined) return make('unavailable', unanswered(asked, seen))
-  const line = lineOf(error, seen)
+  const line = lineOf(error, status, seen.headers['request-id'])
   if (status === 429 || status === 408 || status === 409 || status >= 500) {
     return make('unavailable', `${line}: will be retried`)
   }
@@ -101,15 +101,9 @@ function unanswered({ signal, callMs }: Asked, { failure }: SeenAnswer): string 
 }
 
 /** `HTTP 403 StripePermissionError more_permissions_required_for_application req_1`. */
-function lineOf(error: unknown, { status, headers }: SeenAnswer): string {
+export function lineOf(error: unknown, status: number, requestId: string | undefined): string {
   const { type, code, param } = fieldsOf(error)
-  const parts = [
-    `HTTP ${status}`,
-    type,
-    code,
-    param === undefined ? undefined : `param ${param}`,
-    headers['request-id'],
-  ]
+  const parts = [`HTTP ${status}`, type, code, param && `param ${param}`, requestId]
   return parts.filter((part) => part !== undefined).join(' ')
 }
 
