@@ -56,7 +56,7 @@ export class NotYet extends Error {
 
 /**
  * Thrown by an effect's function to roll its event's step back. The event is decided again at once, without
- * using an attempt, and its lookup receives `note`. In a repair it is an ordinary error.
+ * using an attempt, and its lookup receives `note`. A repair only runs its effects again.
  */
 export class DecideAgain extends Error {
   readonly note: unknown

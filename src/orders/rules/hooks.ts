@@ -45,27 +45,28 @@ export async function runFulfill(setup: OrdersSetup, input: BuiltInApplyInput): 
   })
 }
 
+/** The changes whose hook has held during a refund. The repair rolls back and runs its effects without them. */
+const skipped = new WeakSet<FactData['change']>()
+
 export async function runChanged(setup: OrdersSetup, input: BuiltInApplyInput): Promise<void> {
-  const { db } = input
   const change = input.effect.data as FactData['change']
-  if (!change.runsHook) return
+  if (!change.runsHook || skipped.has(change)) return
   const context = await hookInput(setup, input)
-  // A hook that holds every time must not block an operator's refund.
-  const survivesHold =
-    isRepair(input) &&
-    change.restoring !== true &&
-    change.refused === undefined &&
-    OrderFacts.of(input.ledger).captures.some(({ leaving }) => leaving > 0n)
-  if (survivesHold) await db.query('savepoint hookledger_changed')
   try {
     await setup.options.changed?.(context)
   } catch (error) {
     const reason = reasonOfHold(error)
     if (reason === undefined) throw error
+    // A hook that holds every time must not block an operator's refund.
+    const survivesHold =
+      isRepair(input) &&
+      change.restoring !== true &&
+      change.refused === undefined &&
+      OrderFacts.of(input.ledger).captures.some(({ leaving }) => leaving > 0n)
     if (!survivesHold) throw held(input, { hook: 'changed', reason, about: aboutOf(change) })
-    await db.query('rollback to savepoint hookledger_changed')
+    skipped.add(change)
+    throw new DecideAgain(reason, undefined)
   }
-  if (survivesHold) await db.query('release savepoint hookledger_changed')
 }
 
 /** Effects are decided before hooks run, so a batch needs a second decision. A repair has only one. */

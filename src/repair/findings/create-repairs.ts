@@ -12,6 +12,7 @@ import type { Database, Executor } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/schema/migrate.ts'
 import type { AskedSource, FeatureRepairs, RepairContext } from './ports.ts'
 import { createRepairs, type Repairs } from './repairs.ts'
+import { DecideAgain } from '../../workflow/built-in.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
@@ -115,20 +116,31 @@ function repairHolds(parts: ReconcileParts): RepairContext['holds'] {
   }
 }
 
-/** The effects' own SQL; what it throws undoes all of the repair. */
+/** The effects' own SQL; what it throws undoes all of the repair, except that `DecideAgain` repeats the effects. */
 async function runEffects(
   parts: RepairParts,
   tx: Executor,
   outcome: Outcome,
   orders: ReadonlyMap<string, OrderLedger>,
-  { addOperation, ledger, functions }: RepairContext,
+  context: RepairContext,
 ): Promise<void> {
   const { registry, limits } = parts.config
+  let isUndone = false
+  const attempt: Executor = {
+    ...tx,
+    onEnd: (listener) => tx.onEnd?.((end) => listener(isUndone ? 'rolled_back' : end)),
+  }
+  await tx.query({ text: 'savepoint hookledger_effects' })
   try {
-    await runEffectSql({ registry, limits, ledger, addOperation, functions }, tx, outcome, orders)
+    await runEffectSql({ ...context, registry, limits }, attempt, outcome, orders)
   } catch (error) {
     if (!(error instanceof EventFailure)) throw error
     const { cause } = error
+    if (cause instanceof DecideAgain) {
+      isUndone = true
+      await tx.query({ text: 'rollback to savepoint hookledger_effects' })
+      return runEffects(parts, tx, outcome, orders, context)
+    }
     throw new HookledgerError(
       'HKL_REPAIR_IMPOSSIBLE',
       `the SQL of an effect failed, and nothing was applied: ${cause instanceof Error ? cause.message : 'no reason given'}`,
