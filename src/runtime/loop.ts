@@ -3,6 +3,7 @@
  * on request and retries after a failure.
  */
 import type { Signals } from '../core/signals.ts'
+import { withoutScope } from './call-scope.ts'
 
 /** True or 0: run again at once. False: idle. A positive number: run again in that many milliseconds. */
 export type TurnResult = boolean | number
@@ -50,14 +51,14 @@ export interface Loop {
 /** A loop with a watch leaves waits of this many milliseconds or more to the poller. */
 const watchedFromMs = 200
 
-/** Creates a loop. Nothing runs before `start` or `drain`. */
+/** Creates a loop. Nothing runs before `start` or `drain`, and nothing joins a hook that calls them. */
 export function createLoop(options: LoopOptions): Loop {
   const runner = new Runner(options)
   return {
-    start: () => runner.start(),
+    start: () => withoutScope(() => runner.start()),
     wake: () => runner.wake(),
     isIdle: () => runner.isIdle(),
-    drain: (until, soonMs = 0) => runner.run({ until, soonMs }),
+    drain: (until, soonMs = 0) => withoutScope(() => runner.run({ until, soonMs })),
     stop: () => runner.stop(),
   }
 }

@@ -1,7 +1,7 @@
 /** The rules of `joinable`, with pg. `joinable.infra.test.ts` runs each library. */
 import { PrismaPg } from '@prisma/adapter-pg'
 import { drizzle } from 'drizzle-orm/node-postgres'
-import { joinable, outsideTransaction } from 'hookledger'
+import { custom, joinable, outsideTransaction } from 'hookledger'
 import pg from 'pg'
 import { beforeAll, expect, it, onTestFinished } from 'vitest'
 import { deliverTo, probe, workOff } from '../support/probe.ts'
@@ -134,6 +134,25 @@ const cases = {
     dead('READ COMMITTED'),
     [],
   ],
+  'ignores a second rollback, as PostgreSQL does': [
+    () =>
+      transaction((tx) =>
+        add(1, tx)
+          .then(() => tx.query('rollback'))
+          .then(fail),
+      ).catch(() => add(2)),
+    processed,
+    [2],
+  ],
+  'refuses the rollback of a transaction that db has committed': [
+    async ({ db }) => {
+      await db.query('begin')
+      const undone = (tx) => db.query('commit').then(() => add(1, tx).then(fail))
+      await transaction(undone).catch(ignore)
+    },
+    dead('remove the transaction control'),
+    [],
+  ],
   'refuses a released transaction': [
     () => pool.query('begin').then(() => add(1)),
     dead('release()'),
@@ -160,6 +179,38 @@ it('runs late work only for the functions of a batch that committed', async () =
   await scene.bench.work()
   expect(await late[2]).toMatchObject({ code: 'HKL_TRANSACTION_CONTROL' })
   expect(await teams()).toEqual([1, 3, 11, 13, 21, 23])
+})
+
+it('closes a late connection that the app discards', async () => {
+  const only = joinable(scene.bench.database.pool({ options, max: 1 }))
+  let kept
+  await applyOnce(scene, async () => void (kept = await only.connect()))
+  await kept.query('begin')
+  await add(1, kept)
+  kept.release(true)
+  await add(2, only)
+  expect(await teams()).toEqual([2])
+})
+
+it('survives the loss of a late connection', async () => {
+  const plain = joinable(new pg.Pool({ connectionString: scene.bench.database.url, options }))
+  onTestFinished(() => plain.end())
+  let kept
+  await applyOnce(scene, async () => void (kept = await plain.connect()))
+  const [{ pid }] = (await kept.query('select pg_backend_pid() as pid')).rows
+  const lost = new Promise((resolve) => kept.on('error', resolve))
+  await pool.query('select pg_terminate_backend($1)', [pid])
+  expect(await lost).toMatchObject({ code: '57P01' })
+  kept.release()
+})
+
+it('keeps background work that a failing function starts out of its transaction', async () => {
+  const crm = custom({ contract: { idempotency: 'none' }, call: async () => void (await add(1)) })
+  const other = scene.bench.another({ destinations: { crm } })
+  await other.outbox.add(pool, { to: 'crm', key: 'one', body: {} })
+  await applyOnce(scene, () => other.runOnce({ budgetMs: 60_000 }).then(fail))
+  expect(await scene.column('select state from outbox_operations')).toEqual(['sent'])
+  expect(await teams()).toEqual([1])
 })
 
 it('refuses a connection that an earlier function has kept', async () => {

@@ -44,7 +44,7 @@ export function joinPool(pool: Pool, waits = false): Pool {
       const client = scope.connect(pool, waits)
       adaptToPrisma8(client, pool, scope)
       if (callback === undefined) return Promise.resolve(client)
-      return queueMicrotask(() => callback(undefined, client, () => client.release()))
+      return queueMicrotask(() => callback(undefined, client, client.release.bind(client)))
     },
     query(...args: unknown[]): unknown {
       const client = currentScope()?.connect(pool, waits)

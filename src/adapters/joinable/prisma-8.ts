@@ -12,9 +12,9 @@ export function adaptToPrisma8(client: TransactionClient, pool: Pool, { call }: 
   // After one failed health check, Prisma discards every connection that it has never seen released.
   if (discardingPools.has(pool)) pool.emit('release', undefined, client)
   Object.assign(client, {
-    release(error: unknown) {
+    release(error?: Error) {
       if (error && !isUsed) discardingPools.add(pool)
-      release()
+      release(error)
     },
     query(config: Partial<QueryConfig>, ...rest: unknown[]) {
       isUsed = true

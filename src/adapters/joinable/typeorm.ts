@@ -26,7 +26,10 @@ const calls = new WeakMap<object, CallScope['call']>()
 
 export function joinTypeorm(dataSource: DataSource): void {
   const { driver, manager, options } = dataSource
-  if (options?.type !== 'postgres' || connectors.some((name) => typeof driver[name] !== 'function'))
+  if (
+    options?.type !== 'postgres' ||
+    connectors.some((name) => typeof driver?.[name] !== 'function')
+  )
     throw unsupported("joinable needs a DataSource of TypeORM 0.3 or 1 with the type 'postgres'")
   for (const name of connectors) {
     const connect = driver[name].bind(driver)
@@ -39,7 +42,7 @@ export function joinTypeorm(dataSource: DataSource): void {
         )
       const client = scope.connect(driver.master)
       calls.set(client, scope.call)
-      return [client, () => client.release()]
+      return [client, client.release.bind(client)]
     }
   }
   const transaction = manager.transaction.bind(manager)

@@ -36,12 +36,14 @@ export class Level implements CallScope {
   }
 
   connect(pool: Pool, waits = false): TransactionClient {
-    const connection = new JoinedConnection(this, pool, waits)
-    const client = guardedClient(
+    const connection = new JoinedConnection(this, pool, waits, (error) => {
+      if (client.listenerCount('error') > 0) client.emit('error', error)
+    })
+    const client: TransactionClient = guardedClient(
       (statement) => connection.run({ ...statement, types: statement.types ?? pool.options.types }),
       (listener) => this.call.onEnd(listener),
     )
-    return Object.assign(client, { release: () => connection.release() })
+    return Object.assign(client, { release: (error?: Error) => connection.release(error) })
   }
 
   nested(): Level {
@@ -90,16 +92,20 @@ class JoinedConnection {
   readonly #call: UserSession
   readonly #pool: Pool
   readonly #waits: boolean
+  readonly #onError: (error: Error) => void
   #queue: Promise<unknown> = Promise.resolve()
   /** Held from BEGIN to COMMIT or ROLLBACK, and for one statement of a client that waits. */
   #turn: Turn | undefined
+  /** As the client sees it. `db` may have ended that transaction's savepoint. */
+  #hasBegun = false
   #real: PoolClient | undefined
 
-  constructor(level: Level, pool: Pool, waits: boolean) {
+  constructor(level: Level, pool: Pool, waits: boolean, onError: (error: Error) => void) {
     this.#level = level
     this.#call = level.call
     this.#pool = pool
     this.#waits = waits
+    this.#onError = onError
   }
 
   run(statement: Statement): Promise<Result<object>> {
@@ -108,11 +114,12 @@ class JoinedConnection {
     return this.#enqueue(() => this.#runJoined(statement))
   }
 
-  release(): void {
+  /** With an error, the pool closes the connection, which may still be in a transaction. */
+  release(error?: Error): void {
     void this.#enqueue(async () => {
       if (this.#turn) this.#call.fail(refused('finish the nested transaction before release()'))
       this.#endTurn()
-      this.#real?.release()
+      this.#real?.off('error', this.#onError).release(error)
       this.#real = undefined
     })
   }
@@ -127,11 +134,15 @@ class JoinedConnection {
   async #runJoined(statement: Statement): Promise<Result<object>> {
     if (!this.#level.checkedPools.has(this.#pool)) await this.#requireSameDatabase()
     const boundary = boundaryOf(statement.text)
+    // Outside a transaction PostgreSQL only warns, and code that rolls back twice relies on that.
+    if (boundary === 'end' && !this.#hasBegun) return { rows: [], rowCount: 0, fields: [] }
     if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn(this)
     // Transactions that were begun inside this one end first.
     const innerTurn = boundary === 'end' ? await this.#turn?.inner.takeTurn(this) : undefined
     try {
-      return await this.#call.send(statement, [this, ...this.#level.owners])
+      const result = await this.#call.send(statement, [this, ...this.#level.owners])
+      if (boundary !== null) this.#hasBegun = boundary === 'begin'
+      return result
     } finally {
       if (!this.#call.hasTransaction(this)) this.#endTurn()
       innerTurn?.end()
@@ -152,7 +163,7 @@ class JoinedConnection {
       throw this.#call.endedError(
         `${this.#call.name} started this query, but its work is not known to have committed: await the query there, or use onCommit or outsideTransaction`,
       )
-    this.#real ??= await connectUnwatched(this.#pool)
+    this.#real ??= (await connectUnwatched(this.#pool)).on('error', this.#onError)
     return (await this.#real.query(statement as QueryConfig)) as Result<object>
   }
 
