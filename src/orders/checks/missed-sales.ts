@@ -4,6 +4,7 @@
  */
 import type { InjectedEvent } from '../../inbox/inject.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
+import type { Database } from '../../postgres/executor.ts'
 import { openFindings } from '../../reconciliation/findings/read.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
@@ -36,18 +37,23 @@ export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<v
   const { db, orders, settings } = deps
   if (orders === null) return
   // With only `fetchSale`, there are only ignored internal events to replay.
-  const { creates } = orders.options
+  const { creates, accounts } = orders.options
   const fromMs = creates ? createsFromMs(orders) : run.now.getTime() - 86_400_000
-  const name = creates ? `sales:${fromMs}` : 'sales'
-  const [position] = await db.query<{ ms: string }>({
-    text: `select after_order as ms from ${db.schema}check_rotations where name = $1`,
-    values: [name],
+  // An earlier `createsFrom` or new `accounts` cover more sales, so the search starts again.
+  const name = creates ? `sales:${fromMs}${accounts ? ':accounts' : ''}` : 'sales'
+  const positions = await db.query<{ name: string; ms: string }>({
+    text: `select name, after_order as ms from ${db.schema}check_rotations where name like 'sales%' order by after_order desc`,
   })
+  const [latest, own] = [positions[0], positions.find((each) => each.name === name)]
   const selling = [...(await payingAccounts(deps))].filter(([, { payments }]) => payments.saleOf)
+  const sourceIds = selling.map(([id]) => id)
+  await rewindLists(db, sourceIds, latest && Number(latest.ms) + overlapMs, orders.workflow.version)
+  // Orders from before a later `createsFrom` still have refunds to catch up on.
+  const afterMs = Number(own?.ms ?? Math.min(fromMs - overlapMs, Number(latest?.ms ?? Infinity)))
   const values = [
-    new Date(Number(position?.ms ?? fromMs - overlapMs)).toISOString(),
+    new Date(afterMs).toISOString(),
     new Date(fromMs).toISOString(),
-    selling.map(([id]) => id),
+    sourceIds,
     creates ? [...new Set(selling.flatMap(([, { payments }]) => followedTypes(payments)))] : [],
     orders.workflow.version,
     selling.flatMap(([, { payments }]) => payments.returns?.types ?? []),
@@ -69,6 +75,37 @@ export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<v
     Math.min(settings.settleMs, (run.options.listUntil ?? Infinity) - performance.now()),
   )
   await closeAcceptedSales(deps, run)
+}
+
+/**
+ * Another configuration's runs move the checkpoints past the lost webhooks that only this one would recover. So
+ * each run notes the checkpoints, and first returns to the previous note those that have moved past the last run.
+ *
+ * @param lastRunMs undefined before the first run, where the time of this version's first start counts
+ */
+async function rewindLists(
+  db: Database,
+  sourceIds: number[],
+  lastRunMs: number | undefined,
+  version: string,
+): Promise<void> {
+  const s = db.schema
+  const note = `'listed:' || c.source_id || ':' || c.kind`
+  await db.query({
+    text: `update ${s}reconciliation_checkpoints c set version = version + 1,
+        through = least(through, last.at, (select after_order::timestamptz from ${s}check_rotations where name = ${note})),
+        window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
+      from (select coalesce(to_timestamp($2::float8 / 1000), (select first_registered_at from ${s}workflow_versions
+        where workflow = '${ordersWorkflowName}' and version = $3)) as at) last
+      where c.source_id = any ($1::integer[]) and greatest(through, window_to) > last.at`,
+    values: [sourceIds, lastRunMs ?? null, version],
+  })
+  await db.query({
+    text: `insert into ${s}check_rotations as r select ${note}, to_json(through) #>> '{}'
+      from ${s}reconciliation_checkpoints c where source_id = any ($1::integer[]) order by 1
+      on conflict (name) do update set after_order = excluded.after_order where r.after_order <> excluded.after_order`,
+    values: [sourceIds],
+  })
 }
 
 /** A free sale has no payment whose record would close its finding. */
@@ -111,8 +148,8 @@ function missedSql(s: string): string {
         floor(extract(epoch from coalesce(e.occurred_at, e.received_at)) * 1000)::text as ms
       from ${s}inbox_events e
       where e.event_key = d.event_key and d.workflow is distinct from '${ordersWorkflowName}' and e.source_id = any ($3::integer[])
-        and (e.event_type = any ($4::text[]) and coalesce(e.occurred_at, e.received_at) >= $2::timestamptz
-            and (e.event_type <> all ($6::text[]) or d.order_id is null)
+        and (e.event_type = any ($4::text[]) and case when e.event_type = any ($6::text[]) then d.order_id is null
+              else coalesce(e.occurred_at, e.received_at) >= $2::timestamptz end
             and not ${isMarked('m.final')} and not ${isMarked('not m.final')}
           or e.event_type in ('${announcedType}', '${saleType}') and e.via <> 'webhook' and d.kind = 'ignored')
       union all select 'order', x.order_id, (x.data ->> 'source')::integer, d.decision_id::text, null

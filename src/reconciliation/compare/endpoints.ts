@@ -11,6 +11,7 @@ import {
   type Records,
 } from '../../workflow/records.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
+import { openFindings } from '../findings/read.ts'
 import { accountSource, type ConfiguredSourceLike } from '../provider/sources.ts'
 import type { CompareDeps } from './judge-records.ts'
 
@@ -22,16 +23,23 @@ export async function checkEndpoints(
 ): Promise<readonly Discrepancy[] | null> {
   const { records, payments } = source.source
   if (records?.endpoints === undefined) return null
-  const isNeeded = (type: string): boolean => {
+  const isReadByApp = (type: string): boolean => {
     const { plain, workflows = [] } = deps.registry.candidates(source.name, type) ?? {}
-    const isOwn = plain != null || workflows.some(({ workflow }) => workflow.builtIn === undefined)
-    return isOwn || payments?.optionalTypes?.includes(type) !== true
+    return plain != null || workflows.some(({ workflow }) => workflow.builtIn === undefined)
   }
+  const isNeeded = (type: string): boolean =>
+    isReadByApp(type) || payments?.optionalTypes?.includes(type) !== true
   const handled = [...(deps.registry.types.get(source.name) ?? [])].filter(isNeeded).sort()
+  // Billing and orders read every version.
+  const hasVersion = handled.some(isReadByApp) && !(await isVersionReported(deps, source.name))
   let problem: string | null
   try {
     const endpoints = await records.endpoints(source.account, signal)
-    problem = problemOfEachKind(endpoints, handled, records)
+    problem = problemOfEachKind(
+      endpoints,
+      handled,
+      hasVersion ? records : { ...records, apiVersion: undefined },
+    )
   } catch (error) {
     // A key that may not read endpoints must not stop the comparison.
     if (!(error instanceof RecordsError)) throw error
@@ -43,6 +51,16 @@ export async function checkEndpoints(
   const figures = { source: source.name, account: source.account, problem }
   const draft = finding('endpoint_unfit', `endpoints:${source.account}`, figures)
   return [discrepancy(draft, { source: at.text, sourceId: at.sourceId })]
+}
+
+/** One cause gets one finding. */
+async function isVersionReported(
+  { db }: Pick<CompareDeps, 'db'>,
+  source: string,
+): Promise<boolean> {
+  for await (const page of openFindings(db, ['api_version_differs']))
+    if (page.some(({ evidence }) => evidence['source'] === source)) return true
+  return false
 }
 
 /** An account's own endpoints and its Connect endpoints get different events, so neither replaces the other. */

@@ -1,9 +1,9 @@
 import { handle, money, stripe } from 'hookledger'
 import { perAccount } from 'hookledger/providers'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
 import { club, useSalesShop } from './scene.ts'
-import { withoutCreates } from './shop.ts'
+import { shopConfig, withoutCreates } from './shop.ts'
 
 const open = useSalesShop()
 const minutes = 60_000
@@ -185,6 +185,76 @@ it.each([
   ])
 })
 
+describe('after a long rollback', () => {
+  /** Moves what reconciliation has stored, and the installation, into the past. */
+  const age = (shop, ms) =>
+    shop.pool.query(`update installation set created_at = now() - interval '20 days';
+      update reconciliation_checkpoints set through = through - interval '${ms} ms';
+      update check_rotations set after_order = (after_order::bigint - ${ms})::text where name like 'sales%';
+      update check_rotations set after_order = (after_order::timestamptz - interval '${ms} ms')::text where name like 'listed:%'`)
+  async function rolledBack(own, metadata = {}) {
+    const shop = await open(own)
+    onTestFinished(() =>
+      shop.rows(`update installation set created_at = now() - interval '1 hour'`),
+    )
+    await shop.rows(`insert into shop.carts (id) values ('7')`)
+    shop.agoMs = 11 * days
+    const { payment_intent: paymentIntent } = shop.buy({ metadata })
+    await shop.deliver().then(() => shop.reconcile())
+    await age(shop, 10 * days)
+    // By default, that deployment's reconciliation would store the lost events.
+    const reconcile = { ...shopConfig(shop.access).reconcile, events: 'handled' }
+    await shop.deploy({}, { orders: undefined, reconcile })
+    shop.agoMs = 9 * days
+    shop.stripe.refund({ paymentIntent })
+    return shop
+  }
+
+  it.each([
+    ['creates', {}, {}],
+    ['fetchSale', { ...withoutCreates, fetchSale: true }, tag],
+  ])('a refund whose webhook was lost reaches changed, with %s', async (_, own, metadata) => {
+    const shop = await rolledBack(own, metadata)
+    await shop.reconcile()
+    await shop.deploy(own)
+    await shop.reconcile()
+    expect(await shop.column('select state from shop.told order by number desc limit 1')).toEqual([
+      'refunded',
+    ])
+  })
+
+  it('a renewal whose webhook was lost is fulfilled, and the lists are read again only once', async () => {
+    const shop = await rolledBack({})
+    shop.stripe.payInvoice(shop.invoice())
+    await shop.reconcile()
+    await shop.deploy()
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('paid refunded delivered delivered')
+    const { runs } = await shop.hookledger.reconcile()
+    expect(JSON.stringify(runs[0].coverage)).not.toMatch(/"records":[1-9]/)
+  })
+
+  it('a refund reaches changed although createsFrom has moved past it', async () => {
+    const shop = await rolledBack({})
+    await shop.deliver().then(() => shop.reconcile())
+    await shop.deploy({ createsFrom: new Date(Date.now() + 10 * minutes) })
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('refunded delivered')
+  })
+})
+
+it("holds a merchant's sale that was ignored until accounts was set", async () => {
+  const shop = await open()
+  shop.buy({ metadata: { seller: 'acct_ann' } }, {}, shop.stripe.forAccount('acct_ann'))
+  await shop.deliver().then(() => shop.reconcile())
+  await shop.rows(
+    `update check_rotations set after_order = '${Date.now()}' where name like 'sales%'`,
+  )
+  await shop.deploy({ accounts: true })
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('held payment_held')
+})
+
 it('catches up on an old refund with the key of a perAccount merchant', async () => {
   const shop = await open()
   shop.agoMs = 10 * days
@@ -267,6 +337,25 @@ it('holds an invoice whose deposit has become an order', async () => {
   await shop.reconcile()
   expect(await shop.summary()).toBe('paid paid delivered delivered')
   await shop.expectAudited()
+})
+
+it.each([
+  ['no finding', [], 'paid delivered'],
+  [
+    'one finding beside a handler',
+    [handle('stripe', 'invoice.paid', async () => {})],
+    'paid delivered api_version_differs',
+  ],
+])('opens %s for an endpoint that is older than the SDK', async (_, handlers, expected) => {
+  const shop = await open({}, { apiVersion: '2023-08-16' })
+  shop.stripe.setWebhookEndpoints([{ apiVersion: '2023-08-16' }])
+  shop.access.apiVersion = undefined
+  await shop.deploy({}, { handlers })
+  await shop.reconcile()
+  expect(await shop.summary()).toBe(handlers.length > 0 ? 'endpoint_unfit' : '')
+  shop.buy({ lines: club })
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe(expected)
 })
 
 it('closes foreign_account for a free sale once it has its order', async () => {
