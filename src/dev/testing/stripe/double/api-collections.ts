@@ -72,6 +72,7 @@ serve('/v1/subscription_schedules', byFields('subscription_schedule', ['customer
 serve('/v1/billing/meters', byFields('billing.meter', ['status']))
 serve('/v1/test_helpers/test_clocks', byFields('test_helpers.test_clock', []))
 serve('/v1/payment_links', byFields('payment_link', ['active']))
+serve('/v1/setup_intents', byFields('setup_intent', ['customer', 'payment_method']))
 serve('/v1/products', byFields('product', ['active']))
 
 serve('/v1/promotion_codes', {

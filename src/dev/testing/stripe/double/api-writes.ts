@@ -34,6 +34,7 @@ import {
   type WriteEndpoint,
 } from './write-parameters.ts'
 import { paymentLinkEndpoints } from './payment-links.ts'
+import { setupIntentEndpoints } from './setup-intents.ts'
 import { withStoredFields } from './stored-fields.ts'
 
 /** Parameters that only older API versions accept. */
@@ -127,6 +128,7 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
   ...invoiceEndpoints,
   ...billingEndpoints,
   ...paymentLinkEndpoints,
+  ...setupIntentEndpoints,
 ].map(withStoredFields)
 
 /**

@@ -32,6 +32,7 @@ const shapes = {
   refund: ['re_3', 23],
   request: ['req_', 14],
   schedule: ['sub_sched_1', 23],
+  setup_intent: ['seti_1', 23],
   subscription: ['sub_1', 23],
   subscription_item: ['si_', 14],
   test_clock: ['clock_1', 23],

@@ -30,6 +30,7 @@ export interface ObjectKinds {
   'billing.meter_event': Stripe.Billing.MeterEvent & { id: string }
   'test_helpers.test_clock': Stripe.TestHelpers.TestClock
   payment_link: Stripe.PaymentLink
+  setup_intent: Stripe.SetupIntent
   /** The options of a link's sessions. The id is `plan_<link>`. */
   link_plan: { id: string; object: 'link_plan'; session: object }
   session_plan: SessionPlan

@@ -65,6 +65,7 @@ export { updateInvoice, advanceInvoice } from './invoice-drafts.ts'
 export { createSchedule, updateSchedule, releaseSchedule, endPhase } from './schedule-verbs.ts'
 export { createMeter, deactivateMeter, createMeterEvent } from './meters.ts'
 export { createPaymentLink, openPaymentLink } from './payment-links.ts'
+export { confirmSetupIntent } from './setup-intents.ts'
 export { setTestClock } from './test-clocks.ts'
 
 /** Makes an event of any type about any object: what the provider invents, or what nobody handles. */
