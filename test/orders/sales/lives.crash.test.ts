@@ -4,6 +4,8 @@
  */
 import { fileURLToPath } from 'node:url'
 import { expect, it, onTestFinished } from 'vitest'
+import { dismissFinding } from '../../../src/reconciliation/findings/actions.ts'
+import { backUp } from '../../support/back-up.ts'
 import { startScript } from '../../support/failpoint-process.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { club, ebook, useSalesShop } from './scene.ts'
@@ -173,13 +175,6 @@ it('fulfills each accepted sale once, or reports it', async () => {
   for (const pay of begun) pay()
   await lives.store(0, 1, 1, 2).then(shop.work)
 
-  shop.agoMs = 15 * minutes
-  for (const pay of some('restore')) pay()
-  shop.events.length = 0
-  await shop.rows(
-    `insert into incarnations (lost, known_until, noticed_at) values (true, now() - interval '20 minutes', now() - interval '10 minutes')`,
-  )
-
   shop.agoMs = 2000
   for (let life = 0; life < count; life++) {
     const pay = lives.begin('ordinary')
@@ -203,6 +198,37 @@ it('fulfills each accepted sale once, or reports it', async () => {
   await shop.reconcile()
   await shop.deploy(own)
   await shop.reconcile()
+  await shop.reconcile()
+  await lives.check()
+
+  // The backup has some of these sales as waiting events. All are fulfilled before the restore removes that.
+  const fence = shop.parts.fence()
+  await fence.look()
+  for (const pay of some('restore')) pay()
+  await lives.store(0, 1)
+  const restore = await backUp(shop)
+  const fulfillments = async () => (await shop.rows('select from shop.delivered')).length
+  const backedUp = await fulfillments()
+  for (const pay of some('restore')) {
+    pay()
+    lives.takeBack()
+  }
+  await lives.store(1).then(shop.work)
+  await fence.look()
+  expect(await fulfillments()).toBeGreaterThan(backedUp)
+  await restore()
+  const wentBack = await fence.look()
+  expect(wentBack).toMatchObject({ lost: true })
+  onTestFinished(() => shop.rows('delete from incarnations where lost'))
+  await shop.work()
+  await shop.reconcile()
+  const by = { reason: 'reconciled', actor: 'ada' }
+  await dismissFinding(
+    shop.parts.database(),
+    wentBack.findingId,
+    new Date(Date.now() + 60 * minutes),
+    by,
+  )
   await shop.reconcile()
   await lives.check()
 }, 280_000)
