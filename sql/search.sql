@@ -242,17 +242,19 @@ begin
       or not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0)));
 end $$;
 
--- The items and the buyer's email address of an order's sale. Like subject_address, it returns no other part of a body
--- and stores nothing. An order whose hook fails has no decision yet, so its waiting events count too.
-create or replace function /* schema */order_sale(asked text) returns jsonb
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+-- The items of an order's sale. With a reader it also returns the buyer's email address, and logs that as a read of
+-- the payload. An order whose hook fails has no decision yet, so its waiting events count too.
+create or replace function /* schema */order_sale(asked text, reader text) returns jsonb
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
+  why constant text := 'see the buyer of order ' || asked;
+  key bigint;
   content text;
   sale jsonb;
 begin
-  for content in
-    select /* schema */readable_text(coalesce(
+  for key, content in
+    select e.event_key, /* schema */readable_text(coalesce(
       (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
       (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)))
     from /* schema */inbox_events e
@@ -268,6 +270,13 @@ begin
       continue;
     end;
     continue when sale is null;
+    if reader is null then
+      return jsonb_build_object('email', null, 'items', sale -> 'items');
+    end if;
+    -- An open page is refreshed every few seconds, which counts as one read an hour.
+    perform /* schema */read_payload(key, why, reader) where not exists (
+      select from (select * from /* schema */payload_reads order by read_id desc limit 200) r
+      where r.event_key = key and r.actor = reader and r.reason = why and r.read_at > now() - interval '1 hour');
     return jsonb_build_object('email', sale #> '{buyer,email}', 'items', sale -> 'items');
   end loop;
   return null;

@@ -2232,6 +2232,7 @@ interface Responses {
           installments: boolean
           number?: string
           description?: string
+          link?: string
           due?: string
           account?: string
         } | null

@@ -35,14 +35,20 @@ it.each([
   ['fulfilled', {}],
   ['failing', { fulfill: () => Promise.reject(new Error('no table')) }],
 ])(
-  'shows the items and buyer of a %s sale to operators, and not to viewers',
+  'shows the items of a %s sale to operators, and logs who sees its buyer',
   async (state, orders) => {
     const { shop, id, read } = await sell(orders)
     for (const text of [
       ...(await read('operator')),
       ...(await read('operator', [`/search?q=${email}`])),
     ])
-      for (const part of [id, name, email]) expect(text).toContain(part)
+      for (const part of [id, name]) expect(text).toContain(part)
+    const reads = () => shop.column('select actor, reason from payload_reads order by read_id')
+    expect((await read('operator')).join()).not.toContain(email)
+    expect(await reads()).toEqual([])
+    for (const path of [`/orders/${id}`, `/search?q=${id}`])
+      expect((await read('privacy', [path])).join()).toContain(email)
+    expect(await reads()).toEqual([`eve see the buyer of order ${id}`])
     for (const text of await read('viewer'))
       expect([id, name, email].filter((part) => text.includes(part))).toEqual([id])
     const explained = await explain(
@@ -51,7 +57,9 @@ it.each([
       undefined,
       undefined,
       shop.parts.config.orders,
+      { actor: 'bob', roles: ['admin'] },
     )
+    expect(await reads()).toContain(`bob see the buyer of order ${id}`)
     expect(explained.asked.order_ids).toEqual([id])
     expect(explained.problems).toHaveLength(state === 'failing' ? 1 : 0)
     expect(explainText(explained, new Proxy({}, { get: () => String }))).toContain(
@@ -85,4 +93,15 @@ it('shows neither after the buyer is erased', async () => {
   })
   for (const text of await read('admin'))
     expect([id, name, email].filter((part) => text.includes(part))).toEqual([id])
+})
+
+it('links a row to its page in the app, if that is a web address', async () => {
+  const rows = `select *, replace(id, '7', 'https://shop.example/7') as url from shop.carts`
+  const { shop, read } = await sell({ rows, columns: { link: 'url' } })
+  await shop.rows(`insert into shop.carts (id) values ('7'), ('javascript:1')`)
+  const pages = await read('viewer', ['/orders/7', '/orders/javascript:1'])
+  expect(pages.map((page) => JSON.parse(page).app_order.row.link)).toEqual([
+    'https://shop.example/7',
+    undefined,
+  ])
 })

@@ -3,6 +3,7 @@ import type { CommandDef } from 'citty'
 import { HookledgerError } from '../../core/errors.ts'
 import { explain } from '../../operator/explain/explain.ts'
 import { describeSchema } from '../../postgres/schema-name.ts'
+import { actorOf } from '../actor.ts'
 import { command } from '../command.ts'
 import { explainText } from '../format/explain-text.ts'
 import { withDatabase } from '../project.ts'
@@ -31,6 +32,8 @@ export const explainCommand: CommandDef = command(
         sequencedOf(parts),
         parts.config.billing?.catalogue,
         parts.config.orders,
+        // The command line has no roles, so only the rights of its database login count.
+        { actor: actorOf(world), roles: ['admin'] },
       )
       if (found === null) {
         const near = await similarSubject(db, args.id)

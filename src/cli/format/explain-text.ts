@@ -197,6 +197,7 @@ function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): strin
     ...own.problems.map((problem) => style.bad(problem)),
     ...(row?.number === undefined ? [] : [`its number is ${row.number}`]),
     ...(row?.description === undefined ? [] : [`it is for ${row.description}`]),
+    ...(row?.link === undefined ? [] : [`its page is ${row.link}`]),
     ...(own.sale?.email ? [`the buyer is ${own.sale.email}`] : []),
     ...(own.sale?.items ?? []).map(
       (item) => `sold ${item.quantity} × ${item.description} for ${item.total}`,

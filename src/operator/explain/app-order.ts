@@ -45,6 +45,8 @@ export const appOrderView = z.strictObject({
       number: text.optional(),
       /** What was ordered, if `orders.columns` names it. */
       description: text.optional(),
+      /** Its page in the app, if `orders.columns` names it and it is a web address. */
+      link: text.optional(),
       /** What is left to pay after a deposit, or after the total has grown. */
       due: text.optional(),
       /** The account that may pay it, with `orders.accounts`. */
@@ -55,7 +57,7 @@ export const appOrderView = z.strictObject({
   row_error: text.nullable(),
   /** Why a payment is held, and where the row and the ledger disagree. One sentence each. */
   problems: z.array(text),
-  /** Present while its payload is kept, for those who may see the buyer's address. */
+  /** Present while its payload is kept, and not for viewers. */
   sale: saleView.optional(),
   /** Present if the order follows from a sale, and needs no row in the app's table. */
   from_sale: flag.optional(),
@@ -69,18 +71,18 @@ const leads: Readonly<Record<string, string>> = {
   reversal_unreturned: 'Money may be missing',
 }
 
-/** Undefined if the id is neither a row's nor that of an order of `orders`. */
+/** Undefined if the id is neither a row's nor that of an order of `orders`. Without a `reader`, it has no sale. */
 export async function readAppOrder(
   db: Database,
   orders: ResolvedOrders | null,
   id: string,
-  identity?: Identity,
+  reader?: Identity,
 ): Promise<AppOrderView | undefined> {
   if (orders === null) return undefined
   const isFailing = (await failedEvents(db, id)).length > 0
   const view = await readRowAndLedger(db, orders, id, isFailing)
   if (view === undefined) return undefined
-  const sale = (await readSales(db, [id], identity)).get(id)
+  const sale = reader && (await readSales(db, [id], reader, true)).get(id)
   const failure =
     "Your fulfill or changed hook fails, so the buyer's payment or its latest change is not recorded. Fix the error of its event, and replay the event if it is dead."
   return {
@@ -165,6 +167,7 @@ function viewOf({
     ...(row.account != null && { account: row.account }),
     ...(row.number !== null && { number: row.number }),
     ...(row.description != null && { description: row.description }),
+    ...(row.link != null && /^https?:\/\/\S+$/i.test(row.link) && { link: row.link }),
     ...(due > 0n && { due: formatMoney({ amount: due, currency: row.currency ?? '' }) }),
   }
   const own = row?.hash === derivedHash ? { row: null, from_sale: true } : { row: shown ?? null }

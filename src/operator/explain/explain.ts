@@ -11,6 +11,7 @@ import {
   type CreditEntry,
 } from '../../billing/rules/credits/reads.ts'
 import { subscriptionsOf, type BillingOverview } from '../../billing/rules/overview.ts'
+import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { actsAboutSubjects, type SubjectActView } from '../customers/acts-about-subjects.ts'
@@ -75,6 +76,7 @@ export async function explain(
   sequenced: Sequenced = noneInSequence,
   catalogue?: Catalogue,
   own: ResolvedOrders | null = null,
+  reader?: Identity,
 ): Promise<Explanation | null> {
   const { asked: known, customer } = await findAnything(db, id)
   const asked = known ?? (await findRows(db, own, id))
@@ -86,7 +88,7 @@ export async function explain(
   for (const [index, orderId] of orders.entries()) {
     const eventKeys = index === 0 ? asked.event_keys : []
     const record = await readRecord(db, orderId, eventKeys, operations, sequenced)
-    const row = orderId === null ? undefined : await readAppOrder(db, own, orderId)
+    const row = orderId === null ? undefined : await readAppOrder(db, own, orderId, reader)
     records.push({ ...record, ...(row && { app_order: row }), timeline: timelineOf(record) })
   }
   const credits = []

@@ -76,7 +76,7 @@ export const explainRoutes: readonly ApiRoute[] = [
         .map((id) => row(id, `your table · by number ${q}`))
       const hits = [...items, ...numbered]
       const ids = hits.flatMap(({ kind, id }) => (kind === 'order' ? id : []))
-      const bought = await describeOrders(db, orders, ids, identity)
+      const bought = await describeOrders(db, orders, ids, identity, true)
       const described = hits.map((hit) => {
         const { product, email } = (hit.kind === 'order' && bought.get(hit.id)) || {}
         return { ...hit, where: [hit.where, product, email].filter(Boolean).join(' · ') }

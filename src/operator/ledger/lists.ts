@@ -72,10 +72,10 @@ export const orderList = defineList({
       each.workflow === ordersWorkflowName ? each.order_id : [],
     )
     const bought = await describeOrders(db, config.orders, own, identity)
-    const items = page.items.map((each) => {
-      const { product = each.product, email = null } = bought.get(each.order_id) ?? {}
-      return { ...each, product, customer: each.customer ?? email }
-    })
+    const items = page.items.map((each) => ({
+      ...each,
+      product: (bought.get(each.order_id) ?? each).product,
+    }))
     return { ...page, items }
   },
 })

@@ -28,22 +28,24 @@ interface StoredSale {
 
 /**
  * The sales whose payloads are still kept, by order id. Viewers get none, and neither does a read-only database role.
- * The command line has no identity, so only its role counts.
+ * The buyer needs the permission for payloads, and is logged as a read of one.
  */
 export async function readSales(
   db: Database,
   ids: readonly string[],
-  identity?: Identity,
+  identity: Identity,
+  withBuyer: boolean,
 ): Promise<Map<string, SaleView>> {
   const sales = new Map<string, SaleView>()
-  if (identity && !may(identity, 'operate') && !may(identity, 'reveal')) return sales
+  if (!may(identity, 'operate') && !may(identity, 'reveal')) return sales
   const rows = await db
     .query<{ id: string; sale: string }>({
-      text: `select id, sale::text from unnest($1::text[]) id, ${db.schema}order_sale(id) sale where sale is not null`,
-      values: [ids],
+      text: `select id, sale::text from unnest($1::text[]) id, ${db.schema}order_sale(id, $2) sale where sale is not null`,
+      values: [ids, withBuyer && may(identity, 'reveal') ? identity.actor : null],
     })
     .catch((error: unknown) => {
-      if (sqlstateOf(error) === '42501') return []
+      // A standby cannot log the read.
+      if (['42501', '25006'].includes(sqlstateOf(error) ?? '')) return []
       throw error
     })
   for (const { id, sale } of rows) {
@@ -64,9 +66,10 @@ export async function describeOrders(
   orders: ResolvedOrders | null,
   ids: readonly string[],
   identity: Identity,
+  withBuyer = false,
 ): Promise<Map<string, Record<'product' | 'email', string | null>>> {
   if (orders === null || ids.length === 0) return new Map()
-  const sales = await readSales(db, ids, identity)
+  const sales = await readSales(db, ids, identity, withBuyer)
   const rows =
     orders.options.columns?.description === undefined
       ? undefined

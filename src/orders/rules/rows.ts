@@ -16,6 +16,7 @@ export interface AppRow {
   /** The order number that buyers quote. */
   readonly number: string | null
   readonly description?: string | null
+  readonly link?: string | null
   /** No payment for this order is older. */
   readonly notBeforeMs: number | null
   /** With `accounts`: the account that it names, and the ids of the stored sources that may pay it. */
@@ -112,7 +113,7 @@ export class AppRows {
   /** @throws HookledgerError HKL_CONFIG_INVALID if the query lacks a column */
   async shape(sql: Sql): Promise<Shape> {
     if (this.#shape !== undefined && this.#isReadable) return this.#shape
-    const { number, description, notBefore } = this.#columns
+    const { number, description, link, notBefore } = this.#columns
     const nulls = `from (select) one left join ${this.from} on false`
     const [row = {}] = await sql.query({ text: `select r.* ${nulls}` })
     const missing = [
@@ -123,6 +124,7 @@ export class AppRows {
       this.#payersSql && 'account',
       number,
       description,
+      link,
       notBefore,
     ].filter((column) => column !== undefined && !(column in row))
     if (missing.length > 0)
@@ -163,7 +165,7 @@ export class AppRows {
     const values = [await this.#usable(sql, given)]
     const from = `from ${this.from} where r.id = any ($1::${idType}[])`
     const optional = (column: string): string => (columns.includes(column) ? `r.${column}` : 'null')
-    const { number, description, notBefore } = this.#columns
+    const { number, description, link, notBefore } = this.#columns
     return {
       read: async () => {
         const rows = await this.#query<
@@ -176,6 +178,7 @@ export class AppRows {
                 where e.bucket = ${idHashSql} & ${bucketMask})) is true as "wasPaidEarlier"
               ${this.#payersSql ? `, r.account::text as account, ${this.#payersSql} as payers` : ''}
               ${description ? `, left(${named(description)}::text, 200) as description` : ''}
+              ${link ? `, ${named(link)}::text as link` : ''}
             ${from}`,
           values,
           repeated: true,

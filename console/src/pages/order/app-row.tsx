@@ -13,6 +13,14 @@ export function AppRow({ of }: { of: NonNullable<OrderRecord['app_order']> }): R
         of={[
           ['Number', row?.number === undefined ? undefined : visibleText(row.number)],
           ['Description', row?.description && visibleText(row.description)],
+          [
+            'In your app',
+            row?.link && (
+              <a href={row.link} target="_blank" rel="noreferrer">
+                {visibleText(row.link)}
+              </a>
+            ),
+          ],
           ['Buyer', of.sale?.email ? visibleText(of.sale.email) : undefined],
           [
             'Items',
