@@ -32,7 +32,7 @@ export async function workBatch(
   selection: Selection,
   mode: BatchMode,
 ): Promise<BatchReport | null> {
-  // Steps that must run before the transaction belong here, where nothing is locked.
+  // Steps that must run before the transaction belong here, where nothing is locked. They repeat at a rerun.
   await ctx.functions.prepared()
   await reach('W0')
   const tracer = ctx.tracing ? new BatchTracer(ctx.tracing) : undefined

@@ -178,7 +178,7 @@ function claimLoop(shared: SharedWork, number: number, all: () => readonly Loop[
       )
       // Empty claims in quick succession only help to find what another process receives.
       const isDone = shared.isAnnounced && report.left.length + report.cooling.length === 0
-      return more || (isDone && Infinity)
+      return more || (isDone && Infinity) // An endless pause lasts until the next wake-up or poll.
     },
   })
 }

@@ -95,7 +95,7 @@ function markAndLock(
   ]
 }
 
-/** Locks the selection and returns its keys. Exported so that its plan can be asserted. */
+/** Selects the keys for the crash marker. Exported so that its plan can be asserted. */
 export function claimStatement(schema: string, selection: Selection): Statement {
   if (selection.kind === 'suspect') {
     const only = selection.key === undefined ? '' : `and event_key = ${selection.key}`

@@ -4,6 +4,7 @@ import { injectEvents, type InjectedEvent } from '../../inbox/inject.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Registry } from '../../workflow/registry.ts'
+import { EventFailure } from '../batch-failure.ts'
 
 /** Returns the decisions to record. Those that a workflow wants marked have `followed` in their evidence. */
 export async function storeFollowUps<Decided extends { readonly outcome: Outcome }>(
@@ -19,8 +20,14 @@ export async function storeFollowUps<Decided extends { readonly outcome: Outcome
     const { sourceId, source, eventType, content, occurredAt, accountAllowed } = outcome.event
     for (const each of outcome.followUps ?? []) events.push({ sourceId, ...each })
     if (!followUps.types.has(eventType) || !content.readable || !accountAllowed) return decided
-    const event = followUps.of(source, { body: content.value, occurredAt })
-    if (event !== undefined) events.push({ sourceId, event })
+    try {
+      const event = followUps.of(source, { body: content.value, occurredAt })
+      if (event !== undefined) events.push({ sourceId, event })
+    } catch (error) {
+      // An adapter's error fails only this event, and must not keep it from becoming a dead letter.
+      if (outcome.kind === 'dead') return decided
+      throw new EventFailure(outcome.event.key, error)
+    }
     if (!followUps.marks?.(source, occurredAt)) return decided
     return {
       ...decided,
