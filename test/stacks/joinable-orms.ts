@@ -2,11 +2,17 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { deliver, eur, Provider } from '../orders/own-shop.ts'
 import { workOff } from '../support/probe.ts'
+import { databaseUrl } from '../support/test-database.ts'
 import { applyOnce, processed } from './conformance.ts'
 
 const options = '-c search_path=hookledger,public'
 const fail = () => Promise.reject(new Error('planned'))
 const ignore = () => {}
+const unsupported = (advice) =>
+  expect.objectContaining({
+    code: 'HKL_CLIENT_UNSUPPORTED',
+    message: expect.stringContaining(advice),
+  })
 const dead = (text) => ({ state: 'dead', last_error: expect.stringContaining(text) })
 
 export function describeJoinablePrisma(scene, load) {
@@ -21,6 +27,12 @@ export function describeJoinablePrisma(scene, load) {
     return client
   }
   const add = (client, id) => client.teams.create({ data: { id } })
+  /** The event fails even though the function catches the error. */
+  async function expectRefusal(client, advice) {
+    let caught
+    const state = await applyOnce(scene, () => add(client, 1).catch((error) => (caught = error)))
+    expect([caught, state, await teams()]).toEqual([unsupported(advice), dead(advice), []])
+  }
 
   describe('a joinable Prisma client', () => {
     it('runs a service with $extends and $transaction in fulfill, once', async () => {
@@ -83,22 +95,29 @@ export function describeJoinablePrisma(scene, load) {
       expect(await applyOnce(scene, run)).toEqual(dead('READ COMMITTED'))
     })
 
-    it('refuses other connection settings', async () => {
-      const prisma = joinable(create({ options: '-c search_path=public' }))
-      expect(await applyOnce(scene, () => add(prisma, 1))).toEqual(dead('but Hookledger uses'))
+    it.each(['database', 'search path'])('refuses another %s', async (what) => {
+      const other = { options, connectionString: databaseUrl('postgres') }
+      const prisma = joinable(
+        create(what === 'database' ? other : { options: '-c search_path=public' }),
+      )
+      await expectRefusal(prisma, 'but Hookledger uses')
     })
 
     it('refuses a client that had connected', async () => {
       const prisma = create()
       await prisma.$connect()
-      const state = await applyOnce(scene, () => add(joinable(prisma), 1).catch(ignore))
-      expect([state, await teams()]).toEqual([dead('before its first query'), []])
+      await expectRefusal(joinable(prisma), 'before its first query')
     })
 
     it('refuses a client whose private members have changed', () => {
       const prisma = create()
       delete prisma._requestHandler.dataloader
-      expect(() => joinable(prisma)).toThrow('does not support this version')
+      expect(() => joinable(prisma)).toThrow(unsupported('update hookledger'))
+    })
+
+    it('refuses an unknown client', () => {
+      const client = new (load('pg').Client)()
+      expect(() => joinable(client)).toThrow(unsupported('wrap the pool'))
     })
   })
 }

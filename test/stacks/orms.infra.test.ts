@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, pinned, root, type Project } from '../support/packed.ts'
 import { applyOnce, describeInApp, describeInHandler, useScene } from './conformance.ts'
 import { describeJoinablePrisma, describeJoinableTypeOrm } from './joinable-orms.ts'
@@ -8,6 +9,7 @@ import { expectEveryStatementInPlace, misplaced, runUntilKilled } from './shared
 import { describeTypeOrm } from './typeorm-cases.ts'
 
 const scene = useScene()
+const nest = ['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@12.6.3`)
 
 describe.each([
   ['7.10.1', '1.1.4'],
@@ -21,7 +23,7 @@ describe.each([
       (name) => `${name}@${prisma}`,
     )
     project = await installPacked(
-      [...packages, `typeorm@${typeorm}`, pinned('pg')],
+      [...packages, `typeorm@${typeorm}`, ...nest, pinned('pg')],
       'test/stacks/fixtures/orms',
     )
     if (prisma.startsWith('6')) {
@@ -79,10 +81,19 @@ describe.each([
     expect(misplaced(lines)).not.toEqual([])
   })
 
-  it('type-checks without casts', async () => {
-    const flags = '--noEmit --strict --skipLibCheck --module nodenext'.split(' ')
-    expect(
-      await project.run([join(root, 'node_modules/typescript/bin/tsc'), ...flags, 'types.ts']),
-    ).toBe('')
+  it('type-checks without casts, and joins a PrismaService that NestJS injects', async () => {
+    const tsc = join(root, 'node_modules/typescript/bin/tsc')
+    const flags =
+      '--strict --skipLibCheck --module nodenext --experimentalDecorators --emitDecoratorMetadata'
+    expect(await project.run([tsc, ...flags.split(' '), 'types.ts', 'nest.ts'])).toBe('')
+    const database = await createHookledgerDatabase()
+    onTestFinished(() => database.drop())
+    const pool = database.pool()
+    await pool.query('create table public.marks (id text primary key)')
+    await project.run([process.execPath, 'nest.js'], { DATABASE_URL: database.url })
+    expect((await pool.query('select id from public.marks order by id')).rows).toEqual([
+      { id: 'attempt 2 archived' },
+      { id: 'request archived' },
+    ])
   })
 })
