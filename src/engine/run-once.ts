@@ -50,8 +50,18 @@ export async function drain(
   const inOrder = ['sweep', undefined, 'periodic'].flatMap((phase) =>
     jobs.filter((job) => job.phase === phase),
   )
-  const isIdle = await runDueJobs(parts, [...inOrder, ...last], until)
-  return { ...done, idle: isIdle && done.idle }
+  // The sweep runs once, so that a failing event is not retried for the whole budget.
+  let hasRetries = false
+  const retries: Job = {
+    name: 'due retries',
+    condition: `exists (select from ${parts.db.schema}inbox_delayed where due_at <= now())`,
+    async turn() {
+      hasRetries = true
+      return false
+    },
+  }
+  const isIdle = await runDueJobs(parts, [...inOrder, ...last, retries], until)
+  return { ...done, idle: isIdle && done.idle && !hasRetries }
 }
 
 /**
@@ -75,7 +85,9 @@ export async function drainReceived(
     return { ...query.statement, onRows: (rows) => void (known = query.read(rows)) }
   }
   const work = { ...parts.work, db: withOptions(parts.work.db, { thenRead }) }
-  const jobs = invocationJobs({ ...parts, work }).jobs.filter((job) => job.phase === undefined)
+  const jobs = invocationJobs({ ...parts, work }, takeKnown).jobs.filter(
+    (job) => job.phase === undefined,
+  )
   const query = conditionsQuery(jobs.map(({ condition }) => condition))
 
   const report = await runBatch(work, { kind: 'these', keys })
@@ -92,7 +104,10 @@ export async function drainReceived(
 }
 
 /** The shared jobs, and those for which a long-lived process has loops of their own. `done` counts as they run. */
-function invocationJobs(parts: RunOnceParts): { jobs: Job[]; done: WorkDone } {
+function invocationJobs(
+  parts: RunOnceParts,
+  takeKnown?: () => ReadonlySet<string> | undefined,
+): { jobs: Job[]; done: WorkDone } {
   const { db, dispatcher, gatherer, work } = parts
   const done = { events: 0, operations: 0, idle: true }
   const scan = createScan(work)
@@ -118,11 +133,16 @@ function invocationJobs(parts: RunOnceParts): { jobs: Job[]; done: WorkDone } {
     condition: suspectCondition(db.schema),
     turn: async () => count(await runSuspect(work)),
   }
+  const others = [ready, suspects, ...(gatherer?.jobs ?? []), ...parts.jobs]
   const dispatch: Job = {
     name: 'dispatch',
     condition: dispatcher.condition,
     async turn(until) {
-      const sent = await dispatcher.drain(until)
+      // A slow destination must not delay the events that lead to other calls. A lasting error is met again afterwards.
+      const usual = others.filter(({ phase }) => phase === undefined)
+      const sent = await dispatcher.drain(until, () =>
+        runDueJobs(parts, usual, until, takeKnown).catch(() => false),
+      )
       done.operations += sent.operations
       done.idle = sent.idle
       return sent.operations > 0
@@ -137,10 +157,7 @@ function invocationJobs(parts: RunOnceParts): { jobs: Job[]; done: WorkDone } {
       return done.idle
     },
   }
-  return {
-    jobs: [ready, suspects, ...(gatherer?.jobs ?? []), ...parts.jobs, dispatch, skipped],
-    done,
-  }
+  return { jobs: [...others, dispatch, skipped], done }
 }
 
 /** Decides until nothing is ready or `until` (by `performance.now()`) has come. Returns how many events. */

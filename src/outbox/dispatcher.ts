@@ -23,8 +23,14 @@ export interface Dispatcher {
   start(): void
   /** Looks for work at once: at these destinations, or at all of them. */
   wake(destinations?: readonly string[]): void
-  /** Works until nothing is due or `until` (by `performance.now()`) has come. Calls in hand are finished. */
-  drain(until: number): Promise<{ readonly operations: number; readonly idle: boolean }>
+  /**
+   * Works until nothing is due or `until` (by `performance.now()`) has come. Calls in hand are finished.
+   * `meanwhile` runs each second for which a destination stays busy.
+   */
+  drain(
+    until: number,
+    meanwhile?: () => Promise<unknown>,
+  ): Promise<{ readonly operations: number; readonly idle: boolean }>
   /**
    * Takes nothing more, and finishes the calls in hand; those that would take longer than `timeoutMs` are
    * ended a moment before, so that what is known of them is written. Resolves whether all of it was.
@@ -34,6 +40,8 @@ export interface Dispatcher {
 
 /** Calls are ended so long before the bound of a stop that their results can be written, in milliseconds. */
 const writingMs = 1500
+/** How long a busy destination may keep the others from looking for new work, in milliseconds. */
+const slowMs = 1000
 
 /** Creates a dispatcher; nothing runs before `start` or `drain`. */
 export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatcher {
@@ -57,20 +65,7 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
     ]),
   )
   const all = [...lanes.values()]
-  const conditionOf = (name: string): string => dueCondition({ db: options.db, name })
-  const due = [...lanes.keys()].map(conditionOf)
-  const onDemand = new Map(
-    [...lanes].filter(([name]) => options.destinations.get(name)?.isOnDemand),
-  )
-  // Most of these are idle, so one query finds the others.
-  const drainOnDemand = async (until: number): Promise<boolean> => {
-    if (onDemand.size === 0) return true
-    const found = await dueConditions(options.db, [...onDemand.keys()].map(conditionOf))
-    const draining = [...onDemand].map(
-      async ([name, lane]) => !found.has(conditionOf(name)) || lane.drain(until),
-    )
-    return (await Promise.all(draining)).every(Boolean)
-  }
+  const due = [...lanes.keys()].map((name) => dueCondition({ db: options.db, name }))
   return {
     condition: [wakeCondition(options.db.schema), ...due].join(' or '),
     skippedCondition: skippedCondition(options.db.schema, [...lanes.keys()]),
@@ -82,15 +77,11 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
       if (names === undefined) for (const lane of all) lane.wake()
       else for (const name of names) lanes.get(name)?.wake()
     },
-    async drain(until) {
+    async drain(until, meanwhile) {
       const before = all.reduce((sum, lane) => sum + lane.ended, 0)
-      const idle = await Promise.all([
-        ...[...lanes].map(([name, lane]) => onDemand.has(name) || lane.drain(until)),
-        drainOnDemand(until),
-      ])
+      const idle = await drainLanes(options, lanes, until, () => waker.once().then(meanwhile))
       await waker.once()
-      const operations = all.reduce((sum, lane) => sum + lane.ended, 0) - before
-      return { operations, idle: idle.every(Boolean) }
+      return { operations: all.reduce((sum, lane) => sum + lane.ended, 0) - before, idle }
     },
     async stop(timeoutMs) {
       const ending = setTimeout(
@@ -109,6 +100,40 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
       }
     },
   }
+}
+
+/** Resolves whether nothing was due. The lanes that are done start again while a slow one works. */
+async function drainLanes(
+  { db, destinations }: OutboxParts,
+  lanes: ReadonlyMap<string, Lane>,
+  until: number,
+  meanwhile: () => Promise<unknown>,
+): Promise<boolean> {
+  const drains = new Map<string, Promise<boolean>>()
+  const free = new Map(lanes)
+  const isOnDemand = (name: string): boolean => destinations.get(name)?.isOnDemand === true
+  try {
+    do {
+      // Most on-demand lanes are idle, so one query finds the others.
+      const conditions = [...free.keys()]
+        .filter(isOnDemand)
+        .map((name) => dueCondition({ db, name }))
+      const found = conditions.length === 0 ? null : await dueConditions(db, conditions)
+      for (const [name, lane] of free) {
+        if (isOnDemand(name) && found?.has(dueCondition({ db, name })) !== true) continue
+        free.delete(name)
+        drains.set(
+          name,
+          lane.drain(until).finally(() => free.set(name, lane)),
+        )
+      }
+      if (await within(slowMs, Promise.all(drains.values()))) break
+      await meanwhile()
+    } while (performance.now() < until)
+  } finally {
+    await Promise.allSettled(drains.values())
+  }
+  return (await Promise.all(drains.values())).every(Boolean)
 }
 
 function wakeCondition(schema: string): string {

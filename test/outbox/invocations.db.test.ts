@@ -10,7 +10,9 @@ const mock = await startResendMock()
 const resend = new Resend('re_test', { baseUrl: mock.url })
 const mail = { from: 'shop@example.com', to: 'buyer@example.com', subject: 'Receipt', text: 'Paid' }
 const contract = { idempotency: 'key', firstRetryMs: 3_600_000 } as const
+let release = () => {}
 const destinations = {
+  hanging: custom({ contract, call: () => new Promise<void>((done) => (release = done)) }),
   down: custom({ contract, call: () => Promise.reject(new Error('down')) }),
   shop: custom({ contract, call: async () => {} }),
   email: custom({
@@ -87,6 +89,15 @@ it('tries every destination of an order while one is down', async () => {
       { state: 'sent' },
     ])
   }
+})
+
+it('retries and sends to other destinations while one does not answer', async () => {
+  mock.faults.push('rate limit')
+  await sell('hanging', ['email', 'hanging'])
+  const running = run()
+  onTestFinished(() => (release(), running.then(() => {})))
+  await expect.poll(() => mock.emails, { timeout: 8000 }).toHaveLength(1)
+  expect((await operations('hanging'))[1]).toMatchObject({ state: 'sending' })
 })
 
 it('is not idle while a locked order keeps an operation waiting', async () => {

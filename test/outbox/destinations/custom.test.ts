@@ -175,6 +175,8 @@ it.each([
   [{ ok: false, error: 'channel_not_found' }, 'uncertain'],
   [new Response('', { status: 503 }), 'uncertain'],
   [{ error: new PermanentError('no such address') }, 'refused'],
+  [{ error: undefined, response: new Response(null, { status: 502 }) }, 'uncertain'],
+  [{ data: undefined, response: new Response(null, { status: 204 }) }, 'sent'],
   [new Response(''), 'sent'],
   [{ data: null, error: null }, 'sent'],
   [{ data: { id: 1 }, error: 'a warning' }, 'sent'],
