@@ -13,7 +13,7 @@ import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import { checkOldRequests, checkRequests } from './check-requests.ts'
+import { checkOldRequests, checkRequests, uncheckedSql } from './check-requests.ts'
 import { WaitingOrders, type WaitingDeps } from './waiting-orders.ts'
 
 const batchSize = 500
@@ -25,12 +25,17 @@ export async function checkAppRows(deps: WaitingDeps, run: SourceRun): Promise<v
   const waiting = new WaitingOrders(deps, run)
   const check = new RowCheck(deps, deps.orders, run, waiting)
   await check.visit(await waiting.load())
-  await check.decided()
-  await check.inRotation()
+  const start = await check.positions()
+  await check.decided(start.decided)
+  await check.inRotation(start.rotated)
   await waiting.fetchProcessing()
   await waiting.settle()
   await check.findings()
-  await checkOldRequests(deps, run)
+  if (start.has_requests) await checkOldRequests(deps, run)
+}
+
+interface Positions extends Readonly<Record<'decided' | 'rotated', string>> {
+  readonly has_requests: boolean
 }
 
 class RowCheck {
@@ -72,10 +77,10 @@ class RowCheck {
   }
 
   /** Saves its position after each batch, so that runs with a short time budget still get through a busy day. */
-  async decided(): Promise<void> {
+  async decided(position: string): Promise<void> {
     const { db } = this.#deps
     const settledMs = this.#run.now.getTime() - overlapMs
-    const from = new Date(Number(await this.#position('app-orders')))
+    const from = new Date(Number(position))
     const times = new Map<string, number>()
     const statement = `select d.order_id, floor(extract(epoch from d.decided_at) * 1000)::text as ms from ${db.schema}ledger_decisions d
       where d.decided_at >= greatest($1::timestamptz, (select recorded_at from ${db.schema}earlier_paid_rows where bucket = -1))
@@ -99,8 +104,8 @@ class RowCheck {
     if (times.size > 0) await this.#save('app-orders', String(settledMs))
   }
 
-  async inRotation(): Promise<void> {
-    let after = await this.#position('app-rows')
+  async inRotation(position: string): Promise<void> {
+    let after = position
     const share = rotatedPerRun(this.#run.options.how === 'scheduled')
     for (let left = share; left > 0; left -= batchSize) {
       const ids = await this.#deps.db.transaction(
@@ -138,10 +143,13 @@ class RowCheck {
     return inspectNow(this.#deps.db, this.#orders.rows, ids)
   }
 
-  async #position(name: string): Promise<string> {
+  /** Where the last run stopped, and whether it left requests unchecked. */
+  async positions(): Promise<Positions> {
     const { db } = this.#deps
-    const text = `select after_order from ${db.schema}check_rotations where name = $1`
-    return (await db.query<{ after_order: string }>({ text, values: [name] }))[0]?.after_order ?? ''
+    const at = (name: string): string =>
+      `coalesce((select after_order from ${db.schema}check_rotations where name = '${name}'), '')`
+    const text = `select ${at('app-orders')} as decided, ${at('app-rows')} as rotated, exists (${uncheckedSql(db.schema)}) as has_requests`
+    return (await db.query<Positions>({ text }))[0] as Positions
   }
 
   async #save(name: string, position: string): Promise<void> {

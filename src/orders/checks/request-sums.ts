@@ -1,8 +1,9 @@
 /**
  * Compares what an order's refund requests asked for with its recorded refunds. It is a second opinion, so it shares
- * nothing with the rules and reads no plan. Where the payment of a request is unknown, it assumes the least debt.
+ * only the reading of dismissals with the rules, and reads no plan. Where the payment of a request is unknown, it assumes the least debt.
  */
 import type { Executor } from '../../postgres/executor.ts'
+import { dismissalsSql } from '../rules/requests/history.ts'
 import { requestDestination, requestOperationId } from '../rules/requests/operations.ts'
 import type { OrdersSetup } from '../rules/setup.ts'
 
@@ -36,18 +37,19 @@ const claimsSql = (s: string): string => `
       (select max(number) from facts where type = 'requestEnd' and key = q.key) as end_number
     from requests q where retries is null)`
 
-/** 0.6.0 had no `retries`. Each equal request that it stored after a failure stands for the retry of one failure. */
+/** 0.6.0 had no `retries`. Each equal request that it stored after a failure, and did not fail too, stands for one retry. */
 const excusedSql = (s: string): string => `
-  old_failures as (select c.key, c.amount, f.number, f.recorded_at as at
+  old_failures as (select c.key, c.amount, c.created_at, f.number, f.recorded_at as at
     from claims c join facts f on f.type = 'requestEnd' and f.number = c.end_number
     where f.data ->> 'status' = 'failed' and not f.data ? 'needsRetry' and c.returned = 0),
-  old_requests as (select c.amount, c.created_at as at from claims c join facts f on f.type = 'request' and f.key = c.key where not f.data ? 'captured'),
+  old_requests as (select c.amount, c.created_at as at from claims c join facts f on f.type = 'request' and f.key = c.key
+    where not f.data ? 'captured' and c.key not in (select key from old_failures)),
   excused as (select f.key from old_failures f join old_requests q on q.at >= f.at and q.amount is not distinct from f.amount
     where (select count(*) from old_requests where amount is not distinct from f.amount and at between f.at and q.at)
       >= (select count(*) from old_failures where amount is not distinct from f.amount and number >= f.number and at <= q.at)
-    union all select c.key from claims c join ${s}findings d on d.order_id = o.order_id and d.kind = 'request_failed' and d.dismissed_until > now()
-    where c.end_number <= coalesce((d.dismissed_evidence ->> 'through')::integer,
-      (select max(number) from facts where type = 'requestEnd' and key = d.dismissed_evidence ->> 'key')))`
+    union all select c.key from claims c, (${dismissalsSql(s, 'o.order_id')}) d
+    where c.end_number <= coalesce((d.evidence ->> 'through')::integer,
+      (select max(number) from facts where type = 'requestEnd' and key = d.evidence ->> 'key')))`
 
 /** Whether the provider had reported payment `p` as captured, or as a debit under way, when claim `c` was stored. */
 const wasReportedSql = (
@@ -82,7 +84,9 @@ export function requestSumsSql(s: string, orders: string): string {
     from (${orders}) o cross join lateral (
       with recursive ${[moneySql, claimsSql, excusedSql, debtsSql].map((part) => part(s)).join()}
       select kind, keys[1] as key, cardinality(keys) as requests, through, amount::text,
-        (select min(currency) from payments) as currency, (select min(source_id) from payments) as source_id from (
+        (select min(currency) from payments) as currency, (select min(source_id) from payments) as source_id,
+        exists (select from old_failures f join old_failures g on g.created_at >= f.at and g.amount is not distinct from f.amount
+          where f.key = any (keys)) as may_be_retried from (
         select 'request_failed' as kind, array_agg(key order by sequence) as keys, coalesce(max(end_number), 0) as through,
           least((select sum(kept) from payments), coalesce(max(owed) filter (where amount is null), 0) + greatest(0, sum(owed) filter (where amount is not null)
             - (select coalesce(sum(amount), 0) from others where not has_failed and recorded_at >= (select min(created_at) from debts)))) as amount

@@ -1,6 +1,7 @@
 /** A failed or waiting request moves its money once, and stays reported until then. */
 import { describe, expect, it } from 'vitest'
 import { PermanentError } from 'hookledger'
+import { drain } from '../../../src/engine/run-once.ts'
 import { replayKeys } from '../../../src/repair/replay/replay.ts'
 import { signed } from '../../providers/payments/account.ts'
 import { shopOrders } from '../own-shop.ts'
@@ -121,6 +122,37 @@ it('owes one refund when the equal request that made up for a failure of 0.6.0 f
   expect(await outcome(shop)).toEqual([[700], 'paid fulfilled'])
 })
 
+it('asks about two equal refunds that 0.6.0 refused in turn, of which one was made again', async () => {
+  const shop = await sold(providers.stripe)
+  for (const key of ['a', 'b']) await refused(shop, { key, amount: 700 })
+  await shop.refund({ key: 'c', amount: 700 })
+  await shop.rows(`begin; set local session_replication_role = replica; update findings set state = 'closed';
+    update fulfillment_effects set data = data - 'needsRetry' - 'captured' where effect_type like 'request%'; commit; select`)
+  await shop.reconcile()
+  expect(
+    await shop.column(`select evidence ->> 'reason' from findings where state = 'open'`),
+  ).toEqual([expect.stringMatching(/^7.00 EUR was requested .* unless/)])
+  await expect(retry(shop)).rejects.toThrow('no failed request')
+  await shop.repair('request_failed', { choice: 'keep' })
+  expect(await shop.reconcile().then(shop.summary)).toBe('paid fulfilled')
+})
+
+it('has a refund wait for the automatic capture after an earlier payment has gone back', async () => {
+  let isBroken = false
+  const changed = () => (isBroken ? Promise.reject(new Error('down')) : Promise.resolve())
+  const shop = await sold(providers.stripe, [{ cents: 1000 }], { changed, autoCapture: true })
+  await shop.refund({ key: 'too little' })
+  isBroken = true
+  shop.account.start({ outcome: 'authorized' })
+  await shop.deliverAll()
+  await shop.rows(`update inbox_delayed set due_at = now() + interval '1 hour'`)
+  isBroken = false
+  await shop.refund()
+  await shop.rows('update inbox_delayed set due_at = now()')
+  await shop.send()
+  expect(await outcome(shop)).toEqual([[1000, 4900], 'refunded'])
+})
+
 it('reports a failure again when its dismissal ends', async () => {
   const shop = await sold(providers.stripe, [{ outcome: 'authorized' }])
   shop.account.refuse('NOT_NOW')
@@ -226,4 +258,16 @@ describe('the released rest in an old Stripe version', () => {
     await refused(shop, {})
     expect(await shop.statuses()).toEqual([expect.stringContaining('NOT_NOW')])
   })
+})
+
+it('is not idle if the retry of an event has become due during the call', async () => {
+  const shop = await sold(providers.stripe, [{}], {
+    fulfill: () => Promise.reject(new Error('down')),
+  })
+  await shop.rows(`update inbox_delayed set due_at = now() + interval '1 hour'`)
+  const turn = () => shop.rows('update inbox_delayed set due_at = now()').then(() => true)
+  const job = { name: 'slow', phase: 'periodic', condition: 'true', turn } as const
+  const parts = await shop.parts.runOnceParts()
+  expect(await drain(parts, Infinity)).toMatchObject({ idle: true })
+  expect(await drain(parts, Infinity, [job])).toMatchObject({ idle: false })
 })

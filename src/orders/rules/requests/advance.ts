@@ -3,7 +3,7 @@ import { PermanentError } from '../../../core/errors.ts'
 import type { Command, Report } from '../events.ts'
 import { isSame, type OrderFacts } from '../facts.ts'
 import type { RowContext } from '../lookup.ts'
-import { wantedRequest } from './automatic.ts'
+import { keepsNothing, wantedRequest } from './automatic.ts'
 import { endRequest } from './end.ts'
 import { requestsOf } from './facts.ts'
 import { recordIfOverdue } from './findings.ts'
@@ -39,7 +39,7 @@ export function advanceRequests(
   const mayGetPayment = (key: string): boolean =>
     isFollowed ||
     history.behindEvents.includes(key) ||
-    (autoCapture && facts.payments.length === 0 && wantedRequest(facts, row)?.kind === 'capture')
+    (autoCapture && keepsNothing(facts) && wantedRequest(facts, row)?.kind === 'capture')
   // A refund or dispute that overtook its payment is decided next, and changes what is left.
   if (!isAwaited) planRequests(facts, row, mayGetPayment)
   if (command !== undefined) recordIfOverdue(facts, command)

@@ -38,8 +38,8 @@ export function wantedRequest(
     const targets = authorizations(facts).filter(isUntouched)
     return targets.length === 0 ? null : { kind: 'cancel', targets }
   }
-  // A refund of an order without a payment waits for this capture, so it must not block it.
-  const blocks = ({ kind }: Request): boolean => kind !== 'refund' || facts.payments.length > 0
+  // A refund of an order that keeps nothing waits for this capture, so it must not block it.
+  const blocks = ({ kind }: Request): boolean => kind !== 'refund' || !keepsNothing(facts)
   if (requests.some((each) => isPending(each) && !each.plan && blocks(each))) return null
   // An approval cannot be released, so no cancellation has it as a target.
   const isWithdrawn = (each: Authorization): boolean =>
@@ -67,6 +67,10 @@ export function wantedRequest(
   return sum(parts.map(({ amount }) => amount)) < due
     ? null
     : { kind: 'capture', targets: parts.slice(0, 1) }
+}
+
+export function keepsNothing(facts: OrderFacts): boolean {
+  return facts.captures.every(({ kept }) => kept === 0n)
 }
 
 /** Whether a webhook reports a later approval, or one whose capture was refused as not approved yet. */

@@ -10,8 +10,12 @@ export interface RequestHistory {
   idsOf(key: string, payment: string): readonly string[]
   /** The number of the decision that recorded a fact, by `TYPE REFERENCE`. */
   readonly decisions: Readonly<Record<string, number>>
-  /** The evidence of the order's dismissed `request_failed` findings. */
-  readonly dismissed: readonly { readonly through?: number; readonly key?: string }[]
+  /** The evidence of the order's dismissed `request_failed` findings. `isKept` marks a lasting one, as by the repair `keep`. */
+  readonly dismissed: readonly {
+    readonly through?: number
+    readonly key?: string
+    readonly isKept: boolean
+  }[]
   /** The keys of the unplanned requests that an unfinished event from a provider may concern. */
   readonly behindEvents: readonly string[]
 }
@@ -21,6 +25,18 @@ export const noHistory: RequestHistory = {
   decisions: {},
   dismissed: [],
   behindEvents: [],
+}
+
+/** SQL that is true for a finding whose dismissal is shorter than that of the repair `keep`. */
+export const isTemporary = `dismissed_until < now() + interval '5 years'`
+
+/** SQL for the `evidence` of an order's dismissals. A finding has only its last, so a `keep` before that is read from its repair. */
+export function dismissalsSql(s: string, order: string): string {
+  const findings = `${s}findings d where d.order_id = ${order} and d.kind = 'request_failed'`
+  return `select dismissed_evidence || jsonb_build_object('isKept', not ${isTemporary}) as evidence from ${findings} and dismissed_until > now()
+    union all select jsonb_build_object('isKept', true, 'through', (select count(*) from ${s}fulfillment_effects
+        where order_id = ${order} and effect_type = 'requestEnd' and decision_id <= r.decision_id))
+      from ${s}repairs r, ${findings} and ${isTemporary} and r.finding_id = d.finding_id and r.plan ->> 'choice' = 'keep'`
 }
 
 /**
@@ -41,8 +57,7 @@ export async function readHistories(
     text: `select k.id, (select installation_id::text from ${s}installation) as installation, json_build_object(
         'decisions', (select coalesce(json_object_agg(effect_type || ' ' || effect_reference, decision_id), '{}')
           from ${s}fulfillment_effects where order_id = k.id and effect_type in ('request', 'requestEnd', 'refund', 'pendingRefund')),
-        'dismissed', array(select dismissed_evidence from ${s}findings
-          where order_id = k.id and kind = 'request_failed' and dismissed_until > now()),
+        'dismissed', array(select evidence from (${dismissalsSql(s, 'k.id')}) d),
         'behindEvents', array(select r.key from ${s}order_requests r
           where r.order_id = k.id and r.due_at is not null and r.operations = '{}' and (
             ${isQueued('inbox_ready', 'q.event_key < (select min(n) from unnest($3::bigint[]) n) and e.received_at <= r.created_at')}
