@@ -62,7 +62,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
 
 /** Defaults that keep a run to about five minutes. */
 const smaller: Readonly<
-  Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds', string>>>
+  Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds' | 'records', string>>>
 > = {
   'end-to-end': { events: '1000', rounds: '5' },
   prisma: { events: '300', rounds: '5' },
@@ -73,6 +73,8 @@ const smaller: Readonly<
   dispatch: { events: '6000' },
   'hot-subject': { rounds: '5' },
   backlog: { backlog: '100000' },
+  // Both histories must be longer than the 20,000 rows that one page of a list scans.
+  years: { records: '250000' },
 }
 
 async function main(): Promise<number> {
@@ -87,7 +89,7 @@ async function main(): Promise<number> {
       rounds: { type: 'string' },
       seconds: { type: 'string' },
       backlog: { type: 'string' },
-      records: { type: 'string', default: '100000' },
+      records: { type: 'string' },
       workers: { type: 'string', default: '1' },
       provider: { type: 'string', default: 'stripe' },
     },
@@ -109,7 +111,7 @@ async function main(): Promise<number> {
     rounds: positive(values.rounds ?? defaults?.rounds ?? '3'),
     seconds: positive(values.seconds ?? defaults?.seconds ?? '8'),
     backlog: positive(values.backlog ?? defaults?.backlog ?? '1000000'),
-    records: positive(values.records),
+    records: positive(values.records ?? defaults?.records ?? '100000'),
     workers: positive(values.workers),
     provider: values.provider,
   }

@@ -8,7 +8,7 @@ import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { digits, queryView, text, time, type View } from '../shared/columns.ts'
 import { period, textFilter } from '../shared/inputs.ts'
 import { defineList, type ListRequest } from '../shared/list.ts'
-import { cursorForms, readCursor, writeCursor, type Page } from '../shared/pager.ts'
+import { cursorForms, mostLooked, readCursor, writeCursor, type Page } from '../shared/pager.ts'
 import { keyAt } from './key-at.ts'
 
 const listedDelivery = z.strictObject({
@@ -33,9 +33,8 @@ export const deliveryList = defineList({
   page: listDeliveries,
 })
 
-/** The first stretch of numbers, and how far a page looks at most. */
+/** How many ids a page reads first. Each further range is four times as long, until `mostLooked` is reached. */
 const firstStretch = 1000
-const mostLooked = 200_000
 
 /** A page; where it is short and has a `next`, the filter fits little of what was looked through. */
 async function listDeliveries(db: Database, filter: DeliveryFilter): Promise<Page<DeliveryRow>> {

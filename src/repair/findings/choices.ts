@@ -87,7 +87,7 @@ const elsewhere: Readonly<Record<string, string>> = {
   action_differs:
     'check the subscription and its invoices at the provider, correct it with a new action, then: hookledger findings dismiss',
   database_went_back:
-    'a promoted synchronous standby loses nothing; otherwise repeat the lost spends, grants, erasures, merges and links as docs/runbooks/database-went-back.md describes, then: hookledger findings dismiss',
+    'a promoted synchronous standby loses nothing; otherwise repeat the lost spends, grants, erasures, merges and links as docs/runbooks/database-went-back.md describes, then dismiss it, which can fulfill held orders: hookledger findings dismiss',
   access_unpaid: 'collect the payment or cancel at the provider, or: hookledger findings dismiss',
   access_missing: 'apply the fix in its evidence, or: hookledger findings dismiss',
   quantity_differs: 'correct the subscription at the provider, or: hookledger findings dismiss',
