@@ -56,8 +56,9 @@ export async function consoleRequests(
 async function fillSubscribers(pool: pg.Pool, months: number): Promise<void> {
   await fillBilling(pool, 'hookledger', 5000)
   const past = `generate_series(1, ${months}) month`
-  await pool.query(`insert into orders (order_id, workflow, state, subject)
-      select 'stripe:subscription:sub_ended_' || month || '_' || n, 'billing-stripe-subscription', 'canceled', 'ended:' || month || '_' || n
+  await pool.query(`insert into orders (order_id, workflow, state, subject, opened_at)
+      select 'stripe:subscription:sub_ended_' || month || '_' || n, 'billing-stripe-subscription', 'canceled', 'ended:' || month || '_' || n,
+        now() - month * interval '1 month'
       from ${past}, generate_series(1, 15) n;
     insert into credit_lots (account_id, credit, granted, spent, closed, expires_at)
       select account_id, 'tokens', 1000, 300, n > 15, now() - month * interval '1 month'

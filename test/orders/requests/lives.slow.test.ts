@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { appOrderChecks } from '../../../src/orders/schema/audit.ts'
 import { defaultAuditLimits, runCheck } from '../../../src/operator/audit/audit.ts'
+import { backUp } from '../../support/back-up.ts'
 import { startScript } from '../../support/failpoint-process.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { useOwnShop } from '../own-scene.ts'
@@ -98,25 +99,6 @@ async function settle(world: World) {
   }
 }
 
-/** Copies every table, and returns the function that puts the copies back. Sequences are not rewound. */
-async function backUp({ shop }: World) {
-  const tables = await shop.rows<{
-    name: string
-    columns: string
-  }>(`select c.oid::regclass::text as name,
-      (select string_agg(quote_ident(attname), ',') from pg_attribute
-        where attrelid = c.oid and attnum > 0 and not attisdropped and attgenerated = '') as columns
-    from pg_class c where relkind = 'r' and relnamespace::regnamespace::text in ('hookledger', 'shop')
-      and relname not in ('fence_marks', 'outbox_destinations')`)
-  const each = (sql) =>
-    tables.map(({ name, columns }, at) => sql(name, columns, `backup.t${at}`)).join(';')
-  await shop.pool.query(`drop schema if exists backup cascade; create schema backup;
-    ${each((name, columns, copy) => `create unlogged table ${copy} as select ${columns} from ${name}`)}`)
-  return () =>
-    shop.pool.query(`set local session_replication_role = replica;
-      ${each((name, columns, copy) => `delete from ${name}; insert into ${name} (${columns}) overriding system value table ${copy}`)}`)
-}
-
 const byChecks = `coalesce(evidence ->> 'reason' ~ 'has not gone back$|than requested$', false)`
 
 /** The orders that the independent checks report now. With correct rules there are none, at any moment. */
@@ -166,7 +148,7 @@ async function playLives(world: World, attempts: string[]) {
   for (let round = 0; all.some(({ steps }) => round < steps.length); round++) {
     if (world.isRestored && round === backupRound) {
       await settle(world)
-      restore = await backUp(world)
+      restore = await backUp(world.shop, 'fence_marks')
     }
     if (world.isRestored && round === backupRound + 2) {
       attempts.push(...(await attemptsOf(world)))
