@@ -39,6 +39,10 @@ export function ordersFeature(
       },
     },
     recover: (setup, { source }) => ({
+      storable: async (_, missing) =>
+        orders.options.creates
+          ? (await load(import('./checks/missed-sales.ts'))).doubtListedSales(setup.db, missing)
+          : missing,
       notLost: (missing) =>
         unexpectedEvents(setup, source.name, missing, source.source.payments?.optionalTypes),
     }),

@@ -11,6 +11,7 @@ import { readByTime } from '../../reconciliation/read-by-time.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import { replayKeys } from '../../repair/replay/replay.ts'
+import type { MadeEvent } from '../../workflow/records.ts'
 import { commandEvent } from '../rules/events.ts'
 import { OrderFacts } from '../rules/facts.ts'
 import { ordersWorkflowName } from '../rules/options.ts'
@@ -22,6 +23,9 @@ import type { WaitingDeps } from './waiting-orders.ts'
 
 /** A decision's time is that of its transaction's start, so it can become visible this much later. */
 const overlapMs = 300_000
+
+/** The name under which `check_rotations` keeps the time of the latest sale that another configuration took. */
+const lastMissed = 'missed-sale'
 
 interface Missed {
   /** A sale's event that announced nothing, a refund or dispute, an ignored internal event, or a created order. */
@@ -62,6 +66,11 @@ export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<v
   await readByTime<Missed>(db, missedSql(db.schema), values, (rows) => missed.push(...rows) > 0)
   const recovered = new RecoveredEvents(deps, run)
   for (const slice of inSlices(missed, 500)) {
+    await db.query({
+      text: `insert into ${db.schema}check_rotations as r select '${lastMissed}', max(ms)::text from unnest($1::bigint[]) ms having count(*) > 0
+        on conflict (name) do update set after_order = greatest(r.after_order::bigint, excluded.after_order::bigint)::text`,
+      values: [slice.flatMap(({ what, ms }) => (what === 'event' ? ms : []))],
+    })
     const keys = slice.flatMap(({ what, key }) => (what === 'internal' ? key : []))
     const by = { reason: 'a deployment without creates ignored it', actor: 'reconciliation' }
     if (keys.length > 0) await replayKeys(db, 'ignored', keys, by)
@@ -106,6 +115,25 @@ async function rewindLists(
       on conflict (name) do update set after_order = excluded.after_order where r.after_order <> excluded.after_order`,
     values: [sourceIds],
   })
+}
+
+/**
+ * Marks the announcements that the lists of objects lead to as late, if another configuration may have taken their
+ * sale. Its stored event cannot hold it once the provider has dropped that event, or while its fetch fails.
+ */
+export async function doubtListedSales(
+  db: Database,
+  events: readonly MadeEvent[],
+): Promise<readonly MadeEvent[]> {
+  if (!events.some(({ eventType }) => eventType === announcedType)) return events
+  const [last] = await db.query<{ ms: string }>({
+    text: `select after_order as ms from ${db.schema}check_rotations where name = '${lastMissed}'`,
+  })
+  return events.map((event) =>
+    event.eventType === announcedType && Number(event.occurredAt) <= Number(last?.ms)
+      ? { ...event, body: { ...event.body, isLate: true } }
+      : event,
+  )
 }
 
 /** A free sale has no payment whose record would close its finding. */

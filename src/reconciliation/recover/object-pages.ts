@@ -57,10 +57,11 @@ export function objectPages(
     events.forEach(requireStorable)
     // Most of these are stored already. The others have no event in the inbox, as after a gap of over 30 days.
     const { followUps } = deps.registry
-    const following = (followUps?.marks ? records : [])
+    const followed = (followUps?.marks ? records : [])
       .flatMap((record) => source.source.records.eventsOf(record))
       .filter(({ occurredAt }) => occurredAt !== null && occurredAt < settledBefore)
       .flatMap((event) => followUps?.of({ name: source.name, account: list.account }, event) ?? [])
+    const following = await storable(list, followed)
     return recovered.page(list, {
       events: [...events, ...following],
       findingFor: (event) =>

@@ -188,7 +188,7 @@ it.each([
 describe('after a long rollback', () => {
   /** Moves what reconciliation has stored, and the installation, into the past. */
   const age = (shop, ms) =>
-    shop.pool.query(`update installation set created_at = now() - interval '20 days';
+    shop.pool.query(`update installation set created_at = now() - interval '50 days';
       update reconciliation_checkpoints set through = through - interval '${ms} ms';
       update check_rotations set after_order = (after_order::bigint - ${ms})::text where name like 'sales%';
       update check_rotations set after_order = (after_order::timestamptz - interval '${ms} ms')::text where name like 'listed:%'`)
@@ -232,6 +232,20 @@ describe('after a long rollback', () => {
     expect(await shop.summary()).toBe('paid refunded delivered delivered')
     const { runs } = await shop.hookledger.reconcile()
     expect(JSON.stringify(runs[0].coverage)).not.toMatch(/"records":[1-9]/)
+  })
+
+  it('a sale that a handler took is held, although Stripe no longer has its events', async () => {
+    const shop = await rolledBack({})
+    await age(shop, 30 * days)
+    const handlers = [handle('stripe', 'checkout.session.completed', async () => {})]
+    await shop.deploy({}, { orders: undefined, handlers })
+    Object.assign(shop, { agoMs: 35 * days, events: [] })
+    const { id } = shop.buy()
+    for (const event of shop.events) shop.stripe.forget(event.id)
+    await shop.deliver().then(() => shop.reconcile())
+    await shop.deploy()
+    await shop.reconcile()
+    expect(await shop.column(`select state from orders where order_id = '${id}'`)).toEqual(['held'])
   })
 
   it('a refund reaches changed although createsFrom has moved past it', async () => {
