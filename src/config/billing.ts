@@ -102,15 +102,10 @@ function versionOf({
     const { name, ids, entitlements, credits, flat, group, meter } = product
     // A catalogue without these options keeps the version that earlier releases gave it.
     const more = flat.length > 0 || group !== undefined ? [flat, group] : []
-    return JSON.stringify([
-      name,
-      [...ids],
-      entitlements,
-      credits,
-      ...more,
-      ...(meter ? [meter] : []),
-      ...(product.with?.length ? [product.with.toSorted()] : []),
-    ])
+    // Even an empty list counts, so that dropping `with` never returns to a version of 0.6.0, which ignored it.
+    const plans = [...products.values()].filter((plan) => plan.with?.includes(name))
+    const metered = meter ? [meter, plans.map((plan) => plan.name).sort()] : []
+    return JSON.stringify([name, [...ids], entitlements, credits, ...more, ...metered])
   })
   return fingerprint([
     sold.sort(),

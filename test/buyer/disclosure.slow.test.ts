@@ -3,6 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { explainText } from '../../src/cli/format/explain-text.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { explain } from '../../src/operator/explain/explain.ts'
+import { actingShop } from '../providers/seller/acting-shop.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
 import { sellerShop } from '../providers/seller/seller-shop.ts'
 import { origin, products, useShop } from './shop.ts'
@@ -51,6 +52,24 @@ it('sells only the seats that were shown, and shows the account if they cannot b
   expect((await ask(subject, 'account')).body.quantities).toEqual({})
 })
 
+it('changes a plan and sells a pack only in the quantity that was shown', async () => {
+  const quantity = () => 7
+  const { subscribe, ask, post, change, billing } = await open({
+    offers: ['base', 'plus', 'pack'].map((product) => ({ product, quantity })),
+  })
+  await subscribe(subject, { price: 'base_monthly' })
+  expect((await ask(subject, 'account')).body.quantities).toEqual({ base: 7, plus: 7, pack: 7 })
+  const shown = { product: 'plus', shownQuantity: 2 }
+  for (const [path, body] of [
+    ['checkout', { ...shown, product: 'pack' }],
+    ['quote', shown],
+    ['change', { ...shown, key: 'a', dueNow: 99_000 }],
+  ])
+    expect((await post(subject, path, body)).body.code).toBe('HKL_BUYER_STALE')
+  const { quote } = await change(subject, { ...shown, shownQuantity: 7 })
+  expect([quote.next.amount, (await billing.account(subject)).plan.quantity]).toEqual([21_000, 7])
+})
+
 it.each(['void', 'keep_as_draft', 'mark_uncollectible'])(
   'reports the third period of a %s pause once',
   async (mode) => {
@@ -69,6 +88,74 @@ it.each(['void', 'keep_as_draft', 'mark_uncollectible'])(
     }
   },
 )
+
+it.each(['with', 'without'])(
+  'reports the third period of a free pause on Lemon Squeezy, %s invoices',
+  async (invoices) => {
+    const { seller, subscribe, settle, hookledger, rows, access } = await actingShop('lemonSqueezy')
+    const { id, current } = await subscribe(subject)
+    await settle()
+    seller.pause(id)
+    current.pause = { mode: 'free' }
+    const low = { kind: 'access_unpaid', severity: 'low', fix: expect.stringContaining("'free'") }
+    for (const period of [1, 2, 3, 4]) {
+      seller.advance(32)
+      await rows('select advance_billing_clock(32 * 86400000::bigint)')
+      if (invoices === 'without')
+        for (const each of seller.filter('subscription-invoices', { status: 'void' }))
+          seller.remove('subscription-invoices', each.id)
+      await settle()
+      await hookledger.reconcile()
+      expect(await rows(`select kind, severity, evidence ->> 'fix' as fix from findings`)).toEqual(
+        period < 3 ? [] : [low],
+      )
+    }
+    expect(await access(subject)).toEqual({ pro: 1 })
+  },
+)
+
+it.each(['paddle', 'polar', 'lemonSqueezy'])(
+  'ends credits on the stated date on %s, and access in a pause',
+  async (name) => {
+    const credits = { tokens: { amount: 100, expires: 'renewal' } }
+    const { seller, subscribe, settle, billing, rows, access } = await actingShop(name, (all) => ({
+      pro: { ...all.pro, credits },
+    }))
+    const skip = async (days) => {
+      seller.advance(days)
+      await rows('select advance_billing_clock($1::bigint * 86400000)', [days])
+      await settle()
+    }
+    const { id } = await subscribe(subject, { quantity: 1 })
+    await settle()
+    await billing.spend({ subject, credit: 'tokens', amount: 30, key: 'a' })
+    const account = await billing.account(subject)
+    const { periodEnd } = account.plan
+    const told = { expiring: 70, expiresAt: periodEnd, refillsAt: periodEnd }
+    expect(account.credits.tokens).toMatchObject(told)
+    await skip(Math.floor((Date.parse(periodEnd) - Date.now()) / 86_400_000))
+    expect(await billing.balance(subject, 'tokens')).toBe(70)
+    await skip(1)
+    expect(await billing.balance(subject, 'tokens')).toBe(100)
+    seller.pause(id)
+    await skip(35)
+    expect(await access(subject)).toEqual({})
+  },
+)
+
+it('counts all credits that expire on the first day, and no later ones', async () => {
+  const { billing } = await open()
+  const inHours = (hours) => new Date(Date.now() + hours * 3_600_000)
+  const first = inHours(48)
+  const gift = { subject, credit: 'tokens', actor: 'support', reason: 'goodwill' }
+  for (const [key, expiresAt] of Object.entries({ first, same: inHours(49), later: inHours(73) }))
+    await billing.grantCredits({ ...gift, amount: 100, key, expiresAt })
+  await billing.spend({ subject, credit: 'tokens', amount: 30, key: 'a' })
+  expect((await billing.account(subject)).credits.tokens).toMatchObject({
+    expiresAt: first.toISOString(),
+    expiring: 170,
+  })
+})
 
 it('dates the end of credits at the renewal, unless there is none', async () => {
   const plus = { ...products.plus, credits: { tokens: { amount: 3000, expires: 'renewal' } } }
@@ -100,6 +187,16 @@ it('shows a partial refund on a purchase and its invoice, until the refund fails
   expect(await returned()).toEqual([undefined, undefined])
 })
 
+it("adds up an invoice's refunds, and counts one with a credit note once", async () => {
+  const { subscribe, stripe, store, ask } = await open()
+  const made = await subscribe(subject)
+  stripe.refund({ ...store.paymentOf(made), amount: 750 })
+  stripe.createCreditNote({ invoice: made.latest_invoice, amount: 500, refund: 500 })
+  await store.deliver()
+  const { invoices } = (await ask(subject, 'invoices')).body
+  expect(invoices).toMatchObject([{ state: 'paid', amount: 6000, returned: 1250 }])
+})
+
 it.each([
   ['insufficient_funds', 'insufficient_funds'],
   ['stolen_card', 'declined'],
@@ -128,6 +225,10 @@ it('embeds a checkout under the guards against a second subscription', async () 
   const request = { subject, product: 'base', successUrl: origin, embedded: true }
   for (const bad of [
     { embedded: 'yes' },
+    { embedded: null },
+    { successUrl: '/paid' },
+    { quantity: 0 },
+    { params: { return_url: origin } },
     { cancelUrl: origin },
     { params: { ui_mode: 'elements' } },
   ])

@@ -104,6 +104,36 @@ it('gives 400 for any other field and for what is not on offer, and records noth
   expect(await traces(shop)).toEqual(before)
 })
 
+it('gives 400 for a malformed value or query, and records nothing', async () => {
+  const shop = await open()
+  await shop.subscribe('ada')
+  const before = await traces(shop)
+  const { revision } = await shop.agreed('ada')
+  const posts = [
+    ['checkout', { embedded: true }],
+    ['checkout', { revision: undefined }],
+    ...[0, null, 2 ** 53].map((shownQuantity) => ['checkout', { shownQuantity }]),
+    ...['', 7].map((id) => ['confirm', { id }]),
+    ['quote', { cancel: true }],
+    ...[-1, '9999', undefined].map((dueNow) => ['change', { dueNow }]),
+    ...['', 'k'.repeat(256), '\ud800'].map((key) => ['resume', { key }]),
+    ...['a\0', '\ud800', 'a'.repeat(501), {}].map((feedback) => ['cancel', { feedback }]),
+    ['portal', { flow: 'subscription_cancel' }],
+    ['top-up', { on: 'true' }],
+  ].map(([path, bad]) => [path, { ...bodies[path], revision, ...bad }])
+  const reads = ['account', 'statement', 'invoices', 'upcoming'].map(
+    (path) => `${path}?subject=bob`,
+  )
+  const cursors = ['', '%00', 'in_none'].map((cursor) => `invoices?cursor=${cursor}`)
+  for (const [path, body] of [...posts, ...[...reads, ...cursors].map((path) => [path])]) {
+    const { status, body: answer } = await mount(shop.store.hookledger).ask('ada', path, body)
+    expect
+      .soft(`${status} ${answer.code}`, `${path} ${JSON.stringify(body)}`)
+      .toMatch(/^400 HKL_\w+_INVALID$/)
+  }
+  expect(await traces(shop)).toEqual(before)
+})
+
 it('lists only what is on offer, with tiers and exponents', async () => {
   const { body, headers } = await (await open()).ask('', 'offers')
   expect(JSON.stringify(body)).not.toMatch(/secret|private|retired|forever/)

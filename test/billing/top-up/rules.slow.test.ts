@@ -6,6 +6,8 @@ import { continueErasures } from '../../../src/maintenance/erasures.ts'
 import { explain } from '../../../src/operator/explain/explain.ts'
 import { exportCsv } from '../../../src/operator/ledger/export.ts'
 import { gauges } from '../../../src/operator/status/gauges.ts'
+import { stripeBilling } from '../../../src/providers/stripe/billing/adapter.ts'
+import { load } from '../../../src/runtime/load.ts'
 import { later } from '../later.ts'
 import { products, useStore } from '../store.ts'
 import { failure, openShop, subject, withCard } from './shop.ts'
@@ -419,4 +421,19 @@ it('keeps a rule for a week, with a finding, while only the app has its product'
   )
   await store.work(old)
   expect([(await shown()).reason, statuses()]).toEqual(['failed', []])
+})
+
+it("leaves a purchase to the next process if a deploy has removed this one's files", async () => {
+  const { store, billing, spend, settle, shown, statuses } = await withRule()
+  const find = () => load(import(`${import.meta.dirname}/removed.js`))
+  await store.deploy({ billing, adapter: { purchases: { ...stripeBilling.purchases, find } } })
+  await spend(400)
+  await settle()
+  expect([(await shown()).state, await store.findings()]).toEqual(['buying', []])
+  await store.deploy({ billing })
+  await store.column(
+    'update outbox_operations set next_attempt_at = now() where next_attempt_at is not null',
+  )
+  await settle()
+  expect([(await shown()).state, statuses()]).toEqual(['on', ['paid']])
 })

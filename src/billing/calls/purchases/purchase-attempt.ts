@@ -89,6 +89,9 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
           detail: await adapter.cannotCharge?.(api, stored.customer),
         }
     } catch (cause) {
+      // A module that cannot be loaded must not stop the rule.
+      if (cause instanceof HookledgerError && cause.retryable)
+        return { kind: 'retry', error: cause.message }
       const kind = cause instanceof HookledgerError ? 'refused' : actions.failureOf(cause)
       const failure =
         cause instanceof HookledgerError ? { error: cause.message } : failureOf(calls, cause)

@@ -63,9 +63,10 @@ export function accessMismatches(terms: Terms, of: Subscription, nowMs: number):
 
 /** Sellers pause collection to give a month or two away. A longer pause may have been forgotten. */
 const longPausePeriods = 3
+const mostDays: Readonly<Record<string, number>> = { day: 1, week: 7, month: 31, year: 366 }
 
 /** The key and the figures stay the same as the pause goes on, so that one dismissal lasts. */
-function longPause({ of, bills, held }: Facts): Mismatch[] {
+function longPause({ of, bills, held, nowMs }: Facts): Mismatch[] {
   if (of.state !== 'active' || of.memo.pause === undefined || held.length === 0) return []
   const endOf = ({ lines }: Bill): number =>
     Math.max(...lines.filter(buysTime).map(({ period }) => Date.parse(period?.end ?? '') || 0))
@@ -75,14 +76,21 @@ function longPause({ of, bills, held }: Facts): Mismatch[] {
   const free = periods.slice(
     periods.findLastIndex(({ status }) => status === 'paid' || status === 'failed') + 1,
   )
-  if (free[0] === undefined || free.length < longPausePeriods) return []
+  // Lemon Squeezy does not promise invoices during a free pause. Without any, the time counts.
+  const billedUntilMs = Math.max(0, ...bills.map(endOf))
+  const { unit = '', count = 1 } = of.memo.items?.[0]?.interval ?? {}
+  const unbilled = (nowMs - billedUntilMs) / (count * (mostDays[unit] ?? Infinity) * dayMs)
+  if ((free.length || (billedUntilMs && Math.ceil(unbilled))) < longPausePeriods) return []
+  // A fetch lists only the latest bills, so the first free one can drop out. Sales stay.
+  const paidUntilMs = Math.max(0, ...bills.filter(({ status }) => status === 'paid').map(endOf))
+  const since = new Date(paidUntilMs || of.openedMs).toISOString()
   return [
     {
       kind: 'access_unpaid',
       severity: 'low',
-      key: `pause:${free[0].id}`,
+      key: `pause:${since}`,
       has: describe(held),
-      paidFor: `nothing since ${free[0].createdAt}: collection is paused, and billing.pausedBy lets access continue`,
+      paidFor: `nothing since ${since}: collection is paused, and billing.pausedBy lets access continue`,
       fix: `resume collection at the provider, add '${of.memo.pause}' to billing.pausedBy so that such a pause ends access, or dismiss this finding if the access is a gift`,
     },
   ]

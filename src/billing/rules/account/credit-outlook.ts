@@ -10,11 +10,13 @@ export interface CreditOutlook {
   readonly total: number
   /** When the first of the remaining credits expire, if renewals are paid as scheduled. */
   readonly expiresAt: string | null
-  /** How many expire then. Absent if none do. */
+  /** How many expire then or in the next 24 hours, which covers that date in every time zone. Absent if none do. */
   readonly expiring?: number
   /** When a subscription or the free plan is due to grant more. */
   readonly refillsAt: string | null
 }
+
+const dayMs = 86_400_000
 
 /** By credit. */
 export function creditOutlooks(
@@ -33,7 +35,9 @@ export function creditOutlooks(
     }))
     if (reset && due.has(credit)) ends.push({ amount: due.get(credit) ?? 0, at: reset })
     const expiresAt = earliest(...ends.map(({ at }) => at))
-    const expiring = ends.reduce((sum, { at, amount }) => sum + (at === expiresAt ? amount : 0), 0)
+    const expiring = ends
+      .filter(({ at }) => Date.parse(at) - Date.parse(expiresAt ?? '') < dayMs)
+      .reduce((sum, { amount }) => sum + amount, 0)
     return [
       credit,
       {

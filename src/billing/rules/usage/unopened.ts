@@ -39,7 +39,8 @@ export function planMeters({
  * SQL for whether the order `o` lacks its plan's metered price for `p.meter`, because it was sold while a
  * deploy had dropped that meter or the plan's `with`. A subscriber from before either existed rightly has none.
  * A checkout from that deploy can be paid for another day, and is then recorded by the next catalogue.
- * Releases before 0.7.0 stored a meter without its plans, so each of the two is looked for.
+ * Releases before 0.7.0 stored a meter without its plans, and those before 0.5.0 neither meters nor `seen_at`.
+ * What they did not store does not count as dropped.
  */
 export function unsoldSql(s: string): string {
   const meter = `jsonb_build_array(jsonb_build_object('meter', p.meter))`
@@ -47,7 +48,8 @@ export function unsoldSql(s: string): string {
   const createdAt = `coalesce((d.memo ->> 'createdAt')::timestamptz, o.opened_at)`
   return `not coalesce(d.memo #> '{metered,items}', '[]') @> ${meter}
     and exists (select from jsonb_array_elements(d.memo -> 'items') i, unnest(array[${meter}, ${withPlan}]) dropped,
-        lateral (select min(first_registered_at) as since, array_agg(version) as versions from ${s}workflow_versions where meters @> dropped) metered
+        lateral (select min(first_registered_at) filter (where meters @> dropped) as since, array_agg(version) as versions from ${s}workflow_versions
+          where meters @> dropped or (meters @> ${meter} and not meters -> 0 ? 'plans') or seen_at is null) metered
       where $2::text::jsonb @> jsonb_build_array(jsonb_build_object('product', i -> 'product', 'meter', p.meter))
         and metered.since < ${createdAt}
         and ((select workflow_version from ${s}ledger_decisions where order_id = o.order_id
