@@ -84,6 +84,8 @@ it('reports a plan whose `with` was added later, dropped and restored', async ()
   await shop.store.deploy({ billing: { products } })
   await shop.store.deploy(without)
   await retireNewer(shop)
+  // Stripe's times are whole seconds, and the subscription must be younger than the `with`.
+  await shop.skip(2000)
   await shop.subscribe('ada', { more: [] })
   await shop.store.deploy({ billing: { products } })
   await shop.report(50)
