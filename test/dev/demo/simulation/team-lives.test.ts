@@ -15,6 +15,7 @@ import {
 } from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
 import { createWebhookSender } from '../../../../src/dev/testing/stripe/double/webhook-sender.ts'
 import { receiveWebhooks } from './webhook-receiver.ts'
+import { creditsOfRun } from '../../../support/expected-credits.ts'
 
 const day = 86_400_000
 
@@ -150,11 +151,15 @@ describe('a run with organizations', () => {
     expect(subscriptions).toHaveLength(teamScenarios.length + 2)
     expect(without.result.organizations).toEqual([])
     expect(without.result.orders).toEqual(result.orders)
-    const ends = ({ outcomes, credits }: typeof result) => [
-      [...outcomes.values()].map(({ state, licenses, paidAgain }) => [state, licenses, paidAgain]),
-      credits.map((each) => each.credits),
+    const ends = (played: typeof without) => [
+      [...played.result.outcomes.values()].map(({ state, licenses, paidAgain }) => [
+        state,
+        licenses,
+        paidAgain,
+      ]),
+      creditsOfRun(played.double, played.result).map((each) => each.credits),
     ]
-    expect(ends(without.result)).toEqual(ends(result))
+    expect(ends(without)).toEqual(ends({ double, result }))
     const types = new Set(receiver.received.map((event) => event.type))
     for (const type of [
       'customer.subscription.paused',
