@@ -176,7 +176,7 @@ async function payments({ double, hookledger, rows }: Desk): Promise<Markup> {
       <td>${amountText(amount, currency)}</td>
       <td>${status}</td>
       <td>${order && state}</td>
-      <td>${order && (own.get(order)?.state ?? (order === id ? 'none' : 'missing'))}</td>
+      <td>${order && (own.get(order)?.state ?? (order === id ? 'not needed' : 'missing'))}</td>
       <td>${calls ?? 'none'}</td>
     </tr>`
   })
