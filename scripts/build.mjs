@@ -6,6 +6,7 @@
 import * as fs from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { build } from 'rolldown'
 import { isolatedDeclarationSync } from 'rolldown/experimental'
 import { buildConsoleIfOlder } from './build-console.mjs'
@@ -45,14 +46,16 @@ function write(path, text) {
   fs.writeFileSync(join(dist, path), text)
 }
 
+/** The files are compressed, because both module formats hold a copy. */
 async function embeddedConsole() {
   const folder = await buildConsoleIfOlder()
   const assets = fs.readdirSync(join(folder, 'assets')).map((name) => `assets/${name}`)
-  const files = ['index.html', ...assets].map(
-    (name) =>
-      `['${name}', Buffer.from('${fs.readFileSync(join(folder, name), 'base64')}', 'base64')]`,
-  )
-  return `export const pageFiles = () => new Map([${files.join(', ')}])`
+  const files = ['index.html', ...assets].map((name) => {
+    const packed = gzipSync(fs.readFileSync(join(folder, name))).toString('base64')
+    return `['${name}', gunzipSync(Buffer.from('${packed}', 'base64'))]`
+  })
+  return `import { gunzipSync } from 'node:zlib'
+export const pageFiles = () => new Map([${files.join(', ')}])`
 }
 
 function bundle(format, dir, names) {
