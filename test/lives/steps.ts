@@ -251,7 +251,8 @@ export const steps: Record<string, Act> = {
     await steps['subscribe']!(life, step)
     setCard(life, true)
     await life.settle()
-    if (life.isBehind) await life.reconcile()
+    // Reconciliation does not read the last few minutes, so a lost purchase needs time to be found.
+    if (life.isBehind) await life.pass(hour).then(() => life.reconcile())
     checkPayer(life, life.subject, await buySupport(life))
   },
   pageChange: subscribed((life, { plan = 'max' }, running) => {
