@@ -103,6 +103,11 @@ export function checkLosses(books: Books, history: History, open: readonly Findi
       'a proration was lost silently',
     )
   const last = books.subscriptions.at(-1)
+  // A change under the 100% coupon has credited the old plan's time, and the new plan's was free.
+  const bought = books.bills.findLast(({ lines }) =>
+    lines.some(({ price }) => price.kind === 'plan'),
+  )
+  if (last?.coupons.includes('first') && bought && bought.total < 0) return
   if (last?.endsAt && last.status !== 'ended' && last.endsAt < paidUntil(books, last) - minute)
     demand(isOpen(/paid_time_cut/), 'an early end is not reported', last)
   if (
