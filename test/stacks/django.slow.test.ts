@@ -114,14 +114,15 @@ it('sells a license, and takes it back after a refund', async () => {
 })
 
 it('refunds in its own transaction with the narrow role, and not after a rollback', async () => {
-  await Promise.all([startShop(), startHookledger()])
-  const order = await buy()
-  await expect.poll(() => stateOf(order)).toEqual(fulfilled)
   const url = new URL(database.url)
   url.username = url.password = `django_${process.pid}`
+  // Changing the tables' owner beside a running worker can deadlock, which only `migrate --roles` retries.
   await pool.query(`${rolesSql('hookledger')}
     create role ${url.username} login password '${url.password}' in role hookledger_requests;
     grant select on shop_license to ${url.username}`)
+  await Promise.all([startShop(), startHookledger()])
+  const order = await buy()
+  await expect.poll(() => stateOf(order)).toEqual(fulfilled)
   const script = `from shop.models import License; from shop.returns import take_back; take_back(License.objects.get(order_id='${order.id}'))`
   const takeBack = () =>
     promisify(execFile)(python, [manage, 'shell', '-c', script], {
