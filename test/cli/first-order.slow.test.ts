@@ -84,10 +84,10 @@ test('init --checkout leads to an email, and to a refunded sale', async () => {
   const { providerUrl: store } = await startDev(join(cwd, 'hookledger.config.ts'))
   const checkout = await open(store, '')
   await open(checkout.url, 'action=pay&email=<b>@example.com')
-  await shows(store, '19.00 USD Paid paid none email: sent')
+  await shows(store, '19.00 USD Paid paid not needed email: sent')
   await shows(`${store}/emails`, 'email to &lt;b&gt;@example.com: Your e-book Download it here')
   await open(checkout.url, 'action=refund')
-  await shows(store, 'refunded none')
+  await shows(store, 'refunded not needed')
 })
 
 test('the ticket shop captures only if seats are left, and refunds one ticket', async () => {

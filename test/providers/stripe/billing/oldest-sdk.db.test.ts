@@ -31,8 +31,6 @@ test('stripe 17 sells, renews and refunds', async () => {
   expect(await store.settled()).toEqual({ pro: 1, tokens: 1750 })
   expect(await billing.portal({ subject: 'ada', returnUrl: successUrl })).toHaveProperty('url')
   await store.reconcile()
-  // The endpoint's newer version is reported once, and nothing else is.
-  expect(await store.column('select evidence::text from findings')).toEqual([
-    expect.stringContaining('2024-09-30.acacia'),
-  ])
+  // Billing reads the events of either version, so the endpoint's newer one is no finding.
+  expect(await store.column('select evidence::text from findings')).toEqual([])
 })
