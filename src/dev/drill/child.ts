@@ -2,10 +2,10 @@
  * One role of the product in a process of its own, that a drill may kill at any step. It does what the server and the
  * worker process do, with the same parts, over and over: each case has a product of its own on a database of its own.
  */
+import { invalid } from '../../config/config-problem.ts'
 import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
 import { createHookledgerServer, type HookledgerServer } from '../../server/server.ts'
 import { installFaultPlan, parseFaultPlan, type InstalledFaults } from '../testing/fault-plan.ts'
-import { HookledgerError } from '../../core/errors.ts'
 import { money } from '../../core/money.ts'
 import { drilledOptions } from './drilled-options.ts'
 import { drillConfigOf, type DrillConfig } from './drill-config.ts'
@@ -144,8 +144,7 @@ class DrillChild {
         return []
       })
     if (row?.mark !== this.#world.mark)
-      throw new HookledgerError(
-        'HKL_CONFIG_INVALID',
+      throw invalid(
         "the configuration's pool does not use DATABASE_URL: a drill writes only to its scratch database, so create the pool from that variable",
       )
   }

@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HookledgerError } from '../../core/errors.ts'
+import { invalid } from '../../config/config-problem.ts'
 import { installFailpoints, type Step } from '../../core/failpoints.ts'
 import { watchOutgoingSockets } from './outgoing-sockets.ts'
 
@@ -48,8 +48,7 @@ function parseFault(part: string): Fault {
     /^\d{1,9}$/.test(delay) &&
     rest.length === 0
   if (!known || !faultActions.includes(action as FaultAction)) {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
+    throw invalid(
       `HOOKLEDGER_FAULT_PLAN: "${part.slice(0, 80)}" is not step:nth:action (steps R0 to R10, W0 to W7, D0 to D6, C0 to C7, P0 to P6, G0 to G7 and B0 to B3; actions ${faultActions.join(', ')})`,
     )
   }
@@ -132,7 +131,7 @@ function happen(fault: Fault, toDatabase: () => readonly Socket[]): void | Promi
   switch (fault.action) {
     case 'kill':
       process.kill(process.pid, 'SIGKILL')
-      return never()
+      return new Promise(() => {})
     case 'stop':
       process.kill(process.pid, 'SIGSTOP')
       // the signal may arrive a moment later: whatever comes next must not run before it
@@ -148,10 +147,6 @@ function happen(fault: Fault, toDatabase: () => readonly Socket[]): void | Promi
     case 'delay':
       return sleep(fault.delayMs)
   }
-}
-
-function never(): Promise<void> {
-  return new Promise(() => {})
 }
 
 /**

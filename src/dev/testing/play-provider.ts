@@ -2,7 +2,7 @@
  * The provider of a run in memory: whatever a test says that it would answer. What is not said stops the
  * test with the line to add, and is never taken for an object that is gone.
  */
-import { HookledgerError } from '../../core/errors.ts'
+import { invalid } from '../../config/config-problem.ts'
 import { anyEvent } from '../../workflow/any-event.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { Name } from '../../workflow/order.ts'
@@ -48,23 +48,16 @@ function bodyOf(event: InboxEvent): AnyEvent {
 
 function answered(value: unknown, what: string, mayBeUndefined = false): unknown {
   if (typeof value === 'object' && value !== null && 'then' in value) {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
-      `${what} returned a promise: play is synchronous, so await it beforehand`,
-    )
+    throw invalid(`${what} returned a promise: play is synchronous, so await it beforehand`)
   }
   if (value === undefined && !mayBeUndefined) {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
-      `${what} returned undefined: return null if the provider has no such object`,
-    )
+    throw invalid(`${what} returned undefined: return null if the provider has no such object`)
   }
   return value
 }
 
 function unsaid(source: string | null, option: string, what: string): never {
-  throw new HookledgerError(
-    'HKL_CONFIG_INVALID',
+  throw invalid(
     `play has no provider state for ${what}: pass sources: { ${source}: { ${option} } }`,
   )
 }

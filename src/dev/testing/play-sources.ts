@@ -46,18 +46,9 @@ export interface ArrivalPoint {
   readonly source: string | undefined
 }
 
-interface NamedSource {
-  readonly name: string
-  readonly provider: string
-  readonly account: string
-  readonly allows: (account: string) => boolean
-  readonly requestKey: PlaySource['requestKey']
-  readonly nameEvents: PlaySource['name']
-}
-
 /** The sources of a run in memory. */
 export class PlaySources {
-  readonly #sources = new Map<string, NamedSource>()
+  readonly #sources = new Map<string, PlaySource>()
   readonly #ids = new Map<string, number>()
   readonly #workflows: readonly Workflow[]
   readonly #environment: Environment
@@ -71,27 +62,23 @@ export class PlaySources {
     this.#environment = environment
     const given = new Map(Object.entries(sources ?? {}))
     const used = workflows.flatMap((workflow) => workflow.sources)
-    for (const name of new Set([...given.keys(), ...used])) {
-      const { provider = name, account = name, allowsAccount, requestKey } = given.get(name) ?? {}
-      const allows = (other: string): boolean =>
-        other === account || allowsAccount?.(other) === true
-      const nameEvents = given.get(name)?.name
-      this.#sources.set(name, { name, provider, account, allows, requestKey, nameEvents })
-    }
+    for (const name of [...given.keys(), ...used]) this.#sources.set(name, given.get(name) ?? {})
   }
 
   /** The event that this delivery carries. */
   eventOf(delivered: Deliverable, at: ArrivalPoint): InboxEvent {
     const read = readDelivery(delivered)
-    const source = this.#named(at.source ?? this.#sourceOf(read.eventType))
+    const name = at.source ?? this.#sourceOf(read.eventType)
+    const source = this.#named(name)
+    const { provider = name, account: own = name } = source
     const facts = namedBy(source, read, delivered)
-    const account = facts.account ?? source.account
+    const account = facts.account ?? own
     const environment = facts.environment ?? this.#environment
     return {
       key: at.key,
-      sourceId: this.#idOf(`${source.provider}\n${account}\n${environment}`),
-      source: Object.freeze({ name: source.name, provider: source.provider, account, environment }),
-      accountAllowed: source.allows(account),
+      sourceId: this.#idOf(`${provider}\n${account}\n${environment}`),
+      source: Object.freeze({ name, provider, account, environment }),
+      accountAllowed: account === own || source.allowsAccount?.(account) === true,
       eventId: facts.eventId,
       eventType: facts.eventType,
       receivedAt: at.receivedAt,
@@ -106,11 +93,11 @@ export class PlaySources {
 
   /** The namespace of a source's own account, or of one that it admits. */
   sourceId(name: string, account?: string): number {
-    const source = this.#named(name)
-    return this.#idOf(`${source.provider}\n${account ?? source.account}\n${this.#environment}`)
+    const { provider = name, account: own = name } = this.#named(name)
+    return this.#idOf(`${provider}\n${account ?? own}\n${this.#environment}`)
   }
 
-  #named(name: string): NamedSource {
+  #named(name: string): PlaySource {
     const source = this.#sources.get(name)
     if (source !== undefined) return source
     const hint = suggestion(name, this.#sources.keys())
@@ -144,11 +131,11 @@ function readDelivery(delivered: Deliverable): BodyFacts {
 }
 
 /** Paddle, GitHub and others put the type somewhere else than Stripe does. */
-function namedBy({ nameEvents }: NamedSource, facts: BodyFacts, delivered: Deliverable): BodyFacts {
+function namedBy(source: PlaySource, facts: BodyFacts, delivered: Deliverable): BodyFacts {
   if (facts.eventType !== 'unknown' || !facts.content.readable) return facts
   const headers = typeof delivered === 'object' && isDelivery(delivered) ? delivered.headers : {}
   const rawBody = Buffer.from(JSON.stringify(facts.content.value))
-  const [named] = nameEvents?.({ headers: (name) => headers[name], rawBody }) ?? []
+  const [named] = source.name?.({ headers: (name) => headers[name], rawBody }) ?? []
   return named && named.eventType !== 'unknown' ? { ...facts, ...named } : facts
 }
 

@@ -2,6 +2,7 @@
  * Workflows in memory: the engine that runs over PostgreSQL, without it. A test that passes here says
  * what the workflow decides; that it is decided once, whatever dies, is said by the database's tests.
  */
+import { invalid } from '../../config/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { suggestion, warnUnknown } from '../../core/unknown-options.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
@@ -193,8 +194,7 @@ function requireDestinations(destinations: PlayDestinations | undefined): void {
   for (const [name, destination] of Object.entries(destinations ?? {})) {
     const { encode } = (destination ?? {}) as Partial<PlayDestinations[string]>
     if (typeof encode === 'function') continue
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
+    throw invalid(
       `destination "${name}" has no encode function: use http(…), stripeCalls(…) or custom(…), as configured; omit destinations to accept any name`,
     )
   }
@@ -248,11 +248,7 @@ function currentEntitlements(
   for (const { subject, entitlement, quantity, validUntil, active } of rows) {
     if (subject !== asked.subject || !active) continue
     if (validUntil !== null && validUntil <= asked.now) continue
-    const other = current.get(entitlement)
-    if (other === undefined) {
-      current.set(entitlement, { entitlement, quantity, validUntil })
-      continue
-    }
+    const other = current.get(entitlement) ?? { quantity: 0, validUntil }
     const sums = Object.hasOwn(asked.rules, entitlement) && asked.rules[entitlement] === 'sum'
     current.set(entitlement, {
       entitlement,

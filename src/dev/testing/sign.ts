@@ -27,8 +27,7 @@ export function signStripe(
   timestamp: number = nowSeconds(),
 ): SignedHeaders {
   const content = { prefix: `${timestamp}.`, body: toBytes(body) }
-  const secrets = typeof secret === 'string' ? [secret] : secret
-  const signatures = secrets.map((one) => `v1=${hmacSha256(one, content).toString('hex')}`)
+  const signatures = [secret].flat().map((one) => `v1=${hmacSha256(one, content).toString('hex')}`)
   return {
     'content-type': 'application/json; charset=utf-8',
     'stripe-signature': [`t=${timestamp}`, ...signatures].join(','),
@@ -54,8 +53,7 @@ export function signStandardWebhook(
   warnUnknown('signStandardWebhook()', options, ['id', 'timestamp', 'names'])
   const { id, timestamp = nowSeconds(), names = 'webhook' } = options
   const content = { prefix: `${id}.${timestamp}.`, body: toBytes(body) }
-  const secrets = typeof secret === 'string' ? [secret] : secret
-  const signatures = secrets.map((one) => {
+  const signatures = [secret].flat().map((one) => {
     const key = Buffer.from(one.replace(/^(?:v1,)?whsec_/, ''), 'base64')
     return `v1,${hmacSha256(key, content).toString('base64')}`
   })

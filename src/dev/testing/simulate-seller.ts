@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import type { SellerSimulator } from '../../billing/rules/simulator.ts'
-import { HookledgerError } from '../../core/errors.ts'
+import { invalid } from '../../config/config-problem.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
 import { Rejection } from '../../providers/seller/simulated-account.ts'
 import type { MockSeller } from './conformance-shop.ts'
@@ -30,10 +30,7 @@ export async function simulateSeller({
   standIn,
 }: Source): Promise<SimulatedSeller> {
   if (!billing?.simulate || !standIn)
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
-      `${provider} has no simulator: give its billing adapter a simulate function`,
-    )
+    throw invalid(`${provider} has no simulator: give its billing adapter a simulate function`)
   const simulator = await billing.simulate()
   const ids = { once: '1001', monthly: '1002', other: '1003' }
   simulator.addPrice(ids.once, 'once')

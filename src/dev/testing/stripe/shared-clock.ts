@@ -1,5 +1,6 @@
 /** One clock for the simulated Stripe and for billing. The database keeps it, so it survives a restart. */
 import { clockOffsetSql } from '../../../billing/rules/clock.ts'
+import { invalid } from '../../../config/config-problem.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import { timeline } from './double/timeline.ts'
@@ -42,8 +43,7 @@ export class SharedClock {
 
   async #advance({ stripe, db, settle }: Simulation, days: number): Promise<void> {
     if (typeof days !== 'number' || !(days >= 0 && days <= mostDays))
-      throw new HookledgerError(
-        'HKL_CONFIG_INVALID',
+      throw invalid(
         `advance needs a number of days from 0 to ${mostDays}, such as { days: 30 }: the clock cannot go back`,
       )
     await this.#moveBy(db, 0)

@@ -1,8 +1,8 @@
 /** A simulated Stripe for an app's tests. Each action resolves once Hookledger has processed its events. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Stripe from 'stripe'
+import { invalid } from '../../../config/config-problem.ts'
 import { warnUnknown } from '../../../core/unknown-options.ts'
-import { HookledgerError } from '../../../core/errors.ts'
 import { partsOf, type Hookledger } from '../../../hookledger.ts'
 import { runningOf } from '../../../maintenance/registration.ts'
 import { describeRollback } from '../../../maintenance/rollbacks.ts'
@@ -135,10 +135,7 @@ export async function simulateStripe(behavior: StripeBehavior = {}): Promise<Sim
     connect(hookledger, prices) {
       const source = sourceAt(hookledger, served.url) ?? merchantSource(hookledger)
       if (source === undefined)
-        throw new HookledgerError(
-          'HKL_CONFIG_INVALID',
-          'no source uses this simulated Stripe: pass its options to stripe()',
-        )
+        throw invalid('no source uses this simulated Stripe: pass its options to stripe()')
       stockCatalogue(double, partsOf(hookledger).options.billing?.products ?? {}, source, prices)
       target = { hookledger, source, merchants }
     },
@@ -181,10 +178,7 @@ function addMerchant(
 
 function connected(target: Target | undefined): Target {
   if (target) return target
-  throw new HookledgerError(
-    'HKL_CONFIG_INVALID',
-    'the simulated Stripe has no receiver: call connect(hookledger) first',
-  )
+  throw invalid('the simulated Stripe has no receiver: call connect(hookledger) first')
 }
 
 /** Signs the events for a source, and resolves once they are processed. Rejects with the error of one that failed. */

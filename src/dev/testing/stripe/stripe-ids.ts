@@ -11,9 +11,12 @@ export function stripeId(prefix: string, ...parts: readonly (string | number)[])
   const digest = createHash('sha256')
     .update(JSON.stringify([prefix, ...parts]))
     .digest()
-  let text = ''
-  for (const byte of digest.subarray(0, 24)) text += alphabet[byte % alphabet.length]
-  return `${prefix}_${text}`
+  return `${prefix}_${base62(digest.subarray(0, 24))}`
+}
+
+/** One byte gives one character: slightly uneven, and far from ever colliding at 14 characters. */
+export function base62(bytes: Uint8Array): string {
+  return bytes.reduce((text, byte) => text + alphabet[byte % alphabet.length], '')
 }
 
 /** What identifies a purchase: the shop's order id, and which attempt to pay for it. */

@@ -3,6 +3,7 @@
  */
 import type Stripe from 'stripe'
 import { invalidRequest, missing } from './api-error.ts'
+import { hasEnded } from './billing-verbs.ts'
 import type { Parameters } from './form-parameters.ts'
 import {
   isListed,
@@ -38,45 +39,45 @@ export interface ReadView {
 
 const collections = new Map<string, Collection<ObjectKind>>()
 
-function serve<K extends ObjectKind>(path: string, collection: Collection<K>): void {
-  collections.set(path, collection as unknown as Collection<ObjectKind>)
-}
-
-/** A filter by fields of the same name with an id or a text in them. */
-function byFields<K extends ObjectKind>(
+/** Serves a kind. Each of `fields` is a filter by the id or text in that field, and `more` has any other filters. */
+function serve<K extends ObjectKind>(
+  path: string,
   kind: K,
-  fields: readonly (keyof ObjectKinds[K] & string)[],
-): Collection<K> {
-  return {
+  fields: readonly (keyof ObjectKinds[K] & string)[] = [],
+  more?: Omit<Collection<K>, 'kind'>,
+): void {
+  const collection: Collection<K> = {
     kind,
-    filters: fields,
-    filter: (parameters) => {
+    filters: [...fields, ...(more?.filters ?? [])],
+    filter: (parameters, view) => {
       const wanted = fields.flatMap((field) => {
         const value = text(parameters, field)
         return value === undefined ? [] : [[field, value] as const]
       })
-      return (object) => wanted.every(([field, value]) => String(object[field]) === value)
+      const matches = more?.filter(parameters, view) ?? (() => true)
+      return (object) =>
+        wanted.every(([field, value]) => String(object[field]) === value) && matches(object)
     },
   }
+  collections.set(path, collection as unknown as Collection<ObjectKind>)
 }
 
-serve('/v1/payment_intents', byFields('payment_intent', ['customer']))
-serve('/v1/charges', byFields('charge', ['customer', 'payment_intent']))
-serve('/v1/refunds', byFields('refund', ['charge', 'payment_intent']))
-serve('/v1/disputes', byFields('dispute', ['charge', 'payment_intent']))
-serve('/v1/credit_notes', byFields('credit_note', ['customer', 'invoice']))
-serve('/v1/customers', byFields('customer', ['email', 'test_clock']))
-serve('/v1/coupons', byFields('coupon', []))
-serve('/v1/payment_methods', byFields('payment_method', ['customer', 'type']))
-serve('/v1/subscription_schedules', byFields('subscription_schedule', ['customer']))
-serve('/v1/billing/meters', byFields('billing.meter', ['status']))
-serve('/v1/test_helpers/test_clocks', byFields('test_helpers.test_clock', []))
-serve('/v1/payment_links', byFields('payment_link', ['active']))
-serve('/v1/setup_intents', byFields('setup_intent', ['customer', 'payment_method']))
-serve('/v1/products', byFields('product', ['active']))
+serve('/v1/payment_intents', 'payment_intent', ['customer'])
+serve('/v1/charges', 'charge', ['customer', 'payment_intent'])
+serve('/v1/refunds', 'refund', ['charge', 'payment_intent'])
+serve('/v1/disputes', 'dispute', ['charge', 'payment_intent'])
+serve('/v1/credit_notes', 'credit_note', ['customer', 'invoice'])
+serve('/v1/customers', 'customer', ['email', 'test_clock'])
+serve('/v1/coupons', 'coupon')
+serve('/v1/payment_methods', 'payment_method', ['customer', 'type'])
+serve('/v1/subscription_schedules', 'subscription_schedule', ['customer'])
+serve('/v1/billing/meters', 'billing.meter', ['status'])
+serve('/v1/test_helpers/test_clocks', 'test_helpers.test_clock')
+serve('/v1/payment_links', 'payment_link', ['active'])
+serve('/v1/setup_intents', 'setup_intent', ['customer', 'payment_method'])
+serve('/v1/products', 'product', ['active'])
 
-serve('/v1/promotion_codes', {
-  kind: 'promotion_code',
+serve('/v1/promotion_codes', 'promotion_code', [], {
   filters: ['active', 'code'],
   filter: (parameters) => {
     const wanted = text(parameters, 'code')?.toLowerCase()
@@ -85,90 +86,54 @@ serve('/v1/promotion_codes', {
   },
 })
 
-serve('/v1/checkout/sessions', {
-  kind: 'checkout.session',
-  filters: [
-    'customer',
-    'customer_details',
-    'payment_intent',
-    'payment_link',
-    'status',
-    'subscription',
-  ],
-  filter: (parameters, view) => {
-    const fields = byFields('checkout.session', [
-      'customer',
-      'payment_intent',
-      'payment_link',
-      'status',
-      'subscription',
-    ])
-    const matches = fields.filter(parameters, view)
+const ofSession = ['customer', 'payment_intent', 'payment_link', 'status', 'subscription'] as const
+serve('/v1/checkout/sessions', 'checkout.session', ofSession, {
+  filters: ['customer_details'],
+  filter: (parameters) => {
     const email = text(nested(parameters, 'customer_details'), 'email')
-    return (session) =>
-      matches(session) && (email === undefined || session.customer_details?.email === email)
+    return (session) => email === undefined || session.customer_details?.email === email
   },
 })
 
-serve('/v1/prices', {
-  kind: 'price',
-  filters: ['active', 'currency', 'lookup_keys', 'product', 'type'],
-  filter: (parameters, view) => {
-    const matches = byFields('price', ['active', 'currency', 'product', 'type']).filter(
-      { active: 'true', ...parameters },
-      view,
-    )
+serve('/v1/prices', 'price', ['active', 'currency', 'product', 'type'], {
+  filters: ['lookup_keys'],
+  filter: (parameters) => {
     const keys = textList(parameters, 'lookup_keys')
     if (keys && keys.length > 10)
       throw invalidRequest('You may give up to 10 lookup keys.', { param: 'lookup_keys' })
-    return (price) =>
-      matches(price) && (keys === undefined || keys.includes(price.lookup_key ?? ''))
+    return ({ active, lookup_key: key }) =>
+      (active || 'active' in parameters) && (keys === undefined || keys.includes(key ?? ''))
   },
 })
 
-serve('/v1/subscriptions', {
-  kind: 'subscription',
-  filters: ['customer', 'price', 'status'],
+serve('/v1/subscriptions', 'subscription', ['customer'], {
+  filters: ['price', 'status'],
   filter: (parameters) => {
-    const customer = text(parameters, 'customer')
     const price = text(parameters, 'price')
     const status = text(parameters, 'status')
     return (subscription) =>
-      (customer === undefined || subscription.customer === customer) &&
       (price === undefined || subscription.items.data.some((item) => item.price.id === price)) &&
       hasStatus(subscription, status)
   },
 })
 
-serve('/v1/invoices', {
-  kind: 'invoice',
-  filters: ['collection_method', 'customer', 'status', 'subscription'],
-  filter: (parameters, view) => {
-    const matches = byFields('invoice', ['collection_method', 'customer', 'status']).filter(
-      parameters,
-      view,
-    )
-    const subscription = text(parameters, 'subscription')
-    return (invoice) =>
-      matches(invoice) &&
-      (subscription === undefined ||
-        invoice.parent?.subscription_details?.subscription === subscription)
+serve('/v1/invoices', 'invoice', ['collection_method', 'customer', 'status'], {
+  filters: ['subscription'],
+  filter: (parameters) => {
+    const id = text(parameters, 'subscription')
+    return ({ parent }) => id === undefined || parent?.subscription_details?.subscription === id
   },
 })
 
-serve('/v1/invoice_payments', {
-  kind: 'invoice_payment',
-  filters: ['invoice', 'payment', 'status'],
-  filter: (parameters, view) => {
-    const matches = byFields('invoice_payment', ['invoice', 'status']).filter(parameters, view)
+serve('/v1/invoice_payments', 'invoice_payment', ['invoice', 'status'], {
+  filters: ['payment'],
+  filter: (parameters) => {
     const intent = text(nested(parameters, 'payment'), 'payment_intent')
-    return (payment) =>
-      matches(payment) && (intent === undefined || payment.payment.payment_intent === intent)
+    return ({ payment }) => intent === undefined || payment.payment_intent === intent
   },
 })
 
-serve('/v1/events', {
-  kind: 'event',
+serve('/v1/events', 'event', [], {
   filters: ['delivery_success', 'type', 'types'],
   filter: (parameters, view) => {
     const types = textList(parameters, 'types')
@@ -251,8 +216,7 @@ function present(view: ReadView, object: object): object {
 
 function hasStatus(subscription: Stripe.Subscription, status: string | undefined): boolean {
   if (status === 'all') return true
-  if (status === 'ended')
-    return subscription.status === 'canceled' || subscription.status === 'incomplete_expired'
+  if (status === 'ended') return hasEnded(subscription)
   return status === undefined ? subscription.status !== 'canceled' : subscription.status === status
 }
 

@@ -36,8 +36,9 @@ export class StripeApiError extends Error {
 export function invalidRequest(
   message: string,
   detail: { code?: string; param?: string } = {},
+  status: number = 400,
 ): StripeApiError {
-  return new StripeApiError(400, { type: 'invalid_request_error', message, ...detail }, false)
+  return new StripeApiError(status, { type: 'invalid_request_error', message, ...detail }, false)
 }
 
 /** The parameters are fine and the present state of the objects does not allow it. */
@@ -50,13 +51,19 @@ export function refused(
 
 /** No object of that kind and id in this account: 404 for the object itself, 400 for a reference. */
 export function missing(kind: string, id: string, param: string): StripeApiError {
-  const body: ApiErrorBody = {
-    type: 'invalid_request_error',
-    code: 'resource_missing',
-    message: `No such ${kind.replace('checkout.session', 'checkout session')}: '${id}'`,
-    param,
-  }
-  return new StripeApiError(param === 'id' ? 404 : 400, body, false)
+  const message = `No such ${kind.replace('checkout.session', 'checkout session')}: '${id}'`
+  return invalidRequest(message, { code: 'resource_missing', param }, param === 'id' ? 404 : 400)
+}
+
+/** A parameter that is not an integer, or is out of range. */
+export function invalidInteger(param: string, message: string): StripeApiError {
+  return invalidRequest(message, { code: 'parameter_invalid_integer', param })
+}
+
+/** A parameter that the endpoint does not have. */
+export function unknownParameter(param: string): StripeApiError {
+  const message = `Received unknown parameter: ${param}`
+  return invalidRequest(message, { code: 'parameter_unknown', param })
 }
 
 /** A parameter that must be there is absent or empty. */

@@ -1,6 +1,6 @@
 /** Restricted API keys, organization keys, and keys that belong to another account. */
 import type { IncomingMessage } from 'node:http'
-import { invalidRequest, StripeApiError } from './api-error.ts'
+import { invalidRequest } from './api-error.ts'
 import { headerText, presentedKey } from './api-request.ts'
 
 /** Stripe's permission names, by the first path segment after `/v1/`. */
@@ -53,7 +53,7 @@ export function checkPermission(
   const granted = permissions[resource] ?? permissions['*']
   if (granted === 'write' || granted === needed) return
   const message = `The provided key 'rk_***' does not have the required permissions for this endpoint on account '${call.account}'. Having the 'rak_${resource}_${needed}' permission would allow this request to continue.`
-  throw new StripeApiError(403, { type: 'invalid_request_error', message }, false)
+  throw invalidRequest(message, {}, 403)
 }
 
 /**

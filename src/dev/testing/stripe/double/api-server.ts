@@ -7,7 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Cut, errorAnswer, send, suffer, type Answer } from './api-answer.ts'
 import { listPage, oldestOf, retrieve, type ReadView } from './api-collections.ts'
 import { readComputed, withInvoicePages } from './api-computed.ts'
-import { StripeApiError } from './api-error.ts'
+import { invalidRequest, StripeApiError } from './api-error.ts'
 import { checkPermission, selectedAccount, type KeyAccess } from './api-keys.ts'
 import { readLines } from './api-lines.ts'
 import { headerText, presentedKey, readBody } from './api-request.ts'
@@ -17,7 +17,7 @@ import { expandPaths, type ExpandContext } from './expand.ts'
 import type { FaultRule, Faults } from './faults.ts'
 import { parseParameters, type Parameters } from './form-parameters.ts'
 import { IdempotencyKeys, storedAnswer, type KeyedCall } from './idempotency.ts'
-import { ListFaults } from './list-faults.ts'
+import { spoilPage } from './list-faults.ts'
 import { objectId } from './object-ids.ts'
 import { apiVersion } from './object-kinds.ts'
 import { text, textList } from './parameter-readers.ts'
@@ -55,7 +55,8 @@ interface Call {
 export class ApiServer {
   readonly #options: ApiOptions
   readonly #keys: IdempotencyKeys
-  readonly #lists = new ListFaults()
+  /** The page that each list was last answered with. */
+  readonly #lastPages = new Map<string, ReturnType<typeof spoilPage>>()
   #calls: number
 
   constructor(options: ApiOptions) {
@@ -184,10 +185,14 @@ export class ApiServer {
   #list(call: Call, view: ReadView, parameters: Parameters): object | undefined {
     const found = listPage(view, call.path, parameters)
     if (!found) return undefined
-    return this.#lists.answer(`${call.account} ${call.path}`, found, call.fault?.list, {
+    const list = `${call.account} ${call.path}`
+    const page = spoilPage(found, call.fault?.list, {
       after: text(parameters, 'starting_after'),
-      oldest: () => oldestOf(view, call.path),
+      previous: this.#lastPages.get(list),
+      oldest: oldestOf(view, call.path),
     })
+    this.#lastPages.set(list, page)
+    return page
   }
 
   /** The work and its stored answer are one transaction: a kill leaves both or none. */
@@ -208,14 +213,13 @@ export class ApiServer {
           (object instanceof StripeApiError
             ? errorAnswer(object)
             : { status: 200, body: render(call, object!, tx, state.behavior) })
-        const stored = keep(answer)
-        if (stored) tx.storeAnswer(stored)
+        tx.answer = keep(answer)
         return { ...answer, executed: during === undefined }
       })
     } catch (error) {
       const stored =
         error instanceof StripeApiError && error.executed ? keep(errorAnswer(error)) : undefined
-      if (stored) state.transact(call.account, cause, (tx) => tx.storeAnswer(stored))
+      if (stored) state.transact(call.account, cause, (tx) => void (tx.answer = stored))
       throw error
     }
   }
@@ -223,13 +227,13 @@ export class ApiServer {
   #authenticate(request: IncomingMessage): KeyAccess {
     const given = presentedKey(request)
     if (given === '')
-      throw unauthorized('You did not provide an API key: send it as a bearer token.')
+      throw invalidRequest('You did not provide an API key: send it as a bearer token.', {}, 401)
     const { apiKey, keys, livemode } = this.#options
     const access = keys.get(given)
     if (access) return access
     const pattern = livemode ? /^[sr]k_(?:org_)?(?:test|live)_/ : /^(?:[sr]k|rkcs)_(?:org_)?test_/
     const isKnown = apiKey === undefined ? pattern.test(given) : given === apiKey
-    if (!isKnown) throw unauthorized(`Invalid API Key provided: ${given.slice(0, 8)}***`)
+    if (!isKnown) throw invalidRequest(`Invalid API Key provided: ${given.slice(0, 8)}***`, {}, 401)
     return {}
   }
 
@@ -238,11 +242,7 @@ export class ApiServer {
     const isConnected = this.#options.state.has(account) && !this.#options.disconnected.has(account)
     if (access.account === undefined ? isConnected : account === access.account) return account
     const message = `The provided key does not have access to account '${account}' (or that account does not exist).`
-    throw new StripeApiError(
-      403,
-      { type: 'invalid_request_error', code: 'account_invalid', message },
-      false,
-    )
+    throw invalidRequest(message, { code: 'account_invalid' }, 403)
   }
 }
 
@@ -269,9 +269,5 @@ function withoutAmounts(body: string): string {
 
 function unknownUrl(call: Call): StripeApiError {
   const message = `Unrecognized request URL (${call.method}: ${call.path}): the simulated provider does not have it.`
-  return new StripeApiError(404, { type: 'invalid_request_error', message }, false)
-}
-
-function unauthorized(message: string): StripeApiError {
-  return new StripeApiError(401, { type: 'invalid_request_error', message }, false)
+  return invalidRequest(message, {}, 404)
 }

@@ -144,8 +144,9 @@ export function prepareWrite(
 ): Work | undefined {
   for (const each of writeEndpoints) {
     if (each.method !== method) continue
-    const id = matchPath(each.path, path)
-    if (id === undefined) continue
+    const match = new RegExp(`^${each.path.replace(':id', '([^/]*)')}$`).exec(path)
+    if (match === null) continue
+    const id = decodeURIComponent(match[1] ?? '')
     allowOnly(
       parameters,
       each.parameters.filter((name) => version < (removedIn[name] ?? '9')),
@@ -157,17 +158,4 @@ export function prepareWrite(
 
 function optionalAmount(parameters: Parameters, name: string): number | undefined {
   return name in parameters ? requiredAmount(parameters, name) : undefined
-}
-
-/** The id in the path, empty when the template has none; undefined when it does not match. */
-function matchPath(template: string, path: string): string | undefined {
-  const wanted = template.split('/')
-  const given = path.split('/')
-  if (wanted.length !== given.length) return undefined
-  let id = ''
-  for (const [at, part] of wanted.entries()) {
-    if (part === ':id') id = decodeURIComponent(given[at]!)
-    else if (part !== given[at]) return undefined
-  }
-  return id
 }

@@ -76,14 +76,9 @@ export function buildSubscriptionItem(
   }
 }
 
-/** The fields of an item that its price fills. */
+/** The fields of an item that its price fills. `plan` is the older form of a recurring price, which items still carry. */
 export function itemPrice(price: Stripe.Price): Pick<Stripe.SubscriptionItem, 'plan' | 'price'> {
-  return { plan: planOf(price), price }
-}
-
-/** The older form of a recurring price, which items still carry. */
-function planOf(price: Stripe.Price): Stripe.Plan {
-  return {
+  const plan: Stripe.Plan = {
     ...defaults.item.plan,
     id: price.id,
     active: price.active,
@@ -99,6 +94,7 @@ function planOf(price: Stripe.Price): Stripe.Plan {
     product: price.product as string,
     usage_type: price.recurring?.usage_type ?? 'licensed',
   }
+  return { plan, price }
 }
 
 /** A whole list in Stripe's envelope. */

@@ -139,8 +139,7 @@ export function renewSubscription(
     const behavior = subscription.trial_settings?.end_behavior.missing_payment_method
     if (behavior === 'cancel') return cancelSubscription(tx, id)
     if (behavior === 'pause') {
-      const paused = tx.change(subscription, { status: 'paused' })
-      tx.emit('customer.subscription.updated', paused)
+      const paused = tx.update('customer.subscription.updated', subscription, { status: 'paused' })
       return tx.emit('customer.subscription.paused', paused)
     }
   }
@@ -228,7 +227,7 @@ export function giveUpPayment(
   if (subscription.status !== 'past_due')
     throw refused(`A subscription that is ${subscription.status} is not past due.`)
   if (becomes === 'canceled') return end(tx, subscription, 'payment_failed')
-  return tx.emit('customer.subscription.updated', tx.change(subscription, { status: 'unpaid' }))
+  return tx.update('customer.subscription.updated', subscription, { status: 'unpaid' })
 }
 
 /** A day has passed without its first payment: `invoice.voided`, `customer.subscription.updated` (incomplete_expired). */
@@ -260,14 +259,13 @@ function end(
 ): Stripe.Subscription {
   closeSchedule(tx, subscription, 'canceled')
   stopCollecting(tx, subscription)
-  const canceled = tx.change(subscription, {
+  return tx.update('customer.subscription.deleted', subscription, {
     status: 'canceled',
     pending_update: null,
     canceled_at: subscription.canceled_at ?? tx.billingNow,
     ended_at: tx.billingNow,
     cancellation_details: { ...noComment, ...subscription.cancellation_details, reason },
   })
-  return tx.emit('customer.subscription.deleted', canceled)
 }
 
 /** Stripe stops collecting the invoices, and leaves them open. */

@@ -125,13 +125,10 @@ export function saveCardInPortal(tx: Transaction, customer: string): Stripe.Paym
   remember(tx, method.id, 'works')
   const owner = tx.get('customer', customer)
   const invoice_settings = { ...owner.invoice_settings, default_payment_method: method.id }
-  tx.emit('customer.updated', tx.change(owner, { invoice_settings }))
+  tx.update('customer.updated', owner, { invoice_settings })
   for (const each of tx.behavior.portalReplacesCards ? tx.list('subscription') : [])
     if (each.customer === customer && each.ended_at === null && each.default_payment_method)
-      tx.emit(
-        'customer.subscription.updated',
-        tx.change(each, { default_payment_method: method.id }),
-      )
+      tx.update('customer.subscription.updated', each, { default_payment_method: method.id })
   return method
 }
 
@@ -164,7 +161,7 @@ export function detachMethod(tx: Transaction, id: string): Stripe.PaymentMethod 
   for (const subscription of tx.list('subscription'))
     if (subscription.default_payment_method === id)
       tx.change(subscription, { default_payment_method: null })
-  return tx.emit('payment_method.detached', tx.change(method, { customer: null }))
+  return tx.update('payment_method.detached', method, { customer: null })
 }
 
 function remember(tx: Transaction, owner: string, state: CardState): void {

@@ -52,7 +52,7 @@ export function updateCustomer(
   const before = tx.get('customer', id)
   const { metadata, defaultMethod, ...fields } = input
   if (defaultMethod) requireOwnMethod(tx, id, defaultMethod)
-  const customer = tx.change(before, {
+  return tx.update('customer.updated', before, {
     ...fields,
     ...(defaultMethod !== undefined && {
       invoice_settings: {
@@ -62,7 +62,6 @@ export function updateCustomer(
     }),
     ...(metadata !== undefined && { metadata: mergeMetadata(before.metadata, metadata) }),
   })
-  return tx.emit('customer.updated', customer)
 }
 
 /** Adds a product: `product.created`. */

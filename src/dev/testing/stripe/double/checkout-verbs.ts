@@ -97,11 +97,8 @@ export function createSession(
     ...(input.automaticTax && {
       automatic_tax: { enabled: true, liability: null, provider: null, status: null },
     }),
-    ...(input.isManaged && { managed_payments: { enabled: true } }),
     ...defined({
-      cancel_url: input.cancelUrl,
       return_url: input.returnUrl,
-      customer_creation: input.customerCreation,
       payment_link: input.paymentLink,
       shipping_address_collection: input.shippingCountries && {
         allowed_countries: [...input.shippingCountries] as never,
@@ -150,17 +147,17 @@ function buildSession(
     adaptive_pricing: { enabled: false },
     amount_subtotal: amount,
     amount_total: amount - discount,
-    cancel_url: null,
+    cancel_url: input.cancelUrl ?? null,
     client_reference_id: input.clientReferenceId ?? null,
     created: tx.now,
     currency,
     customer,
-    customer_creation: customer === null ? 'if_required' : null,
+    customer_creation: input.customerCreation ?? (customer === null ? 'if_required' : null),
     customer_details: email === null ? null : customerDetails(email, null),
     customer_email: customer === null ? email : null,
     expires_at: tx.now + (input.expiresInSeconds ?? 86_400),
     livemode: tx.livemode,
-    managed_payments: null,
+    managed_payments: input.isManaged ? { enabled: true } : null,
     metadata: input.metadata ?? {},
     payment_intent: null,
     payment_method_options: {},
@@ -261,7 +258,7 @@ export function completeSession(
   const intent = free || subscribes ? null : paySession(tx, buying, { outcome: attempt, ...payer })
   if (intent && buying.customer && tx.get('session_plan', planId(id)).savesCard)
     savePaymentMethod(tx, intent, input.method === 'ideal')
-  const done = tx.change(session, {
+  const done = tx.update('checkout.session.completed', session, {
     ...(subscribes && subscribe(tx, buying, attempt === 'processing')),
     ...(attempt === 'succeeded' && invoicePurchase(tx, buying, intent?.id ?? null)),
     ...collectShipping(session, input.shipping),
@@ -271,7 +268,6 @@ export function completeSession(
     customer_details: customerDetails(email, input.name ?? null),
     url: null,
   })
-  tx.emit('checkout.session.completed', done)
   if (intent && attempt === 'succeeded') bookCharge(tx, latestCharge(intent))
   return done
 }
@@ -356,7 +352,7 @@ function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed:
 /** An open session ends without a purchase: `checkout.session.expired`. */
 export function expireSession(tx: Transaction, id: string): Stripe.Checkout.Session {
   const session = openSession(tx, id)
-  return tx.emit('checkout.session.expired', tx.change(session, { status: 'expired', url: null }))
+  return tx.update('checkout.session.expired', session, { status: 'expired', url: null })
 }
 
 function paySession(

@@ -68,7 +68,7 @@ export function voidCreditNote(tx: Transaction, id: string): Stripe.CreditNote {
     amount_due: invoice.amount_due + note.total,
     amount_remaining: invoice.amount_remaining + note.total,
   })
-  return tx.emit('credit_note.voided', tx.change(note, { status: 'void', voided_at: tx.now }))
+  return tx.update('credit_note.voided', note, { status: 'void', voided_at: tx.now })
 }
 
 function netOf({ amount, discount_amounts: discounts }: Stripe.InvoiceLineItem): number {

@@ -80,6 +80,7 @@ function buildDispute(
   charge: Stripe.Charge,
   input: OpenDisputeInput,
 ): Stripe.Dispute {
+  const card = defaults.dispute.payment_method_details!.card!
   return {
     ...defaults.dispute,
     id: tx.id('dispute'),
@@ -93,25 +94,13 @@ function buildDispute(
       customer_email_address: null,
       customer_name: null,
     },
-    evidence_details: {
-      due_by: tx.now + 9 * 86_400,
-      enhanced_eligibility: {},
-      has_evidence: false,
-      past_due: false,
-      submission_count: 0,
-      submission_method: 'not_submitted',
-    },
+    evidence_details: { ...defaults.dispute.evidence_details, due_by: tx.now + 9 * 86_400 },
     is_charge_refundable: input.inquiry ?? false,
     livemode: tx.livemode,
     payment_intent: charge.payment_intent,
     payment_method_details: {
       type: 'card',
-      card: {
-        brand: 'visa',
-        case_type: input.inquiry ? 'inquiry' : 'chargeback',
-        network: 'visa',
-        network_reason_code: '10.4',
-      },
+      card: { ...card, case_type: input.inquiry ? 'inquiry' : 'chargeback' },
     },
     reason: input.reason ?? 'fraudulent',
     status: input.inquiry ? 'warning_needs_response' : 'needs_response',

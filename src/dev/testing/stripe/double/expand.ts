@@ -2,6 +2,7 @@
  * `expand[]`: ids in an answer become the objects that they name, and lists that Stripe leaves out by
  * default (a charge's refunds, an invoice's payments, a session's line items) are put in.
  */
+import { groupBy } from '../../../../core/group-by.ts'
 import { invalidRequest } from './api-error.ts'
 import { firstPage, list } from './billing-objects.ts'
 import type { ObjectKinds } from './object-kinds.ts'
@@ -91,15 +92,7 @@ function belonging<K extends 'refund' | 'invoice_payment'>(
 ): ObjectKinds[K][] {
   const kinds = walked.get(context) ?? new Map<string, Map<unknown, object[]>>()
   walked.set(context, kinds)
-  let byOwner = kinds.get(kind)
-  if (!byOwner) {
-    byOwner = new Map()
-    for (const object of context.list(kind)) {
-      const owned = byOwner.get(object[field])
-      if (owned) owned.unshift(object)
-      else byOwner.set(object[field], [object])
-    }
-    kinds.set(kind, byOwner)
-  }
-  return (byOwner.get(id) ?? []) as ObjectKinds[K][]
+  const ownerOf = (object: ObjectKinds[K]): string => object[field] as string
+  if (!kinds.has(kind)) kinds.set(kind, groupBy(context.list(kind).toReversed(), ownerOf))
+  return (kinds.get(kind)!.get(id) ?? []) as ObjectKinds[K][]
 }

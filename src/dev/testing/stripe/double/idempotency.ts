@@ -80,9 +80,5 @@ function otherRequest(key: string, rule: string): StripeApiError {
 
 function inProgress(key: string): StripeApiError {
   const message = `There is currently another in-progress request using this Idempotent Key: ${key}. Please try again later.`
-  return new StripeApiError(
-    409,
-    { type: 'invalid_request_error', code: 'idempotency_key_in_use', message },
-    false,
-  )
+  return invalidRequest(message, { code: 'idempotency_key_in_use' }, 409)
 }

@@ -67,8 +67,7 @@ export function followInvoice(
   const subscription = billedSubscription(tx, invoice)
   if (!subscription || resolveUpdate(tx, invoice)) return
   const status = statusAfter(subscription, invoice, isProcessing)
-  if (status !== 'canceled')
-    tx.emit('customer.subscription.updated', tx.change(subscription, { status }))
+  if (status !== 'canceled') tx.update('customer.subscription.updated', subscription, { status })
 }
 
 /** What the newest invoice says of a subscription; older ones, and those of what has ended, say nothing. */
@@ -99,14 +98,13 @@ export function markFailed(tx: Transaction, invoice: Stripe.Invoice): Stripe.Inv
 
 /** An invoice over nothing is paid without any payment. */
 export function markPaid(tx: Transaction, invoice: Stripe.Invoice): Stripe.Invoice {
-  const paid = tx.change(invoice, {
+  const paid = tx.update('invoice.paid', invoice, {
     amount_paid: invoice.amount_due,
     amount_remaining: 0,
     auto_advance: false,
     status: 'paid',
     status_transitions: { ...invoice.status_transitions, paid_at: tx.billingNow },
   })
-  tx.emit('invoice.paid', paid)
   return tx.emit('invoice.payment_succeeded', paid)
 }
 
@@ -116,12 +114,11 @@ export function markPaidBy(
   invoice: Stripe.Invoice,
   payment: Stripe.InvoicePayment,
 ): Stripe.Invoice {
-  const done = tx.change(payment, {
+  tx.update('invoice_payment.paid', payment, {
     status: 'paid',
     amount_paid: invoice.amount_due,
     status_transitions: { canceled_at: null, paid_at: tx.billingNow },
   })
-  tx.emit('invoice_payment.paid', done)
   return markPaid(tx, invoice)
 }
 

@@ -11,7 +11,7 @@ import {
   type Outcome,
 } from './invoice-collection.ts'
 import { buildInvoiceItem, wholePeriod } from './invoice-objects.ts'
-import { collect, openInvoice, storeInvoice } from './invoice-verbs.ts'
+import { collect, oneOffInput, openInvoice, storeInvoice } from './invoice-verbs.ts'
 import { mergeMetadata } from './metadata.ts'
 import type { Metadata } from './object-kinds.ts'
 import { inCurrency, requireActive } from './price-amounts.ts'
@@ -39,22 +39,8 @@ export function createDraft(
   const customer = tx.get('customer', input.customer, 'customer')
   const method = input.fields.default_payment_method
   if (method) requireOwnMethod(tx, customer.id, method as string)
-  const period = { start: tx.billingNow, end: tx.billingNow }
   const fields = { auto_advance: false, currency: customer.currency ?? 'usd', ...input.fields }
-  const draft = storeInvoice(
-    tx,
-    {
-      subscription: null,
-      customer,
-      reason: 'manual',
-      period,
-      metadata: input.metadata,
-      lines: [],
-      discount: 0,
-      fields,
-    },
-    true,
-  )
+  const draft = storeInvoice(tx, { ...oneOffInput(tx, input, []), fields }, true)
   return tx.emit('invoice.created', draft)
 }
 
@@ -128,7 +114,7 @@ export function updateInvoice(
   // The result of a debit under way decides whether another attempt is planned.
   const isDebiting = intentOf(tx, invoice)?.status === 'processing'
   const next = advances && !isDebiting ? tx.billingNow + 3600 : null
-  const updated = tx.change(invoice, {
+  return tx.update('invoice.updated', invoice, {
     ...fields,
     metadata: mergeMetadata(invoice.metadata, metadata ?? {}),
     ...(advances !== undefined &&
@@ -137,7 +123,6 @@ export function updateInvoice(
         next_payment_attempt: invoice.collection_method === 'send_invoice' ? null : next,
       }),
   })
-  return tx.emit('invoice.updated', updated)
 }
 
 /** Makes a draft an open invoice, with the usage that has arrived until now: `invoice.finalized`. */

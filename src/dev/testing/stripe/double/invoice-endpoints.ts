@@ -1,5 +1,5 @@
 /** The writing endpoints of invoices and their items. */
-import { invalidRequest, refused, StripeApiError } from './api-error.ts'
+import { invalidRequest, refused } from './api-error.ts'
 import { hasEnded, renewSubscription } from './billing-verbs.ts'
 import { createCreditNote } from './credit-note-verbs.ts'
 import type { Parameters } from './form-parameters.ts'
@@ -162,11 +162,8 @@ function preparePreview(given: Parameters): Work {
       if (latest() === earlier) renewSubscription(tx, id)
     }
     if (latest() === earlier) {
-      const body = {
-        code: 'invoice_upcoming_none',
-        message: 'No upcoming invoices for this subscription.',
-      }
-      throw new StripeApiError(404, { type: 'invalid_request_error', ...body }, false)
+      const message = 'No upcoming invoices for this subscription.'
+      throw invalidRequest(message, { code: 'invoice_upcoming_none' }, 404)
     }
     const invoice = tx.get('invoice', latest())
     tx.retract(() => true)

@@ -67,7 +67,9 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     created: tx.billingNow,
     currency: subscription?.currency ?? lines[0]?.currency ?? 'usd',
     discounts: [...(input.discounts ?? [])],
-    ...billedCustomer(customer),
+    customer: customer.id,
+    customer_email: customer.email,
+    customer_name: customer.name ?? null,
     due_date: days === null ? null : sentAt + days * 86_400,
     effective_at: tx.billingNow,
     hosted_invoice_url: tx.origin === undefined ? null : `${tx.origin}/i/${id}`,
@@ -174,15 +176,6 @@ function amountsOf(subtotal: number, discount: number, balance: number, discount
     total,
     total_discount_amounts: discountAmounts(subtotal - total, discountId),
     total_excluding_tax: total,
-  }
-}
-
-/** The customer as an invoice copies it at the moment it is made. */
-function billedCustomer(customer: Stripe.Customer) {
-  return {
-    customer: customer.id,
-    customer_email: customer.email,
-    customer_name: customer.name ?? null,
   }
 }
 

@@ -92,13 +92,12 @@ export function voidInvoice(tx: Transaction, id: string): Stripe.Invoice {
   tx.change(customer, {
     balance: customer.balance + invoice.starting_balance - (invoice.ending_balance ?? 0),
   })
-  const voided = tx.change(invoice, {
+  const voided = tx.update('invoice.voided', invoice, {
     status: 'void',
     auto_advance: false,
     next_payment_attempt: null,
     status_transitions: { ...invoice.status_transitions, voided_at: tx.billingNow },
   })
-  tx.emit('invoice.voided', voided)
   if (!resolveUpdate(tx, voided)) stopDunning(tx, voided)
   return voided
 }
@@ -106,13 +105,12 @@ export function voidInvoice(tx: Transaction, id: string): Stripe.Invoice {
 /** Writes an open invoice off: `invoice.marked_uncollectible`. */
 export function markUncollectible(tx: Transaction, id: string): Stripe.Invoice {
   const invoice = openInvoice(tx, id, 'marked uncollectible')
-  const marked = tx.change(invoice, {
+  const marked = tx.update('invoice.marked_uncollectible', invoice, {
     status: 'uncollectible',
     auto_advance: false,
     next_payment_attempt: null,
     status_transitions: { ...invoice.status_transitions, marked_uncollectible_at: tx.billingNow },
   })
-  tx.emit('invoice.marked_uncollectible', marked)
   stopDunning(tx, marked)
   return marked
 }
@@ -196,8 +194,8 @@ export function invoicePendingItems(tx: Transaction, subscription: string): Stri
   if (!pending?.data.length) throw refused('Nothing to invoice for this customer.')
   tx.change(pending, { data: [] })
   const { customer } = tx.get('subscription', subscription)
-  const input = { customer: customer as string }
-  return settleInvoice(tx, createManualInvoice(tx, input, pending.data), 'paid')
+  const input = oneOffInput(tx, { customer: customer as string }, pending.data)
+  return settleInvoice(tx, createManualInvoice(tx, input), 'paid')
 }
 
 /** What an invoice without a subscription bills. */
@@ -219,7 +217,7 @@ export function createInvoice(tx: Transaction, input: CreateInvoiceInput): Strip
     const item = `ii_${tx.id('invoice_line').slice(3)}`
     return wholePeriod({ id: item, price, quantity, subscription: null })
   })
-  return createManualInvoice(tx, input, lines)
+  return createManualInvoice(tx, oneOffInput(tx, input, lines))
 }
 
 /** Counts a succeeded PaymentIntent toward an open invoice: `invoice_payment.paid`, and `invoice.paid` once it is covered. */
@@ -247,12 +245,13 @@ export function attachPayment(tx: Transaction, id: string, intent: string): Stri
     : tx.change(invoice, { amount_paid: invoice.amount_paid + amount, amount_remaining: rest })
 }
 
-function createManualInvoice(
+/** What an invoice without a subscription is made from, at this moment. */
+export function oneOffInput(
   tx: Transaction,
   input: Omit<CreateInvoiceInput, 'lines'>,
   lines: readonly LineInput[],
-): Stripe.Invoice {
-  const invoice = storeInvoice(tx, {
+): InvoiceInput {
+  return {
     subscription: null,
     customer: tx.get('customer', input.customer, 'customer'),
     reason: 'manual',
@@ -260,7 +259,11 @@ function createManualInvoice(
     metadata: input.metadata ?? {},
     discount: input.discount ?? 0,
     lines,
-  })
+  }
+}
+
+function createManualInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoice {
+  const invoice = storeInvoice(tx, input)
   tx.emit('invoice.created', invoice)
   return tx.emit('invoice.finalized', invoice)
 }

@@ -18,49 +18,32 @@ import type { Page } from './list-pages.ts'
 export type ListFault =
   'repeated' | 'ends_early' | 'never_ends' | 'empty' | 'cursor_lost' | 'shrunken' | 'outside'
 
-/** The lists of one double, with what was answered last. */
-export class ListFaults {
-  readonly #last = new Map<string, Page<object>>()
-
-  /**
-   * The page as the fault makes it; `list` tells lists apart, `oldest` is a record from long ago.
-   *
-   * @throws StripeApiError 400 for a cursor that is lost
-   */
-  answer(
-    list: string,
-    page: Page<object>,
-    fault: ListFault | undefined,
-    request: { readonly after: string | undefined; readonly oldest: () => object | undefined },
-  ): Page<object> {
-    const spoiled = fault === undefined ? page : this.#spoil(list, page, fault, request)
-    this.#last.set(list, spoiled)
-    return spoiled
-  }
-
-  #spoil(
-    list: string,
-    page: Page<object>,
-    fault: ListFault,
-    { after, oldest }: { readonly after: string | undefined; oldest: () => object | undefined },
-  ): Page<object> {
-    switch (fault) {
-      case 'repeated':
-        return this.#last.get(list) ?? page
-      case 'ends_early':
-        return { ...page, has_more: false }
-      case 'never_ends':
-        return { ...page, has_more: true }
-      case 'empty':
-        return { ...page, data: [], has_more: true }
-      case 'cursor_lost':
-        throw missing('record', after ?? '', 'starting_after')
-      case 'shrunken':
-        return { ...page, data: page.data.filter((_, at) => at % 3 !== 1) }
-      case 'outside': {
-        const stray = oldest()
-        return stray === undefined ? page : { ...page, data: [...page.data.slice(0, -1), stray] }
-      }
-    }
+/**
+ * The page as the fault makes it. `previous` is the list's last answer, and `oldest` a record from long ago.
+ *
+ * @throws StripeApiError 400 for a cursor that is lost
+ */
+export function spoilPage(
+  page: Page<object>,
+  fault: ListFault | undefined,
+  of: { after: string | undefined; previous: Page<object> | undefined; oldest: object | undefined },
+): Page<object> {
+  switch (fault) {
+    case undefined:
+      return page
+    case 'repeated':
+      return of.previous ?? page
+    case 'ends_early':
+      return { ...page, has_more: false }
+    case 'never_ends':
+      return { ...page, has_more: true }
+    case 'empty':
+      return { ...page, data: [], has_more: true }
+    case 'cursor_lost':
+      throw missing('record', of.after ?? '', 'starting_after')
+    case 'shrunken':
+      return { ...page, data: page.data.filter((_, at) => at % 3 !== 1) }
+    case 'outside':
+      return of.oldest ? { ...page, data: [...page.data.slice(0, -1), of.oldest] } : page
   }
 }

@@ -3,7 +3,7 @@
  * only after the lag, while retrieving it by its id answers at once.
  */
 import type Stripe from 'stripe'
-import { invalidRequest, missing } from './api-error.ts'
+import { invalidInteger, invalidRequest, missing, unknownParameter } from './api-error.ts'
 import type { Parameters } from './form-parameters.ts'
 import type { StoredObject } from './object-kinds.ts'
 import { integer, nested, text } from './parameter-readers.ts'
@@ -48,12 +48,8 @@ export function page<T extends StoredObject & { created?: number }>(
   parameters: Parameters,
 ): Page<T> {
   const limit = integer(parameters, 'limit') ?? 10
-  if (limit < 1 || limit > 100) {
-    throw invalidRequest('This value must be between 1 and 100.', {
-      code: 'parameter_invalid_integer',
-      param: 'limit',
-    })
-  }
+  if (limit < 1 || limit > 100)
+    throw invalidInteger('limit', 'This value must be between 1 and 100.')
   const created = createdFilter(parameters)
   const { start, step } = startOf(source, parameters)
   const found: T[] = []
@@ -99,14 +95,8 @@ function createdFilter(parameters: Parameters): (created: number) => boolean {
     return (created) => created === exact
   }
   const range = nested(parameters, 'created')
-  for (const name of Object.keys(range)) {
-    if (!['gt', 'gte', 'lt', 'lte'].includes(name)) {
-      throw invalidRequest(`Received unknown parameter: created[${name}]`, {
-        code: 'parameter_unknown',
-        param: `created[${name}]`,
-      })
-    }
-  }
+  const unknown = Object.keys(range).find((name) => !['gt', 'gte', 'lt', 'lte'].includes(name))
+  if (unknown !== undefined) throw unknownParameter(`created[${unknown}]`)
   const gt = integer(range, 'gt') ?? -Infinity
   const gte = integer(range, 'gte') ?? -Infinity
   const lt = integer(range, 'lt') ?? Infinity

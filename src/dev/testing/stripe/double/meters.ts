@@ -54,11 +54,10 @@ export function createMeter(tx: Transaction, input: MeterInput): Stripe.Billing.
 
 /** The meter accepts no more events: `billing.meter.deactivated`. */
 export function deactivateMeter(tx: Transaction, id: string): Stripe.Billing.Meter {
-  const meter = tx.change(tx.get('billing.meter', id), {
+  return tx.update('billing.meter.deactivated', tx.get('billing.meter', id), {
     status: 'inactive',
     status_transitions: { deactivated_at: tx.now },
   })
-  return tx.emit('billing.meter.deactivated', meter)
 }
 
 /** Records usage. An event with a wrong payload, or whose period is already invoiced, is accepted and never billed. */

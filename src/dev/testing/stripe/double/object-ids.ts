@@ -3,6 +3,7 @@
  * objects, so an id is never given twice, whatever was killed in between.
  */
 import { createHash } from 'node:crypto'
+import { base62 } from '../stripe-ids.ts'
 
 /** What an id stands for. */
 export type IdKind = keyof typeof shapes
@@ -39,18 +40,9 @@ const shapes = {
   transaction: ['txn_3', 23],
 } as const
 
-const alphabet = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
-
 /** The id that the seed gives to the `counter`-th thing made. */
 export function objectId(seed: string, kind: IdKind, counter: number): string {
   const [prefix, length] = shapes[kind]
-  return prefix + base62(`${seed}\n${kind}\n${counter}`, length)
-}
-
-function base62(input: string, length: number): string {
-  // One byte gives one character: slightly uneven, and far from ever colliding at 14 characters.
-  const bytes = createHash('sha512').update(input).digest()
-  let text = ''
-  for (let at = 0; at < length; at++) text += alphabet[bytes[at]! % 62]
-  return text
+  const digest = createHash('sha512').update(`${seed}\n${kind}\n${counter}`).digest()
+  return prefix + base62(digest.subarray(0, length))
 }

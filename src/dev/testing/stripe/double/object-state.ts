@@ -86,14 +86,7 @@ export class ObjectState {
 
   /** Makes a connected account known; it starts empty. */
   connect(account: string): void {
-    if (this.#accounts.has(account)) return
-    this.#journal?.append({
-      at: this.clock(),
-      account,
-      counter: this.#counter,
-      put: [],
-    } satisfies JournalLine)
-    this.#account(account)
+    if (!this.#accounts.has(account)) this.#commit(this.clock(), account, {})
   }
 
   /** Whether the account is known. */
@@ -125,18 +118,11 @@ export class ObjectState {
       list: (kind) => this.records(account, kind).map((record) => record.object),
     })
     const result = work(tx)
-    const { put, removed, answer, counter } = tx.outcome()
+    const { answer } = tx
+    const { put, removed, counter } = tx.outcome()
     if (put.length + removed.length === 0 && answer === undefined) return result
-    const line: JournalLine = {
-      at: now,
-      account,
-      counter,
-      put,
-      ...(answer && { answer }),
-      ...(removed.length > 0 && { removed }),
-    }
-    this.#journal?.append(line)
-    this.#apply(line)
+    const rest = { ...(answer && { answer }), ...(removed.length > 0 && { removed }) }
+    this.#commit(now, account, { counter, put, ...rest })
     const events = put.filter((object): object is Stripe.Event => object.object === 'event')
     if (events.length > 0) this.onEvents(account, events)
     return result
@@ -144,21 +130,12 @@ export class ObjectState {
 
   /** Takes an object out: it can neither be listed nor retrieved any more. */
   forget(account: string, id: string): void {
-    if (this.findAny(account, id) === undefined) return
-    const line: JournalLine = {
-      at: this.clock(),
-      account,
-      counter: this.#counter,
-      put: [],
-      gone: id,
-    }
-    this.#journal?.append(line)
-    this.#apply(line)
+    if (this.findAny(account, id)) this.#commit(this.clock(), account, { gone: id })
   }
 
   /** The object as it is now. */
   find<K extends ObjectKind>(account: string, kind: K, id: string): ObjectKinds[K] | undefined {
-    const object = this.#accounts.get(account)?.records.get(id)?.object
+    const object = this.findAny(account, id)
     return object?.object === kind ? (object as ObjectKinds[K]) : undefined
   }
 
@@ -209,6 +186,13 @@ export class ObjectState {
       this.#accounts.set(id, account)
     }
     return account
+  }
+
+  /** Writes a line to the journal, and then applies it. */
+  #commit(at: number, account: string, changes: Partial<JournalLine>): void {
+    const line: JournalLine = { at, account, counter: this.#counter, put: [], ...changes }
+    this.#journal?.append(line)
+    this.#apply(line)
   }
 
   #replay(line: JournalLine): void {

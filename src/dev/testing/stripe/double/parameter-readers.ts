@@ -2,19 +2,14 @@
  * Reads one parameter each as what the endpoint takes it for, and refuses what it does not understand
  * in Stripe's words: a test must not pass because a typo was ignored.
  */
-import { invalidRequest, missingParameter } from './api-error.ts'
+import { invalidInteger, invalidRequest, missingParameter, unknownParameter } from './api-error.ts'
 import type { Parameter, Parameters } from './form-parameters.ts'
 import type { Metadata } from './object-kinds.ts'
 
 /** Refuses parameters that the endpoint does not know; `expand` is always known. */
 export function allowOnly(parameters: Parameters, names: readonly string[]): void {
-  for (const name of Object.keys(parameters)) {
-    if (name === 'expand' || names.includes(name)) continue
-    throw invalidRequest(`Received unknown parameter: ${name}`, {
-      code: 'parameter_unknown',
-      param: name,
-    })
-  }
+  const unknown = Object.keys(parameters).find((name) => name !== 'expand' && !names.includes(name))
+  if (unknown !== undefined) throw unknownParameter(unknown)
 }
 
 /** A text, or undefined when it is not given. */
@@ -35,25 +30,15 @@ export function requiredText(parameters: Parameters, name: string): string {
 export function integer(parameters: Parameters, name: string): number | undefined {
   const value = text(parameters, name)
   if (value === undefined) return undefined
-  if (!/^\d{1,15}$/.test(value)) {
-    throw invalidRequest(`Invalid integer: ${value.slice(0, 40)}`, {
-      code: 'parameter_invalid_integer',
-      param: name,
-    })
-  }
-  return Number(value)
+  if (/^\d{1,15}$/.test(value)) return Number(value)
+  throw invalidInteger(name, `Invalid integer: ${value.slice(0, 40)}`)
 }
 
 /** A positive integer that must be there. */
 export function requiredAmount(parameters: Parameters, name: string): number {
   requiredText(parameters, name)
   const value = integer(parameters, name)!
-  if (value < 1) {
-    throw invalidRequest('This value must be greater than or equal to 1.', {
-      code: 'parameter_invalid_integer',
-      param: name,
-    })
-  }
+  if (value < 1) throw invalidInteger(name, 'This value must be greater than or equal to 1.')
   return value
 }
 

@@ -64,6 +64,6 @@ export const paymentLinkEndpoints: readonly WriteEndpoint[] = [
   ),
   endpoint('POST /v1/payment_links/:id', 'active', (given, id) => {
     const fields = defined({ active: flag(given, 'active') })
-    return (tx) => tx.emit('payment_link.updated', tx.change(tx.get('payment_link', id), fields))
+    return (tx) => tx.update('payment_link.updated', tx.get('payment_link', id), fields)
   }),
 ]

@@ -6,12 +6,6 @@ import type Stripe from 'stripe'
 import { defaults } from './object-defaults.ts'
 import type { Transaction } from './transaction.ts'
 
-/** Who pays, as the charge records it. */
-export interface Payer {
-  email: string | null
-  name: string | null
-}
-
 const declined = {
   failure_code: 'card_declined',
   failure_message: 'Your card was declined.',
@@ -29,7 +23,7 @@ const declined = {
 export function buildCharge(
   tx: Transaction,
   intent: Stripe.PaymentIntent,
-  payer: Payer,
+  { email = null, name = null }: { email?: string | null; name?: string | null },
   status: 'succeeded' | 'pending' | 'failed',
 ): Stripe.Charge {
   const id = tx.id('charge')
@@ -41,13 +35,7 @@ export function buildCharge(
     amount_captured: paid ? intent.amount : 0,
     application_fee_amount: intent.application_fee_amount,
     balance_transaction: null,
-    billing_details: {
-      address: null,
-      email: payer.email,
-      name: payer.name,
-      phone: null,
-      tax_id: null,
-    },
+    billing_details: { address: null, email, name, phone: null, tax_id: null },
     calculated_statement_descriptor: 'SIMULATED SHOP',
     captured: paid,
     created: tx.now,

@@ -7,7 +7,7 @@ import { refused } from './api-error.ts'
 import { mergeMetadata } from './metadata.ts'
 import { defaults } from './object-defaults.ts'
 import type { Metadata } from './object-kinds.ts'
-import { buildCharge, type Payer } from './payment-objects.ts'
+import { buildCharge } from './payment-objects.ts'
 import type { Transaction } from './transaction.ts'
 
 /** How the customer pays: at once, or by a bank debit that succeeds or fails days later. */
@@ -90,11 +90,10 @@ export function payPaymentIntent(
   const intent = tx.get('payment_intent', id)
   if (intent.status !== 'requires_payment_method' && intent.status !== 'requires_action')
     throw unexpectedState(intent)
-  const payer: Payer = { email: input.email ?? null, name: input.name ?? null }
   const outcome = input.outcome ?? (intent.capture_method === 'manual' ? 'authorized' : 'succeeded')
   const status = outcome === 'processing' ? 'pending' : outcome === 'failed' ? outcome : 'succeeded'
   const charge = tx.create({
-    ...buildCharge(tx, intent, payer, status),
+    ...buildCharge(tx, intent, input, status),
     ...(outcome === 'authorized' && { captured: false, amount_captured: 0 }),
   })
   const linked = tx.change(intent, {
@@ -113,8 +112,7 @@ export function payPaymentIntent(
     tx.emit('charge.succeeded', charge)
     return tx.emit('payment_intent.amount_capturable_updated', held)
   }
-  const processing = tx.change(linked, { status: 'processing' })
-  tx.emit('payment_intent.processing', processing)
+  const processing = tx.update('payment_intent.processing', linked, { status: 'processing' })
   tx.emit('charge.pending', charge)
   return processing
 }
@@ -165,17 +163,16 @@ export function capturePaymentIntent(
   const captured = amount === undefined ? intent.amount : intent.amount_received + amount
   if (captured > intent.amount) throw refused('The amount is larger than the authorized one.')
   const charge = tx.get('charge', latestCharge(intent))
-  tx.emit('charge.captured', tx.change(charge, { captured: true, amount_captured: captured }))
+  tx.update('charge.captured', charge, { captured: true, amount_captured: captured })
   if (!isFinal && captured < intent.amount) {
     const rest = { amount_capturable: intent.amount - captured, amount_received: captured }
-    return tx.emit('payment_intent.amount_capturable_updated', tx.change(intent, rest))
+    return tx.update('payment_intent.amount_capturable_updated', intent, rest)
   }
-  const paid = tx.change(intent, {
+  return tx.update('payment_intent.succeeded', intent, {
     status: 'succeeded',
     amount_capturable: 0,
     amount_received: captured,
   })
-  return tx.emit('payment_intent.succeeded', paid)
 }
 
 /** Books the charge on the merchant's balance, some time after it succeeded: `charge.updated`. */
@@ -188,12 +185,11 @@ export function bookCharge(tx: Transaction, id: string): Stripe.Charge {
 export function cancelPaymentIntent(tx: Transaction, id: string): Stripe.PaymentIntent {
   const intent = tx.get('payment_intent', id)
   if (!intent.status.startsWith('requires_')) throw unexpectedState(intent)
-  const canceled = tx.change(intent, {
+  return tx.update('payment_intent.canceled', intent, {
     status: 'canceled',
     canceled_at: tx.now,
     amount_capturable: 0,
   })
-  return tx.emit('payment_intent.canceled', canceled)
 }
 
 /** Changes an intent's metadata, description or unpaid amount; Stripe makes no event of that. */

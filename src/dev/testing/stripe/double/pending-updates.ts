@@ -19,8 +19,7 @@ export function holdUpdate(tx: Transaction, before: Stripe.Subscription): void {
     trial_end: trial_end === before.trial_end ? null : trial_end,
     trial_from_plan: false,
   }
-  const held = tx.change(before, { ...before, latest_invoice, pending_update })
-  tx.emit('customer.subscription.updated', held)
+  tx.update('customer.subscription.updated', before, { ...before, latest_invoice, pending_update })
 }
 
 /** Applies the update that waits for a paid invoice, or drops it for a voided one. False if none waits for it. */
@@ -36,7 +35,7 @@ export function resolveUpdate(tx: Transaction, invoice: Stripe.Invoice): boolean
     trial_end,
   } = before.pending_update
   const isPaid = invoice.status === 'paid'
-  const after = tx.change(before, {
+  const after = tx.update('customer.subscription.updated', before, {
     pending_update: null,
     ...(isPaid && {
       items: { ...before.items, data: data ?? before.items.data },
@@ -46,7 +45,6 @@ export function resolveUpdate(tx: Transaction, invoice: Stripe.Invoice): boolean
       ...(before.cancel_at_period_end && data && { cancel_at: data[0]!.current_period_end }),
     }),
   })
-  tx.emit('customer.subscription.updated', after)
   tx.emit(`customer.subscription.pending_update_${isPaid ? 'applied' : 'expired'}`, after)
   return true
 }

@@ -3,6 +3,7 @@
  * failed can be run again from the seed that it printed.
  */
 import { createHash } from 'node:crypto'
+import { shuffled } from '../../../../workflow/orderings.ts'
 
 /** A stream of numbers that depends on its seed only. */
 export interface Random {
@@ -43,7 +44,7 @@ export function createRandom(seed: string | number): Random {
   }
   for (let round = 0; round < 12; round++) next()
 
-  const random: Random = {
+  return {
     next,
     integer: (from, to) => from + Math.floor(next() * (to - from + 1)),
     chance: (probability) => next() < probability,
@@ -51,17 +52,7 @@ export function createRandom(seed: string | number): Random {
       if (items.length === 0) throw new RangeError('cannot pick from an empty list')
       return items[Math.floor(next() * items.length)]!
     },
-    shuffle: (items) => {
-      const copy = [...items]
-      for (let last = copy.length - 1; last > 0; last--) {
-        const other = Math.floor(next() * (last + 1))
-        const moved = copy[last]!
-        copy[last] = copy[other]!
-        copy[other] = moved
-      }
-      return copy
-    },
+    shuffle: (items) => shuffled(items.length, next).map((at) => items[at]!),
     fork: (name) => createRandom(`${seed}/${name}`),
   }
-  return random
 }

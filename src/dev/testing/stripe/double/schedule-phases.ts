@@ -67,7 +67,7 @@ export function nextPhase(
   const phase = schedule.phases.find(({ start_date }) => start_date === end)
   if (!phase) return void closeSchedule(tx, subscription, 'released')
   const current_phase = { start_date: phase.start_date, end_date: phase.end_date }
-  tx.emit('subscription_schedule.updated', tx.change(schedule, { current_phase }))
+  tx.update('subscription_schedule.updated', schedule, { current_phase })
   return phase
 }
 

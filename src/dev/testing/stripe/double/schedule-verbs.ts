@@ -100,7 +100,7 @@ export function createSchedule(tx: Transaction, id: string): Schedule {
     test_clock: subscription.test_clock,
   })
   tx.emit('subscription_schedule.created', schedule)
-  tx.emit('customer.subscription.updated', tx.change(subscription, { schedule: schedule.id }))
+  tx.update('customer.subscription.updated', subscription, { schedule: schedule.id })
   return schedule
 }
 
@@ -119,7 +119,7 @@ export function updateSchedule(tx: Transaction, id: string, input: ScheduleUpdat
     throw refused('You can not modify the start date of the current phase.', { param: 'phases' })
   if (current.end_date <= tx.billingNow)
     throw refused('You can not update a phase that has already ended.', { param: 'phases' })
-  const updated = tx.change(schedule, {
+  const updated = tx.update('subscription_schedule.updated', schedule, {
     phases: [
       ...schedule.phases.filter((each) => each.end_date <= phases[0]!.start_date),
       ...phases,
@@ -128,7 +128,6 @@ export function updateSchedule(tx: Transaction, id: string, input: ScheduleUpdat
     end_behavior: input.endBehavior ?? schedule.end_behavior,
     metadata: { ...schedule.metadata, ...input.metadata },
   })
-  tx.emit('subscription_schedule.updated', updated)
   const subscription = tx.get('subscription', schedule.subscription as string)
   tx.change(
     subscription,
@@ -143,7 +142,7 @@ export function updateSchedule(tx: Transaction, id: string, input: ScheduleUpdat
 export function releaseSchedule(tx: Transaction, id: string, keepsEnd = false): Schedule {
   const subscription = tx.get('subscription', active(tx, id, 'release').subscription as string)
   closeSchedule(tx, subscription, 'released')
-  tx.emit('customer.subscription.updated', tx.change(subscription, keepsEnd ? {} : endingAt(null)))
+  tx.update('customer.subscription.updated', subscription, keepsEnd ? {} : endingAt(null))
   return tx.get('subscription_schedule', id)
 }
 

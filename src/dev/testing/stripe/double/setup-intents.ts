@@ -17,10 +17,7 @@ export function confirmSetupIntent(
   if (intent.customer === null)
     throw refused('The simulation confirms only a SetupIntent that has a customer.')
   const { id: payment_method } = attachMethod(tx, method, intent.customer as string)
-  return tx.emit(
-    'setup_intent.succeeded',
-    tx.change(intent, { payment_method, status: 'succeeded' }),
-  )
+  return tx.update('setup_intent.succeeded', intent, { payment_method, status: 'succeeded' })
 }
 
 export const setupIntentEndpoints: readonly WriteEndpoint[] = [

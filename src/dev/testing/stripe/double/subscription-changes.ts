@@ -19,6 +19,7 @@ import { bill } from './invoice-verbs.ts'
 import { mergeMetadata } from './metadata.ts'
 import { startUsage } from './meters.ts'
 import type { Metadata } from './object-kinds.ts'
+import { defined } from './parameter-readers.ts'
 import { billedItems, isMetered } from './price-amounts.ts'
 import {
   addPending,
@@ -75,11 +76,7 @@ export function changeSubscription(
   const { price, quantity } = input
   const changes: ItemChange[] = [...(input.items ?? [])]
   if (price !== undefined || quantity !== undefined)
-    changes.push({
-      id: first.id,
-      ...(price !== undefined && { price }),
-      ...(quantity !== undefined && { quantity }),
-    })
+    changes.push({ id: first.id, ...defined({ price, quantity }) })
   const from = momentOf(tx, before, input)
   const changed = tx.change(before, {
     ...input.settings,
@@ -146,7 +143,7 @@ function restart(
     start,
     end: until ?? after(start, price),
   }))
-  const moved = tx.change(changed, {
+  const moved = tx.update('customer.subscription.updated', changed, {
     items,
     billing_cycle_anchor: until ?? start,
     ...(changed.cancel_at_period_end && { cancel_at: periodOf({ ...changed, items }).end }),
@@ -157,7 +154,6 @@ function restart(
       trial_end: until,
     }),
   })
-  tx.emit('customer.subscription.updated', moved)
   const lines = [
     ...(proration === 'none' || wasTrial ? [] : unusedTime(tx, before, start)),
     ...(until === undefined
@@ -173,13 +169,12 @@ function restart(
 /** It will end with its period, or (`false`) go on after all: `customer.subscription.updated`. */
 export function cancelAtPeriodEnd(tx: Transaction, id: string, wanted = true): Stripe.Subscription {
   const subscription = running(tx, id)
-  const changed = tx.change(subscription, {
+  return tx.update('customer.subscription.updated', subscription, {
     cancel_at_period_end: wanted,
     cancel_at: wanted ? periodOf(subscription).end : null,
     canceled_at: wanted ? tx.billingNow : null,
     cancellation_details: { ...noComment, reason: wanted ? 'cancellation_requested' : null },
   })
-  return tx.emit('customer.subscription.updated', changed)
 }
 
 /** Pauses payment collection, or resumes it with `null`. The status stays: `customer.subscription.updated`. */
@@ -188,10 +183,9 @@ export function pauseCollection(
   id: string,
   behavior: 'void' | 'mark_uncollectible' | null,
 ): Stripe.Subscription {
-  const changed = tx.change(running(tx, id), {
+  return tx.update('customer.subscription.updated', running(tx, id), {
     pause_collection: behavior && { behavior, resumes_at: null },
   })
-  return tx.emit('customer.subscription.updated', changed)
 }
 
 /** Stops service and billing, and credits the unused time on the next invoice: `customer.subscription.updated`, `…paused`. */
@@ -225,8 +219,7 @@ export function resumeSubscription(
   )
   const billed = bill(tx, moved, { reason: 'subscription_update', ...input })
   if (tx.get('invoice', billed.latest_invoice as string).status !== 'paid') return billed
-  const active = tx.change(billed, { status: 'active' })
-  tx.emit('customer.subscription.updated', active)
+  const active = tx.update('customer.subscription.updated', billed, { status: 'active' })
   return tx.emit('customer.subscription.resumed', active)
 }
 

@@ -329,5 +329,5 @@ function setEnd(tx: Transaction, id: string, given: Parameters): void {
   ])
   const cancel_at = named.get(at) ?? requiredAmount(given, 'cancel_at')
   const fields = { cancel_at, cancel_at_period_end: false, canceled_at: tx.billingNow }
-  tx.emit('customer.subscription.updated', tx.change(subscription, fields))
+  tx.update('customer.subscription.updated', subscription, fields)
 }

@@ -52,6 +52,8 @@ export class Transaction {
   readonly origin: string | undefined
   /** Added to each object of that kind that this transaction writes. */
   storedFields: Partial<Record<ObjectKind, object>> = {}
+  /** The answer of the request, which is stored in the same step as its changes. */
+  answer: StoredAnswer | undefined
   readonly #base: TransactionBase
   /** Objects in the order of their first write, then events as they were made. */
   readonly #puts = new Map<string, StoredObject>()
@@ -59,7 +61,6 @@ export class Transaction {
   /** The test clock of the customer, subscription or invoice that this transaction works on. */
   #clock: Stripe.TestHelpers.TestClock | undefined
   #counter: number
-  #answer: StoredAnswer | undefined
 
   constructor(base: TransactionBase) {
     this.#base = base
@@ -169,6 +170,11 @@ export class Transaction {
     return object
   }
 
+  /** Writes fields of an object, and makes the event of that change. */
+  update<T extends StoredObject>(type: string, object: T, fields: Partial<T>): T {
+    return this.emit(type, this.change(object, fields))
+  }
+
   /** Deletes an object when the transaction ends. */
   remove(id: string): void {
     if (this.findAny(id)) this.#removed.push(id)
@@ -179,24 +185,9 @@ export class Transaction {
     for (const [id, object] of this.#puts) if (matches(object)) this.#puts.delete(id)
   }
 
-  /** Stores the answer of the request in the same step as its changes. */
-  storeAnswer(answer: StoredAnswer): void {
-    this.#answer = answer
-  }
-
-  /** What has to be written. */
-  outcome(): {
-    put: StoredObject[]
-    removed: string[]
-    answer: StoredAnswer | undefined
-    counter: number
-  } {
-    return {
-      put: [...this.#puts.values()],
-      removed: this.#removed,
-      answer: this.#answer,
-      counter: this.#counter,
-    }
+  /** What has to be written, besides the answer. */
+  outcome(): { put: StoredObject[]; removed: string[]; counter: number } {
+    return { put: [...this.#puts.values()], removed: this.#removed, counter: this.#counter }
   }
 }
 

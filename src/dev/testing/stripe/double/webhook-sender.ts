@@ -112,9 +112,7 @@ export function deliverEvents(double: StripeDouble, sender: WebhookSender): () =
 
 export class HttpWebhookSender implements WebhookSender {
   readonly #redirect: Redirect | undefined
-  readonly #options: Required<Omit<WebhookSenderOptions, 'log' | 'signingSecret'>>
-  readonly #secrets: readonly string[]
-  readonly #log: ProviderLog | undefined
+  readonly #options: WebhookSenderOptions & Required<Omit<WebhookSenderOptions, 'log'>>
   readonly #agent: http.Agent
   readonly #queue: Delivery[] = []
   readonly #waiting = new Map<Delivery, NodeJS.Timeout>()
@@ -126,7 +124,6 @@ export class HttpWebhookSender implements WebhookSender {
 
   constructor(options: WebhookSenderOptions, redirect?: Redirect) {
     this.#redirect = redirect
-    const { signingSecret, log, ...rest } = options
     this.#options = {
       clock: Date.now,
       concurrency: 16,
@@ -136,10 +133,8 @@ export class HttpWebhookSender implements WebhookSender {
       maximumRetryMs: 60_000,
       keepAlive: true,
       random: createRandom('webhooks'),
-      ...rest,
+      ...options,
     }
-    this.#secrets = typeof signingSecret === 'string' ? [signingSecret] : signingSecret
-    this.#log = log
     const { keepAlive, concurrency } = this.#options
     const agent = { keepAlive, maxSockets: concurrency }
     this.#agent = options.url.startsWith('https:') ? new https.Agent(agent) : new http.Agent(agent)
@@ -155,12 +150,8 @@ export class HttpWebhookSender implements WebhookSender {
   }
 
   lose(event: Stripe.Event): void {
-    this.#log?.append({
-      kind: 'dropped',
-      at: this.#options.clock(),
-      eventId: event.id,
-      reason: 'lost',
-    })
+    const { log, clock } = this.#options
+    log?.append({ kind: 'dropped', at: clock(), eventId: event.id, reason: 'lost' })
   }
 
   isAcknowledged(eventId: string): boolean {
@@ -211,7 +202,7 @@ export class HttpWebhookSender implements WebhookSender {
       (to) => this.#post(body, started, to),
       () => ({ status: null, error: 'no route' }),
     ) ?? this.#post(body, started))
-    this.#log?.append({
+    this.#options.log?.append({
       kind: 'delivery',
       at: this.#options.clock(),
       eventId: delivery.event.id,
@@ -233,13 +224,13 @@ export class HttpWebhookSender implements WebhookSender {
 
   #retry(delivery: Delivery): void {
     if (this.#closed) return delivery.finish('stopped')
-    const { attempts, firstRetryMs, maximumRetryMs, random, clock } = this.#options
+    const { attempts, firstRetryMs, maximumRetryMs, random, clock, log } = this.#options
     if (delivery.attempt >= attempts) {
       this.#counts.gaveUp++
       const { id } = delivery.event
       // Another copy may have arrived: then the event is not lost, only this copy is.
       if (!this.#acknowledged.has(id)) {
-        this.#log?.append({ kind: 'dropped', at: clock(), eventId: id, reason: 'gave_up' })
+        log?.append({ kind: 'dropped', at: clock(), eventId: id, reason: 'gave_up' })
       }
       return delivery.finish('gave_up')
     }
@@ -275,7 +266,7 @@ export class HttpWebhookSender implements WebhookSender {
           agent: to === undefined && this.#agent,
           signal: deadline,
           headers: {
-            ...signStripe(body, this.#secrets, Math.floor(nowMs / 1000)),
+            ...signStripe(body, this.#options.signingSecret, Math.floor(nowMs / 1000)),
             'content-length': Buffer.byteLength(body),
             'user-agent': 'Stripe/1.0 (+https://stripe.com/docs/webhooks)',
             ...to?.headers,
