@@ -11,7 +11,8 @@ import { runningStates, subscriptionsOf } from '../billing/rules/overview.ts'
 import type { Account } from '../billing/rules/account/account.ts'
 import { invalid } from '../config/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'
-import { partsOf, type Hookledger } from '../hookledger.ts'
+import type { Hookledger } from '../hookledger.ts'
+import type { HookledgerParts } from '../parts.ts'
 import { badInput, choose, lowers, type Chosen, type Plan } from './choices.ts'
 import { mainOrder, replaces } from './families.ts'
 import type { ListedOffer, OfferList, PricedProduct } from './offers.ts'
@@ -20,7 +21,8 @@ import type { Shelf, Shelves } from './shelves.ts'
 
 /** One request of a signed-in buyer. */
 export interface Visit {
-  readonly hookledger: Hookledger
+  readonly billing: Hookledger['billing']
+  readonly parts: HookledgerParts
   readonly options: BuyerOptions
   readonly buyer: Buyer
   readonly page: URL
@@ -43,8 +45,7 @@ export function actorOf({ actor = 'buyer' }: Buyer): string {
 }
 
 /** The account with the main plan as its `plan`. Of several subscriptions, `billing.account` may name another. */
-export async function managedAccount({ hookledger, options, buyer }: Visit): Promise<Account> {
-  const parts = partsOf(hookledger)
+export async function managedAccount({ parts, options, buyer }: Visit): Promise<Account> {
   const db = parts.database()
   return readBuyerAccount(parts.config, db.schema, db, buyer.subject, (running) =>
     mainOrder(billingOf(parts.config).catalogue, options.offers, running),
@@ -59,7 +60,7 @@ export async function agreedAccount(
   const managed = await managedAccount(visit)
   if (managed.revision === revision) return managed
   // A page that was rendered from `billing.account` acts on the plan that it shows.
-  const account = await visit.hookledger.billing.account(visit.buyer.subject)
+  const account = await visit.billing.account(visit.buyer.subject)
   if (account.revision !== revision) throw stale()
   return account
 }
@@ -71,8 +72,7 @@ export function planIn({ plan }: Account): Plan {
 }
 
 /** What the plan's items cost this subscriber, as the provider has it now. */
-export async function pricesOf({ hookledger, buyer }: Visit, { order }: Plan): Promise<OwnPrices> {
-  const parts = partsOf(hookledger)
+export async function pricesOf({ parts, buyer }: Visit, { order }: Plan): Promise<OwnPrices> {
   const found = await findSubscription(parts, { subject: buyer.subject, subscription: order })
   return ownPrices(parts, found)
 }
@@ -89,8 +89,7 @@ export async function decidedQuantity(
 }
 
 /** The products of the buyer's running subscriptions, apart from the order `except`. */
-async function heldProducts({ hookledger, buyer }: Visit, except?: string): Promise<string[]> {
-  const parts = partsOf(hookledger)
+async function heldProducts({ parts, buyer }: Visit, except?: string): Promise<string[]> {
   const db = parts.database()
   return (await subscriptionsOf(db.schema, db, buyer.subject, billingOf(parts.config).catalogue))
     .filter(({ state, order }) => runningStates.includes(state) && order !== except)
@@ -103,7 +102,7 @@ export async function besidePlan(
   list: OfferList,
   plan: Plan,
 ): Promise<(product: string) => ListedOffer['beside']> {
-  const { catalogue } = billingOf(partsOf(visit.hookledger).config)
+  const { catalogue } = billingOf(visit.parts.config)
   const held = await heldProducts(visit)
   return (product) => {
     if (replaces(catalogue, list, plan.product, product)) return undefined
@@ -122,7 +121,7 @@ export async function refuseDuplicates(
   { offer, addOns }: Chosen,
   changed?: Plan,
 ): Promise<void> {
-  const { products } = billingOf(partsOf(visit.hookledger).config).catalogue
+  const { products } = billingOf(visit.parts.config).catalogue
   const isAmong = (names: readonly string[], { product, meter }: PricedProduct): boolean =>
     names.some((name) => name === product || products.get(name)?.meter === meter)
   const elsewhere = await heldProducts(visit, changed?.order)
@@ -253,10 +252,9 @@ export async function once(
 
 /** The audit record tells what the key was used for. Another request must not be reported as done. */
 async function knownAction(
-  { hookledger }: Visit,
+  { parts }: Visit,
   { subject, key, reason }: Record<'subject' | 'key' | 'reason', string>,
 ): Promise<Action | undefined> {
-  const parts = partsOf(hookledger)
   const action = await recordedAction(parts, { key, subject })
   if (action === undefined) return undefined
   const s = parts.database().schema

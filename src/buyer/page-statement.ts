@@ -2,7 +2,6 @@
 import type { PricedItem } from '../billing/calls/reads/own-prices.ts'
 import { statement as statementOf, type Statement } from '../billing/calls/reads/statement.ts'
 import { sellersOf } from '../billing/calls/sellers.ts'
-import { partsOf } from '../hookledger.ts'
 import { besidePlan, managedAccount, type Visit } from './consent.ts'
 import { nameIn, type OfferList } from './offers.ts'
 import { shownTo } from './own-offers.ts'
@@ -19,13 +18,13 @@ export interface PageStatement extends Statement {
 
 /** It also prices the top-ups that are on offer, at the quantity that their rules would buy. */
 export async function pageStatement(visit: Visit): Promise<PageStatement> {
-  const { hookledger, options, buyer, shelf } = visit
+  const { parts, options, buyer, shelf } = visit
   const { subject } = buyer
   const topUps = options.offers.flatMap(({ product, topUp, quantity }) =>
     topUp ? { product, quantity: (typeof quantity === 'object' && quantity.min) || 1 } : [],
   )
   const { plan, can } = await managedAccount(visit)
-  const statement = await statementOf(partsOf(hookledger), { subject, topUps }, plan?.order)
+  const statement = await statementOf(parts, { subject, topUps }, plan?.order)
   const { currency, isDiscounted, items } = statement
   // A subscription that was never paid is replaced by a checkout, at list prices.
   const isListed = plan === null || can.checkout
@@ -33,7 +32,7 @@ export async function pageStatement(visit: Visit): Promise<PageStatement> {
   const beside = isListed ? undefined : await besidePlan(visit, list, plan)
   const offers = list.offers.map((offer) => ({ ...offer, beside: beside?.(offer.product) }))
   const own = prices.filter((each) => isListed || each.isOwn)
-  const seller = sellersOf(partsOf(hookledger).config).find(({ name }) => name === items[0]?.source)
+  const seller = sellersOf(parts.config).find(({ name }) => name === items[0]?.source)
   const hasCodes = seller?.adapter.actions?.promotion !== undefined
   return {
     ...statement,

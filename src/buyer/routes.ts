@@ -6,7 +6,6 @@ import { topUpCost } from '../billing/calls/reads/statement.ts'
 import { sellersOf } from '../billing/calls/sellers.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { suggestion } from '../core/unknown-options.ts'
-import { partsOf } from '../hookledger.ts'
 import { badInput } from './choices.ts'
 import {
   actorOf,
@@ -85,12 +84,12 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
   'GET /invoices': route(z.strictObject({ cursor: name.optional() }), invoices),
   'GET /upcoming': route(nothing, async (visit) => {
     const { plan } = await managedAccount(visit)
-    return upcoming(partsOf(visit.hookledger), { subject: visit.buyer.subject }, plan?.order)
+    return upcoming(visit.parts, { subject: visit.buyer.subject }, plan?.order)
   }),
   'POST /checkout': route(agreed.extend(choice), checkout),
   'POST /confirm': {
-    ...route(agreed.partial().extend({ id: name }), ({ hookledger, buyer }, { id }) =>
-      hookledger.billing.confirm({ subject: buyer.subject, id }),
+    ...route(agreed.partial().extend({ id: name }), ({ billing, buyer }, { id }) =>
+      billing.confirm({ subject: buyer.subject, id }),
     ),
     admitsMembers: true,
   },
@@ -99,7 +98,7 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
     async (visit, body) => {
       const account = await agreedAccount(visit, body)
       const { subject } = visit.buyer
-      return visit.hookledger.billing.quote(
+      return visit.billing.quote(
         'cancel' in body
           ? { subject, subscription: planIn(account).order, cancel: true }
           : await changeOf(visit, account, body),
@@ -109,19 +108,17 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
   'POST /change': route(accepted, change),
   'POST /cancel': route(keyed.extend({ feedback: z.string().max(500).optional() }), (visit, body) =>
     once(visit, body, 'cancel', (request) =>
-      visit.hookledger.billing.cancel({ ...request, feedback: body.feedback?.trim() || undefined }),
+      visit.billing.cancel({ ...request, feedback: body.feedback?.trim() || undefined }),
     ),
   ),
   'POST /resume': route(keyed, (visit, body) =>
-    once(visit, body, 'resume', (request) => visit.hookledger.billing.resume(request)),
+    once(visit, body, 'resume', (request) => visit.billing.resume(request)),
   ),
   'POST /keep': route(keyed, (visit, body) =>
     once(visit, body, 'keep the plan', async (request, account) => {
       const { product, quantity } = planIn(account)
-      const { billing } = visit.hookledger
-      const isUsage = partsOf(visit.hookledger).config.billing?.catalogue.products.get(
-        product,
-      )?.meter
+      const { billing, parts } = visit
+      const isUsage = parts.config.billing?.catalogue.products.get(product)?.meter
       const kept = { ...request, product, quantity: isUsage ? undefined : quantity }
       const { changesItems, keepsSchedule } = await billing.quote(kept)
       // If the change has applied since the last webhook, asking for the stored plan would be a new one.
@@ -135,9 +132,9 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
   'POST /portal': route(
     agreed.extend({ flow: z.literal('payment_method').optional() }),
     async (visit, body) => {
-      const { hookledger, buyer, page } = visit
+      const { billing, buyer, page } = visit
       const { plan } = await agreedAccount(visit, body)
-      return hookledger.billing.portal({
+      return billing.portal({
         subject: buyer.subject,
         subscription: plan?.order,
         returnUrl: page.href,
@@ -171,20 +168,17 @@ async function invoices(
   visit: Visit,
   { cursor }: { readonly cursor?: string | undefined },
 ): Promise<unknown> {
-  const { hookledger } = visit
+  const { billing, parts } = visit
   const { subject } = visit.buyer
   const { plan } = await managedAccount(visit)
-  const page = await invoicesOf(partsOf(hookledger), { subject, cursor }, plan?.order)
+  const page = await invoicesOf(parts, { subject, cursor }, plan?.order)
   if (cursor !== undefined) return page
-  const latest = (await hookledger.billing.overview(subject)).purchases.slice(0, mostPurchases)
-  return {
-    ...page,
-    purchases: await withReturns(partsOf(hookledger), latest, ({ order }) => order),
-  }
+  const latest = (await billing.overview(subject)).purchases.slice(0, mostPurchases)
+  return { ...page, purchases: await withReturns(parts, latest, ({ order }) => order) }
 }
 
 async function checkout(visit: Visit, body: Agreed & Choice): Promise<unknown> {
-  const { hookledger, options, buyer, page } = visit
+  const { billing, parts, options, buyer, page } = visit
   const { can, plan } = await agreedAccount(visit, body)
   const shelf = await visit.shelf()
   const checked = await chosenBy(visit, shelf, body)
@@ -196,13 +190,13 @@ async function checkout(visit: Visit, body: Agreed & Choice): Promise<unknown> {
       'a buyer with a plan tried to start another',
     )
   if (price.interval !== null && !can.checkout) await refuseDuplicates(visit, checked)
-  const [seller] = sellersOf(partsOf(hookledger).config, price.source)
+  const [seller] = sellersOf(parts.config, price.source)
   // A subscriber was shown the price in the subscription's currency, if it has that.
   const shown = plan && (await visit.shelf(await pricesOf(visit, plan))).prices
   const { currency, amount } = shown?.find((each) => each.price === price.price) ?? price
   const returned = new URL(page)
   returned.searchParams.set('checkout', 'returned')
-  return hookledger.billing.checkout({
+  return billing.checkout({
     ...chosen,
     subject: buyer.subject,
     successUrl: returned.href,
@@ -217,7 +211,7 @@ async function checkout(visit: Visit, body: Agreed & Choice): Promise<unknown> {
 }
 
 function change(visit: Visit, body: z.infer<typeof accepted>): Promise<Action> {
-  const { billing } = visit.hookledger
+  const { billing } = visit
   const { product, price, quantity, addOns = {}, promotionCode } = body
   const named = [product, price, quantity, ...Object.entries(addOns).sort().flat(), promotionCode]
   const intent = `change to ${named.filter((each) => each !== undefined).join(' ')}`
@@ -236,20 +230,20 @@ function change(visit: Visit, body: z.infer<typeof accepted>): Promise<Action> {
 
 /** A rule can be turned off even after its offer has gone. */
 async function topUp(visit: Visit, body: z.infer<typeof topUpSwitch>): Promise<unknown> {
-  const { hookledger, options, buyer } = visit
+  const { billing, parts, options, buyer } = visit
   const { product, on } = body
   const { topUps } = await agreedAccount(visit, body)
   const by = { subject: buyer.subject, actor: actorOf(buyer) }
   const rule = options.offers.find((each) => each.product === product)?.topUp
   const { credit } = topUps.find((each) => each.product === product) ?? {}
-  if (!on && credit !== undefined) return hookledger.billing.removeTopUp({ ...by, credit })
+  if (!on && credit !== undefined) return billing.removeTopUp({ ...by, credit })
   if (rule === undefined) throw badInput('top-up is not on offer for the product')
   if (!on) return { removed: false }
   const { quantity } = await chosenBy(visit, await visit.shelf(), { product })
   if (body.amount !== undefined) {
-    const cost = await topUpCost(partsOf(hookledger), buyer.subject, { product, quantity })
+    const cost = await topUpCost(parts, buyer.subject, { product, quantity })
     if (cost?.amount !== body.amount) throw stale()
   }
-  await hookledger.billing.setTopUp({ ...by, ...rule, product, quantity })
+  await billing.setTopUp({ ...by, ...rule, product, quantity })
   return {}
 }

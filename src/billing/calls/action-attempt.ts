@@ -1,8 +1,11 @@
 /** What an attempt at an action knows, and how it reports to the outbox and to operators. */
-import type { BillingActions } from '../rules/actions.ts'
+import type { BillingActions, Loss, Refusal } from '../rules/actions.ts'
+import { lossesAsFields } from '../rules/commands/losses.ts'
 import { findingsPart } from '../../ledger/findings.ts'
 import type { CallOutcome, LookupOutcome } from '../../outbox/destination.ts'
 import { runParts } from '../../postgres/write-parts.ts'
+import type { Figures } from '../../workflow/decision.ts'
+import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
 import type { FindingDraft } from '../../workflow/outcome.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { explained, type BillingParts } from './sellers.ts'
@@ -78,19 +81,18 @@ export function afterFailure({ actions, calls }: Attempt, cause: unknown): CallO
   if (kind === 'retry' || kind === 'uncertain') return { kind, ...failure }
   if (calls.failureOf(cause).needsPaymentMethod === true) {
     const detail = `the customer has no payment method: send the buyer to billing.portal with flow: 'payment_method' (${failure.error})`
-    return { kind: 'sent', receipt: { status: 'refused', code: 'no_payment_method', detail } }
+    return refused({ code: 'no_payment_method', detail })
   }
+  if (kind !== 'declined') return refused({ code: 'provider', detail: failure.error })
   const advice = actions.needsAuthentication?.(cause)
     ? "the card demands 3-D Secure, which this change cannot wait for: pass prorate: 'next_invoice' or when: 'period_end'"
     : 'the payment failed: have the buyer update the card in billing.portal'
-  const refusal =
-    kind === 'declined'
-      ? {
-          code: kind,
-          detail: `${advice} (${failure.error})`,
-        }
-      : { code: 'provider', detail: failure.error }
-  return { kind: 'sent', receipt: { status: 'refused', ...refusal } }
+  return refused({ code: kind, detail: `${advice} (${failure.error})` })
+}
+
+export function refused(refusal: Refusal, losses?: readonly Loss[]): CallOutcome {
+  const lost = refusal.code === 'would_lose' && lossesAsFields(losses)
+  return { kind: 'sent', receipt: { status: 'refused', ...refusal, ...lost } }
 }
 
 /** The outcome of a lookup that found no trace of the call. */
@@ -104,14 +106,20 @@ export function notShown(
   return { kind: 'no_answer', error, needsOperator: true }
 }
 
+/** A purchase's attempt has no order. */
+type Reporter = Pick<Attempt, 'parts' | 'operation'> & { readonly order?: string }
+
+/** Opens a finding about the attempt's operation, and names that among its figures. */
+export function flagOperation(by: Reporter, kind: FindingKind, figures: Figures): Promise<void> {
+  const { operation } = by
+  return openFinding(by, finding(kind, `operation:${operation}`, { operation, ...figures }))
+}
+
 /** Opens a finding about the attempt's order. */
-export async function openFinding(
-  { parts, order }: { readonly parts: AttemptParts; readonly order: string | null },
-  draft: FindingDraft,
-): Promise<void> {
+export async function openFinding({ parts, order }: Reporter, draft: FindingDraft): Promise<void> {
   const db = parts.database()
   const part = findingsPart(db.schema, (await parts.installation()).id, parts.config.findings, [
-    { draft, source: 'outbox', orderId: order, eventKey: null },
+    { draft, source: 'outbox', orderId: order ?? null, eventKey: null },
   ])
   if (part !== null) await db.transaction((tx) => runParts(tx, [part]))
 }

@@ -75,14 +75,11 @@ export function allDestinations(parts: AttemptParts): Destinations {
 }
 
 function destinationOf(
-  {
-    account,
-    ...seller
-  }: Pick<Attempt, 'parts' | 'source' | 'actions' | 'calls'> & { account: string },
+  seller: Pick<Attempt, 'parts' | 'source' | 'actions' | 'calls'> & { account: string },
   contract: DestinationContract,
   attempts: Attempts<never>,
 ): Destination {
-  const { parts, calls } = seller
+  const { parts, calls, account } = seller
   const begin = async (
     { operationId: operation, key, request }: OutgoingRequest,
     signal: AbortSignal,

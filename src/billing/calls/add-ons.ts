@@ -139,14 +139,16 @@ export function meteredQuantity({ name }: CatalogueProduct): Error {
   return invalid(`addOns: "${name}" is metered, so it has no quantity: list it in the plan's with`)
 }
 
+/** What a checkout sells, and who sells it. */
+export type Offer = Readonly<{ seller: Seller; sold: CatalogueProduct; id: string }>
+
 /** The further items of a checkout. Undefined if there are none. */
 export async function checkoutAddOns(
   catalogue: Catalogue,
-  seller: Seller,
-  { sold, id }: { readonly sold: CatalogueProduct; readonly id: string },
-  entries: Entries,
+  { seller, sold, id }: Offer,
+  addOns: unknown,
 ): Promise<Plan[] | undefined> {
-  const named = addOnsOf(catalogue, sold, entries)
+  const named = addOnsOf(catalogue, sold, checkedAddOns(addOns))
   const products = [...new Set([...companionsOf(catalogue, sold), ...named.keys()])].filter(
     (product) => named.get(product) !== 0,
   )

@@ -273,15 +273,11 @@ function nameChecks(catalogue: () => Catalogue): {
     if (!credits.has(credit as string)) requireKnown('credit', String(credit), credits.keys())
     return credits.get(credit as string)
   }
-  let meters: ReadonlySet<unknown> | undefined
+  let meters: ReadonlySet<string> | undefined
   const checkedMeter = (meter: string): string => {
     meters ??= new Set(meterNames(catalogue()))
     if (!meters.has(meter))
-      requireKnown(
-        'meter',
-        typeof meter === 'string' ? meter : `(${typeof meter})`,
-        meterNames(catalogue()),
-      )
+      requireKnown('meter', typeof meter === 'string' ? meter : `(${typeof meter})`, meters)
     return meter
   }
   return { allowanceOf, checkedMeter }

@@ -80,13 +80,11 @@ export async function sendingProblems(db: Database): Promise<string[]> {
     (each) => !handled.has(`${each.order} ${each.meter} ${each.periodStart.toISOString()}`),
   )
   const fix = 'start a worker, or call runOnce at least every five minutes'
-  return [
-    ...(minutes < 15 ? [] : [`usage has been due for sending for ${minutes} minutes: ${fix}`]),
-    ...open
-      .slice(0, 1)
-      .map(
-        ({ order }) =>
-          `usage was not sent within an hour of its period's end, so it may not be billed (periods: ${open.length}, such as ${order}): ${fix}, and review the usage_late findings`,
-      ),
-  ]
+  const problems: string[] = []
+  if (minutes >= 15) problems.push(`usage has been due for sending for ${minutes} minutes: ${fix}`)
+  if (open[0] !== undefined)
+    problems.push(
+      `usage was not sent within an hour of its period's end, so it may not be billed (periods: ${open.length}, such as ${open[0].order}): ${fix}, and review the usage_late findings`,
+    )
+  return problems
 }

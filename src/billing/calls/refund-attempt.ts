@@ -1,6 +1,6 @@
 /** An attempt at a refund. It first fetches the sale's refunds. */
 import type { CurrentSale, Ending, MadeRefund, RecordName } from '../rules/actions.ts'
-import { afterFailure, notShown, type Attempts } from './action-attempt.ts'
+import { afterFailure, notShown, refused, type Attempts } from './action-attempt.ts'
 
 /** The request of a refund's operation. `isFull` if it leaves nothing, so that the provider refuses a repeat. */
 export interface RefundOperation {
@@ -17,8 +17,7 @@ export const refundAttempts: Attempts<RefundOperation> = {
     const current = await actions.sale(api, request.sale)
     const made = madeRefund(current, request, operation)
     if (made !== undefined) return { kind: 'sent', receipt: done(made) }
-    if (current.isDisputed || current.rest < amount)
-      return { kind: 'sent', receipt: { status: 'refused', code: 'superseded' } }
+    if (current.isDisputed || current.rest < amount) return refused({ code: 'superseded' })
     try {
       const refund = await actions.refund(api, current, { amount, operation, key })
       return { kind: 'sent', receipt: done(refund) }

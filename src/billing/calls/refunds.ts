@@ -1,10 +1,9 @@
 /** Refunds a sale, and never more than is left of it. */
 import type { Ending } from '../rules/actions.ts'
 import { checkedName } from '../rules/credits/input.ts'
-import { readRecord, standingOfSale, type SaleRecord } from '../rules/sale/record.ts'
+import { recordOf, standingOfSale, type SaleRecord } from '../rules/sale/record.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
-import { viewEffects } from '../../workflow/fold-context.ts'
 import {
   actionsOf,
   invalid,
@@ -121,7 +120,7 @@ async function recordedSale(
   const { catalogue } = billingOf(parts.config)
   const found = (await readOrders(parts.database().schema, q, [order])).get(order)
   const isSale = /^billing-.+-sale$/.test(found?.workflow ?? '') && found?.state !== 'foreign'
-  const record = isSale ? readRecord(viewEffects(found?.effects ?? [], [])) : undefined
+  const record = isSale ? recordOf(found) : undefined
   if (record === undefined)
     throw invalid(
       'the order is no paid sale of the catalogue: pass an order from the purchases or invoices of billing.overview, such as stripe:sale:in_1',

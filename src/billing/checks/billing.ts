@@ -2,7 +2,7 @@
 import { mergedSubjectsSql } from '../rules/overview.ts'
 import { memoSql } from '../rules/subscription/memo.ts'
 import type { Executor } from '../../postgres/executor.ts'
-import { finding } from '../../workflow/finding-kinds.ts'
+import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
 import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import type { CheckDeps } from '../../reconciliation/checks/check.ts'
 import { isBilling } from '../../workflow/workflow.ts'
@@ -15,6 +15,19 @@ export function isBillingFinding(kind: string, evidence: object): boolean {
   return kind === 'refunded_but_running' || (kind === 'paid_twice' && 'earlier_order' in evidence)
 }
 
+type Twice = { order: string; earlier_order: string; fix?: string }
+
+const planRules = [
+  {
+    sql: sameProductSql,
+    fix: 'cancel and refund one of the subscriptions, or dismiss this finding if both are intended',
+  },
+  {
+    sql: replacedSql,
+    fix: 'the purchase replaces this subscription, which still renews: cancel it',
+  },
+]
+
 /** Checks those of the orders that are billing's. */
 export async function checkBillingOrders(
   { db, registry, billing }: CheckDeps,
@@ -24,7 +37,7 @@ export async function checkBillingOrders(
   const workflows = [...registry.workflows.values()].filter(isBilling).map(({ name }) => name)
   if (workflows.length === 0) return []
   const values = [ids, workflows]
-  const twice = await tx.query<{ order: string; earlier_order: string; fix?: string }>({
+  const twice = await tx.query<Twice>({
     text: `${twiceSql(db.schema)} union all ${subscribedTwiceSql(db.schema)}`,
     values,
   })
@@ -35,42 +48,24 @@ export async function checkBillingOrders(
       (key) => [key, plan],
     )
   })
-  const sameProduct = await tx.query<
-    Record<'order' | 'earlier_order' | 'subject' | 'product', string>
-  >({
-    text: sameProductSql(db.schema),
-    values: [...values, JSON.stringify(Object.fromEntries(plans))],
-  })
-  // Where both rules apply, the older one keeps its evidence, so that a dismissal holds.
-  for (const row of sameProduct.filter(({ order }) => !twice.some((each) => each.order === order)))
-    twice.push({
-      ...row,
-      fix: 'cancel and refund one of the subscriptions, or dismiss this finding if both are intended',
-    })
-  const replaced = await tx.query<Record<'order' | 'earlier_order', string>>({
-    text: replacedSql(db.schema),
-    values: [...values, JSON.stringify(Object.fromEntries(plans))],
-  })
-  for (const row of replaced.filter(({ order }) => !twice.some((each) => each.order === order)))
-    twice.push({
-      ...row,
-      fix: 'the purchase replaces this subscription, which still renews: cancel it',
-    })
+  const planValues = [...values, JSON.stringify(Object.fromEntries(plans))]
+  // Where several rules apply, the oldest keeps its evidence, so that a dismissal holds.
+  for (const { sql, fix } of planRules) {
+    const rows = await tx.query<Twice>({ text: sql(db.schema), values: planValues })
+    for (const row of rows.filter(({ order }) => !twice.some((each) => each.order === order)))
+      twice.push({ ...row, fix })
+  }
   const running = await tx.query<{ order: string; subscription: string }>({
     text: runningSql(db.schema),
     values,
   })
   const fix =
     'cancel the subscription at the provider, or dismiss this finding if the period is a gift'
+  const found = (kind: FindingKind, row: { order: string; fix?: string }): Discrepancy =>
+    discrepancy(finding(kind, `order:${row.order}`, row), { orderId: row.order })
   return [
-    ...twice.map((row) =>
-      discrepancy(finding('paid_twice', `order:${row.order}`, { ...row }), { orderId: row.order }),
-    ),
-    ...running.map((row) =>
-      discrepancy(finding('refunded_but_running', `order:${row.order}`, { ...row, fix }), {
-        orderId: row.order,
-      }),
-    ),
+    ...twice.map((row) => found('paid_twice', row)),
+    ...running.map((row) => found('refunded_but_running', { ...row, fix })),
   ]
 }
 

@@ -19,16 +19,10 @@ export async function checkCreditDebt(deps: CheckDeps): Promise<CheckResult> {
       cross join lateral ${s}credit_balance_after_refunds(a.subject, l.credit) b(balance)
       where b.balance < 0`,
   })
-  const found = rows.map(({ account_id: account, subject, credit, order_id: orderId, balance }) =>
-    discrepancy(
-      finding('credit_debt', `credits:${account}:${credit}`, {
-        subject,
-        credit,
-        balance: Number(balance),
-      }),
-      { orderId },
-    ),
-  )
+  const found = rows.map(({ account_id: account, subject, credit, order_id: orderId, balance }) => {
+    const figures = { subject, credit, balance: Number(balance) }
+    return discrepancy(finding('credit_debt', `credits:${account}:${credit}`, figures), { orderId })
+  })
   const because = 'the balance is no longer negative'
   return resolveOthers(deps, found, { kinds: ['credit_debt'], because })
 }

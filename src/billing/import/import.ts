@@ -7,7 +7,7 @@ import type { BulkReader } from '../rules/adapter.ts'
 import { productOf, unknownIds, type Catalogue } from '../rules/catalogue.ts'
 import { readCutover } from '../rules/context.ts'
 import { findOpening } from '../rules/openings.ts'
-import { billingOrderId } from '../rules/routing.ts'
+import { billingOrderId, type OrderKind } from '../rules/routing.ts'
 import { afterErasure, buyerSearch, ownershipOf, subjectOf } from '../rules/subject.ts'
 import { standings } from '../rules/subscription/decide.ts'
 import { requireKnown } from '../../config/config-problem.ts'
@@ -24,6 +24,7 @@ import { inspect, type Candidate } from './inspect.ts'
 import { salesPaidSince } from './paid-since.ts'
 import type { RowScope } from './row-scope.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../calls/sellers.ts'
+import type { Item } from '../rules/facts.ts'
 
 /** The options of {@link importBilling}. */
 export interface ImportOptions extends CommandOptions {
@@ -126,13 +127,13 @@ class SourceImport {
     let isLarge = false
     // Subscriptions come first, because their invoices inherit their subjects.
     for (const kind of [adapter.records.subscription, ...adapter.records.sales]) {
-      const areSubscriptions = kind === adapter.records.subscription
+      const orderKind = kind === adapter.records.subscription ? 'subscription' : 'sale'
       for await (const records of pagesOf(asker, { ...window, kind })) {
-        isLarge ||= areSubscriptions && records.length >= bulkFrom
+        isLarge ||= orderKind === 'subscription' && records.length >= bulkFrom
         const readBulk = async (): Promise<void> => {
           if (isLarge) this.#bulk ??= await adapter.bulk?.(recordsOf)
         }
-        const events = await this.#planPage(records, areSubscriptions, readBulk)
+        const events = await this.#planPage(records, orderKind, readBulk)
         if (this.#options.apply !== undefined)
           keys.push(...(await submit(this.#parts, this.#seller, events)))
         this.#report.checked += records.length
@@ -145,11 +146,12 @@ class SourceImport {
 
   async #planPage(
     records: readonly ProviderRecord[],
-    areSubscriptions: boolean,
+    kind: OrderKind,
     readBulk: () => Promise<void>,
   ): Promise<MadeEvent[]> {
     const seller = this.#seller
     const { subscriptions, sales } = seller.adapter
+    const areSubscriptions = kind === 'subscription'
     const groups: readonly Candidate['events'][] = areSubscriptions ? [subscriptions] : sales
     const candidates = records.flatMap((record): Candidate[] => {
       try {
@@ -162,12 +164,7 @@ class SourceImport {
         return this.#setAside(record.id, error)
       }
     })
-    const known = await readKnown(
-      this.#parts,
-      seller,
-      areSubscriptions ? 'subscription' : 'sale',
-      candidates,
-    )
+    const known = await readKnown(this.#parts, seller, kind, candidates)
     // A repeated run has little to fetch, and must not hold the account's lists in memory.
     const { subscriptions: planned, sales: plannedSales } = this.#report
     const fresh = known.filter(({ isRecorded }) => !isRecorded).length
@@ -234,8 +231,7 @@ class SourceImport {
     const search = { needsBuyer: true, needsEmail: () => true }
     const found = await inspect(this.#seller, candidate, search, this.#bulk)
     if (found === undefined) return
-    const isListed = found.items.some((item) => productOf(this.#catalogue, this.#seller.name, item))
-    if (ownershipOf(this.#catalogue, found.buyer, isListed) === 'foreign') return
+    if (ownershipOf(this.#catalogue, found.buyer, this.#isListed(found.items)) === 'foreign') return
     scope.unlisted.push({ id, customer: route.customer ?? null, email: found.buyer.email ?? null })
   }
 
@@ -252,28 +248,17 @@ class SourceImport {
     if (inspected === undefined) return []
     const { buyer, items, isAdHoc } = inspected
     const listed = { ...inspected.listed, ...(scope && isSale && { keepsMonths: true }) }
-    const ownership = ownershipOf(
-      catalogue,
-      buyer,
-      items.some((item) => productOf(catalogue, source, item)),
-      isAdHoc,
-    )
+    const ownership = ownershipOf(catalogue, buyer, this.#isListed(items), isAdHoc)
     if (ownership === 'foreign' && owner === null) {
       report.foreign++
       return []
     }
-    const subject =
-      owner?.subjects[0] ??
-      known.subject ??
-      subjectOf(
-        catalogue,
-        source,
-        buyer,
-        afterErasure(
-          { id, subject: known.linked },
-          await readErasure(this.#parts, this.#seller, candidate, buyer),
-        ),
-      )
+    let subject = owner?.subjects[0] ?? known.subject ?? undefined
+    if (subject === undefined) {
+      const erasedAs = await readErasure(this.#parts, this.#seller, candidate, buyer)
+      const customer = afterErasure({ id, subject: known.linked }, erasedAs)
+      subject = subjectOf(catalogue, source, buyer, customer)
+    }
     this.#note(candidate, known, [subject])
     // A past invoice or an ended subscription gives no access, so neither its prices nor its subject are needed.
     const givesAccess = route.subscription === undefined && status !== 'ended'
@@ -301,15 +286,12 @@ class SourceImport {
     if (owner === null)
       return [commandEvent(candidate, { action: 'import', run: 'new', ...listed })]
     report.taken_over++
-    return [
-      commandEvent(candidate, {
-        action: 'import',
-        run: 'take-over',
-        replaces: owner.order,
-        ...listed,
-        subject,
-      }),
-    ]
+    const takeOver = { run: 'take-over', replaces: owner.order, ...listed, subject }
+    return [commandEvent(candidate, { action: 'import', ...takeOver })]
+  }
+
+  #isListed(items: readonly Item[]): boolean {
+    return items.some((item) => productOf(this.#catalogue, this.#seller.name, item))
   }
 
   /** Whether a sale was paid after the cutover. Importing it would drop its credits and hooks. */

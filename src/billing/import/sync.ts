@@ -4,20 +4,20 @@ import type { SaleEvents } from '../rules/adapter.ts'
 import { productOf, type Catalogue } from '../rules/catalogue.ts'
 import { findOpening } from '../rules/openings.ts'
 import { billingOrderId, workflowName, type OrderKind } from '../rules/routing.ts'
-import { missingCredits } from '../rules/sale/missing-credits.ts'
+import { describeLots } from '../rules/sale/describe.ts'
 import {
   entitlementsOfSale,
-  readRecord,
+  recordOf,
   standingOfSale,
   type SaleRecord,
 } from '../rules/sale/record.ts'
 import { Ledger } from '../../ledger/ledger.ts'
-import { viewEffects } from '../../workflow/fold-context.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { askerOf, beginCommand, commandEvent, finish, retryWaiting, submit } from './commands.ts'
 import type { CommandOptions, Unfinished } from './commands.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../calls/sellers.ts'
+import { missingCredits } from '../rules/sale/supplements.ts'
 
 /** The options of {@link syncBilling}. */
 export interface SyncOptions extends CommandOptions {
@@ -25,21 +25,15 @@ export interface SyncOptions extends CommandOptions {
   readonly grantCredits?: boolean | undefined
 }
 
+type Entry = { readonly order: string; readonly subject: string | null }
+
 /** What was changed, or would be. */
 export interface SyncReport {
   readonly applied: boolean
   checked: number
-  readonly changes: {
-    readonly order: string
-    readonly subject: string | null
-    readonly change: string
-  }[]
+  readonly changes: (Entry & { readonly change: string })[]
   /** Sales that lack a credit of their product. It may have been forgotten, or be meant for new sales only. */
-  readonly missing_credits: {
-    readonly order: string
-    readonly subject: string | null
-    readonly credits: string
-  }[]
+  readonly missing_credits: (Entry & { readonly credits: string })[]
   readonly unfinished: Unfinished[]
 }
 
@@ -78,18 +72,12 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
         const planned = page.flatMap((each) => {
           const { id: order, subject } = each.order
           const credits = creditsOwed(catalogue, seller.name, each.order)
-          if (options.grantCredits === true)
-            return plan(catalogue, seller, kind, each, credits) ?? []
-          if (credits !== '') report.missing_credits.push({ order, subject, credits })
-          return plan(catalogue, seller, kind, each, '') ?? []
+          const grants = options.grantCredits === true
+          if (!grants && credits !== '') report.missing_credits.push({ order, subject, credits })
+          const step = plan(catalogue, seller, kind, each, grants ? credits : '')
+          if (step !== undefined) report.changes.push({ order, subject, change: step.change })
+          return step ?? []
         })
-        report.changes.push(
-          ...planned.map(({ order, change }) => ({
-            order: order.id,
-            subject: order.subject,
-            change,
-          })),
-        )
         if (report.applied) {
           keys.push(...page.flatMap(({ waiting }) => waiting.map(BigInt)))
           keys.push(...(await apply(parts, seller, kind, planned, report.unfinished)))
@@ -148,7 +136,7 @@ function plan(
       record: seller.adapter.records.subscription,
     }
   }
-  const record = readRecord(viewEffects(order.effects, []))
+  const record = recordOf(order)
   if (record === undefined) return undefined
   const grantsCredits = credits !== ''
   const change = [
@@ -159,20 +147,13 @@ function plan(
 }
 
 /** Such as `500 tokens`, before refunds. Empty if none is missing that would not have expired. */
-function creditsOwed(
-  catalogue: Catalogue,
-  source: string,
-  { effects, subject }: OrderLedger,
-): string {
-  const record = readRecord(viewEffects(effects, []))
-  if (record === undefined || subject === null) return ''
-  const sums = new Map<string, number>()
-  for (const { credit, amount, expiresAt } of missingCredits(catalogue, source, record).flatMap(
-    ({ lots }) => lots,
-  ))
-    if (expiresAt === undefined || Date.parse(expiresAt) > Date.now())
-      sums.set(credit, (sums.get(credit) ?? 0) + amount)
-  return [...sums].map(([credit, amount]) => `${amount} ${credit}`).join(' and ')
+function creditsOwed(catalogue: Catalogue, source: string, order: OrderLedger): string {
+  const record = recordOf(order)
+  if (record === undefined || order.subject === null) return ''
+  const usable = missingCredits(catalogue, source, record)
+    .flatMap(({ lots }) => lots)
+    .filter(({ expiresAt }) => expiresAt === undefined || Date.parse(expiresAt) > Date.now())
+  return describeLots(usable).join(' and ')
 }
 
 function saleChanges(

@@ -2,33 +2,27 @@
  * Keeps reconciliation from fulfilling sales that the app served before billing first ran. Their
  * events are not stored, so a delivery or `reconcile --from` can still open them.
  */
-import { readCutover } from '../rules/context.ts'
-import { findOpening } from '../rules/openings.ts'
-import type { BillingProvider, ResolvedBilling } from '../../config/billing.ts'
+import { readCutover, unlessUnreadable } from '../rules/context.ts'
+import { findOpening, identityOf } from '../rules/openings.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
-import type { Preview } from '../../reconciliation/preview/preview.ts'
-import type { ApiSource } from '../../reconciliation/provider/sources.ts'
-import type { RunOptions } from '../../reconciliation/report.ts'
 import type { RecordList } from '../../reconciliation/scan/page.ts'
 import type { RecoveryFilter } from '../../reconciliation/recover/recovered-events.ts'
-
-interface CutoverDeps {
-  readonly db: Database
-  readonly preview: Preview
-  readonly billing: ResolvedBilling | null
-}
+import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 
 export function createCutoverFilter(
-  { db, preview, billing: configured }: CutoverDeps,
-  { source, options }: { readonly source: ApiSource; readonly options: RunOptions },
+  { db, preview, billing: configured }: ReconcileSetup,
+  { source, options }: SourceRun,
 ): RecoveryFilter {
   const billing = configured?.providers.find(({ sources }) => sources.includes(source.name))
   /** Sales whose own event is already in the inbox as handled. A run lists events before objects. */
   const handled = new Set<string>()
   return async (list, missing, listed = []) => {
     if (billing === undefined || list.account !== source.account) return missing
-    const saleOf = (event: MadeEvent): string | undefined => openedSale(billing, source, event)
+    // An event of an unexpected shape is stored, and becomes a finding.
+    const saleOf = (event: MadeEvent): string | undefined =>
+      unlessUnreadable(() => findOpening(billing.adapter.sales, identityOf(source), [event])?.id)
     for (const event of await handledByApp(db, list, listed.filter(saleOf)))
       handled.add(saleOf(event) ?? '')
 
@@ -49,20 +43,6 @@ export function createCutoverFilter(
       (_, index) => previews[index]?.[0]?.orderId?.startsWith(`${billing.provider}:sale:`) ?? true,
     )
     return missing.filter((event) => !dropped.includes(event))
-  }
-}
-
-function openedSale(
-  { adapter, provider }: BillingProvider,
-  source: ApiSource,
-  event: MadeEvent,
-): string | undefined {
-  const { name, account, environment } = source
-  try {
-    return findOpening(adapter.sales, { name, provider, account, environment }, [event])?.id
-  } catch {
-    // The event is stored, and its unexpected shape becomes a finding.
-    return undefined
   }
 }
 

@@ -1,27 +1,25 @@
 /** Examines the sales that earlier releases opened without their refunds and disputes. A migration lists them. */
-import { findOpening } from '../rules/openings.ts'
+import { findOpening, identityOf } from '../rules/openings.ts'
 import type { Command } from '../rules/routing.ts'
-import type { ResolvedBilling } from '../../config/billing.ts'
-import type { Database } from '../../postgres/executor.ts'
-import type { ProviderClient } from '../../reconciliation/provider/client.ts'
-import type { ApiSource } from '../../reconciliation/provider/sources.ts'
 import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import { skipMalformed } from '../../reconciliation/recover/refresh-stale.ts'
+import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 
 const maxPerRun = 100
 const command: Command = { action: 'history', run: '' }
 
 /** Inserts each sale's opening event again, as a command that fetches its history and opens a finding if something is missing. */
 export async function examineLateSales(
-  { db, billing }: { readonly db: Database; readonly billing: ResolvedBilling | null },
-  { source, client }: { readonly source: ApiSource; readonly client: ProviderClient },
+  { db, billing }: ReconcileSetup,
+  { source, client }: SourceRun,
   sourceId: number,
   recovered: RecoveredEvents,
 ): Promise<void> {
   const seller = billing?.providers.find(({ sources }) => sources.includes(source.name))
   if (seller === undefined) return
   const s = db.schema
-  const { name, account, environment } = source
+  const { account } = source
   const sales = await db.query<{ order: string; kind: string; id: string; erased: boolean | null }>(
     {
       text: `select l.order_id as "order", f.data ->> 'record' as kind, f.effect_reference as id, o.subject like 'erased:%' as erased
@@ -34,11 +32,7 @@ export async function examineLateSales(
   for (const { order, kind, id, erased } of sales) {
     const record = erased ? null : await client.fetch({ kind, id, account }).catch(skipMalformed)
     const made = record === null ? [] : source.source.records.eventsOf(record)
-    const opening = findOpening(
-      seller.adapter.sales,
-      { name, provider: seller.provider, account, environment },
-      made,
-    )?.made
+    const opening = findOpening(seller.adapter.sales, identityOf(source), made)?.made
     const body = { ...opening?.body, hookledger_command: command }
     const events = opening
       ? [{ sourceId, event: { ...opening, eventId: `object:history:${order}`, body } }]

@@ -1,6 +1,6 @@
 /** Ends the wait of sales that have no subject and were refunded in full, because nothing is owed for them. */
 import type { SaleFacts } from '../rules/facts.ts'
-import { findOpening } from '../rules/openings.ts'
+import { findOpening, identityOf } from '../rules/openings.ts'
 import { priority } from '../../core/priority.ts'
 import { waitFinding } from '../../engine/upkeep/wait-finding.ts'
 import { readSubjectWaits, type SubjectWait } from '../checks/subject-waits.ts'
@@ -67,18 +67,14 @@ async function isRefunded(run: WaitRun, { orderIds }: SubjectWait): Promise<bool
 
 /** The sale with its history, as its adapter reads it now. A failure leaves the finding open. */
 async function fetchFacts({ source, client, signal }: WaitRun, id: string): Promise<SaleFacts> {
-  const { name, account, environment } = source
-  const { provider, billing, calls, records } = source.source
+  const { name, account } = source
+  const { billing, calls, records } = source.source
   // A sale that is not recorded does not say which kind of record it is.
   for (const kind of billing?.records.sales ?? []) {
     try {
       const record = await client.fetch({ kind, id, account })
       const made = record === null ? [] : records.eventsOf(record)
-      const opening = findOpening(
-        billing?.sales ?? [],
-        { name, provider, account, environment },
-        made,
-      )
+      const opening = findOpening(billing?.sales ?? [], identityOf(source), made)
       if (opening?.id !== id) continue
       const { event, events } = opening
       const limit = AbortSignal.any([signal, AbortSignal.timeout(30_000)])

@@ -1,5 +1,5 @@
 /** Fetches a sale that an earlier release opened without its refunds and disputes, so that a repair can record them. */
-import { findOpening } from '../rules/openings.ts'
+import { findOpening, identityOf } from '../rules/openings.ts'
 import type { Command } from '../rules/routing.ts'
 import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -28,12 +28,13 @@ export function lateSaleOf(
  * @throws HookledgerError HKL_RECONCILE_UNAVAILABLE when the provider does not respond
  */
 async function withHistory(
-  { name, account, environment, source: { provider, billing, calls } }: ConfiguredSource,
+  configured: ConfiguredSource,
   events: readonly MadeEvent[],
   signal: AbortSignal,
 ): Promise<MadeEvent[]> {
-  const identity = { name, provider, account, environment }
-  const opening = findOpening(billing?.sales ?? [], identity, events)
+  const { name, account, source } = configured
+  const { billing, calls } = source
+  const opening = findOpening(billing?.sales ?? [], identityOf(configured), events)
   if (opening === undefined || calls === undefined) return []
   const { made, event } = opening
   try {

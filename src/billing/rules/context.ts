@@ -131,14 +131,10 @@ export function contextLookup(
 ): Lookup<AnyEvent> {
   const mark = catalogueMark(version, catalogue)
   return async (sql, inputs) => {
-    const queries = inputs.map(({ event, fetched }): ContextQuery => {
-      try {
-        return queryOf(event, fetched)
-      } catch {
-        // `decide` meets the same error, where it fails only this event.
-        return { names: [], items: [] }
-      }
-    })
+    const queries = inputs.map(
+      ({ event, fetched }): ContextQuery =>
+        unlessUnreadable(() => queryOf(event, fetched)) ?? { names: [], items: [] },
+    )
     const keys = inputs.map(({ event, key, orderId, sourceId }, index) => {
       const { names, payment, subscription, purchase } = queries[index] ?? {}
       const parent = subscription && billingOrderId(provider, 'subscription', subscription)
@@ -176,6 +172,15 @@ export function contextLookup(
       const items = recalled(queries[index]?.items ?? [], row.memo)
       return unknownIds(catalogue, event.source.name ?? '', items).length > 0 ? 'leave' : row
     })
+  }
+}
+
+/** Undefined if `read` throws. The event's `decide` meets the same error, where it fails only that event. */
+export function unlessUnreadable<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
   }
 }
 

@@ -13,6 +13,13 @@ export interface Opening<Events> {
   readonly events: Events
 }
 
+type Configured = Omit<SourceIdentity, 'provider'> & { readonly source: { provider: string } }
+
+/** How the events of a configured source name it. */
+export function identityOf({ name, account, environment, source }: Configured): SourceIdentity {
+  return { name, provider: source.provider, account, environment }
+}
+
 /** The first of the events that opens an order. @throws PermanentError for an unexpected shape */
 export function findOpening<Events extends Pick<SaleEvents, 'types' | 'route'>>(
   groups: readonly Events[],

@@ -7,6 +7,7 @@ import { withExtras } from '../../workflow/extras.ts'
 import type { AnyEvent, Shortcut } from '../../workflow/workflow.ts'
 import type { SaleEvents } from './adapter.ts'
 import { productOf, unknownIds } from './catalogue.ts'
+import { unlessUnreadable } from './context.ts'
 import type { SaleFacts } from './facts.ts'
 import { billingOrderId, type BillingSetup } from './routing.ts'
 import type { SubscriptionInput } from './subscription/input.ts'
@@ -25,7 +26,7 @@ export function subscriptionShortcut({ adapter, catalogue }: BillingSetup): Shor
       // An import can leave the first hook to the subscription's next event.
       const hasStarted = effects.some(({ type }) => type === 'subscribed')
       if (memo == null || order.state !== 'active' || !hasStarted) return undefined
-      const payload = attempt(() => events.read(events.snapshot?.(event), event))
+      const payload = unlessUnreadable(() => events.read(events.snapshot?.(event), event))
       if (payload === undefined) return undefined
       const changedAt = event.occurredAt?.toISOString()
       const verdict = judgePayload(memo, payload, settledFetch !== null, changedAt)
@@ -35,7 +36,9 @@ export function subscriptionShortcut({ adapter, catalogue }: BillingSetup): Shor
       const { periodStart, periodEnd } = payload
       const seen = { record: events.snapshot?.(event), subscription: payload }
       const source = event.source.name ?? ''
-      const metered = attempt(() => meteredMemo({ adapter, catalogue }, source, seen, context))
+      const metered = unlessUnreadable(() =>
+        meteredMemo({ adapter, catalogue }, source, seen, context),
+      )
       if (metered === undefined) return undefined
       return withExtras(skip(`it renewed until ${periodEnd}, and nothing else changed`), {
         memo: { ...memo, ...metered, periodStart, periodEnd, afterFetch: settledFetch },
@@ -64,14 +67,15 @@ export function saleShortcut(
     )
   return {
     applies: (event) =>
-      !event.synthetic && attempt(() => renewal.matches(event) && !isLate(event)) === true,
+      !event.synthetic && unlessUnreadable(() => renewal.matches(event) && !isLate(event)) === true,
     decide(input: SubscriptionInput): AnyDecision | undefined {
       const { event, order, context } = input
       const prices = context?.memo?.prices
       if (prices === undefined || context?.subject == null || order.state !== 'pending')
         return undefined
-      const fetched = attempt(() => renewal.complete(event, prices))
-      const facts = fetched === undefined ? undefined : attempt(() => events.facts(event, fetched))
+      const fetched = unlessUnreadable(() => renewal.complete(event, prices))
+      if (fetched === undefined) return undefined
+      const facts = unlessUnreadable(() => events.facts(event, fetched))
       return facts !== undefined && isPlain(facts, input) ? decide(input, fetched) : undefined
     },
   }
@@ -121,13 +125,4 @@ async function returnsOfPaidTime(
     values: [orders],
   })
   return ids.map((id) => (id && rows.some((row) => row.id === orderOf(id)) ? id : undefined))
-}
-
-/** The usual path reports what cannot be read. */
-function attempt<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
 }

@@ -40,13 +40,8 @@ export async function fetchConfirmed(
     ? await fetchSale(setup, { source, account, id: request.payment }, signal)
     : null
   if (found === null || found === 'unpaid') return { account, events: [fetchedEvent(payment)] }
-  return {
-    account,
-    events: saleEvents({
-      sale: paymentJson(found.sale),
-      parts: [{ payment: paymentJson(payment) }],
-    }),
-  }
+  const parts = [{ payment: paymentJson(payment) }]
+  return { account, events: saleEvents({ sale: paymentJson(found.sale), parts }) }
 }
 
 /** The browser may choose the account, because `creates` still names the seller. */

@@ -1,13 +1,16 @@
 /** Opens and closes the findings about refunds that are owed, or that exceed their requests. */
+import type { ResolvedOrders } from '../../config/orders.ts'
 import { formatMoney, money } from '../../core/money.ts'
+import type { Database } from '../../postgres/executor.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import { isTemporary } from '../rules/requests/history.ts'
-import { checkDismissals, type SeenFinding } from './check-dismissals.ts'
+import { inspectNow } from '../rules/inspect.ts'
+import { openFailures } from '../rules/requests/failures.ts'
+import { isTemporary, noHistory, readHistories } from '../rules/requests/history.ts'
 import { lostOperations, requestSumsSql } from './request-sums.ts'
-import type { WaitingDeps } from './waiting-orders.ts'
 
 interface Sum extends Readonly<Record<'order_id' | 'key' | 'amount' | 'currency', string>> {
   readonly kind: 'request_failed' | 'refund_excess'
@@ -18,6 +21,8 @@ interface Sum extends Readonly<Record<'order_id' | 'key' | 'amount' | 'currency'
   readonly may_be_retried: boolean
   readonly reported_by: readonly string[]
 }
+
+type SeenFinding = Readonly<Record<'id' | 'order_id' | 'state' | 'times_seen', string>>
 
 const batchSize = 500
 
@@ -31,27 +36,24 @@ export function uncheckedSql(s: string): string {
  * Checks the orders beyond the highest id that it has reached, so the first run reads all requests, and one that runs
  * out of time is continued. Afterwards, an order is checked whenever its row is.
  */
-export async function checkOldRequests(deps: WaitingDeps, run: SourceRun): Promise<void> {
+export async function checkOldRequests(deps: ReconcileSetup, run: SourceRun): Promise<void> {
   const { db } = deps
   const s = db.schema
   for (;;) {
     const rows = await db.query<{ id: string }>({ text: uncheckedSql(s) })
-    const last = rows.at(-1)
+    const ids = rows.map(({ id }) => id)
+    const last = ids.at(-1)
     if (last === undefined) return
-    await checkRequests(
-      deps,
-      run,
-      rows.map(({ id }) => id),
-    )
+    await checkRequests(deps, run, ids)
     await db.query({
       text: `insert into ${s}check_rotations values ('order-requests', $1) on conflict (name) do update set after_order = excluded.after_order`,
-      values: [last.id],
+      values: [last],
     })
   }
 }
 
 export async function checkRequests(
-  { db, orders, findings }: WaitingDeps,
+  { db, orders, findings }: ReconcileSetup,
   run: SourceRun,
   ids: readonly string[],
 ): Promise<void> {
@@ -93,14 +95,8 @@ export async function checkRequests(
 }
 
 /** It has another id than the rules' finding of its kind, so that a fault in the rules cannot close it. */
-function discrepancyOf({
-  order_id: order,
-  kind,
-  key,
-  requests,
-  through,
-  ...sum
-}: Sum): Discrepancy {
+function discrepancyOf(sum: Sum): Discrepancy {
+  const { order_id: order, kind, key, requests, through } = sum
   const amount = formatMoney(money(sum.amount, sum.currency))
   const doubt = sum.may_be_retried ? ', unless an equal request that failed too was its retry' : ''
   const figures =
@@ -116,4 +112,33 @@ function discrepancyOf({
     orderId: order,
     sourceId: sum.source_id,
   })
+}
+
+/**
+ * Keeps a dismissed `request_failed` ready for the end of its dismissal. Decisions close only open findings, and close
+ * them although a dismissed failure is left. The end would then report a retried failure, or miss an owed one.
+ * `findings` are the rules' own, with a temporary dismissal. One that a decision has found again since is left alone.
+ */
+async function checkDismissals(
+  db: Database,
+  orders: ResolvedOrders,
+  findings: readonly SeenFinding[],
+): Promise<void> {
+  for (const { id, order_id: order, state, times_seen: timesSeen } of findings) {
+    const [inspected] = await inspectNow(db, orders.rows, [order])
+    if (inspected === undefined) continue
+    const history = (await readHistories(db, orders, [order])).get(order) ?? noHistory
+    const lasting = { ...history, dismissed: history.dismissed.filter(({ isKept }) => isKept) }
+    const failures = openFailures(inspected.facts, inspected.row, lasting)
+    // A finding that 0.6.0 has closed stays closed.
+    const isOwed = failures.some(({ needsRetry }) => needsRetry || state !== 'closed')
+    if (isOwed !== (state === 'closed')) continue
+    const change = isOwed
+      ? `state = 'dismissed', evidence = dismissed_evidence, closed_at = null, closed_because = null`
+      : `state = 'closed', closed_at = now(), closed_because = 'the condition has cleared'`
+    await db.query({
+      text: `update ${db.schema}findings set ${change} where finding_id = $1::uuid and state = $2 and times_seen = $3::bigint`,
+      values: [id, state, timesSeen],
+    })
+  }
 }

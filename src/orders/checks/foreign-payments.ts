@@ -5,13 +5,13 @@ import { openFindings, type OpenFinding } from '../../reconciliation/findings/re
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { KeyRefused, RecordsError } from '../../workflow/records.ts'
 import { authorizations } from '../rules/attempts.ts'
 import { commandEvent } from '../rules/events.ts'
 import { OrderFacts } from '../rules/facts.ts'
 import { fetchPayment } from '../rules/records.ts'
 import { payingAccounts } from './paying-accounts.ts'
-import type { WaitingDeps } from './waiting-orders.ts'
 
 const fetchesPerRun = 200
 const fetchMs = 10_000
@@ -24,7 +24,7 @@ interface Foreign {
 }
 
 /** A refunded payment's finding is closed by the comparison with the provider. */
-export async function checkForeignPayments(deps: WaitingDeps, run: SourceRun): Promise<void> {
+export async function checkForeignPayments(deps: ReconcileSetup, run: SourceRun): Promise<void> {
   const { db, orders, settings } = deps
   if (orders === null) return
   const payable: Foreign[] = []
@@ -85,7 +85,7 @@ function foreignOf({ id, sourceId, evidence: { order, payment } }: OpenFinding):
 
 /** Returns the others. */
 async function closeRecorded(
-  { db, findings }: WaitingDeps,
+  { db, findings }: ReconcileSetup,
   run: SourceRun,
   foreign: readonly Foreign[],
 ): Promise<Foreign[]> {

@@ -10,6 +10,7 @@ import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { replayKeys } from '../../repair/replay/replay.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { commandEvent } from '../rules/events.ts'
@@ -18,8 +19,8 @@ import { ordersWorkflowName } from '../rules/options.ts'
 import { followedTypes } from '../rules/sales/announce.ts'
 import { announcedEvent, announcedType, saleType } from '../rules/sales/events.ts'
 import { createsFromMs } from '../rules/setup.ts'
+import { savePosition } from './check-rows.ts'
 import { payingAccounts } from './paying-accounts.ts'
-import type { WaitingDeps } from './waiting-orders.ts'
 
 /** A decision's time is that of its transaction's start, so it can become visible this much later. */
 const overlapMs = 300_000
@@ -37,7 +38,7 @@ interface Missed {
 }
 
 /** Run it before the scan, so that a sale is held before another of its events is recovered and fulfills it. */
-export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<void> {
+export async function catchUpSales(deps: ReconcileSetup, run: SourceRun): Promise<void> {
   const { db, orders, settings } = deps
   if (orders === null) return
   // With only `fetchSale`, there are only ignored internal events to replay.
@@ -76,10 +77,7 @@ export async function catchUpSales(deps: WaitingDeps, run: SourceRun): Promise<v
     if (keys.length > 0) await replayKeys(db, 'ignored', keys, by)
     recovered.announce(await db.transaction((tx) => recovered.insert(tx, slice.flatMap(eventFor))))
   }
-  await db.query({
-    text: `insert into ${db.schema}check_rotations values ($1, $2) on conflict (name) do update set after_order = excluded.after_order`,
-    values: [name, String(run.now.getTime() - overlapMs)],
-  })
+  await savePosition(db, name, String(run.now.getTime() - overlapMs))
   await recovered.waitUntilDecided(
     Math.min(settings.settleMs, (run.options.listUntil ?? Infinity) - performance.now()),
   )
@@ -137,7 +135,7 @@ export async function doubtListedSales(
 }
 
 /** A free sale has no payment whose record would close its finding. */
-async function closeAcceptedSales({ db, findings }: WaitingDeps, run: SourceRun): Promise<void> {
+async function closeAcceptedSales({ db, findings }: ReconcileSetup, run: SourceRun): Promise<void> {
   for await (const page of openFindings(db, ['foreign_account'])) {
     const open = page.flatMap(({ id, sourceId, evidence: { sale } }) =>
       typeof sale === 'string' ? [{ id, sourceId, sale }] : [],

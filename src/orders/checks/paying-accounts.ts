@@ -1,7 +1,6 @@
 /** How to fetch the payments of each stored source. */
-import type { ResolvedOrders } from '../../config/orders.ts'
-import type { Database } from '../../postgres/executor.ts'
-import { sourceIds, type ConfiguredSourceLike } from '../../reconciliation/provider/sources.ts'
+import { sourceIds } from '../../reconciliation/provider/sources.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import type { Payments } from '../rules/payments.ts'
 
 export interface PayingAccount {
@@ -11,15 +10,8 @@ export interface PayingAccount {
 }
 
 /** By source id. The sources' own accounts come first. */
-export async function payingAccounts({
-  db,
-  sources,
-  orders,
-}: {
-  readonly db: Database
-  readonly sources: readonly ConfiguredSourceLike[]
-  readonly orders: ResolvedOrders | null
-}): Promise<Map<number, PayingAccount>> {
+export async function payingAccounts(setup: ReconcileSetup): Promise<Map<number, PayingAccount>> {
+  const { db, sources, orders } = setup
   const accounts = new Map<number, PayingAccount>()
   for (const source of sources) {
     const payments = orders?.sources.get(source.name)?.payments

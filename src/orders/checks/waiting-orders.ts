@@ -2,8 +2,6 @@
  * Orders that no webhook may ever move: a held order whose row the app corrects, or a bank debit whose result
  * was lost. This only inserts events. A worker decides them under the row's lock.
  */
-import type { ResolvedOrders } from '../../config/orders.ts'
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
 import type { InjectedEvent } from '../../inbox/inject.ts'
 import { underWay } from '../rules/attempts.ts'
 import { wantedRequest } from '../rules/requests/automatic.ts'
@@ -18,26 +16,17 @@ import { isPaidAndCovered } from '../rules/rules.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { RecordsError } from '../../workflow/records.ts'
 import { createThrottle } from '../../reconciliation/provider/client.ts'
-import type { ConfiguredSourceLike } from '../../reconciliation/provider/sources.ts'
-import {
-  RecoveredEvents,
-  type RecoveredDeps,
-} from '../../reconciliation/recover/recovered-events.ts'
+import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { payingAccounts, type PayingAccount } from './paying-accounts.ts'
 import { timesNotLost } from './planned-moves.ts'
-
-export interface WaitingDeps extends RecoveredDeps {
-  readonly orders: ResolvedOrders | null
-  readonly sources: readonly ConfiguredSourceLike[]
-  readonly settings: ReconcileSettings
-}
 
 const fetchesPerRun = 200
 const fetchMs = 20_000
 
 export class WaitingOrders {
-  readonly #deps: WaitingDeps
+  readonly #deps: ReconcileSetup
   readonly #run: SourceRun
   readonly #recovered: RecoveredEvents
   /** By source id. */
@@ -45,7 +34,7 @@ export class WaitingOrders {
   readonly #listed = new Set<string>()
   readonly #underWay = new Map<string, readonly PaymentKey[]>()
 
-  constructor(deps: WaitingDeps, run: SourceRun) {
+  constructor(deps: ReconcileSetup, run: SourceRun) {
     this.#deps = deps
     this.#run = run
     this.#recovered = new RecoveredEvents(deps, run)

@@ -27,14 +27,15 @@ import { rowOf } from '../rules/sales/row.ts'
 import type { Sale } from '../rules/sales/sale.ts'
 
 interface Input extends DraftInput {
+  readonly context: RepairContext
+  readonly orders: ResolvedOrders
+  readonly tx: Executor
   readonly payments: readonly OrderPayment[]
   /** For `fulfill`, if it receives one, or why it could not be fetched. */
   readonly sale: Sale | Error | undefined
 }
 
 interface Repair extends Input {
-  readonly context: RepairContext
-  readonly tx: Executor
   readonly held: OrderChange | null
   readonly row: AppRow | undefined
   readonly choices: readonly ChoiceOffer[]
@@ -45,13 +46,8 @@ type Chosen = Pick<PlannedFrom, 'choice' | 'change' | 'refund' | 'choices'>
 const runsFulfill = 'runs your fulfill hook'
 
 /** The plan's notes name the hooks that it runs. */
-export async function chooseOrderRepair(
-  context: RepairContext,
-  orders: ResolvedOrders,
-  tx: Executor,
-  input: Input,
-): Promise<Chosen> {
-  const { change, ...chosen } = await choose(context, orders, tx, input)
+export async function chooseOrderRepair(input: Input): Promise<Chosen> {
+  const { change, ...chosen } = await choose(input)
   const { data } = change?.effects.find(({ type }) => type === 'fulfillment') ?? {}
   if (data !== undefined && !data['isShipped'] && input.sale !== undefined) {
     if (input.sale instanceof Error) throw input.sale
@@ -59,7 +55,7 @@ export async function chooseOrderRepair(
   }
   const hooks: string[] = (change?.effects ?? []).flatMap(({ type, data }) => {
     if (type === 'fulfillment') return data['isShipped'] ? [] : runsFulfill
-    return data['runsHook'] === true && orders.options.changed ? 'runs your changed hook' : []
+    return data['runsHook'] === true && input.orders.options.changed ? 'runs your changed hook' : []
   })
   if (chosen.choice === 'accept' && !hooks.includes(runsFulfill))
     hooks.unshift(
@@ -82,14 +78,9 @@ export async function requireRestored(
     )
 }
 
-async function choose(
-  context: RepairContext,
-  orders: ResolvedOrders,
-  tx: Executor,
-  input: Input,
-): Promise<Chosen> {
+async function choose(input: Input): Promise<Chosen> {
+  const { context, orders, tx, finding, asked, writes, payments } = input
   const { rows, options } = orders
-  const { finding, asked, writes, payments } = input
   const id = finding.orderId ?? ''
   const choices = orderOffers(finding, payments)
   const isPlain = choices[0]?.choice === 'provider' || finding.kind === 'tampered'
@@ -115,7 +106,7 @@ async function choose(
   const held = await orderAsItIs(context, tx, id, writes)
   if (writes) await rows.lock(tx, [id], 'wait')
   const row = rowOf(rows, id, OrderFacts.of(held?.before), (await rows.read(tx, [id])).get(id))
-  const repair = { ...input, context, tx, held, choices, row }
+  const repair = { ...input, held, choices, row }
   const chosen = { choice: name, refund: null, choices }
   switch (name) {
     case 'provider':
@@ -131,7 +122,7 @@ async function choose(
     case 'refund':
       return refund(repair, about)
     case 'retry':
-      return { ...chosen, change: await retry(repair, orders, id) }
+      return { ...chosen, change: await retry(repair, id) }
     case 'target':
       return { ...chosen, choice: `target:${asked.to}`, change: voidPayments(repair) }
     default:
@@ -165,17 +156,12 @@ async function accept(repair: Repair): Promise<OrderChange> {
   return command(repair, { action: 'accept' })
 }
 
-async function retry(repair: Repair, orders: ResolvedOrders, id: string): Promise<OrderChange> {
-  const history = (await readHistories(repair.tx, orders, [id])).get(id) ?? noHistory
+async function retry(repair: Repair, id: string): Promise<OrderChange> {
+  const history = (await readHistories(repair.tx, repair.orders, [id])).get(id) ?? noHistory
   const asked = planRetry(await presentFacts(repair), repair.row, history)
   const change = await command(repair, { action: 'retry', retry: asked })
-  return {
-    ...change,
-    notes: [
-      ...change.notes,
-      `makes the ${asked.kind} request ${JSON.stringify(asked.retries)} again`,
-    ],
-  }
+  const note = `makes the ${asked.kind} request ${JSON.stringify(asked.retries)} again`
+  return { ...change, notes: [...change.notes, note] }
 }
 
 async function refund(repair: Repair, about: string | null): Promise<Chosen> {

@@ -28,7 +28,7 @@ export const orderRepairs: FeatureRepairs = {
             },
       ),
       async draft(tx, input) {
-        const chosen = await chooseOrderRepair(context, orders, tx, { ...input, payments, sale })
+        const chosen = await chooseOrderRepair({ ...input, context, orders, tx, payments, sale })
         const standing = await standingOf(context, tx, chosen.change)
         return plannedDraft(installationId, { ...input, ...chosen, standing, isRestore: false })
       },

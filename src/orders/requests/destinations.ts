@@ -100,12 +100,8 @@ async function send(
   return provider.call(request)
 }
 
-function requestOf({
-  body,
-  key,
-  operationId,
-  signal,
-}: CustomCall<RequestBody>): RefundRequest & CaptureRequest {
+function requestOf(call: CustomCall<RequestBody>): RefundRequest & CaptureRequest {
+  const { body, key, operationId, signal } = call
   const { payment: id, account, params } = body
   const amount = money(body.amount, body.currency)
   const captured = body.captured && { captured: money(body.captured, body.currency) }

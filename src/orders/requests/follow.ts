@@ -15,7 +15,6 @@ import type { OrderLedger } from '../../workflow/order.ts'
 import { sourceNames } from '../rules/details.ts'
 import { commandEvent } from '../rules/events.ts'
 import { OrderFacts } from '../rules/facts.ts'
-import type { ProviderPayment } from '../rules/payments.ts'
 import { fetchPayment } from '../rules/records.ts'
 import { overdueDays } from '../rules/requests/findings.ts'
 import { requestsOf } from '../rules/requests/facts.ts'
@@ -88,8 +87,6 @@ async function follow(
   const targets = found.length > 0 ? found : plan ? plan.targets : []
   const names = await sourceNames(db, orders.nameOf, facts)
   const isConfigured = (id: number): boolean => orders.sources.has(names.get(id) ?? '')
-  const fallback = async (): Promise<number> =>
-    [...names.keys()].find(isConfigured) ?? anySource(follower)
   // The event's id stays the same while it is queued, so a backlog gets no copies. A request that waits gets a new
   // one after each decision, and every request at each eighth look, in case one was lost to a failing hook.
   const states = operations.map(({ state, attempts }) => `${state} ${attempts}`)
@@ -106,37 +103,28 @@ async function follow(
     days: overdueDays.findLast((each) => each <= days) ?? 0,
   }
   let isUnread = false
-  const reports = await Promise.all(
+  const events = await Promise.all(
     targets.map(async ({ source, payment: id }, index) => {
       const account = facts.accountOf({ source, payment: id })
       const payments = orders.sources.get(names.get(source) ?? '')?.payments
       const asked = (kind === 'capture' && operations[index]?.receipt) || id
       const fetching =
         payments && fetchPayment(payments, asked, AbortSignal.timeout(fetchMs), account)
-      const payment = fetching && (await unlessFailed(fetching))
+      // After a failure, the webhook or the next look brings the payment.
+      const payment =
+        fetching && (await withTimeout(fetchMs, fetching, () => undefined).catch(() => undefined))
       if (fetching && payment === undefined) isUnread = true
       return payment ? { sourceId: source, event: commandEvent(command, occasion, payment) } : []
     }),
   ).then((each) => each.flat())
-  const events =
-    reports.length > 0
-      ? reports
-      : [
-          {
-            sourceId: await fallback(),
-            event: commandEvent(isUnread ? { ...command, isUnread } : command, occasion),
-          },
-        ]
+  if (events.length === 0) {
+    const sourceId = [...names.keys()].find(isConfigured) ?? (await anySource(follower))
+    const event = commandEvent(isUnread ? { ...command, isUnread } : command, occasion)
+    events.push({ sourceId, event })
+  }
   // A new request must not overtake the webhook of the payment that it is about.
   const added = await injectEvents(db, db.schema, events, 'reconciliation', priority.change)
   return added.map(({ eventKey }) => eventKey)
-}
-
-/** After a failure, the webhook or the next look brings the payment. */
-function unlessFailed(
-  fetching: Promise<ProviderPayment | null>,
-): Promise<ProviderPayment | null | undefined> {
-  return withTimeout(fetchMs, fetching, () => undefined).catch(() => undefined)
 }
 
 /** Every event needs a source, also that of an order without a payment. */

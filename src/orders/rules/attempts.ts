@@ -1,6 +1,7 @@
 /** The payments of an order that are not captured: attempts, authorizations and approvals. */
 import { isSame, largest, sum, type FactData, type OrderFacts, type PaymentKey } from './facts.ts'
 import type { OrderPaymentStatus } from './options.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 type Attempt = FactData['attempt']
 
@@ -181,11 +182,6 @@ function authorizationsAmong(attempts: readonly Attempt[]): Authorization[] {
 
 /** The reports of each payment. */
 function groups(attempts: readonly Attempt[]): [Attempt, ...Attempt[]][] {
-  const found: [Attempt, ...Attempt[]][] = []
-  for (const each of attempts) {
-    const group = found.find(([first]) => isSame(first, each))
-    if (group === undefined) found.push([each])
-    else group.push(each)
-  }
-  return found
+  const byPayment = groupBy(attempts, ({ source, payment }) => `${source} ${payment}`)
+  return [...byPayment.values()] as [Attempt, ...Attempt[]][]
 }

@@ -8,7 +8,7 @@ import type { AnyEvent } from '../../workflow/workflow.ts'
 import type { FactData, PaymentKey } from './facts.ts'
 import type { Payments, ProviderPayment } from './payments.ts'
 import type { Asked } from './requests/facts.ts'
-import type { Terms } from './sales/events.ts'
+import { madeEvent, type Terms } from './sales/events.ts'
 
 /** A payment as it was fetched or listed. */
 export const fetchedType = 'hookledger.payment'
@@ -77,7 +77,7 @@ export function readReport(
 /** The same facts give the same id, so they are stored once. */
 export function fetchedEvent(payment: ProviderPayment): MadeEvent {
   const body = { payment: paymentJson(payment) }
-  return madeEvent(fetchedType, `object:payment:${payment.id.slice(0, 60)}`, body)
+  return hashedEvent(fetchedType, `object:payment:${payment.id.slice(0, 60)}`, body)
 }
 
 /** `occasion` distinguishes repetitions of a command. `payment` is recorded in the same decision. */
@@ -87,18 +87,12 @@ export function commandEvent(
   payment?: ProviderPayment,
 ): MadeEvent {
   const body = { command, occasion, ...(payment && { payment: paymentJson(payment) }) }
-  return madeEvent(commandType, command.action, body)
+  return hashedEvent(commandType, command.action, body)
 }
 
-function madeEvent(type: string, prefix: string, body: object): MadeEvent {
+function hashedEvent(type: string, prefix: string, body: object): MadeEvent {
   const eventId = `${prefix.toWellFormed()}:${hash('sha256', JSON.stringify(body)).slice(0, 24)}`
-  return {
-    eventId,
-    eventType: type,
-    occurredAt: null,
-    apiVersion: null,
-    body: { id: eventId, type, ...body },
-  }
+  return madeEvent(type, eventId, null, body)
 }
 
 /** A form that can be stored, and that {@link checkedPayment} reads back. */

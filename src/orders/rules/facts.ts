@@ -310,7 +310,7 @@ export class OrderFacts {
           this.hasEnded(key, data.refund) ? 0n : BigInt(data.amount),
         ),
       )
-      const unrecorded = unrecordedRefunds(asked, key, (id) => this.#hasRefund(key, id))
+      const unrecorded = unrecordedRefunds(asked, key, (id) => this.hasRefund(key, id))
       const promised = largest([repaired, pending]) + (unrecorded ?? 0n)
       const leaving = hasUnplannedReturn(asked) ? kept : unrecorded === null ? repaired : promised
       const isDisputed = disputes.some(({ status }) => status === 'open')
@@ -330,7 +330,7 @@ export class OrderFacts {
     })
   }
 
-  #hasRefund(key: PaymentKey, id: string): boolean {
+  hasRefund(key: PaymentKey, id: string): boolean {
     const pending = this.all('pendingRefund', key)
     return this.hasEnded(key, id) || pending.some(({ data }) => data.refund === id)
   }

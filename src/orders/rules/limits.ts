@@ -68,8 +68,7 @@ export function recordIfRelease(
     operationId !== undefined ||
     String(amount.amount) !== expected.amount ||
     (createdAt?.getTime() ?? reportedMs ?? Infinity) > expected.atMs + releaseMs ||
-    facts.hasEnded(key, id) ||
-    facts.all('pendingRefund', key).some(({ data }) => data.refund === id)
+    facts.hasRefund(key, id)
   if (!isReal) facts.append('release', { ...expected, refund: id })
   return !isReal
 }

@@ -62,15 +62,8 @@ export function rowLookup(
     const awaited = JSON.parse(read?.awaited ?? '[]') as number[]
     const requests = JSON.parse(read?.requests ?? '[]') as OpenRequest[]
     const asking = JSON.parse(read?.asking ?? '[]') as string[]
-    const histories =
-      asking.length === 0
-        ? undefined
-        : await readHistories(
-            sql,
-            setup,
-            asking,
-            inputs.map(({ key }) => key),
-          )
+    const keys = inputs.map(({ key }) => key)
+    const histories = asking.length > 0 ? await readHistories(sql, setup, asking, keys) : undefined
     const lostPeriods = JSON.parse(read?.lost ?? '[]') as [number, number][]
     return inputs.map(({ event, orderId, sourceId, notes }, index): RowContext | 'leave' => {
       // The first batch of a process was routed before the type of the ids was known.

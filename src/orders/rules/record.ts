@@ -163,10 +163,9 @@ function recordRefunds(
     if (status === 'failed') facts.failRefund(reference, data)
     if (status === 'succeeded')
       addRefund(facts, reference, { ...data, ...(atMs !== undefined && { atMs }) })
-    if (status !== 'pending' || facts.hasEnded(key, id)) continue
+    if (status !== 'pending' || facts.hasRefund(key, id)) continue
     const receivedMs = origin.event.receivedAt.getTime()
-    if (!facts.all('pendingRefund', key).some((each) => each.data.refund === id))
-      facts.append('pendingRefund', { ...data, refund: id, receivedMs })
+    facts.append('pendingRefund', { ...data, refund: id, receivedMs })
   }
   for (const { reference, data } of facts.all('earlyRefund', key))
     if (!isRelease(facts, key, refundId(key, reference))) addRefund(facts, reference, data)

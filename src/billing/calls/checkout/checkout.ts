@@ -17,7 +17,7 @@ import type { Confirmation } from '../../../app/confirm/confirm.ts'
 import type { Confirm } from '../../../app/confirm/create-confirm.ts'
 import { linkCustomer } from '../../../app/subjects/subjects.ts'
 import { invalid, unsupported } from '../action-operations.ts'
-import { checkedAddOns, checkoutAddOns, requireQuantity, type AddOns } from '../add-ons.ts'
+import { checkoutAddOns, requireQuantity, type AddOns, type Offer } from '../add-ons.ts'
 import { checkEligibility } from './eligibility.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts, type Seller } from '../sellers.ts'
@@ -107,7 +107,8 @@ export async function checkout(parts: BillingParts, request: AnyRequest): Promis
   const tag = tagOf(parts, request?.subject)
   const { subject, successUrl, cancelUrl, quantity = 1, params = {} } = request
   const { catalogue } = billingOf(config)
-  const { sold, seller, id } = offerOf(config, request)
+  const offer = offerOf(parts, request)
+  const { sold, seller, id } = offer
   if (!Number.isSafeInteger(quantity) || quantity < 1)
     throw invalid('quantity must be a positive integer')
   requireQuantity(sold, quantity)
@@ -118,12 +119,7 @@ export async function checkout(parts: BillingParts, request: AnyRequest): Promis
   if (typeof skipTrial !== 'boolean') throw invalid('skipTrial must be true or false')
   requireUrl('successUrl', successUrl)
   if (cancelUrl !== undefined) requireUrl('cancelUrl', cancelUrl)
-  const addOns = await checkoutAddOns(
-    catalogue,
-    seller,
-    { sold, id },
-    checkedAddOns(request.addOns),
-  )
+  const addOns = await checkoutAddOns(catalogue, offer, request.addOns)
 
   // The cutover must precede the first sale, also on a host that has not run a worker yet.
   await parts.registration.ensure()
@@ -203,10 +199,7 @@ function savesCard(seller: Seller, { saveCard = false }: CheckoutRequest): boole
   throw unsupported(seller, 'it cannot charge a saved card: remove saveCard')
 }
 
-function offerOf(
-  config: BillingParts['config'],
-  { product, price, source }: CheckoutRequest,
-): { readonly sold: CatalogueProduct; readonly seller: Seller; readonly id: string } {
+function offerOf({ config }: BillingParts, { product, price, source }: CheckoutRequest): Offer {
   const { products } = billingOf(config).catalogue
   requireKnown('product', String(product), products.keys())
   const sold = products.get(product) as CatalogueProduct
@@ -314,24 +307,20 @@ async function confirmOrders(
   if (tag.isForeign || present.get(subject) !== present.get(tag.subject ?? subject))
     return { outcome: 'unknown' }
   const results: Confirmation[] = []
-  const orderOf = (kind: OrderKind, id: string): string => billingOrderId(seller.provider, kind, id)
-  const add = async (order: string, kind: string, id: string): Promise<void> => {
+  const add = async (of: OrderKind, kind: string, id: string): Promise<void> => {
+    const order = billingOrderId(seller.provider, of, id)
     results.push(await confirm({ source: seller.name, reference: { kind, id }, order, subject }))
   }
   if (subscription !== undefined)
-    await add(
-      orderOf('subscription', subscription),
-      seller.adapter.records.subscription,
-      subscription,
-    )
+    await add('subscription', seller.adapter.records.subscription, subscription)
   if (sale !== undefined) {
-    const order = orderOf('sale', sale.id)
+    const order = billingOrderId(seller.provider, 'sale', sale.id)
     // Revisiting a success page from before the cutover must not fulfill its sale a second time.
     const isEarlier =
       tag.subject === undefined &&
       Date.parse(found.createdAt) < (await readCutover(db, seller.provider))
     if (!isEarlier || (await readOrderFor(db, { order, subject })) !== null)
-      await add(order, sale.record, sale.id)
+      await add('sale', sale.record, sale.id)
   }
   const [first = { outcome: 'pending' } as const] = results
   if (first.outcome !== 'decided') return first

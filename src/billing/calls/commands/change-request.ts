@@ -33,11 +33,11 @@ export interface PlanChange<Product extends string = string> extends Subscriptio
   readonly version?: number | undefined
 }
 
+export type AddOnEntries = ReturnType<typeof checkedAddOns>
+
 /** The options that differ from their defaults, and `when`. */
 export type ChangeOptions = Pick<Change, 'when' | 'prorate' | 'resume' | 'endTrial' | 'coupon'> &
-  Pick<PlanChange, 'allowLoss' | 'version' | 'promotionCode'> & {
-    readonly addOns?: readonly (readonly [product: string, quantity: number])[]
-  }
+  Pick<PlanChange, 'allowLoss' | 'version' | 'promotionCode'> & { readonly addOns?: AddOnEntries }
 
 /** The fields beside those that name the subscription. */
 export const changeFields: readonly (keyof PlanChange)[] = [

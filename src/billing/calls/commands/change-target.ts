@@ -15,7 +15,7 @@ import { HookledgerError } from '../../../core/errors.ts'
 import { actionsOf, invalid, refuseUnsupported, unsupported } from '../action-operations.ts'
 import { addOnsOf, companionsOf, idsOf, meteredQuantity, newItem } from '../add-ons.ts'
 import { pricesUpTo, requireFeature, requireQuantity, type NewItem } from '../add-ons.ts'
-import type { ChangeOptions, PlanChange } from './change-request.ts'
+import type { AddOnEntries, ChangeOptions, PlanChange } from './change-request.ts'
 import { billingOf, type BillingParts, type Seller } from '../sellers.ts'
 import { findSubscription, requireChargeable, type Found } from './subscription-commands.ts'
 
@@ -54,12 +54,7 @@ export async function resolveChange(
   const redeemed = promotionCode === undefined ? {} : await promotionOf(found, promotionCode)
 
   const held = await heldItems(parts, found)
-  const plan = planAmong(
-    seller,
-    held,
-    wanted,
-    addOns.map(([name]) => name),
-  )
+  const plan = planAmong(seller, held, wanted, addOns)
   const price = await planPrice(found, plan, wanted, request.price)
   if (price.isUsage === true && request.quantity !== undefined)
     throw invalid('the price is metered: omit quantity')
@@ -157,9 +152,10 @@ async function heldItems(parts: BillingParts, { seller, order, current }: Found)
 function possiblePlans(
   held: readonly Held[],
   wanted: CatalogueProduct | undefined,
-  addOns: readonly string[],
+  addOns: AddOnEntries,
 ): readonly Held[] {
-  const beside = [...addOns, ...held.flatMap(({ product }) => product?.with ?? [])]
+  const named = addOns.map(([name]) => name)
+  const beside = [...named, ...held.flatMap(({ product }) => product?.with ?? [])]
   const rules: ((item: Held) => boolean)[] = [
     ({ product }) => !beside.includes(product?.name ?? ''),
     ({ product }) => product?.group !== undefined,
@@ -173,7 +169,7 @@ function planAmong(
   seller: Seller,
   held: readonly Held[],
   wanted: CatalogueProduct | undefined,
-  addOns: readonly string[],
+  addOns: AddOnEntries,
 ): Held {
   const [plan, another] = possiblePlans(held, wanted, addOns)
   if (plan === undefined || another !== undefined)
@@ -219,15 +215,11 @@ async function furtherItems(
     readonly rest: readonly Held[]
     readonly wanted: CatalogueProduct | undefined
     readonly price: CurrentPrice
-    readonly addOns: NonNullable<ChangeOptions['addOns']>
+    readonly addOns: AddOnEntries
   },
 ): Promise<{ readonly items: NewItem[]; readonly named: string[] }> {
-  const {
-    plan,
-    rest,
-    wanted = plan.product,
-    price: { interval },
-  } = change
+  const { plan, rest, wanted = plan.product } = change
+  const { interval } = change.price
   const quantities = addOnsOf(catalogue, wanted, change.addOns)
   const [leaving = [], coming = []] =
     wanted === plan.product

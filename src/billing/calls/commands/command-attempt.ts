@@ -7,9 +7,9 @@ import { isSameItems, itemsOf, nextItemsOf, withPlan } from '../../rules/command
 import { lossesAsFields, scheduleLoss } from '../../rules/commands/losses.ts'
 import type { CallOutcome, LookupOutcome } from '../../../outbox/destination.ts'
 import { finding } from '../../../workflow/finding-kinds.ts'
-import { afterFailure, failureOf, inFlightMs, notShown, openFinding } from '../action-attempt.ts'
-import type { Attempt, Attempts } from '../action-attempt.ts'
-import { nextForecast, settleLosses } from './command-losses.ts'
+import { afterFailure, failureOf, flagOperation, inFlightMs, notShown } from '../action-attempt.ts'
+import { openFinding, refused, type Attempt, type Attempts } from '../action-attempt.ts'
+import { nextForecast, settleLosses, unlessRefused } from './command-losses.ts'
 import {
   commandsOf,
   isCollection,
@@ -258,9 +258,7 @@ class CommandAttempt {
       items: another && schedule.items,
     } as const
     if (actions.cannotUpdate(current, change, false) === undefined)
-      await this.#update(current, change).catch((cause: unknown) => {
-        if (actions.failureOf(cause) !== 'refused') throw cause
-      })
+      await unlessRefused(this.#attempt, this.#update(current, change))
     if (isSameItems(nextItemsOf(await read()), schedule.items)) return []
     await this.#reportDifference(lossesAsFields([scheduleLoss(schedule)]))
     return [scheduleLoss(schedule)]
@@ -332,14 +330,12 @@ class CommandAttempt {
   }
 
   #reportDifference(figures: Readonly<Record<string, string | number>>): Promise<void> {
-    const { operation } = this.#attempt
-    const all = { operation, action: this.#request.command.kind, ...figures }
-    return openFinding(this.#attempt, finding('action_differs', `operation:${operation}`, all))
+    const action = this.#request.command.kind
+    return flagOperation(this.#attempt, 'action_differs', { action, ...figures })
   }
 
   /** The buyer canceled in time and was billed again. Whether to refund that is the seller's decision. */
   async #reportRenewal({ current: { periodEnd = '', plan } }: Reading): Promise<void> {
-    const { operation } = this.#attempt
     const { command, periodEnd: due, from } = this.#request
     // A new price can start a new period without a renewal.
     if (
@@ -349,10 +345,7 @@ class CommandAttempt {
       plan.price !== from.price
     )
       return
-    await openFinding(
-      this.#attempt,
-      finding('late_cancellation', `operation:${operation}`, { operation, due }),
-    )
+    await flagOperation(this.#attempt, 'late_cancellation', { due })
   }
 }
 
@@ -366,9 +359,4 @@ const manualSteps: Readonly<Record<Preparation | 'resume', string>> = {
   collect: 'collect the draft invoice',
   collectArrears: "collect the last invoice's usage and prorations",
   resume: 'withdraw the cancellation',
-}
-
-function refused(refusal: Refusal, losses?: readonly Loss[]): CallOutcome {
-  const lost = refusal.code === 'would_lose' && lossesAsFields(losses)
-  return { kind: 'sent', receipt: { status: 'refused', ...refusal, ...lost } }
 }

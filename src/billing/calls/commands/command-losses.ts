@@ -142,7 +142,8 @@ export function readBills(
   return unlessRefused(reader, reader.actions.bills?.(reader.api, current, false))
 }
 
-async function unlessRefused<T>(
+/** Undefined if the provider refuses the request. */
+export async function unlessRefused<T>(
   { actions }: Reader,
   read: Promise<T> | undefined,
 ): Promise<T | undefined> {

@@ -10,8 +10,7 @@ import { isPseudonym } from '../../../core/recorded-text.ts'
 import type { CallOutcome } from '../../../outbox/destination.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
-import { failureOf, openFinding, type Attempt } from '../action-attempt.ts'
+import { failureOf, flagOperation, type Attempt } from '../action-attempt.ts'
 import { billingOf } from '../sellers.ts'
 
 /** What an attempt works with. */
@@ -116,7 +115,8 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
     if (invoice !== undefined && stored.invoice === null) invoice = await bind(attempt, invoice)
     stored = await read(attempt)
     if (invoice?.state === 'paid') {
-      if (invoice.isUncharged === true) await reportUncharged(attempt, invoice.id)
+      const figures = { action: 'buy', invoice: invoice.id, fix: uncharged }
+      if (invoice.isUncharged === true) await flagOperation(attempt, 'money_forfeited', figures)
       await end(attempt, 'paid')
       return { kind: 'sent', receipt: { status: 'done', id: invoice.id, record: 'invoice' } }
     }
@@ -142,11 +142,8 @@ async function leaveToNewer(
   const sales = billingOf(attempt.parts.config).providers.map(({ sale }) => sale)
   const newer = await findNewerCatalogue(attempt.db, sales)
   if (newer !== 'silent' || credit === null) return newer === 'running'
-  await reportFailure(
-    attempt,
-    credit,
-    `${detail}. The rule stays on: deploy the newer catalogue to the workers, or replace the rule if that was rolled back`,
-  )
+  const advice = `${detail}. The rule stays on: deploy the newer catalogue to the workers, or replace the rule if that was rolled back`
+  await flagOperation(attempt, 'top_up_failed', { credit, detail: advice })
   return true
 }
 
@@ -202,27 +199,11 @@ async function giveUp(
   if (invoice?.state === 'declined' && credit === null)
     return { status: 'needs_payment', invoice: invoice.id }
   if (invoice !== undefined) await attempt.adapter.withdraw(attempt.api, invoice.id)
-  if (credit !== null && detail !== undefined) await reportFailure(attempt, credit, detail)
+  if (credit !== null && detail !== undefined)
+    await flagOperation(attempt, 'top_up_failed', { credit, detail })
   await end(attempt, outcome)
   const code: RefusalCode = outcome === 'failed' ? 'provider' : outcome
   return { status: 'refused', code, ...(detail !== undefined && { detail }) }
-}
-
-/** Opens the finding of a top-up that failed. */
-function reportFailure(
-  { parts, operation }: PurchaseAttempt,
-  credit: string,
-  detail: string,
-): Promise<void> {
-  const draft = finding('top_up_failed', `operation:${operation}`, { operation, credit, detail })
-  return openFinding({ parts, order: null }, draft)
-}
-
-/** Opens the finding of an invoice that counts as paid without a charge. */
-function reportUncharged({ parts, operation }: PurchaseAttempt, invoice: string): Promise<void> {
-  const figures = { operation, action: 'buy', invoice, fix: uncharged }
-  const draft = finding('money_forfeited', `operation:${operation}`, figures)
-  return openFinding({ parts, order: null }, draft)
 }
 
 async function end({ db, operation }: PurchaseAttempt, outcome: Outcome): Promise<void> {

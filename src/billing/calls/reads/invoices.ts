@@ -4,9 +4,8 @@ import { isOver } from '../../rules/commands/conditions.ts'
 import { checkedName } from '../../rules/credits/input.ts'
 import { mergedSubjectsSql } from '../../rules/overview.ts'
 import { billingOrderId } from '../../rules/routing.ts'
-import { readRecord, standingOfSale } from '../../rules/sale/record.ts'
+import { recordOf, standingOfSale } from '../../rules/sale/record.ts'
 import { readOrders } from '../../../ledger/read-orders.ts'
-import { viewEffects } from '../../../workflow/fold-context.ts'
 import { invalid, sellerOfOrder } from '../action-operations.ts'
 import { payingSubscription, portalCustomer } from '../checkout/checkout.ts'
 import { checkFields } from '../request-fields.ts'
@@ -49,7 +48,7 @@ export async function invoices(
     return { ...page, invoices: await withReturns(parts, page.invoices, orderOf) }
   }
   const providers = sellers.flatMap(({ adapter, provider }) => (adapter.statements ? [] : provider))
-  return storedSales(parts, { subject, cursor, providers })
+  return storedSales(parts, subject, cursor, providers)
 }
 
 /** Adds what went back from each row's sale. A provider calls an invoice paid even after that. */
@@ -69,7 +68,7 @@ export async function withReturns<Row extends { readonly state: string }>(
     receipts.find(({ receipt }) => receipt === orderOf(row))?.sale ?? orderOf(row)
   const orders = await readOrders(db.schema, db, rows.map(saleOf))
   return rows.map((row) => {
-    const record = readRecord(viewEffects(orders.get(saleOf(row))?.effects ?? [], []))
+    const record = recordOf(orders.get(saleOf(row)))
     if (record === undefined) return row
     const { state, returned } = standingOfSale(billingOf(parts.config).catalogue, record)
     return {
@@ -82,11 +81,9 @@ export async function withReturns<Row extends { readonly state: string }>(
 
 async function storedSales(
   parts: BillingParts,
-  of: {
-    readonly subject: string
-    readonly cursor: string | undefined
-    readonly providers: string[]
-  },
+  subject: string,
+  cursor: string | undefined,
+  providers: string[],
 ): Promise<InvoicePage> {
   const db = parts.database()
   const s = db.schema
@@ -97,10 +94,10 @@ async function storedSales(
       where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'
         and split_part(o.order_id, ':', 1) = any ($2::text[]) and e.data ? 'lines'
       order by date desc, o.opened_at desc, o.order_id`,
-    values: [of.subject, of.providers],
+    values: [subject, providers],
   })
-  const start = sales.findIndex(({ id }) => id === of.cursor) + 1
-  if (start === 0 && of.cursor !== undefined) unknownCursor()
+  const start = sales.findIndex(({ id }) => id === cursor) + 1
+  if (start === 0 && cursor !== undefined) unknownCursor()
   const end = start + size
   const page = await withReturns(parts, sales.slice(start, end), ({ order }) => order)
   return {

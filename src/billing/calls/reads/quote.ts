@@ -25,8 +25,7 @@ type Cancellation = SubscriptionChoice & { readonly cancel: true; readonly when?
 
 /** The argument of `billing.change`, or that of `billing.cancel` with `cancel: true`. */
 export type QuoteRequest<Product extends string = string> =
-  | (PlanChange<Product> & { readonly cancel?: undefined })
-  | Cancellation
+  (PlanChange<Product> & { readonly cancel?: undefined }) | Cancellation
 
 /** The result of `billing.quote`. Amounts are minor units, and null if they are unknown. */
 export interface Quote<Credit extends string = string> {
@@ -87,11 +86,8 @@ async function quoteCancel(
   request: Cancellation,
   { now, balances }: Present,
 ): Promise<Quote> {
-  const { seller, order, current, reading } = await planCancel(
-    parts,
-    request,
-    checkedWhen(request.when ?? 'period_end'),
-  )
+  const planned = await planCancel(parts, request, checkedWhen(request.when ?? 'period_end'))
+  const { seller, current, reading } = planned
   const { command, losses = [] } = reading
   const when = command.kind === 'cancel' ? command.when : 'period_end'
   const mayCharge =
@@ -104,7 +100,7 @@ async function quoteCancel(
     (await seller.call((api) => actionsOf(seller).price(api, current.plan.price)))?.currency
   if (currency === undefined)
     throw invalid("the provider does not know the subscription's price: check it there")
-  const billed = { seller, order, current, bills: reading.bills ?? [] }
+  const billed = { ...planned, bills: reading.bills ?? [] }
   const last = when === 'now' ? null : await nextCharge(parts, billed, 'cancel')
   return {
     ...{ dueNow: mayCharge ? null : 0, credited: 0, currency: currencyOf({ currency }), when },
@@ -123,13 +119,7 @@ async function quoteChange(
 ): Promise<Quote> {
   const resolved = await resolveChange(parts, request, checkedChange(request))
   const { seller, current, price } = resolved
-  const {
-    reading,
-    refusal = null,
-    changesItems,
-    isBilled,
-    due,
-  } = await priceChange(parts, resolved)
+  const { reading, refusal, changesItems, isBilled, due } = await priceChange(parts, resolved)
   const change = reading.command as Change
   const { when, endTrial, prorate, step, isNewInterval } = change
   const { periodEnd = null } = current
@@ -175,7 +165,8 @@ async function quoteChange(
     balances: isProrated
       ? balancesAfter(parts, request, resolved, change, { now, balances })
       : balances,
-    ...{ when, changesItems, resumes, keepsSchedule, losses: reading.losses ?? [], refusal },
+    ...{ when, changesItems, resumes, keepsSchedule, losses: reading.losses ?? [] },
+    refusal: refusal ?? null,
   }
 }
 

@@ -227,7 +227,7 @@ function belowPaidTime({ terms, of, bills, held, nowMs }: Facts): Figures | unde
   if (returnsUnusedTime === true || today.some(isDisputed) || today.some(isUncertain))
     return undefined
   const endMs = Date.parse(endsAt ?? '') || Infinity
-  const owed = latest(paidTime(terms, bills, nowMs) ?? []).filter(
+  const owed = latest(paidTime(terms, bills, nowMs)).filter(
     ({ entitlement, quantity, untilMs }) => {
       const dueMs = Math.min(untilMs ?? Infinity, endMs) - dayMs
       const given = held.find((each) => each.entitlement === entitlement)
@@ -275,13 +275,8 @@ function paidAfterEnd({ terms, of: { memo, sales }, nowMs }: Facts): Figures | u
       Date.parse(paidAt) > Date.parse(memo.endedAt ?? '') &&
       lines.some((line) => covers(line, nowMs) && (reason === 'change' || !isDeferred(line))),
   )
-  const owed = latest(
-    paidTime(
-      terms,
-      late.map((sale) => billOf(sale)),
-      nowMs,
-    ) ?? [],
-  )
+  const bills = late.map((sale) => billOf(sale))
+  const owed = latest(paidTime(terms, bills, nowMs))
   if (owed.length === 0) return undefined
   return { has: `nothing: the subscription ended on ${memo.endedAt}`, paidFor: describe(owed) }
 }
@@ -291,7 +286,7 @@ function endedEarly({ terms, of, nowMs }: Facts): Figures | undefined {
   const { endedAt = '' } = of.memo
   if (!(Date.parse(endedAt) > nowMs + dayMs) || of.orderId.startsWith('stripe:')) return undefined
   const bills = of.sales.flatMap((sale) => (sale.state === 'paid' ? billOf(sale) : []))
-  const owed = latest(paidTime(terms, bills, nowMs + dayMs) ?? [])
+  const owed = latest(paidTime(terms, bills, nowMs + dayMs))
   if (owed.length === 0) return undefined
   return { has: `nothing, although the subscription ends on ${endedAt}`, paidFor: describe(owed) }
 }
@@ -334,7 +329,7 @@ function paidTime(terms: Terms, bills: readonly Bill[], afterMs: number): PaidTi
 }
 
 /** Each entitlement with the latest time until which it is paid. */
-function latest(paid: PaidTime): Held[] {
+function latest(paid: PaidTime = []): Held[] {
   const found = new Map<string, Held>()
   for (const { untilMs, entitlements } of paid)
     for (const [entitlement, quantity] of entitlements)

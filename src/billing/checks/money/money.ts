@@ -2,6 +2,7 @@
  * Compares what customers have with the money that the seller kept. These checks share no code with
  * billing or the adapters, and never change access or credits.
  */
+import { groupBy } from '../../../core/group-by.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 import { finding } from '../../../workflow/finding-kinds.ts'
 import {
@@ -36,7 +37,7 @@ import { ignoredPayments } from './ignored.ts'
 import { isExplained } from './item-changes.ts'
 import { readUnbilled, type Unbilled } from './prorations.ts'
 import { quantityMismatch } from './quantity.ts'
-import { accountIds, groupBy, readAccounts, readClock } from './read.ts'
+import { accountIds, readAccounts, readClock } from './read.ts'
 import type { Account, Mismatch, Subscription, Terms } from './records.ts'
 import { returnDifferences } from './stated-returns.ts'
 import { saleDifferences } from './stated-sale.ts'

@@ -1,4 +1,5 @@
 /** Reads subscriptions and purchases with their money, by key, in five statements per batch. */
+import { groupBy } from '../../../core/group-by.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 import { reversedSuffix } from '../../../workflow/order.ts'
 import type { Account, Line, Lot, Return, Sale, Subscription } from './records.ts'
@@ -24,21 +25,19 @@ export async function readClock(s: string, tx: Query): Promise<number> {
   return Number(row?.ms)
 }
 
+const accountOfSale = `coalesce(split_part(f.order_id, ':', 1) || ':subscription:' || (f.data ->> 'subscription'), f.order_id)`
+
 /** The order that each of these is checked under: a sale's subscription, or else the order itself. */
 export async function accountIds(s: string, tx: Query, ids: readonly string[]): Promise<string[]> {
   const sales = ids.filter((id) => /^[^:]+:sale:/.test(id))
   const subscriptions = ids.filter((id) => /^[^:]+:subscription:/.test(id))
   if (sales.length === 0) return subscriptions
   const rows = await tx.query<{ id: string }>({
-    text: `select ${accountOf('f')} as id from unnest($1::text[]) k(id) cross join lateral (
+    text: `select ${accountOfSale} as id from unnest($1::text[]) k(id) cross join lateral (
       select * from ${s}fulfillment_effects where order_id = k.id collate "C" and effect_type = 'sale' and ${isFact} offset 0) f`,
     values: [sales],
   })
   return [...subscriptions, ...rows.map(({ id }) => id)]
-}
-
-function accountOf(sale: string): string {
-  return `coalesce(split_part(${sale}.order_id, ':', 1) || ':subscription:' || (${sale}.data ->> 'subscription'), ${sale}.order_id)`
 }
 
 /** Omits the orders that serve an erased subject, or nobody although they have started. */
@@ -122,7 +121,7 @@ function readSales(
     accounts.flatMap((each) => (isPurchase(each) ? [] : (each.subject ?? []))),
   )
   return tx.query<SaleRow>({
-    text: `select o.order_id as "orderId", o.state, f.amount::float8 as total, f.currency, f.decision_id::text as decision, f.data, ${accountOf('f')} as account,
+    text: `select o.order_id as "orderId", o.state, f.amount::float8 as total, f.currency, f.decision_id::text as decision, f.data, ${accountOfSale} as account,
         (select coalesce(json_agg(json_build_object('type', e.effect_type, 'reference', e.effect_reference, 'amount', e.amount,
             'decision', e.decision_id::text, 'data', coalesce(e.data - 'lots' - 'entitlements', '{}'))), '[]')
           from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type not in ('sale', 'hook') and ${isFact}) as effects
@@ -131,7 +130,7 @@ function readSales(
           union select o.* from unnest($2::text[]) k(id) cross join lateral (
             select order_id, state from ${s}orders where order_id = k.id collate "C" offset 0) o) o
       cross join lateral (select * from ${s}fulfillment_effects where order_id = o.order_id and effect_type = 'sale' and ${isFact} offset 0) f
-      where ${accountOf('f')} = any ($3::text[]) order by f.data ->> 'paidAt', f.decision_id`,
+      where ${accountOfSale} = any ($3::text[]) order by f.data ->> 'paidAt', f.decision_id`,
     values: [
       [...subjects],
       accounts.filter(isPurchase).map(({ orderId }) => orderId),
@@ -196,14 +195,4 @@ function readLots(s: string, tx: Query, orderIds: readonly string[]): Promise<Lo
         select * from ${s}credit_lots where order_id = k.id collate "C" and not trial offset 0) l`,
     values: [orderIds],
   })
-}
-
-export function groupBy<T>(list: readonly T[], keyOf: (each: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>()
-  for (const each of list) {
-    const group = groups.get(keyOf(each)) ?? []
-    group.push(each)
-    groups.set(keyOf(each), group)
-  }
-  return groups
 }

@@ -139,31 +139,20 @@ async function record(
   const { unpaid = [], worth, size } = shortage ?? {}
   const isInvoice = isOver(period) && figures !== undefined
   const about = `usage:${id}`
+  const billed = unpaid.length > 0 ? 'collected total' : 'invoice'
   const evidence = figures && {
     ...{ order, meter, period_start: iso(start), reported: String(figures.reported) },
-    ...{
-      provider: String(figures.provider),
-      compared_with: !isInvoice
-        ? 'meter summary'
-        : unpaid.length > 0
-          ? 'collected total'
-          : 'invoice',
-    },
+    provider: String(figures.provider),
+    compared_with: isInvoice ? billed : 'meter summary',
     ...(unpaid.length > 0 && { unpaid_invoices: unpaid.slice(0, 5).join(', ') }),
     ...(worth && { worth: formatMoney(worth) }),
   }
   const severity = size === 'small' ? 'low' : 'high'
   const ended = figures?.agree ? ['usage_mismatch', ...(isInvoice ? ['usage_late'] : [])] : []
+  const differs = evidence && !figures.agree && size !== 'negligible'
+  const draft = differs && finding('usage_mismatch', about, evidence)
   const written = await findings.write({
-    found:
-      evidence && !figures.agree && size !== 'negligible'
-        ? [
-            discrepancy(
-              { ...finding('usage_mismatch', about, evidence), severity },
-              { orderId: order },
-            ),
-          ]
-        : [],
+    found: draft ? [discrepancy({ ...draft, severity }, { orderId: order })] : [],
     resolved: ended.map((kind) => ({
       id: findings.id(kind, 'app', about),
       because: 'the provider has the reported usage',

@@ -1,9 +1,8 @@
 /** Writes the credits that an order's effects record, in the decision's transaction. */
 import type { Projection } from '../../../workflow/built-in.ts'
-import { viewEffects } from '../../../workflow/fold-context.ts'
 import type { OrderLedger } from '../../../workflow/order.ts'
 import type { Catalogue } from '../catalogue.ts'
-import { readRecord, returnedOfLots, standingOfSale } from '../sale/record.ts'
+import { recordOf, returnedOfLots, standingOfSale } from '../sale/record.ts'
 import { applyTakeOvers } from '../take-over.ts'
 import type { SaleLot } from './line-lots.ts'
 import { stateSaleCredits, type SaleCredits } from './sale-credits.ts'
@@ -26,8 +25,8 @@ export function creditProjection(catalogue: Catalogue): Projection {
 
 type Credits = Omit<SaleCredits, 'orderId' | 'subject'>
 
-function soldCredits(catalogue: Catalogue, { effects }: OrderLedger): Credits | undefined {
-  const record = readRecord(viewEffects(effects, []))
+function soldCredits(catalogue: Catalogue, order: OrderLedger): Credits | undefined {
+  const record = recordOf(order)
   if (record === undefined) return undefined
   const { returned, frozen } = standingOfSale(catalogue, record)
   const { total, items, sale } = record

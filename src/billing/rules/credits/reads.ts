@@ -74,7 +74,7 @@ export function creditHistory(
   page: { readonly limit?: number | undefined; readonly before?: string | undefined } = {},
 ): Promise<CreditEntry[]> {
   // "+ 0" stops the planner from walking the entries of all subjects backward to fill a page.
-  const text = `select entry_id::text, credit, kind, amount, key, lot_id::text, order_id, reason, actor, ${iso('recorded_at')}
+  const text = `select entry_id::text, credit, kind, amount, key, lot_id::text, order_id, reason, actor, ${isoTimeSql('recorded_at')} as recorded_at
     from ${schema}credit_history h
     where subject = ${presentSubject(schema, '$1::text')} and ($2::text is null or h.entry_id < $2::text::bigint)
     order by h.entry_id + 0 desc limit $3::text::bigint`
@@ -84,10 +84,6 @@ export function creditHistory(
 /** SQL for a time as ISO 8601 text. An infinite time becomes null. */
 export function isoTimeSql(time: string): string {
   return `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')`
-}
-
-function iso(column: string): string {
-  return `${isoTimeSql(column)} as ${column}`
 }
 
 /** Rows travel as JSON text, because drivers parse bigint and timestamps differently. */

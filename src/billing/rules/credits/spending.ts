@@ -206,27 +206,15 @@ function spendResult({ outcome, balance }: Written): SpendResult {
   return { ok: outcome !== 'refused', balance, replayed: outcome === 'replayed' }
 }
 
-const keyError = (message: string): HookledgerError =>
-  new HookledgerError('HKL_CREDIT_KEY', message)
-
-const errorByOutcome: Readonly<Record<string, () => HookledgerError>> = {
-  used: () =>
-    keyError(
-      'this key was used with another amount or for a hold: repeat that call, or use a new key',
-    ),
-  unspent: () => keyError('the spend with this key was undone by unspend: use a new key'),
-  unknown: () =>
-    keyError(
-      'nothing was spent with this key: pass the subject, credit and key of a successful spend',
-    ),
-  spent: () => keyError('this key belongs to a spend: use a new key'),
-  unheld: () =>
-    keyError(
-      'nothing was reserved with this key: pass the subject, credit and key of a successful reserve',
-    ),
-  expired: () => invalidCredit('expiresAt is in the past: pass a future date, or omit it'),
-  overflow: () =>
-    invalidCredit('the balance would exceed the largest safe integer: use a smaller amount'),
+/** What the outcomes mean that refuse a key. */
+const keyProblems: Readonly<Record<string, string>> = {
+  used: 'this key was used with another amount or for a hold: repeat that call, or use a new key',
+  unspent: 'the spend with this key was undone by unspend: use a new key',
+  unknown:
+    'nothing was spent with this key: pass the subject, credit and key of a successful spend',
+  spent: 'this key belongs to a spend: use a new key',
+  unheld:
+    'nothing was reserved with this key: pass the subject, credit and key of a successful reserve',
 }
 
 interface Written {
@@ -254,11 +242,13 @@ async function write(
     grouping,
   })
   if (row === undefined) throw new Error('the database client returned no row for a credit call')
-  const error = errorByOutcome[row.outcome]
-  if (error !== undefined) throw error()
-  if (!['done', 'replayed', 'refused'].includes(row.outcome))
-    throw keyError(
-      `the schema refused this call as "${row.outcome}": deploy the version that migrated it`,
-    )
-  return { outcome: row.outcome, balance: Number(row.balance), amount: Number(row.amount) }
+  const { outcome } = row
+  if (['done', 'replayed', 'refused'].includes(outcome))
+    return { outcome, balance: Number(row.balance), amount: Number(row.amount) }
+  if (outcome === 'expired')
+    throw invalidCredit('expiresAt is in the past: pass a future date, or omit it')
+  if (outcome === 'overflow')
+    throw invalidCredit('the balance would exceed the largest safe integer: use a smaller amount')
+  const other = `the schema refused this call as "${outcome}": deploy the version that migrated it`
+  throw new HookledgerError('HKL_CREDIT_KEY', keyProblems[outcome] ?? other)
 }

@@ -23,8 +23,6 @@ import { takeOverEffects } from '../take-over.ts'
 import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
 import { lateReturnsFlag } from './late-returns.ts'
-import { missingCredits } from './missing-credits.ts'
-import { remainingMonths } from './remaining-months.ts'
 import {
   emptyRecord,
   entitlementsOfSale,
@@ -34,6 +32,7 @@ import {
   type ItemData,
   type SaleRecord,
 } from './record.ts'
+import { missingCredits, remainingMonths } from './supplements.ts'
 
 /** The input of {@link decideSale}. */
 export interface SaleInput extends DecideInput {

@@ -26,8 +26,13 @@ export function describeSale(catalogue: Catalogue, source: string, record: SaleR
 }
 
 function describeItem({ product, quantity, lots }: ItemData): string {
+  const credits = describeLots(lots).join(', ')
+  return `${quantity} × ${product}${credits && ` (${credits})`}`
+}
+
+/** The sum of each credit, such as `500 tokens`. */
+export function describeLots(lots: ItemData['lots']): string[] {
   const sums = new Map<string, number>()
   for (const { credit, amount } of lots) sums.set(credit, (sums.get(credit) ?? 0) + amount)
-  const credits = [...sums].map(([credit, amount]) => `${amount} ${credit}`).join(', ')
-  return `${quantity} × ${product}${credits && ` (${credits})`}`
+  return [...sums].map(([credit, amount]) => `${amount} ${credit}`)
 }

@@ -1,5 +1,6 @@
 /** A sale as its order's effects record it, and the state that follows from all of them. */
-import type { Effect } from '../../../workflow/order.ts'
+import { viewEffects } from '../../../workflow/fold-context.ts'
+import type { Effect, OrderLedger } from '../../../workflow/order.ts'
 import { presentName, productOf, sumEntitlements, type Catalogue } from '../catalogue.ts'
 import type { CreditRule, SaleLot } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, Sale } from '../facts.ts'
@@ -90,6 +91,11 @@ export function readRecord(all: readonly Effect[]): SaleRecord | undefined {
     }
   }
   return { ...record, items: withSupplements(record.items) }
+}
+
+/** The same for an order of the ledger. */
+export function recordOf(order: OrderLedger | undefined): SaleRecord | undefined {
+  return readRecord(viewEffects(order?.effects ?? [], []))
 }
 
 /** One item per line. */

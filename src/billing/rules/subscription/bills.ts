@@ -1,12 +1,11 @@
 /** Completes a subscription's bills from the recorded sales, which know their refunds and what was bought. */
 import { readOrders } from '../../../ledger/read-orders.ts'
 import type { BuiltInSql, Lookup } from '../../../workflow/built-in.ts'
-import { viewEffects } from '../../../workflow/fold-context.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
-import type { BillingContext } from '../context.ts'
+import { unlessUnreadable, type BillingContext } from '../context.ts'
 import type { Bill, Line } from '../facts.ts'
 import { billingOrderId, type BillingSetup } from '../routing.ts'
-import { isTrialLine, readRecord, standingOfSale, type SaleRecord } from '../sale/record.ts'
+import { isTrialLine, recordOf, standingOfSale, type SaleRecord } from '../sale/record.ts'
 
 /** The `context` of a subscription's decision. */
 export interface SubscriptionContext extends BillingContext {
@@ -28,7 +27,7 @@ export function withRecordedBills(setup: BillingSetup, lookup: Lookup<AnyEvent>)
     return contexts.map((context, index) => {
       if (typeof context !== 'object' || !fetched[index]?.length) return context
       const bills = fetched[index].map((bill) => {
-        const record = readRecord(viewEffects(orders.get(orderOf(bill))?.effects ?? [], []))
+        const record = recordOf(orders.get(orderOf(bill)))
         return record === undefined ? bill : completed(setup, bill, record)
       })
       return { ...context, bills }
@@ -71,12 +70,7 @@ async function withUnlistedChanges(
 
 function billsIn({ adapter }: BillingSetup, current: unknown, event: AnyEvent): readonly Bill[] {
   if (current === undefined) return []
-  try {
-    return adapter.subscriptions.read(current, event).bills ?? []
-  } catch {
-    // `decide` meets the same error, where it fails only this event.
-    return []
-  }
+  return unlessUnreadable(() => adapter.subscriptions.read(current, event).bills) ?? []
 }
 
 function completed({ catalogue }: BillingSetup, bill: Bill, record: SaleRecord): Bill {

@@ -84,13 +84,8 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
             : withoutTakenPayments(sql, sourceId, fetched as SaleParts),
         ),
       ),
-    decide: ({
-      evidence,
-      context,
-    }: {
-      readonly evidence: SaleParts
-      readonly context?: SaleParts
-    }) => decideFetched(context ?? evidence),
+    decide: (input: { readonly evidence: SaleParts; readonly context?: SaleParts }) =>
+      decideFetched(input.context ?? input.evidence),
   }
 }
 

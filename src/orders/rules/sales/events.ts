@@ -74,8 +74,9 @@ export function saleEvents({ sale, parts }: Omit<SaleParts, 'reason'>): MadeEven
   })
 }
 
-function madeEvent(type: string, id: string, occurredAt: Date | null, body: object): MadeEvent {
-  return { eventId: id, eventType: type, occurredAt, apiVersion: null, body: { id, type, ...body } }
+export function madeEvent(type: string, id: string, at: Date | null, body: object): MadeEvent {
+  const event = { eventId: id, eventType: type, occurredAt: at, apiVersion: null }
+  return { ...event, body: { id, type, ...body } }
 }
 
 /** Restores the amounts and the date of a sale that was stored as JSON. */

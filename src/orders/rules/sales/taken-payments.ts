@@ -4,6 +4,7 @@ import { checkedPayment } from '../events.ts'
 import { largest, sum } from '../facts.ts'
 import { ordersWorkflowName } from '../options.ts'
 import type { ProviderPayment } from '../payments.ts'
+import { refundedOf } from '../records.ts'
 import type { SaleParts, Terms } from './events.ts'
 
 export async function withoutTakenPayments(
@@ -31,7 +32,8 @@ export async function withoutTakenPayments(
   const isTaken = payments.map(({ id }) => others.some(({ payment }) => payment === id))
   const taken = payments.filter((_, index) => isTaken[index])
   const own = judged.parts.filter((_, index) => !isTaken[index])
-  if (own.length === 0 && taken.every(isRefunded))
+  const areRefunded = taken.every((each) => refundedOf(each, 'succeeded') === each.amount?.amount)
+  if (own.length === 0 && areRefunded)
     return { reason: 'other orders have the payments, which were refunded', parts: [] }
   const listed = others.map(({ payment, id }) => `order ${id} has payment ${payment}`).join(', ')
   const reason = `${listed}, so this order cannot follow refunds or disputes of that money`
@@ -46,9 +48,4 @@ export async function withoutTakenPayments(
     ...judged,
     parts: own.length > 0 ? own.map((part) => ({ ...part, terms })) : [{ terms }],
   }
-}
-
-function isRefunded({ amount, refunds = [] }: ProviderPayment): boolean {
-  const succeeded = refunds.filter(({ status }) => status === 'succeeded')
-  return sum(succeeded.map((each) => each.amount.amount)) === amount?.amount
 }

@@ -1,11 +1,14 @@
-/** The monthly credits that an imported sale has paid for, and that the app had not given by the cutover. Pure. */
+/** The credits that `billing import` and `billing sync` add to a recorded sale. Pure. */
 import { productOf, type Catalogue } from '../catalogue.ts'
 import type { SaleLot } from '../credits/line-lots.ts'
 import type { Line } from '../facts.ts'
 import { itemOfLine } from './changes.ts'
-import type { ItemData, SaleRecord } from './record.ts'
+import { standingOfSale, type ItemData, type SaleRecord } from './record.ts'
 
-/** One supplement per line with a monthly credit. One without lots records that no month was left. */
+/**
+ * The monthly credits that an imported sale has paid for, and that the app had not given by the cutover.
+ * Each line with a monthly credit gets one supplement. One without lots records that no month was left.
+ */
 export function remainingMonths(
   catalogue: Catalogue,
   source: string,
@@ -40,4 +43,26 @@ export function remainingMonths(
 
 function amountOf(lots: readonly SaleLot[], credit: string): number {
   return lots.reduce((sum, lot) => sum + (lot.credit === credit ? lot.amount : 0), 0)
+}
+
+/** One supplement per line whose product has gained a credit since the sale. A sale that was returned in full is owed nothing. */
+export function missingCredits(
+  catalogue: Catalogue,
+  source: string,
+  record: SaleRecord,
+): ItemData[] {
+  const { sale, items, total } = record
+  if (total > 0n && standingOfSale(catalogue, record).returned >= total) return []
+  return sale.lines.flatMap((line) => {
+    const item = items.find((each) => each.line === line.id)
+    const product = productOf(catalogue, source, line)
+    if (item === undefined || item.isReversed === true || product === undefined) return []
+    const had = [...Object.keys(item.rates ?? {}), ...item.lots.map(({ credit }) => credit)]
+    const credits = Object.entries(product.credits).filter(([credit]) => !had.includes(credit))
+    const { lots, rates = {} } = itemOfLine(catalogue, sale, line, {
+      ...product,
+      credits: Object.fromEntries(credits),
+    })
+    return lots.length === 0 ? [] : { ...item, quantity: 0, lots, rates, isSupplement: true }
+  })
 }
