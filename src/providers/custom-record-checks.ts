@@ -201,12 +201,10 @@ function plainJson(where: string, object: object): Readonly<Record<string, unkno
   try {
     return JSON.parse(JSON.stringify(object)) as Readonly<Record<string, unknown>>
   } catch (cause) {
-    throw new RecordsError('garbage', `customRecords(): ${where}: it cannot be written as JSON`, {
-      cause,
-    })
+    throw garbage(where, 'it cannot be written as JSON', cause)
   }
 }
 
-function garbage(where: string, what: string): RecordsError {
-  return new RecordsError('garbage', `customRecords(): ${where}: ${what}`)
+function garbage(where: string, what: string, cause?: unknown): RecordsError {
+  return new RecordsError('garbage', `customRecords(): ${where}: ${what}`, { cause })
 }

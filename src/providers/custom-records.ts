@@ -5,14 +5,12 @@
 import type { Priority } from '../core/priority.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
-import type { Name } from '../workflow/order.ts'
 import type {
   EndpointState,
   Fact,
   MadeEvent,
   ProviderRecord,
   RecordKind,
-  RecordPage,
   RecordQuery,
   RecordReference,
   Records,
@@ -124,39 +122,33 @@ function makeRecords(options: CustomRecordsOptions, kinds: readonly RecordKind[]
   const { endpoints, refundCall } = options
   const holdsOf = (kind: string): RecordKind['holds'] | undefined =>
     kinds.find((each) => each.kind === kind)?.holds
-  return Object.freeze({
+  return Object.freeze<CustomRecords>({
     kinds,
-    accounts: (own: string, signal: AbortSignal) =>
+    accounts: (own, signal) =>
       asking('accounts', async () => [
         ...new Set([own, ...((await options.accounts?.(own, signal)) ?? [])]),
       ]),
-    list: (query: RecordQuery): Promise<RecordPage> =>
+    list: (query) =>
       asking(`list of ${query.kind}`, async () => checkedPage(query, await options.list(query))),
-    fetch: (
-      reference: RecordReference,
-      signal: AbortSignal,
-      priority?: Priority,
-    ): Promise<ProviderRecord | null> =>
+    fetch: (reference, signal, priority) =>
       asking(`fetch of ${reference.kind}`, async () => {
         const found = await options.fetch(reference, signal, priority)
         return found === null ? null : checkedRecord(reference, found)
       }),
-    eventsOf: (record: ProviderRecord): readonly MadeEvent[] =>
+    eventsOf: (record) =>
       holdsOf(record.kind) === 'events'
         ? [listedEvent(record)]
         : checkedEvents(record, () => options.eventsOf?.(record) ?? []),
-    factsOf: (record: ProviderRecord): readonly Fact[] =>
-      checkedFacts(record, () => options.factsOf?.(record) ?? []),
-    referenceOf: (fact: Fact['fact'], id: string, account: string) => {
+    factsOf: (record) => checkedFacts(record, () => options.factsOf?.(record) ?? []),
+    referenceOf: (fact, id, account) => {
       const named =
         options.referenceOf === undefined ? { kind: fact, id } : options.referenceOf(fact, id)
       return named === null || holdsOf(named.kind) === undefined ? null : { ...named, account }
     },
-    namedBy: (name: Name, account: string) =>
+    namedBy: (name, account) =>
       holdsOf(name.kind) === 'objects' ? { kind: name.kind, id: name.value, account } : null,
     ...(endpoints !== undefined && {
-      endpoints: (_own: string, signal: AbortSignal) =>
-        asking('endpoints', () => endpoints(signal)),
+      endpoints: (_own, signal) => asking('endpoints', () => endpoints(signal)),
     }),
     ...(refundCall !== undefined && { refundCall }),
   })

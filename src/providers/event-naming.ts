@@ -11,9 +11,6 @@ export const longestNameBytes: number = 255
 /** The event type of a body that has none that can be kept. */
 export const unknownType: string = 'unknown'
 
-/** What stands for an id that cannot be kept; see `bodyIdentity`. */
-export const hashPrefix: string = 'sha256:'
-
 /**
  * The text when it can be kept: not empty, at most 255 bytes, without NUL (no database text holds
  * it), without lone surrogates (two of them would become one in UTF-8).
@@ -26,7 +23,7 @@ export function keepableName(value: unknown): string | undefined {
 
 /** `sha256:<hex of the bytes>`: the identity of a body without one of its own. */
 export function bodyIdentity(rawBody: Uint8Array): string {
-  return hashPrefix + createHash('sha256').update(rawBody).digest('hex')
+  return `sha256:${createHash('sha256').update(rawBody).digest('hex')}`
 }
 
 /** The last second that a database and every driver write with a four-digit year. */

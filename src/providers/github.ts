@@ -1,7 +1,7 @@
 import { defineSource } from './define-source.ts'
 import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
-import { unsignedId, type UnsignedIdOptions } from './unsigned-id.ts'
+import { unsignedId, withEventHeaders, type UnsignedIdOptions } from './unsigned-id.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
 
@@ -15,14 +15,7 @@ export function github(options: UnsignedIdOptions): Source<'github'> {
     })
     return {
       verify,
-      sign: (event, nowMs) => ({
-        body: event.body,
-        headers: {
-          ...sign(event, nowMs).headers,
-          'x-github-event': event.type,
-          'x-github-delivery': event.id,
-        },
-      }),
+      sign: withEventHeaders(sign, 'x-github-event', 'x-github-delivery'),
       describe({ headers, rawBody }) {
         const type = headers('x-github-event')
         return { type, id: unsignedId(options, type, headers('x-github-delivery'), rawBody) }

@@ -1,6 +1,6 @@
 /** Senders that put an HMAC of the body in a header. */
 import { Buffer } from 'node:buffer'
-import { createHmac, timingSafeEqual } from 'node:crypto'
+import { createHmac } from 'node:crypto'
 import {
   defineSource,
   type SignedSourceOptions,
@@ -8,7 +8,7 @@ import {
   type SourceDefinition,
 } from './define-source.ts'
 import type { Source, Verdict } from './provider.ts'
-import { judgeAge, parseTimestamp } from './signature.ts'
+import { equalDigest, judgeAge, parseTimestamp } from './signature.ts'
 import { invalid, signedOptions } from './source-options.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 
@@ -147,10 +147,7 @@ function keyOf(secret: string, encoding: BufferEncoding): Buffer {
 /** Compares in constant time. `expected` holds one signature per secret. */
 export function matchSignature(given: readonly string[], expected: readonly string[]): Verdict {
   const secret = expected.findIndex((signature) =>
-    given.some((text) => {
-      const [a, b] = [Buffer.from(text), Buffer.from(signature)]
-      return a.length === b.length && timingSafeEqual(a, b)
-    }),
+    given.some((text) => equalDigest(Buffer.from(text), Buffer.from(signature))),
   )
   return secret === -1 ? { ok: false, reason: 'mismatch' } : { ok: true, secret }
 }

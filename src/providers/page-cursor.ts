@@ -23,13 +23,8 @@ const markLength = 8
 export function readCursor(text: string | null): PageCursor | null {
   if (text === null) return null
   const [after, marks, ...rest] = text.split(' ')
-  const isWhole =
-    after !== undefined &&
-    after !== '' &&
-    marks !== undefined &&
-    marks.length % markLength === 0 &&
-    rest.length === 0
-  if (!isWhole) throw new RecordsError('cursor_lost', 'the stored cursor cannot be read')
+  if (!after || marks === undefined || marks.length % markLength !== 0 || rest.length > 0)
+    throw new RecordsError('cursor_lost', 'the stored cursor cannot be read')
   return { after, borders: marks.match(/.{8}/g) ?? [] }
 }
 
@@ -37,11 +32,8 @@ export function readCursor(text: string | null): PageCursor | null {
 export function nextCursor(before: PageCursor | null, ids: readonly string[]): string {
   const first = ids[0] ?? ''
   const last = ids.at(-1) ?? ''
-  const borders = [
-    ...(before?.borders ?? []),
-    markOf(first),
-    ...(ids.length > 1 ? [markOf(last)] : []),
-  ]
+  const edges = ids.length > 1 ? [first, last] : [first]
+  const borders = [...(before?.borders ?? []), ...edges.map(markOf)]
   return `${last} ${borders.join('')}`
 }
 

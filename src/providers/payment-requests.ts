@@ -57,6 +57,11 @@ export function paymentCall<Request extends PaymentRequest>(
   }
 }
 
+/** The receipt for one of the provider's objects. */
+export function receiptOf({ id, status }: { id: string; status: string | null }): Receipt {
+  return { id, status }
+}
+
 /** No attempt has had an effect, and none will. */
 export function refused(reason: string): NotDone {
   return new NotDone(reason, { forGood: true })

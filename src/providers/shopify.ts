@@ -1,7 +1,7 @@
 import { defineSource } from './define-source.ts'
 import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
-import { unsignedId, type UnsignedIdOptions } from './unsigned-id.ts'
+import { unsignedId, withEventHeaders, type UnsignedIdOptions } from './unsigned-id.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
 
@@ -20,14 +20,7 @@ export function shopify(options: UnsignedIdOptions): Source<'shopify'> {
       verify,
       // App review requires it.
       invalidSignatureStatus: 401,
-      sign: (event, nowMs) => ({
-        body: event.body,
-        headers: {
-          ...sign(event, nowMs).headers,
-          'x-shopify-topic': event.type,
-          'x-shopify-event-id': event.id,
-        },
-      }),
+      sign: withEventHeaders(sign, 'x-shopify-topic', 'x-shopify-event-id'),
       allowsAccount: (shop) => shop === (options.account ?? shop),
       describe({ headers, rawBody, field }) {
         const type = headers('x-shopify-topic')

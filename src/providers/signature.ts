@@ -76,7 +76,7 @@ export function findSigner(
 }
 
 /** Unequal lengths are told apart first: `timingSafeEqual` throws on them. */
-function equalDigest(signature: Uint8Array, expected: Uint8Array): boolean {
+export function equalDigest(signature: Uint8Array, expected: Uint8Array): boolean {
   return signature.byteLength === expected.byteLength && timingSafeEqual(signature, expected)
 }
 

@@ -103,19 +103,14 @@ function checkPayments(maker: string, payments: Payments): void {
     throw invalid(maker, 'payments.types', 'must be an array of event types')
   if (list && !fetch)
     throw invalid(maker, 'payments.list', 'needs payments.fetch, which verifies each difference')
-  const functions = {
-    read,
-    ...(fetch && { fetch }),
-    ...(list && { list }),
-    ...Object.fromEntries(
-      (['refund', 'capture', 'cancel'] as const).flatMap((kind) => {
-        const given = payments[kind]
-        return given ? [[`${kind}.call`, typeof given === 'object' && given.call]] : []
-      }),
-    ),
-  }
+  const functions = { read, ...(fetch && { fetch }), ...(list && { list }) }
   for (const [name, value] of Object.entries(functions))
     if (typeof value !== 'function') throw invalid(maker, `payments.${name}`, 'must be a function')
+  for (const kind of ['refund', 'capture', 'cancel'] as const) {
+    const given = payments[kind]
+    if (given && (typeof given !== 'object' || typeof given.call !== 'function'))
+      throw invalid(maker, `payments.${kind}.call`, 'must be a function')
+  }
 }
 
 /** @throws HookledgerError HKL_CONFIG_INVALID unless the value can be an account's id. */

@@ -157,24 +157,13 @@ function signer(secret: string): Source['sign'] {
   }
 }
 
-/** The three headers of a delivery. */
-interface MessageHeaders {
-  readonly id: string | undefined
-  readonly timestamp: string | undefined
-  readonly signature: string | undefined
-}
-
 /**
- * All three from one family of names: a header of the other family is never signed, so mixing them
- * would let anybody put a new id on an old signature. Verification and naming both read here.
+ * The id, timestamp and signature, all from one family of names: a header of the other family is never signed,
+ * so mixing them would let anybody put a new id on an old signature. Verification and naming both read here.
  */
-function messageHeaders(headers: RawRequest['headers']): MessageHeaders {
+function messageHeaders(headers: RawRequest['headers']): (string | undefined)[] {
   const family = headers('webhook-signature') === undefined ? 'svix' : 'webhook'
-  return {
-    id: headers(`${family}-id`),
-    timestamp: headers(`${family}-timestamp`),
-    signature: headers(`${family}-signature`),
-  }
+  return ['id', 'timestamp', 'signature'].map((name) => headers(`${family}-${name}`))
 }
 
 function verifyMessage(
@@ -183,7 +172,7 @@ function verifyMessage(
   nowMs: number,
   toleranceSeconds: number,
 ): Verdict {
-  const { id, timestamp: sentAt, signature } = messageHeaders(headers)
+  const [id, sentAt, signature] = messageHeaders(headers)
   if (!id || !sentAt || !signature) return { ok: false, reason: 'missing' }
   const timestamp = parseTimestamp(sentAt)
   const signatures = parseSignatures(signature)
@@ -226,7 +215,7 @@ function messageNamer(typeField: string | undefined): (request: RawRequest) => N
   const typeFields = typeField === undefined ? usualTypeFields : [typeField]
   const wanted = new Set([...typeFields, 'timestamp'])
   return ({ headers, rawBody }) => {
-    const { id, timestamp } = messageHeaders(headers)
+    const [id, timestamp] = messageHeaders(headers)
     const fields = readTopLevel(rawBody, wanted)
     const types = typeFields.map((field) => keepableName(fields?.get(field)))
     const occurredAt =

@@ -1,6 +1,7 @@
 /** Identity for senders whose event id is in a header that the signature does not cover. */
 import { joinNames, type SignedSourceOptions } from './define-source.ts'
 import { bodyIdentity } from './event-naming.ts'
+import type { Source } from './provider.ts'
 
 /** Options of `github`, `shopify` and `razorpay`. */
 export interface UnsignedIdOptions extends SignedSourceOptions {
@@ -19,4 +20,14 @@ export function unsignedId(
   body: Uint8Array,
 ): string | undefined {
   return joinNames(':', type, (options.identity === 'header' && id) || bodyIdentity(body))
+}
+
+type Sign = NonNullable<Source['sign']>
+
+/** Adds a test delivery's type and id, in the headers with these names. */
+export function withEventHeaders(sign: Sign, typeHeader: string, idHeader: string): Sign {
+  return (event, nowMs) => ({
+    body: event.body,
+    headers: { ...sign(event, nowMs).headers, [typeHeader]: event.type, [idHeader]: event.id },
+  })
 }

@@ -14,7 +14,7 @@ export async function adoptEvents(
   { db, reason, actor }: AdoptContext,
   tx: Executor,
   events: readonly EventLine[],
-): Promise<number> {
+): Promise<{ readonly adopted: number }> {
   const s = db.schema
   const namespaces = events.map(({ source }) => source)
   const sourceIds = await readSourceIds(db, tx, namespaces, true)
@@ -43,5 +43,5 @@ export async function adoptEvents(
       actor,
     ],
   })
-  return rows.length
+  return { adopted: rows.length }
 }

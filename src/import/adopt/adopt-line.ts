@@ -77,7 +77,8 @@ export function readAdoptLine({ read, line }: FileRecord, known: AdoptKnown): Ad
     if ('order' in value) return orderLine(value, line, known)
     if ('event' in value) return eventLine(value, line, known)
   } catch (error) {
-    throw error instanceof LineError ? error : new LineError(messageOf(error))
+    if (error instanceof LineError) throw error
+    throw new LineError(error instanceof Error ? error.message : 'it cannot be read')
   }
   throw new LineError('it names neither an "order" nor an "event"')
 }
@@ -362,8 +363,4 @@ function unknownName(
   return new LineError(
     `unknown ${what} "${shown}"${near === null ? otherwise : `, did you mean "${near}"?`}`,
   )
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : 'it cannot be read'
 }

@@ -58,10 +58,9 @@ export async function adoptionProblems(
   { db, ledger }: Pick<AdoptContext, 'db' | 'ledger'>,
   lines: readonly OrderLine[],
 ): Promise<AdoptOutlook> {
-  return db.transaction(async (tx) => {
-    const { adoptions } = await adoptionsOf(db, tx, ledger, lines, { mayOpen: false })
-    return { problems: problemsOf(adoptions), differing: differingOf(adoptions) }
-  })
+  return db.transaction(async (tx) =>
+    outlookOf(await adoptionsOf(db, tx, ledger, lines, { mayOpen: false })),
+  )
 }
 
 /**
@@ -75,12 +74,11 @@ export async function adoptOrders(
   tx: Executor,
   lines: readonly OrderLine[],
 ): Promise<AdoptedBatch> {
-  const { adoptions, held } = await adoptionsOf(db, tx, ledger, lines, { mayOpen: true })
-  if (held > 0) throw new OrdersHeld(`${held} orders are locked by other transactions`)
-  const [problem] = problemsOf(adoptions)
+  const adoptions = await adoptionsOf(db, tx, ledger, lines, { mayOpen: true })
+  const { problems, differing } = outlookOf(adoptions)
+  const [problem] = problems
   if (problem !== undefined) throw refused(problem.line, problem.message)
   const adopted = [...adoptions.values()].filter((each) => each.kind === 'adopted')
-  const differing = differingOf(adoptions)
   const same = [...adoptions.values()].filter(
     (each) => each.kind === 'same' && each.differs === null,
   ).length
@@ -93,18 +91,14 @@ export async function adoptOrders(
   return { adopted: adopted.length, same, differing }
 }
 
-function problemsOf(adoptions: ReadonlyMap<OrderLine, Adoption>): AdoptProblem[] {
-  return [...adoptions].flatMap(([{ line }, adoption]) =>
-    adoption.kind === 'conflict' ? [{ line, message: adoption.message }] : [],
-  )
-}
-
-function differingOf(adoptions: ReadonlyMap<OrderLine, Adoption>): AdoptProblem[] {
-  return [...adoptions].flatMap(([{ line }, adoption]) =>
-    adoption.kind === 'conflict' || adoption.differs === null
-      ? []
-      : [{ line, message: adoption.differs }],
-  )
+function outlookOf(adoptions: ReadonlyMap<OrderLine, Adoption>): AdoptOutlook {
+  const problems: AdoptProblem[] = []
+  const differing: AdoptProblem[] = []
+  for (const [{ line }, adoption] of adoptions) {
+    if (adoption.kind === 'conflict') problems.push({ line, message: adoption.message })
+    else if (adoption.differs !== null) differing.push({ line, message: adoption.differs })
+  }
+  return { problems, differing }
 }
 
 /** Locks, reads and judges. Where nothing may be opened, an order that does not exist is one that will be. */
@@ -114,7 +108,7 @@ async function adoptionsOf(
   ledger: Ledger,
   lines: readonly OrderLine[],
   { mayOpen }: { readonly mayOpen: boolean },
-): Promise<{ readonly adoptions: ReadonlyMap<OrderLine, Adoption>; readonly held: number }> {
+): Promise<ReadonlyMap<OrderLine, Adoption>> {
   const sourceIds = await readSourceIds(db, tx, lines.flatMap(namespacesOf), mayOpen)
   const ids = lines.map(({ id }) => id)
   const openable = lines.map(({ id, workflow }) => ({
@@ -123,7 +117,8 @@ async function adoptionsOf(
     initial: workflow.initial,
   }))
   const { ledgers, held } = await ledger.lockOrders(tx, ids, mayOpen ? openable : [])
-  if (mayOpen && held.size > 0) return { adoptions: new Map(), held: held.size }
+  if (mayOpen && held.size > 0)
+    throw new OrdersHeld(`${held.size} orders are locked by other transactions`)
   const moved = await movedOrders(db, tx, ids)
   const decisionIds = mayOpen ? await ledger.newDecisionIds(tx, lines.length) : []
   const named = lines.flatMap((line) =>
@@ -149,7 +144,7 @@ async function adoptionsOf(
     const order = ledgers.get(line.id) ?? unopenedOrder(line.id, line.workflow)
     adoptions.set(line, adoptOrder(order, line, standing, decisionIds[index] ?? 0n))
   })
-  return { adoptions, held: held.size }
+  return adoptions
 }
 
 function namespacesOf(line: OrderLine): SourceNamespace[] {
@@ -167,18 +162,17 @@ export async function readSourceIds(
   const key = ({ provider, account, environment }: SourceNamespace): string =>
     JSON.stringify([provider, account, environment])
   const distinct = [...new Map(namespaces.map((each) => [key(each), each])).values()]
-  const columns = [
-    distinct.map((each) => each.provider),
-    distinct.map((each) => each.account),
-    distinct.map((each) => each.environment),
-  ]
   if (makes && distinct.length > 0) await registerSources(tx, db.schema, distinct)
   const rows = await tx.query<SourceNamespace & { source_id: number }>({
     text: `select s.source_id, s.provider, s.provider_account as account, s.environment
       from unnest($1::text[], $2::text[], $3::text[]) as n(provider, provider_account, environment)
       join ${db.schema}sources s on s.provider = n.provider and s.provider_account = n.provider_account
         and s.environment = n.environment`,
-    values: columns,
+    values: [
+      distinct.map((each) => each.provider),
+      distinct.map((each) => each.account),
+      distinct.map((each) => each.environment),
+    ],
   })
   const ids = new Map(rows.map((row) => [key(row), row.source_id]))
   return (namespace) => ids.get(key(namespace)) ?? 0

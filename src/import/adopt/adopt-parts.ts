@@ -13,27 +13,31 @@ import {
   entitlementValues,
 } from '../../ledger/entitlement-parts.ts'
 
+type Author = { readonly reason: string; readonly actor: string }
+
 /** The parts; those that would write nothing are left out. */
-export function adoptParts(
-  s: string,
-  adopted: readonly AdoptedOrder[],
-  by: { readonly reason: string; readonly actor: string },
-): WritePart[] {
+export function adoptParts(s: string, adopted: readonly AdoptedOrder[], by: Author): WritePart[] {
+  const paid = adopted.flatMap(({ payments, ledger, decisionId }) =>
+    payments.map((payment) => ({ ...payment, orderId: ledger.id, decisionId })),
+  )
+  // Payments that a contradicted decision kept: the app has them, so that they count from now on.
+  const accepted = adopted.flatMap(({ applied, decisionId }) =>
+    applied.map((payment) => ({ ...payment, decisionId })),
+  )
+  const effected = adopted.flatMap(({ effects, ledger, decisionId }) =>
+    effects.map((effect) => ({ effect, orderId: ledger.id, decisionId })),
+  )
   return [
     decidedPart(s, adopted, by),
     ordersPart(s, adopted),
-    paymentsPart(s, adopted),
-    appliedPart(s, adopted),
-    effectsPart(s, adopted),
+    paymentRows(s, paid),
+    accepted.length === 0 ? null : appliedRows(s, accepted),
+    effectRows(s, effected),
     entitlementsPart(s, adopted),
   ].filter((part): part is WritePart => part !== null)
 }
 
-function decidedPart(
-  s: string,
-  adopted: readonly AdoptedOrder[],
-  by: { readonly reason: string; readonly actor: string },
-): WritePart {
+function decidedPart(s: string, adopted: readonly AdoptedOrder[], by: Author): WritePart {
   return {
     name: 'decided',
     sql: `decided as (
@@ -81,29 +85,6 @@ function ordersPart(s: string, adopted: readonly AdoptedOrder[]): WritePart {
       orders.map((o) => o.version.toString()),
     ],
   }
-}
-
-function paymentsPart(s: string, adopted: readonly AdoptedOrder[]): WritePart | null {
-  const rows = adopted.flatMap(({ payments, ledger, decisionId }) =>
-    payments.map((payment) => ({ ...payment, orderId: ledger.id, decisionId })),
-  )
-  return paymentRows(s, rows)
-}
-
-/** Payments that a contradicted decision kept: the app has them, so that they count from now on. */
-function appliedPart(s: string, adopted: readonly AdoptedOrder[]): WritePart | null {
-  const rows = adopted.flatMap(({ applied, decisionId }) =>
-    applied.map((payment) => ({ ...payment, decisionId })),
-  )
-  if (rows.length === 0) return null
-  return appliedRows(s, rows)
-}
-
-function effectsPart(s: string, adopted: readonly AdoptedOrder[]): WritePart | null {
-  const rows = adopted.flatMap(({ effects, ledger, decisionId }) =>
-    effects.map((effect) => ({ effect, orderId: ledger.id, decisionId })),
-  )
-  return effectRows(s, rows)
 }
 
 /** Written under the order's lock: a row that is there is the one that was read. */

@@ -57,11 +57,14 @@ export class AdoptRun {
   readonly #context: AdoptContext
   readonly #control: AdoptControl
   readonly #details: RunDetails
-  #orders: OrderLine[] = []
-  #events: EventLine[] = []
+  readonly #orders: OrderLine[] = []
+  readonly #events: EventLine[] = []
   #isRecorded = false
   #written = 0
-  readonly #counts = { adopted: 0, same: 0, differing: 0, events: 0, known: 0 }
+  readonly #counts = {
+    orders: { adopted: 0, same: 0, differing: 0 },
+    events: { adopted: 0, known: 0 },
+  }
   readonly #differing: AdoptProblem[] = []
 
   constructor(db: Database, ledger: Ledger, control: AdoptControl, details: RunDetails) {
@@ -82,36 +85,26 @@ export class AdoptRun {
   }
 
   report(complete: boolean): AdoptReport {
-    const { adopted, same, differing, events, known } = this.#counts
-    return {
-      orders: { adopted, same, differing },
-      events: { adopted: events, known },
-      differing: this.#differing,
-      complete,
-    }
+    return { ...structuredClone(this.#counts), differing: this.#differing, complete }
   }
 
   async #flushOrders(): Promise<void> {
-    const lines = this.#orders
-    this.#orders = []
+    const lines = this.#orders.splice(0)
     if (lines.length === 0) return
     const done = await this.#commit((tx) => adoptOrders(this.#context, tx, lines))
-    this.#counts.adopted += done.adopted
-    this.#counts.same += done.same
-    this.#counts.differing += done.differing.length
+    this.#counts.orders.adopted += done.adopted
+    this.#counts.orders.same += done.same
+    this.#counts.orders.differing += done.differing.length
     this.#differing.push(...done.differing.slice(0, shownDiffering - this.#differing.length))
     this.#progress(lines.length)
   }
 
   async #flushEvents(): Promise<void> {
-    const lines = this.#events
-    this.#events = []
+    const lines = this.#events.splice(0)
     if (lines.length === 0) return
-    const { adopted } = await this.#commit(async (tx) => ({
-      adopted: await adoptEvents(this.#context, tx, lines),
-    }))
-    this.#counts.events += adopted
-    this.#counts.known += lines.length - adopted
+    const { adopted } = await this.#commit((tx) => adoptEvents(this.#context, tx, lines))
+    this.#counts.events.adopted += adopted
+    this.#counts.events.known += lines.length - adopted
     this.#progress(lines.length)
   }
 

@@ -142,13 +142,13 @@ export class Adoption {
    */
   async write(checked: AdoptCheck, control: AdoptControl): Promise<AdoptReport> {
     const ledger = await this.#ledger()
-    await this.#registerStates()
-    const run = new AdoptRun(this.#db, ledger, control, {
-      file: basename(this.#file),
-      sha256: checked.sha256,
-      orders: checked.orders,
-      events: checked.events,
+    // Decisions name registered states, and adopting comes before the first start.
+    await this.#db.transaction(async (tx) => {
+      for (const workflow of this.#workflows) await registerStates(this.#db, tx, workflow)
     })
+    const { sha256, orders, events } = checked
+    const details = { file: basename(this.#file), sha256, orders, events }
+    const run = new AdoptRun(this.#db, ledger, control, details)
     const hash = createHash('sha256')
     try {
       for await (const record of fileRecords(this.#file, hash)) {
@@ -160,19 +160,12 @@ export class Adoption {
     }
     if (control.signal?.aborted === true) return run.report(false)
     await run.finish()
-    if (hash.digest('hex') !== checked.sha256) throw changedFile(this.#file)
+    if (hash.digest('hex') !== sha256) throw changedFile(this.#file)
     return run.report(true)
   }
 
   async #ledger(): Promise<Ledger> {
     return new Ledger(this.#db, await installation(this.#db), this.#policy)
-  }
-
-  /** Decisions name registered states, and adopting comes before the first start. */
-  async #registerStates(): Promise<void> {
-    await this.#db.transaction(async (tx) => {
-      for (const workflow of this.#workflows) await registerStates(this.#db, tx, workflow)
-    })
   }
 }
 

@@ -98,6 +98,13 @@ export function adoptOrder(
   const entitlements = ledger.entitlements.filter((row) => !before.some((old) => isSame(row, old)))
   if (!changes && entitlements.length === 0) return { kind: 'same', differs }
   ledger.version += 1n
+  const lists = {
+    payments: [...facts.payments, ...facts.applied].map((each) => each.id),
+    effects: facts.effects.map((each) => [each.type, each.reference]),
+    names: facts.names.map((each) => `${each.kind} ${each.value}`),
+    granted,
+    revoked,
+  }
   return {
     kind: 'adopted',
     line,
@@ -112,20 +119,7 @@ export function adoptOrder(
     entitlements,
     evidence: {
       line: line.line,
-      ...listed(
-        'payments',
-        [...facts.payments, ...facts.applied].map((each) => each.id),
-      ),
-      ...listed(
-        'effects',
-        facts.effects.map((each) => [each.type, each.reference]),
-      ),
-      ...listed(
-        'names',
-        facts.names.map((each) => `${each.kind} ${each.value}`),
-      ),
-      ...listed('granted', granted),
-      ...listed('revoked', revoked),
+      ...Object.fromEntries(Object.entries(lists).filter(([, list]) => list.length > 0)),
       ...(stated !== undefined && { stated }),
     },
     differs,
@@ -156,28 +150,17 @@ function differenceOf(
     : `order ${id} has different entitlements from the line: the recorded ones stay`
 }
 
-function listed(key: string, values: readonly unknown[]): Readonly<Record<string, unknown>> {
-  return values.length === 0 ? {} : { [key]: values }
-}
-
 /** Sets what nobody said before; whether there was any. */
 function fillIn(ledger: OrderLedger, line: OrderLine, standing: AdoptStanding): boolean {
-  let isFilled = false
-  if (ledger.subject === null && line.subject !== null) {
-    ledger.subject = line.subject
-    isFilled = true
-  }
-  if (ledger.expected === null && line.expected !== null) {
-    ledger.expected = line.expected
-    isFilled = true
-  }
-  if (ledger.sourceId === null && line.account !== null) {
+  const { subject, expected, sourceId } = ledger
+  ledger.subject ??= line.subject
+  ledger.expected ??= line.expected
+  if (sourceId === null && line.account !== null) {
     ledger.sourceId = standing.sourceIdOf(line.account)
     ledger.provider = line.account.provider
     ledger.providerAccount = line.account.account
-    isFilled = true
   }
-  return isFilled
+  return ledger.subject !== subject || ledger.expected !== expected || ledger.sourceId !== sourceId
 }
 
 /** What the line says against what is recorded; null where nothing speaks against it. */

@@ -89,16 +89,12 @@ async function fetchSubscription(api: RestApi, id: string): Promise<Current> {
   const given = status === 'cancelled' && latest?.status === 'pending' ? 'past_due' : status
   const isChange = latest?.billing_reason === 'updated'
   const plan = { price, quantity }
+  const tax = latest?.tax_inclusive ? 'inclusive' : 'exclusive'
   return {
     ...{ id, plan, ids, interval },
     customer: current.customer_id,
     currency: latest?.currency,
-    tax:
-      latest?.tax_inclusive === undefined
-        ? undefined
-        : latest.tax_inclusive
-          ? 'inclusive'
-          : 'exclusive',
+    tax: latest?.tax_inclusive === undefined ? undefined : tax,
     itemCount: 1,
     status: new Vocabulary().meaning('status', given, statuses) ?? { unknown: status },
     // While a payment is retried, `renews_at` is the next attempt.

@@ -147,14 +147,15 @@ function renewalLines(known: History, paid: Invoice): Line[] {
     String([first.item.ids, first.item.quantity]) === String([plan.item.ids, plan.item.quantity])
   // A checkout's custom price also applies to the renewals.
   if (isFirstPlan && known.first && bills(known.first, paid.subtotal)) return [whole]
+  const later = known.bills?.filter((each) => each.created_at > paid.created_at) ?? []
   // The plan may have been changed after this renewal, so the amount must tell what it billed.
-  if (changedAfter(known, paid)) {
+  if (later.length > 0) {
     if (first && bills(paid, first.cost)) return [wholePeriod(paid, first)]
     const [earlier, other] = [plan, first].flatMap((each) => inAmount(each, paid.subtotal) ?? [])
     const isAmbiguous = other !== undefined && other.item.ids[0] !== earlier?.item.ids[0]
     if (earlier) return [wholePeriod(paid, earlier), ...(isAmbiguous ? [unexplained(other)] : [])]
     // The amount also has a proration. The present plan may be unpaid, so it must not stand in.
-    const renewed = beforeChanges(known, paid)
+    const renewed = beforeChanges(known, paid, later)
     if (renewed) return [wholePeriod(paid, renewed), unexplained(first ?? renewed)]
   }
   const before = paidBefore(known, paid)
@@ -179,11 +180,10 @@ function inAmount(plan: Plan | undefined, cost = NaN): Plan | undefined {
 }
 
 /** The plan at a renewal, found by taking the changes that were invoiced since off the present plan's cost. */
-function beforeChanges(known: History, paid: Invoice): Plan | undefined {
+function beforeChanges(known: History, paid: Invoice, later: readonly Invoice[]): Plan | undefined {
   const plan = currentPlan(known)
   const { period } = wholePeriod(paid, plan)
   if (period === undefined) return undefined
-  const later = known.bills?.filter((each) => each.created_at > paid.created_at) ?? []
   let cost = plan.cost ?? NaN
   let margin = 1
   for (const { billing_reason, created_at: start, subtotal = NaN } of later) {
@@ -203,10 +203,6 @@ function beforeChanges(known: History, paid: Invoice): Plan | undefined {
     [...nearest, first].find((each) => each && Math.abs((each.cost ?? NaN) - cost) <= margin) ||
     undefined
   )
-}
-
-function changedAfter(known: History, paid: Invoice): boolean {
-  return known.bills?.some((each) => each.created_at > paid.created_at) === true
 }
 
 function changeLines(known: History, paid: Invoice): Line[] {

@@ -15,7 +15,7 @@ import { id, optional, read, time } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { returnsOf } from './adjustments.ts'
 import { attachedDiscount, discounts, isLastPeriod, type Current } from './discounts.ts'
-import { recentTransactions, statuses } from './events.ts'
+import { adjustmentsOf, recentTransactions, statuses } from './events.ts'
 import { pages } from './lists.ts'
 import { isConverted, taxOf } from './outlook.ts'
 import { amount, currentBillsOf, cycle, period } from './transactions.ts'
@@ -230,8 +230,7 @@ export const paddleActions: BillingActions<RestApi, Current['raw'], Sold> = {
   },
   async sale(api, { id }) {
     const { details } = read(transaction, await dataOf(api.get(path`/transactions/${id}`)))
-    const listed = pages('adjustments', { transaction_id: id })
-    const adjustments = await allPages(api, listed, ['transaction_id', id])
+    const adjustments = await adjustmentsOf(api, id)
     const { refunds, disputes } = returnsOf({ adjustments }, new Vocabulary())
     const total = details.totals.grand_total
     return {

@@ -61,7 +61,8 @@ async function emailOf(
   return (await api.get<{ data: { email: string } }>(path`/customers/${customer}`)).data.email
 }
 
-const adjustmentsOf = (api: RestApi, transaction_id: string): Promise<Json[]> =>
+/** All adjustments of a transaction. */
+export const adjustmentsOf = (api: RestApi, transaction_id: string): Promise<Json[]> =>
   allPages(api, pages('adjustments', { transaction_id }), ['transaction_id', transaction_id])
 
 /** Only its adjustments tell whether an invoice's credit came from the seller or from the balance. */

@@ -95,6 +95,15 @@ const origins = {
   subscription_payment_method_change: 'method',
 } as const
 type Origin = (typeof origins)[keyof typeof origins]
+const statuses = {
+  draft: null,
+  ready: null,
+  billed: 'pending',
+  paid: 'paid',
+  completed: 'paid',
+  past_due: 'failed',
+  canceled: 'waived',
+} as const
 
 /** A prorated line's own unit totals may be prorated too, so only its price can serve. */
 function unitAmountOf(
@@ -184,11 +193,7 @@ export function billsOf(
   const { id, billed_at, created_at, billing_details, payments = [], details } = transaction
   const hasFailed = payments.some(({ status }) => status === 'error')
   const status = words.meaning<Bill['status'] | null>('status', transaction.status, {
-    draft: null,
-    ready: null,
-    billed: 'pending',
-    paid: 'paid',
-    completed: 'paid',
+    ...statuses,
     // An invoice is past due as soon as its terms have passed, without any attempt.
     past_due: hasFailed || transaction.collection_mode !== 'manual' ? 'failed' : 'pending',
     canceled: hasFailed ? 'failed' : 'waived',
@@ -215,15 +220,7 @@ export function billsOf(
 export function currentBillsOf(object: unknown): CurrentBill[] {
   const { id, status: given, origin, collection_mode, details, created_at } = read(shape, object)
   const words = new Vocabulary()
-  const status = words.meaning<CurrentBill['status'] | null>('status', given, {
-    draft: null,
-    ready: null,
-    billed: 'pending',
-    paid: 'paid',
-    completed: 'paid',
-    past_due: 'failed',
-    canceled: 'waived',
-  })
+  const status = words.meaning('status', given, statuses)
   const reason = words.meaning('origin', origin, origins)
   // A one-time charge pays for no time, so it matters only while it is owed.
   if (status === null || reason === 'method' || (reason === 'charge' && status !== 'failed'))

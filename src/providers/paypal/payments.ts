@@ -33,13 +33,10 @@ export function paypalPayments(
     request: (api: RestApi) => Promise<T>,
     headers = {},
   ): Promise<T> => {
-    const once = async (): Promise<T> =>
-      request(
-        restCalls(await login.token(base, signal), { ...settings, headers }).client(
-          '',
-          signal,
-        ) as RestApi,
-      )
+    const once = async (): Promise<T> => {
+      const calls = restCalls(await login.token(base, signal), { ...settings, headers })
+      return request(calls.client('', signal) as RestApi)
+    }
     return once().catch((error: unknown) => {
       if (!(error instanceof RestError && error.status === 401)) throw error
       login.forget()

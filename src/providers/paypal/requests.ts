@@ -9,7 +9,7 @@ import type {
 import type { Receipt } from '../../outbox/destination.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { decimalText } from '../decimal-amounts.ts'
-import { Inconclusive, paymentCall, refused } from '../payment-requests.ts'
+import { Inconclusive, paymentCall, receiptOf, refused } from '../payment-requests.ts'
 import { path, RestError, type RestApi } from '../seller/rest-api.ts'
 import { fetchAuthorization, liveCapture, originalOf, unitOf, type Reader } from './reads.ts'
 import {
@@ -156,8 +156,4 @@ async function captureApproval(api: Writer, order: Order, amount: Money): Promis
 
 function amountOf(amount: Money): object {
   return { currency_code: amount.currency, value: decimalText(amount, ['HUF', 'TWD']) }
-}
-
-function receiptOf({ id, status }: Transaction): Receipt {
-  return { id, status }
 }

@@ -11,30 +11,23 @@ export function merchantPayments(
   isListed: boolean,
 ): Payments {
   const { types, optionalTypes, read, fetch, list, refund, capture, cancel } = template
-  const fetchOne: Payments['fetch'] = async (id, signal, account) => {
+  const { saleTypes, saleOf, sale } = template
+  const having = async (member: keyof Payments, account?: string): Promise<Required<Payments>> => {
     const { payments } = await readerOf(merchants, account)
-    if (payments?.fetch === undefined) throw noKey(account)
-    return payments.fetch(id, signal)
+    if (payments?.[member] === undefined) throw noKey(account)
+    return payments as Required<Payments>
   }
-  const fetchSale: Payments['sale'] = async (id, signal, account) => {
-    const { payments } = await readerOf(merchants, account)
-    if (payments?.sale === undefined) throw noKey(account)
-    return payments.sale(id, signal)
-  }
+  const fetchOne: Payments['fetch'] = async (id, signal, account) =>
+    (await having('fetch', account)).fetch(id, signal)
+  const fetchSale: Payments['sale'] = async (id, signal, account) =>
+    (await having('sale', account)).sale(id, signal)
   const returns: Payments['returns'] = template.returns && {
     types: template.returns.types,
-    async fetch(event, signal, account) {
-      const { payments } = await readerOf(merchants, account)
-      if (payments?.returns === undefined) throw noKey(account)
-      return payments.returns.fetch(event, signal)
-    },
+    fetch: async (event, signal, account) =>
+      (await having('returns', account)).returns.fetch(event, signal),
   }
-  const { saleTypes, saleOf, sale } = template
-  const listPage: Payments['list'] = async ({ account, ...query }) => {
-    const { payments } = await readerOf(merchants, account)
-    if (payments?.list === undefined) throw noKey(account)
-    return payments.list(query)
-  }
+  const listPage: Payments['list'] = async ({ account, ...query }) =>
+    (await having('list', account)).list(query)
   return {
     types,
     optionalTypes,

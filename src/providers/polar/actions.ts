@@ -21,13 +21,12 @@ import {
   time,
 } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
-import { returnsOf, statuses } from './events.ts'
-import { pages } from './lists.ts'
+import { fetchFailure, returnsOf, statuses } from './events.ts'
+import { isPaidRenewal, ordersOf, pages } from './lists.ts'
 import { costIn, price } from './prices.ts'
 import { polarRefunds, type Sold } from './refunds.ts'
 import { countsOf } from './seats.ts'
 import { unitsOf } from './usage.ts'
-import { fetchFailure } from './failures.ts'
 
 const recurrence = z.object({
   recurring_interval: optional(intervalUnit),
@@ -197,12 +196,7 @@ async function bills(
   { id, status }: Current,
   needsReturns: boolean,
 ): Promise<CurrentBill[]> {
-  const all = await allPages(
-    api,
-    pages('order', { subscription_id: id, sorting: '-created_at' }),
-    ['subscription_id', id],
-    (each) => each['paid'] === true && each['billing_reason'] === 'subscription_cycle',
-  )
+  const all = await ordersOf(api, id, isPaidRenewal)
   const present = presentBills(read(orders, all).flatMap((o) => billOf(o, status === 'past_due')))
   const order_id = present.flatMap((bill) => (bill.total > 0 ? bill.id : []))
   if (!needsReturns || order_id.length === 0) return present

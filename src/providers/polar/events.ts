@@ -9,7 +9,7 @@ import type {
   Refund,
   SaleFacts,
 } from '../../billing/rules/facts.ts'
-import type { Subscription, SubscriptionStatus } from '../../billing/rules/facts.ts'
+import type { PaymentFailure, Subscription, SubscriptionStatus } from '../../billing/rules/facts.ts'
 import { money } from '../../core/money.ts'
 import { name } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
@@ -26,9 +26,8 @@ import {
   time,
 } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
-import { pages } from './lists.ts'
+import { isPaidRenewal, ordersOf, pages } from './lists.ts'
 import { billsOf, needsLookup, saleOf } from './orders.ts'
-import { fetchFailure } from './failures.ts'
 import { paymentFailure } from '../payment-failure.ts'
 
 const bought = z.object({
@@ -136,15 +135,8 @@ function opening(
  */
 async function historyOf(api: RestApi, subscription_id: string): Promise<Json> {
   const renewals: Json[] = []
-  const all = await allPages(
-    api,
-    pages('order', { subscription_id, sorting: '-created_at' }),
-    ['subscription_id', subscription_id],
-    (each) =>
-      each['paid'] === true &&
-      each['billing_reason'] === 'subscription_cycle' &&
-      renewals.push(each) > 1,
-  )
+  const isLast = (each: Json): boolean => isPaidRenewal(each) && renewals.push(each) > 1
+  const all = await ordersOf(api, subscription_id, isLast)
   const orders = renewals[1] ? all.slice(0, all.indexOf(renewals[1]) + 1) : all
   const hasProration = orders.some(({ items }) =>
     [items].flat().some((each) => fieldOf(each, 'proration')),
@@ -279,6 +271,20 @@ function isBehind(object: unknown, event: AnyEvent): boolean {
   const changedAt = (of: unknown): number =>
     Date.parse(String(fieldOf(of, 'modified_at') ?? fieldOf(of, 'created_at')))
   return changedAt(event['data']) > changedAt(object)
+}
+
+/** Why an order's payment failed. Undefined if the lookup fails, as without `payments:read`: it must not hold up `pastDue`. */
+export async function fetchFailure(
+  api: RestApi,
+  order: string,
+): Promise<PaymentFailure | undefined> {
+  try {
+    const query = { order_id: order, sorting: '-created_at' }
+    const { items } = await api.get<{ items?: Json[] }>('/v1/payments/', query)
+    return paymentFailure(items?.find((each) => each['order_id'] === order)?.['decline_reason'])
+  } catch {
+    return undefined
+  }
 }
 
 /** The events about subscriptions. */

@@ -1,6 +1,6 @@
 /** Polar's lists. Disputes have no webhook, so every run rescans them. */
-import type { Json, Listing } from '../seller/newest-first.ts'
-import { path, type Query } from '../seller/rest-api.ts'
+import { allPages, type Json, type Listing } from '../seller/newest-first.ts'
+import { path, type Query, type RestApi } from '../seller/rest-api.ts'
 
 /** Pages through a list, newest first. */
 export function pages(kind: string, filter: Query): Listing['page'] {
@@ -12,6 +12,15 @@ export function pages(kind: string, filter: Query): Listing['page'] {
     return { items, next: Number(page) < pagination.max_page ? String(Number(page) + 1) : null }
   }
 }
+
+/** A subscription's orders, newest first, up to the page that has one for which `isLast` is true. */
+export function ordersOf(api: RestApi, id: string, isLast: (of: Json) => boolean): Promise<Json[]> {
+  const listed = pages('order', { subscription_id: id, sorting: '-created_at' })
+  return allPages(api, listed, ['subscription_id', id], isLast)
+}
+
+export const isPaidRenewal = (order: Json): boolean =>
+  order['paid'] === true && order['billing_reason'] === 'subscription_cycle'
 
 function objects(kind: string, sortedBy = 'created_at'): Listing {
   const type = `${kind}.updated`
@@ -31,16 +40,11 @@ export const listings: readonly Listing[] = [
   objects('subscription', 'started_at'),
   {
     ...objects('order'),
-    events: (data) =>
-      data['paid'] === true
-        ? [
-            {
-              type: 'order.paid',
-              occurredAt: new Date(String(data['created_at'])),
-              body: { type: 'order.paid', data },
-            },
-          ]
-        : [],
+    events(data) {
+      if (data['paid'] !== true) return []
+      const type = 'order.paid'
+      return [{ type, occurredAt: new Date(String(data['created_at'])), body: { type, data } }]
+    },
   },
   {
     ...objects('refund'),

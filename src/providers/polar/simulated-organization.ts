@@ -164,17 +164,13 @@ export class SimulatedOrganization extends SimulatedOrders {
 
   /** It sends no webhook, and is dated long ago so that only the rescan finds it. */
   dispute(order_id: string, status: string): void {
-    const money = returned(order_id, Number(this.get('orders', order_id)['total_amount']))
-    const [dispute = this.add('disputes', { ...money, created_at: this.now(-40) })] = this.filter(
-      'disputes',
-      { order_id },
-    )
+    const { total_amount, subscription_id } = this.get('orders', order_id)
+    const money = returned(order_id, Number(total_amount))
+    const [known] = this.filter('disputes', { order_id })
+    const dispute = known ?? this.add('disputes', { ...money, created_at: this.now(-40) })
     Object.assign(dispute, { status, modified_at: this.now() })
     // Polar revokes the subscription whoever wins.
-    const billed = this.find(
-      'subscriptions',
-      String(this.get('orders', order_id)['subscription_id']),
-    )
+    const billed = this.find('subscriptions', String(subscription_id))
     if (billed && billed['status'] !== 'canceled' && ['won', 'lost'].includes(status))
       this.end(billed.id)
   }

@@ -8,9 +8,9 @@ import type {
 import { fieldOf } from '../define-source.ts'
 import { actionFailure } from '../seller/action-failure.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
-import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
+import { orMissing, path, type Query, type RestApi } from '../seller/rest-api.ts'
 import { id, intervalUnit, optional, read, time } from '../seller/translate.ts'
-import { pages } from './lists.ts'
+import { ordersOf, pages } from './lists.ts'
 import { price } from './prices.ts'
 
 const prices = z.array(z.object({ id: optional(id), meter_id: optional(id) }))
@@ -96,17 +96,22 @@ function creditTo(meter: string | undefined, fields: unknown): number {
   return isOwn ? Math.max(0, Number(fieldOf(fields, 'units')) || 0) : 0
 }
 
+async function listEvents(
+  api: RestApi,
+  filter: Query,
+  isLast: (event: Json) => boolean,
+): Promise<z.infer<typeof events>> {
+  return read(events, await allPages(api, pages('event', filter), undefined, isLast))
+}
+
 /** Only the order of a cycle bills usage. */
 async function invoiced(
   api: RestApi,
   { subscription: subscription_id, since, meter }: Parameters<typeof polarUsage.invoiced>[1],
 ): Promise<InvoicedUsage[]> {
-  const listed = await allPages(
-    api,
-    pages('order', { subscription_id, sorting: '-created_at' }),
-    ['subscription_id', subscription_id],
-    (each) => Date.parse(String(each['created_at'])) < Date.parse(since),
-  )
+  const isOlder = (each: Json): boolean =>
+    Date.parse(String(each['created_at'])) < Date.parse(since)
+  const listed = await ordersOf(api, subscription_id, isOlder)
   const recent = read(orders, listed).filter(
     (o) => o.created_at >= since && o.status !== 'draft' && o.billing_reason.endsWith('cycle'),
   )
@@ -116,15 +121,7 @@ async function invoiced(
   const products = read(z.array(product), (await pages('product', {})(api, undefined)).items)
   // A label shows the units less those that Polar has credited to the customer.
   const filter = { customer_id, source: 'system', name: 'meter.credited' }
-  const credits = read(
-    events,
-    await allPages(
-      api,
-      pages('event', filter),
-      undefined,
-      (each) => String(each['timestamp']) < since,
-    ),
-  )
+  const credits = await listEvents(api, filter, (each) => String(each['timestamp']) < since)
   return recent.flatMap(({ id: invoice, created_at: issuedAt, status, product_id, items }) =>
     items.map(({ product_price_id: sold, label, ...times }): InvoicedUsage => {
       // An item without dates bills the period before its order, which may be the one before `since`.
@@ -198,13 +195,7 @@ export const polarUsage: BillingUsage<RestApi, Counted> = {
     const start_timestamp = new Date(Date.parse(start) - 1000).toISOString()
     const filter = { customer_id, meter_id, source: 'user', start_timestamp, end_timestamp: end }
     let count = 0
-    const listed = await allPages(
-      api,
-      pages('event', filter),
-      undefined,
-      () => ++count > mostEvents,
-    )
-    return read(events, listed)
+    return (await listEvents(api, filter, () => ++count > mostEvents))
       .filter(({ timestamp }) => timestamp >= start && timestamp < end)
       .reduce((sum, each) => sum + (Number(fieldOf(each.metadata, raw.property)) || 0), 0)
   },

@@ -9,7 +9,7 @@ import type {
 import type { Receipt } from '../../outbox/destination.ts'
 import { NotDone } from '../../outbox/destinations/not-done.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
-import { paymentCall } from '../payment-requests.ts'
+import { paymentCall, receiptOf } from '../payment-requests.ts'
 import { metadataIn } from './billing/fields.ts'
 import { listFor } from './billing/returns.ts'
 import { operationMetadata, stripeContract } from './destination/stripe-objects.ts'
@@ -126,8 +126,4 @@ async function refund(
   if (isEarly && charge?.balance_transaction === null)
     throw new NotDone("Stripe has not created the charge's transfer or fee yet")
   return receiptOf(await api.refunds.create(body, { idempotencyKey: key }))
-}
-
-function receiptOf({ id, status }: Stripe.PaymentIntent | Stripe.Refund): Receipt {
-  return { id, status }
 }

@@ -15,7 +15,7 @@ import { metadataIn, moneyIn, objectOf, required, unexpected } from './billing/f
 import { fetchReturns, returnFacts, type Returns } from './billing/returns.ts'
 import { operationMetadata } from './destination/stripe-objects.ts'
 import { plainCaptureVersion, stripeRequests, type StripeAccess } from './payment-requests.ts'
-import { idIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
+import { idIn, listIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
 import { saleOf, saleTypes } from './sales/notice.ts'
@@ -55,9 +55,7 @@ export const stripePaymentEvents: Payments = {
     if (id === null) return null
     if (type.startsWith('checkout.')) return { id, ...sessionPayment(object, type, at) }
     // Before API version 2022-11-15, a charge lists its refunds.
-    const refunds = type.startsWith('refund.')
-      ? [object]
-      : recordsIn(recordIn(object, 'refunds') ?? {}, 'data')
+    const refunds = type.startsWith('refund.') ? [object] : listIn(object, 'refunds')
     const returns = returnsOf(
       type.startsWith('charge.dispute.') ? { disputes: [object] } : { refunds },
     )

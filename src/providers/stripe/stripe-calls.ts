@@ -3,15 +3,16 @@
  * and are repeated by nobody. Stripe also answers 404 to a key of another account, so an object that it never
  * deletes counts as `gone` only if the key's account is verified.
  */
+import type Stripe from 'stripe'
 import type { Priority } from '../../core/priority.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
-import { RecordsError, type RecordsTrouble } from '../../workflow/records.ts'
+import type { ProviderApi } from '../../workflow/provider-api.ts'
+import { RecordsError } from '../../workflow/records.ts'
 import { cleanReason } from '../provider-reason.ts'
 import { headerAccount, type ConnectOptions } from './records/connected.ts'
 import { StripeApi } from './records/stripe-api.ts'
 import { KeyAccount } from './records/stripe-key.ts'
-import { createStripeClient, NotStripes } from './records/stripe-sdk.ts'
+import { createStripeClient, NotStripes, type StripeReach } from './records/stripe-sdk.ts'
 import {
   fieldsOf,
   invalidKeyFix,
@@ -19,16 +20,10 @@ import {
   permissionFix,
   retryAfterMs,
 } from './records/stripe-trouble.ts'
-import type { RequestLimits } from './request-limits.ts'
 
 /** How to call Stripe. */
-export interface StripeCallsApiOptions extends ConnectOptions {
-  readonly base: string
-  readonly key: string
-  /** Undefined: the SDK's. */
-  readonly apiVersion?: string | undefined
-  readonly limits?: RequestLimits | undefined
-}
+export type StripeCallsApiOptions = ConnectOptions &
+  Pick<StripeReach, 'base' | 'key' | 'apiVersion' | 'limits'>
 
 /** What a failure says. */
 type Failure = ReturnType<ProviderApi['failureOf']>
@@ -58,7 +53,8 @@ export function stripeCallsApi(options: StripeCallsApiOptions): ProviderApi {
 export function stripeFailure(error: unknown, isKeyVerified = false): Failure {
   if (error instanceof RecordsError) return ofTrouble(error)
   const given = (typeof error === 'object' && error !== null ? error : {}) as StripeErrorLike
-  if (given.raw?.exception instanceof NotStripes) return ofOther(given.raw.exception)
+  const { exception } = (given.raw ?? {}) as { readonly exception?: unknown }
+  if (exception instanceof NotStripes) return ofOther(exception)
   if (typeof given.statusCode === 'number') return ofStatus(given, given.statusCode, isKeyVerified)
   if (given.type === 'StripeConnectionError') {
     return later("Stripe's API: the connection failed or timed out")
@@ -73,16 +69,8 @@ export function stripeFailure(error: unknown, isKeyVerified = false): Failure {
   return { kind: 'unknown', text: `${name} in the code that calls Stripe` }
 }
 
-interface StripeErrorLike {
-  readonly name?: unknown
-  readonly type?: unknown
-  readonly code?: unknown
-  readonly statusCode?: unknown
-  readonly message?: unknown
-  readonly headers?: unknown
-  readonly requestId?: unknown
-  readonly raw?: { readonly exception?: unknown } | null
-}
+/** An error of the SDK, whose fields have not been checked. */
+type StripeErrorLike = Partial<Record<keyof Stripe.errors.StripeError, unknown>>
 
 function ofStatus(error: StripeErrorLike, status: number, isKeyVerified: boolean): Failure {
   const { requestId } = error
@@ -90,13 +78,11 @@ function ofStatus(error: StripeErrorLike, status: number, isKeyVerified: boolean
   const text = `Stripe's API: ${lineOf(error, status, isId ? requestId : undefined)}`
   const { code } = fieldsOf(error)
   const headers = textsOf(error.headers)
-  if (status === 429 || code === 'rate_limit') {
+  const isThrottled = status === 429 || code === 'rate_limit'
+  if (isThrottled || status === 408 || status === 409 || status === 425 || status >= 500) {
     // a lock that another request holds says nothing about how much is asked
-    const isRateLimit = code !== 'lock_timeout'
+    const isRateLimit = isThrottled && code !== 'lock_timeout'
     return { kind: 'later', isRateLimit, retryAfterMs: retryAfterMs({ headers }), text }
-  }
-  if (status === 408 || status === 409 || status === 425 || status >= 500) {
-    return { kind: 'later', isRateLimit: false, retryAfterMs: retryAfterMs({ headers }), text }
   }
   if (status === 401) return { kind: 'refused', text: `${text}: ${invalidKeyFix}` }
   if (status === 403)
@@ -131,18 +117,10 @@ function ofOther({ status }: NotStripes): Failure {
   return status >= 500 || status === 429 || status === 408 ? later(text) : { kind: 'unknown', text }
 }
 
-const troubles: Readonly<Record<RecordsTrouble, FetchFailure['kind']>> = {
-  unavailable: 'later',
-  cursor_lost: 'later',
-  refused: 'refused',
-  garbage: 'unknown',
-}
-
-function ofTrouble(error: RecordsError): Failure {
-  const kind = troubles[error.trouble]
-  const text = error.message
-  if (kind === 'later') return { ...later(text), retryAfterMs: error.retryAfterMs }
-  return kind === 'refused' ? { kind, text } : { kind: 'unknown', text }
+function ofTrouble({ trouble, message: text, retryAfterMs }: RecordsError): Failure {
+  if (trouble === 'unavailable' || trouble === 'cursor_lost')
+    return { ...later(text), retryAfterMs }
+  return { kind: trouble === 'refused' ? 'refused' : 'unknown', text }
 }
 
 function later(text: string): Extract<Failure, { kind: 'later' }> {

@@ -6,16 +6,10 @@ import { Buffer } from 'node:buffer'
 import { isSameRelease } from '../../core/api-release.ts'
 import { PermanentError } from '../../core/errors.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
-import type { Environment } from '../../workflow/event.ts'
 import type { Records } from '../../workflow/records.ts'
-import {
-  bodyIdentity,
-  dateOfSeconds,
-  dateOfText,
-  keepableName,
-  unknownType,
-} from '../event-naming.ts'
+import { bodyIdentity, keepableName } from '../event-naming.ts'
 import { withDeferredProblem } from '../deferred-problem.ts'
+import { environmentOf, fieldOf, nameEvent } from '../define-source.ts'
 import type { NamedEvent, RawRequest, Source, Verdict } from '../provider.ts'
 import type { SigningKey } from '../signature.ts'
 import {
@@ -150,7 +144,7 @@ function makeStripe(options: StripeOptions): StripeSource {
     warning: ({ hasOrders, hasAccounts }) =>
       connect && hasOrders && !hasAccounts ? ignoredCharges : undefined,
     verify: (request, nowMs) => verifyStripe(keys, request, nowMs, toleranceSeconds),
-    name: (request) => [nameStripeEvent(request.rawBody, account)],
+    name: (request) => [nameStripeEvent(request, account)],
     sign({ body }, nowMs) {
       const time = Math.floor(nowMs / 1000)
       const digest = hmacSha256(secrets[0] ?? '', { prefix: `${time}.`, body: Buffer.from(body) })
@@ -202,10 +196,8 @@ function paymentAccess(
 
 /** Events carry the idempotency key of the API request that caused them; old ones only the request's id. */
 function requestKey(body: Readonly<Record<string, unknown>>): string | null {
-  const { request } = body
-  if (typeof request !== 'object' || request === null || !('idempotency_key' in request))
-    return null
-  return typeof request.idempotency_key === 'string' ? request.idempotency_key : null
+  const key = fieldOf(body, 'request.idempotency_key')
+  return typeof key === 'string' ? key : null
 }
 
 /** Without a version that was given, the events should have the shapes of the SDK that is installed. */
@@ -308,7 +300,8 @@ function parseSignatureHeader(
   let candidates = 0
   const signatures: Uint8Array[] = []
   for (const element of header.split(',')) {
-    const [key, value = ''] = splitOnce(element)
+    const [key = ''] = element.split('=', 1)
+    const value = element.slice(key.length + 1)
     if (key === 't') {
       if (timestamp !== undefined) return undefined
       timestamp = parseTimestamp(value)
@@ -323,11 +316,6 @@ function parseSignatureHeader(
   return timestamp === undefined || candidates === 0 ? undefined : { timestamp, signatures }
 }
 
-function splitOnce(element: string): [string, string?] {
-  const at = element.indexOf('=')
-  return at === -1 ? [element] : [element.slice(0, at), element.slice(at + 1)]
-}
-
 const named: ReadonlySet<string> = new Set([
   'id',
   'type',
@@ -338,27 +326,18 @@ const named: ReadonlySet<string> = new Set([
   'api_version',
 ])
 
-function nameStripeEvent(rawBody: Uint8Array, ownAccount: string | undefined): NamedEvent {
-  const fields = readTopLevel(rawBody, named) ?? new Map<string, TopLevelValue>()
-  const providerAccount = accountOf(fields, rawBody, ownAccount)
-  const environment = environmentOf(fields.get('livemode'))
-  const created = fields.get('created')
-  // Snapshot events have Unix seconds, thin ones ISO text.
-  const occurredAt = dateOfSeconds(created) ?? dateOfText(created)
+function nameStripeEvent(request: RawRequest, ownAccount: string | undefined): NamedEvent {
+  const fields = readTopLevel(request.rawBody, named) ?? new Map<string, TopLevelValue>()
+  const event = nameEvent(request, () => ({
+    id: keepableName(fields.get('id')),
+    type: fields.get('type'),
+    // Snapshot events have Unix seconds, thin ones ISO text.
+    time: fields.get('created'),
+    environment: environmentOf(fields.get('livemode'), true, false),
+    account: accountOf(fields, request.rawBody, ownAccount),
+  }))
   const apiVersion = keepableName(fields.get('api_version'))
-  return {
-    eventId: keepableName(fields.get('id')) ?? bodyIdentity(rawBody),
-    eventType: keepableName(fields.get('type')) ?? unknownType,
-    ...(providerAccount !== undefined && { providerAccount }),
-    ...(environment !== undefined && { environment }),
-    ...(occurredAt !== undefined && { occurredAt }),
-    ...(apiVersion !== undefined && { apiVersion }),
-  }
-}
-
-function environmentOf(livemode: TopLevelValue | undefined): Environment | undefined {
-  if (typeof livemode !== 'boolean') return undefined
-  return livemode ? 'live' : 'test'
+  return apiVersion === undefined ? event : { ...event, apiVersion }
 }
 
 /**

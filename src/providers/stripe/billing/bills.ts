@@ -1,7 +1,7 @@
 /** A subscription's invoices as bills. Billing computes paid time from them. */
 import type Stripe from 'stripe'
 import type { Bill, UnknownValue } from '../../../billing/rules/facts.ts'
-import { recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import { listIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
 import { invoiceLines, priceFinder, withPrices } from '../subscription/prices.ts'
 import { asBilled } from './credited-lines.ts'
 import { timeIn } from './fields.ts'
@@ -26,7 +26,7 @@ export async function priceInvoices(
   let isEarlier = false
   for (const invoice of newestFirst) {
     const whole = { ...invoice }
-    const lastsOn = recordsIn(recordIn(whole, 'lines') ?? {}, 'data').some(
+    const lastsOn = listIn(whole, 'lines').some(
       (line) => Number(recordIn(line, 'period')?.['end']) > periodStart,
     )
     if (isEarlier && !lastsOn) continue
@@ -88,21 +88,13 @@ function statusOf(
   // The payment that Checkout makes for a first invoice need not count as one of its attempts.
   const wasAttempted =
     Number(invoice['attempt_count']) > 0 || (reason === 'start' && invoice['attempted'] === true)
-  switch (invoice['status']) {
-    case 'paid':
-      return 'paid'
-    case 'draft':
-      return 'pending'
-    case 'void':
-    case 'uncollectible':
-      return wasAttempted ? 'failed' : 'waived'
-    case 'open': {
-      // A bank debit that is still processing is an attempt too, and leaves the subscription active.
-      const willBeRetried = reason !== 'start' && invoice['next_payment_attempt'] != null
-      const isInDoubt = subscription['status'] === 'active' && !willBeRetried
-      return wasAttempted && !isInDoubt ? 'failed' : 'pending'
-    }
-    default:
-      return undefined
-  }
+  const { status } = invoice
+  if (status === 'paid') return 'paid'
+  if (status === 'draft') return 'pending'
+  if (status === 'void' || status === 'uncollectible') return wasAttempted ? 'failed' : 'waived'
+  if (status !== 'open') return undefined
+  // A bank debit that is still processing is an attempt too, and leaves the subscription active.
+  const willBeRetried = reason !== 'start' && invoice['next_payment_attempt'] != null
+  const isInDoubt = subscription['status'] === 'active' && !willBeRetried
+  return wasAttempted && !isInDoubt ? 'failed' : 'pending'
 }

@@ -1,9 +1,9 @@
 /** For `billing import`: four lists, read once, in place of several requests per subscriber and invoice. */
 import type Stripe from 'stripe'
-import type { BulkReader, SaleGatherInput } from '../../../billing/rules/adapter.ts'
+import type { BulkReader } from '../../../billing/rules/adapter.ts'
 import type { Buyer } from '../../../billing/rules/facts.ts'
 import type { ProviderRecord } from '../../../workflow/records.ts'
-import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, listIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
 import { invoiceLines, priceFinder, withPrices } from '../subscription/prices.ts'
 import { fetchSubscriber, sessionBuyer } from './buyer.ts'
@@ -21,36 +21,24 @@ const subscriptionFields = [
 ]
 const returnFields = ['id', 'amount', 'currency', 'status']
 
-interface Listed {
-  readonly subscriptions: Map<string, Json>
-  readonly prices: Record<string, unknown>
-  /** By subscription. */
-  readonly sessions: Map<string, Buyer>
-  /** By payment. */
-  readonly refund: Map<string, Json[]>
-  readonly dispute: Map<string, Json[]>
-}
-
 /** See `BillingAdapter.bulk`. */
 export async function readInBulk(
   list: (kind: string) => AsyncIterable<ProviderRecord>,
 ): Promise<BulkReader<Stripe>> {
-  const listed: Listed = {
-    subscriptions: new Map(),
-    prices: {},
-    sessions: new Map(),
-    refund: new Map(),
-    dispute: new Map(),
-  }
+  const subscriptions = new Map<string, Json>()
+  const prices: Record<string, unknown> = {}
+  // Buyers are kept by subscription, and refunds and disputes by payment.
+  const sessions = new Map<string, Buyer>()
+  const returns = { refund: new Map<string, Json[]>(), dispute: new Map<string, Json[]>() }
   for await (const { id, object } of list('subscription')) {
-    const items = recordsIn(recordIn(object, 'items') ?? {}, 'data')
+    const items = listIn(object, 'items')
     const data = items.map((item) => picked(item, itemFields))
-    listed.subscriptions.set(id, { ...picked(object, subscriptionFields), items: { data } })
-    Object.assign(listed.prices, pricesOf(object))
+    subscriptions.set(id, { ...picked(object, subscriptionFields), items: { data } })
+    Object.assign(prices, pricesOf(object))
   }
   for await (const { object } of list('checkout.session')) {
     const subscription = idIn(object, 'subscription')
-    if (subscription !== null) listed.sessions.set(subscription, sessionBuyer(object))
+    if (subscription !== null) sessions.set(subscription, sessionBuyer(object))
   }
   for (const kind of ['refund', 'dispute'] as const)
     for await (const { object } of list(kind)) {
@@ -58,53 +46,40 @@ export async function readInBulk(
       const ids = Object.fromEntries(names.map((name) => [name.kind, name.value]))
       const short = { ...picked(object, returnFields), ...ids }
       for (const { value } of names)
-        listed[kind].set(value, [...(listed[kind].get(value) ?? []), short])
+        returns[kind].set(value, [...(returns[kind].get(value) ?? []), short])
     }
+  const sessionOf = (subscription: string): Buyer => sessions.get(subscription) ?? { metadata: {} }
   return {
     buyer: (api, { id, object }, search) =>
-      fetchSubscriber(api, { ...object, id }, { ...search, known: sessionOf(listed, id) }),
-    gather: (input, record) => gatherInvoice(listed, input, record),
-  }
-}
-
-function sessionOf({ sessions }: Listed, subscription: string): Buyer {
-  return sessions.get(subscription) ?? { metadata: {} }
-}
-
-async function gatherInvoice(
-  listed: Listed,
-  input: SaleGatherInput<Stripe>,
-  record: ProviderRecord,
-): Promise<FetchedInvoice | undefined> {
-  const { api } = input
-  const invoice = objectOf(input.event)
-  const id = (record.kind === 'invoice' && subscriptionOf(invoice)) || ''
-  const subscription = listed.subscriptions.get(id)
-  if (subscription === undefined) return undefined
-  const data = await invoiceLines(api, invoice)
-  let lines = withKnownPrices({ lines: { data } }, listed.prices)
-  if (lines === undefined) {
-    lines = await withPrices(data, priceFinder(api, {}))
-    Object.assign(listed.prices, pricesOf({ items: { data: lines } }))
-  }
-  const page = recordIn(record.object, 'payments')
-  const payments =
-    page?.['has_more'] === false
-      ? recordsIn(page, 'data').filter(({ status }) => status === 'paid')
-      : await fetchPayments(api, invoice)
-  const paidBy = payments.flatMap(
-    (each) => paymentNames(recordIn(each, 'payment') ?? {})[0]?.value ?? [],
-  )
-  const metadata = { ...subscriptionMetadataOf(invoice), ...recordIn(subscription, 'metadata') }
-  const search = { ...input, known: sessionOf(listed, id) }
-  const email = textIn(invoice, 'customer_email') ?? undefined
-  return {
-    subscription,
-    buyer: await fetchSubscriber(api, { ...subscription, id, metadata }, search, email),
-    lines,
-    payments,
-    creditNotes: await fetchCreditNotes(api, invoice),
-    refunds: paidBy.flatMap((payment) => listed.refund.get(payment) ?? []),
-    disputes: paidBy.flatMap((payment) => listed.dispute.get(payment) ?? []),
+      fetchSubscriber(api, { ...object, id }, { ...search, known: sessionOf(id) }),
+    async gather(input, record): Promise<FetchedInvoice | undefined> {
+      const { api } = input
+      const invoice = objectOf(input.event)
+      const id = (record.kind === 'invoice' && subscriptionOf(invoice)) || ''
+      const subscription = subscriptions.get(id)
+      if (subscription === undefined) return undefined
+      const data = await invoiceLines(api, invoice)
+      let lines = withKnownPrices({ lines: { data } }, prices)
+      if (lines === undefined) {
+        lines = await withPrices(data, priceFinder(api, {}))
+        Object.assign(prices, pricesOf({ items: { data: lines } }))
+      }
+      const payments = await fetchPayments(api, invoice, recordIn(record.object, 'payments'))
+      const paidBy = payments.flatMap(
+        (each) => paymentNames(recordIn(each, 'payment') ?? {})[0]?.value ?? [],
+      )
+      const metadata = { ...subscriptionMetadataOf(invoice), ...recordIn(subscription, 'metadata') }
+      const search = { ...input, known: sessionOf(id) }
+      const email = textIn(invoice, 'customer_email') ?? undefined
+      return {
+        subscription,
+        buyer: await fetchSubscriber(api, { ...subscription, id, metadata }, search, email),
+        lines,
+        payments,
+        creditNotes: await fetchCreditNotes(api, invoice),
+        refunds: paidBy.flatMap((payment) => returns.refund.get(payment) ?? []),
+        disputes: paidBy.flatMap((payment) => returns.dispute.get(payment) ?? []),
+      }
+    },
   }
 }

@@ -185,10 +185,7 @@ async function createCustomer(
   return id
 }
 
-function unlessCustomerDeleted(error: {
-  readonly code?: unknown
-  readonly param?: unknown
-}): false {
+function unlessCustomerDeleted(error: Stripe.errors.StripeError): false {
   if (error.code === 'resource_missing' && error.param === 'customer') return false
   throw error
 }

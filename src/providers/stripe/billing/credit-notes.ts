@@ -3,7 +3,7 @@ import type Stripe from 'stripe'
 import type { SaleEvents } from '../../../billing/rules/adapter.ts'
 import type { Refund, RefundLine, SaleFacts, UnknownValue } from '../../../billing/rules/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
-import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, listIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { allOf, matching, unlessRefused } from '../subscription/pages.ts'
 import { moneyIn, objectOf, required } from './fields.ts'
 import { integerIn, lineTotal } from './line-amounts.ts'
@@ -32,7 +32,7 @@ export async function fetchCreditNotes(api: Stripe, invoice: Json): Promise<Fetc
   if (!invoice['pre_payment_credit_notes_amount'] && !invoice['post_payment_credit_notes_amount'])
     return []
   const [path, filter] = ['GET /v1/credit_notes', { invoice: String(invoice['id']) }]
-  const listed = allOf({ path, ask: (page) => api.creditNotes.list({ ...filter, ...page }) })
+  const listed = allOf(path, (page) => api.creditNotes.list({ ...filter, ...page }))
   const notes = (await unlessRefused(listed, [403])) ?? []
   return Promise.all(matching(path, filter, notes).map((note) => withRefunds(api, note)))
 }
@@ -97,7 +97,7 @@ function refundsOf({ note, refunds }: FetchedNote): Refund[] {
 
 /** A note that is settled in several ways does not say which way pays for which line. */
 function linesOf(note: Json, fraction: number): RefundLine[] | undefined {
-  const lines = recordsIn(recordIn(note, 'lines') ?? {}, 'data').flatMap((each) => {
+  const lines = listIn(note, 'lines').flatMap((each) => {
     const line = textIn(each, 'invoice_line_item')
     const amount = Math.round((lineTotal(each) ?? 0) * fraction)
     return line === null || !(amount > 0) ? [] : [{ line, amount }]

@@ -1,6 +1,6 @@
 /** Translates an invoice line: what it sells, for which period, and which share of that period. */
 import type { Line, UnknownValue } from '../../../billing/rules/facts.ts'
-import { recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import { listIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
 import { isCreditLine, lineDetails, priceIds } from '../subscription/prices.ts'
 import { required, timeIn, wholeNumber } from './fields.ts'
 import { integerIn, isMetered, lineTotal, mayBeDiscounted, unitAmountOf } from './line-amounts.ts'
@@ -155,7 +155,7 @@ function shareOf(period: Json, interval: Json, subscription: Json): number | nul
 function currentStart(end: number, subscription: Json): number | undefined {
   if (subscription['billing_cycle_anchor'] === end || subscription['cancel_at'] === end)
     return undefined
-  const holders = [subscription, ...recordsIn(recordIn(subscription, 'items') ?? {}, 'data')]
+  const holders = [subscription, ...listIn(subscription, 'items')]
   const starts = new Set(
     holders
       .filter((each) => each['current_period_end'] === end)

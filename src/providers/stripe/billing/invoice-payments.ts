@@ -13,16 +13,19 @@ import { moneyIn } from './fields.ts'
 /** The first API version that has invoice payments. */
 const firstVersion = '2025-03-31.basil'
 
-/** The successful payments, in the shape of invoice payments. */
+/** The successful payments, in the shape of invoice payments. An `embedded` list that is complete spares the request. */
 export async function fetchPayments(
   api: Stripe,
   invoice: Json & { readonly id: string },
+  embedded?: Json | null,
 ): Promise<Json[]> {
+  if (embedded?.['has_more'] === false)
+    return recordsIn(embedded, 'data').filter(({ status }) => status === 'paid')
   const { id, amount_paid } = invoice
   const own = ownPayments(invoice)
   if (amount_paid === 0 || own.length > 0 || !('parent' in invoice)) return own
   const path = 'GET /v1/invoice_payments'
-  const found = await allOf({ path, ask: (page) => listPayments(api, { invoice: id }, page) })
+  const found = await allOf(path, (page) => listPayments(api, { invoice: id }, page))
   return matching(path, { invoice: id }, found).filter(
     (each) => each['status'] === 'paid' && idIn(each, 'invoice') === id,
   )
@@ -32,17 +35,10 @@ export async function fetchPayments(
 export async function paymentEvents(api: Stripe, intent: string): Promise<MadeEvent[]> {
   const filter = { 'payment[type]': 'payment_intent', 'payment[payment_intent]': intent }
   const page = await listPayments(api, filter, { limit: 100 })
+  const common = { kind: 'invoice_payment', createdAt: new Date(), account: '' }
+  const making = { apiVersion: null, stripeAccount: null }
   return recordsIn({ ...page }, 'data').flatMap((object) =>
-    stripeEventsOf(
-      {
-        kind: 'invoice_payment',
-        id: String(object['id']),
-        createdAt: new Date(),
-        account: '',
-        object,
-      },
-      { apiVersion: null, stripeAccount: null },
-    ),
+    stripeEventsOf({ ...common, id: String(object['id']), object }, making),
   )
 }
 

@@ -1,5 +1,5 @@
 /** The money on a line of an invoice, a credit note or a Checkout Session, copied as Stripe states it. */
-import { recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { listIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
 
 /** An integer field, or undefined. */
 export function integerIn(object: Json, field: string): number | undefined {
@@ -39,7 +39,7 @@ export function isMetered(price: Json): boolean {
 
 /** Whether a discount may be inside a proration's amount, where Stripe does not itemize it. */
 export function mayBeDiscounted(line: Json, invoice: Json, subscription: Json): boolean {
-  const items = recordsIn(recordIn(subscription, 'items') ?? {}, 'data')
+  const items = listIn(subscription, 'items')
   const hasDiscount = [line, invoice, subscription, ...items].some(
     ({ discount, discounts }) =>
       discount != null || (Array.isArray(discounts) && discounts.length > 0),

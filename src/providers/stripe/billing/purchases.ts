@@ -6,8 +6,8 @@ import type { Name } from '../../../workflow/order.ts'
 import { names } from '../../../workflow/resolution.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
 import { idIn, recordIn, recordsIn, textIn, timeOf, type Json } from '../records/json-fields.ts'
-import { allOf, garbage, matching } from '../subscription/pages.ts'
-import { priceIds } from '../subscription/prices.ts'
+import { garbage, matching } from '../subscription/pages.ts'
+import { priceIds, sessionLines } from '../subscription/prices.ts'
 import { sessionBuyer } from './buyer.ts'
 import {
   choiceIn,
@@ -117,15 +117,8 @@ async function fetchPurchase(
   { api, withHistory }: SaleGatherInput<Stripe>,
   session: Session,
 ): Promise<Fetched> {
-  const { sessions } = api.checkout
-  const { line_items: first } = await sessions.retrieve(session.id, { expand: ['line_items'] })
-  const lines = await allOf(
-    {
-      path: 'GET /v1/checkout/sessions/…/line_items',
-      ask: (page) => sessions.listLineItems(session.id, page),
-    },
-    first,
-  )
+  const expanded = await api.checkout.sessions.retrieve(session.id, { expand: ['line_items'] })
+  const lines = await sessionLines(api, session.id, expanded.line_items)
   const payment = idIn(session, 'payment_intent')
   return { lines, ...(withHistory && payment !== null && (await fetchReturns(api, [payment]))) }
 }

@@ -1,6 +1,6 @@
 /** What a renewal's invoice lacks, taken from the prices that its subscription had when it was last fetched. */
 import type { Subscription } from '../../../billing/rules/facts.ts'
-import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { idIn, listIn, objectIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
 import { subscriptionOf } from '../stripe-names.ts'
 import { embeddedPrice, lineDetails } from '../subscription/prices.ts'
 
@@ -26,7 +26,7 @@ export function picked(object: Json, fields: readonly string[]): Json {
 
 /** The subscription's prices by id, with only the fields that invoice lines are read with. */
 export function pricesOf(subscription: Json): Prices {
-  const prices = recordsIn(recordIn(subscription, 'items') ?? {}, 'data').flatMap((item) => {
+  const prices = listIn(subscription, 'items').flatMap((item) => {
     const price = recordIn(item, 'price')
     const recurring = recordIn(price ?? {}, 'recurring')
     if (price === null || recurring === null) return []
@@ -58,8 +58,8 @@ export function isPlainRenewal(invoice: Json): boolean {
 
 /** The lines, each with its price in `price`. Undefined if one of the prices is not known. */
 export function withKnownPrices(invoice: Json, prices: Prices): Json[] | undefined {
-  const lines = recordsIn(recordIn(invoice, 'lines') ?? {}, 'data').map((line) => {
-    const details = recordIn(recordIn(line, 'pricing') ?? {}, 'price_details') ?? {}
+  const lines = listIn(invoice, 'lines').map((line) => {
+    const details = objectIn(line, 'pricing', 'price_details')
     const known = recordIn(prices, idIn(details, 'price') ?? '')
     return { ...line, price: embeddedPrice(line) ?? embeddedPrice(details) ?? known }
   })

@@ -45,10 +45,7 @@ export async function fetchReturns(api: Stripe, payments: readonly string[]): Pr
 export async function listFor(api: Stripe, kind: keyof Returns, payment: string): Promise<Json[]> {
   const field = payment.startsWith('pi_') ? 'payment_intent' : 'charge'
   const [path, filter] = [`GET /v1/${kind}`, { [field]: payment }]
-  const found = await allOf<{ id: string }>({
-    path,
-    ask: (page) => api[kind].list({ ...filter, ...page }),
-  })
+  const found = await allOf<{ id: string }>(path, (page) => api[kind].list({ ...filter, ...page }))
   return matching(path, filter, found).filter((each) => idIn(each, field) === payment)
 }
 

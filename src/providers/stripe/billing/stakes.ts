@@ -9,7 +9,7 @@ import type {
 } from '../../../billing/rules/actions.ts'
 import { isCutShort, itemsOf, targetOf } from '../../../billing/rules/commands/items.ts'
 import { idIn, recordIn, timeOf, type Json } from '../records/json-fields.ts'
-import { allOf, pagesOf, type PageParameters, unlessRefused } from '../subscription/pages.ts'
+import { allOf, pagesOf, type Page, unlessRefused } from '../subscription/pages.ts'
 import { priceFinder, priceIdOf } from '../subscription/prices.ts'
 import { couponIdOf } from './fields.ts'
 import { integerIn, isMetered, lineTotal } from './line-amounts.ts'
@@ -41,15 +41,16 @@ export function isFlexible({ raw }: Current): boolean {
 
 /** The amounts of the pending prorations. Empty if the key may not read them. */
 export async function deferred(api: Stripe, { id, customer = '' }: Current): Promise<number[]> {
-  const ask = (page: PageParameters): Promise<Stripe.ApiList<Stripe.InvoiceItem>> =>
-    api.invoiceItems.list({ customer, pending: true, ...page })
-  const pending = await allOf({
-    path: 'GET /v1/invoiceitems',
-    ask: (page) => unlessRefused(ask(page)).then((list) => list ?? { data: [], has_more: false }),
-  })
+  const pending = await allOf('GET /v1/invoiceitems', (page) =>
+    orEmpty(api.invoiceItems.list({ customer, pending: true, ...page })),
+  )
   return pending.flatMap((item) =>
     isProrationOf(id, item) ? (integerIn(item, 'amount') ?? 0) : [],
   )
+}
+
+async function orEmpty<T>(request: Promise<Page<T>>): Promise<Page<T>> {
+  return (await unlessRefused(request)) ?? { data: [], has_more: false }
 }
 
 function isProrationOf(subscription: string, item: Json): boolean {
@@ -64,15 +65,12 @@ export const changeLog: NonNullable<BillingActions<Stripe>['changeLog']> = {
     const at = Math.round(atMs / 1000)
     const types = ['customer.subscription.updated', 'invoiceitem.created']
     const created = { gte: at - 120, lte: at + 120 }
-    const ask = (
-      page: PageParameters,
-    ): Promise<Pick<Stripe.ApiList<Stripe.Event>, 'data' | 'has_more'>> =>
-      unlessRefused(api.events.list({ types, created, ...page })).then(
-        (list) => list ?? { data: [], has_more: false },
-      )
+    const pages = pagesOf('GET /v1/events', (page) =>
+      orEmpty(api.events.list({ types, created, ...page })),
+    )
     const amounts = new Map<string, number>()
     let [hasChanged, count] = [false, 0]
-    for await (const events of pagesOf({ path: 'GET /v1/events', ask })) {
+    for await (const events of pages) {
       for (const { data, created: time } of events) {
         const object: Json = { ...data.object }
         // Among the events of a renewal day, the search gives up.

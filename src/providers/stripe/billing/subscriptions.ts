@@ -68,12 +68,8 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     event['type'] === updated ? recordIn(event, 'data')?.['object'] : undefined,
   hint: (id) => ({ eventType: updated, body: { type: updated, data: { object: { id } } } }),
   async fetch({ api, object, withBills, ...search }) {
-    const {
-      found: subscription,
-      isInDoubt,
-      isPaidUp,
-    } = await retrieveSubscription(api, object.value)
-    const found = { ...subscription }
+    const { isInDoubt, isPaidUp, ...fetched } = await retrieveSubscription(api, object.value)
+    const found = { ...fetched.found }
     if (found.id !== object.value || !hasItems(found)) return found
     const isStopped =
       ['paused', 'unpaid'].includes(found.status) || pausedCollection(found) !== null

@@ -10,9 +10,9 @@ import type {
 } from '../../../billing/rules/actions.ts'
 import { itemsOf, targetOf } from '../../../billing/rules/commands/items.ts'
 import { idOf } from '../../../workflow/resolution.ts'
-import { timeOf, idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
+import { objectIn, timeOf, idIn, recordsIn } from '../records/json-fields.ts'
 import { fieldsOf } from '../records/stripe-trouble.ts'
-import { pagesOf, type PageParameters, unlessRefused } from '../subscription/pages.ts'
+import { pagesOf, unlessRefused } from '../subscription/pages.ts'
 import { invoiceLines, lineDetails, priceIdOf } from '../subscription/prices.ts'
 import { currentBills } from './current.ts'
 import { needsAuthentication } from './failures.ts'
@@ -266,13 +266,10 @@ export async function wasAccepted(
 ): Promise<boolean> {
   const types = ['customer.subscription.updated', 'subscription_schedule.updated']
   const created = { gte: Math.floor((since.getTime() - skewMs) / 1000) }
-  const ask = (page: PageParameters): Promise<Stripe.ApiList<Stripe.Event>> =>
-    api.events.list({ types, created, ...page })
-  for await (const events of pagesOf({ path: 'GET /v1/events', ask }))
-    if (
-      events.some(({ request }) => [key, key + secondTry].includes(request?.idempotency_key ?? ''))
-    )
-      return true
+  const keys = [key, key + secondTry]
+  const pages = pagesOf('GET /v1/events', (page) => api.events.list({ types, created, ...page }))
+  for await (const events of pages)
+    if (events.some(({ request }) => keys.includes(request?.idempotency_key ?? ''))) return true
   return false
 }
 
@@ -345,10 +342,7 @@ async function paymentBehavior(
 async function paymentMethodType(api: Stripe, subscription: Stripe.Subscription): Promise<string> {
   const ofCustomer = async (): Promise<string | null> => {
     const customer = await unlessRefused(api.customers.retrieve(idOf(subscription.customer) ?? ''))
-    return idIn(
-      recordIn({ ...customer } as Json, 'invoice_settings') ?? {},
-      'default_payment_method',
-    )
+    return idIn(objectIn({ ...customer }, 'invoice_settings'), 'default_payment_method')
   }
   const id = idOf(subscription.default_payment_method) ?? (await ofCustomer())
   return (id !== null && (await unlessRefused(api.paymentMethods.retrieve(id)))?.type) || ''

@@ -75,11 +75,9 @@ export const stripeUsage: BillingUsage<Stripe, Stripe.Billing.Meter> = {
     return data.reduce((sum, { aggregated_value: value }) => sum + value, 0)
   },
   async invoiced(api, { subscription, since }) {
-    const invoices = await allOf({
-      path: 'GET /v1/invoices',
-      ask: (page) =>
-        api.invoices.list({ ...page, subscription, created: { gte: secondsOf(since) } }),
-    })
+    const invoices = await allOf('GET /v1/invoices', (page) =>
+      api.invoices.list({ ...page, subscription, created: { gte: secondsOf(since) } }),
+    )
     const found: InvoicedUsage[] = []
     for (const invoice of invoices) {
       if (invoice['status'] === 'draft' && invoice['auto_advance'] !== false) continue

@@ -6,6 +6,7 @@ import type StripeClient from 'stripe'
 import type { LookupOutcome, OutgoingRequest } from '../../../outbox/destination.ts'
 import { pickReceipt } from '../../../outbox/destinations/receipt.ts'
 import type { Json } from '../records/json-fields.ts'
+import type { Page } from '../subscription/pages.ts'
 import type { StoredStripeCall } from './stripe-call.ts'
 import { stripeMethod } from './stripe-method.ts'
 import { operationMetadata, stripeFinding, type StripeFinding } from './stripe-objects.ts'
@@ -18,10 +19,7 @@ const mostPages = 50
 /** How much earlier than our own record Stripe's clock may have put the object. */
 const clockSlackSeconds = 3600
 
-interface ListPage {
-  readonly data: readonly { readonly id: string; readonly metadata?: Json | null }[]
-  readonly has_more: boolean
-}
+type ListPage = Page<{ readonly id: string; readonly metadata?: Json | null }>
 
 /** Looks for the operation's object; rejects as the SDK does. */
 export async function lookUpStripe(
@@ -47,19 +45,15 @@ export async function lookUpStripe(
     )
     if (made !== undefined) return { kind: 'present', receipt: pickReceipt(made, receiptFields) }
     after = found.data.at(-1)?.id
-    if (!found.has_more) return notFound(finding)
+    if (!found.has_more && finding.isComplete) return { kind: 'absent' }
+    if (!found.has_more)
+      return { kind: 'no_answer', error: `${finding.list} does not list deleted objects` }
     if (after === undefined) break
   }
   return {
     kind: 'no_answer',
     error: `there are more than ${mostPages * 100} objects to search`,
   }
-}
-
-function notFound({ isComplete, list }: StripeFinding): LookupOutcome {
-  return isComplete
-    ? { kind: 'absent' }
-    : { kind: 'no_answer', error: `${list} does not list deleted objects` }
 }
 
 function listFilter(
@@ -78,10 +72,10 @@ function listFilter(
 }
 
 /** The account and API version that the call was recorded with. */
-export function requestOptions({ account, apiVersion }: StoredStripeCall): {
-  stripeAccount?: string
-  apiVersion?: string
-} {
+export function requestOptions({
+  account,
+  apiVersion,
+}: StoredStripeCall): StripeClient.RequestOptions {
   return {
     ...(account !== null && { stripeAccount: account }),
     ...(apiVersion !== null && { apiVersion }),

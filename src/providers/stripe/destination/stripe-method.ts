@@ -24,8 +24,7 @@ export function checkStripeMethod(
   call: string,
   ids: readonly string[],
 ): void {
-  const { resource, method } = find(client, call)
-  const said = intercept(resource, method, ids)
+  const said = intercept(find(client, call), ids)
   if (said === undefined) {
     throw new PermanentError(`${call} with ${ids.length} ids cannot be sent by the installed SDK`)
   }
@@ -72,11 +71,7 @@ interface Said {
 }
 
 /** Calls the method on a stand-in of its resource whose sending part only listens. */
-function intercept(
-  resource: object,
-  method: Found['method'],
-  ids: readonly string[],
-): Said | undefined {
+function intercept({ resource, method }: Found, ids: readonly string[]): Said | undefined {
   let heard: readonly unknown[] | undefined
   const listen = (...given: unknown[]): Promise<void> => {
     heard = given

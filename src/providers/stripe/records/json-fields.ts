@@ -18,6 +18,11 @@ export function recordIn(object: Json, field: string): Json | null {
   return isRecord(value) ? value : null
 }
 
+/** The nested object, or an empty one. */
+export function objectIn(object: Json, ...fields: readonly string[]): Json {
+  return fields.reduce((outer, field) => recordIn(outer, field) ?? {}, object)
+}
+
 /** The id in a field that holds an id or the whole object. */
 export function idIn(object: Json, field: string): string | null {
   return textIn(object, field) ?? textIn(recordIn(object, field) ?? {}, 'id')
@@ -28,6 +33,11 @@ export function recordsIn(object: Json, field: string): readonly Json[] {
   const value = object[field]
   if (!Array.isArray(value)) return []
   return value.filter((item): item is Json => typeof item === 'object' && item !== null)
+}
+
+/** The objects of an embedded list, such as a subscription's `items`. */
+export function listIn(object: Json, field: string): readonly Json[] {
+  return recordsIn(recordIn(object, field) ?? {}, 'data')
 }
 
 /** An amount in minor units; 0 where there is none. */

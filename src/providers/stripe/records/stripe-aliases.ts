@@ -1,6 +1,6 @@
 /** Finds the charge, session and invoice of a refund or dispute. It links only to the first, so the others are listed. */
 import { idIn, recordsIn, type Json } from './json-fields.ts'
-import type { StripeApi, StripeQuery } from './stripe-api.ts'
+import type { StripeApi, StripeQuery, StripeRead } from './stripe-api.ts'
 import { kindsIn } from './stripe-kinds.ts'
 
 /** A list is read only if the events of its objects are handled, because the key may lack its permission. */
@@ -14,27 +14,17 @@ export async function paymentAliases(
   const ids = [idIn(loss, 'charge')]
   const read = { account, signal: AbortSignal.timeout(30_000) }
   const handles = (prefix: string): boolean => handled.some((type) => type.startsWith(prefix))
-  const list = async (
-    path: string,
-    query: StripeQuery,
-    field: string,
-  ): Promise<(string | null)[]> =>
-    recordsIn((await api.get({ ...read, path, query })) ?? {}, 'data').map((each) =>
-      idIn(each, field),
-    )
+  const get = async (path: string, of: Pick<StripeRead, 'id' | 'query'>): Promise<Json> =>
+    (await api.get({ ...read, path, ...of })) ?? {}
+  const list = async (path: string, query: StripeQuery, field: string): Promise<typeof ids> =>
+    recordsIn(await get(path, { query }), 'data').map((each) => idIn(each, field))
   if (intent !== null && handles('checkout.session.'))
     ids.push(...(await list('/v1/checkout/sessions', { payment_intent: intent }, 'id')))
   if (intent !== null && handles('invoice.')) {
     const filter = { 'payment[type]': 'payment_intent', 'payment[payment_intent]': intent }
     if (kindsIn(api.version).some(({ kind }) => kind === 'invoice_payment'))
       ids.push(...(await list('/v1/invoice_payments', filter, 'invoice')))
-    else
-      ids.push(
-        idIn(
-          (await api.get({ ...read, path: '/v1/payment_intents', id: intent })) ?? {},
-          'invoice',
-        ),
-      )
+    else ids.push(idIn(await get('/v1/payment_intents', { id: intent }), 'invoice'))
   }
   return ids.filter((id) => id !== null)
 }

@@ -74,15 +74,12 @@ export class StripeApi {
 }
 
 function queryText(query: StripeQuery): string {
-  const pairs: string[] = []
-  const add = (name: string, value: string | number): void => {
-    pairs.push(`${encodeURIComponent(name)}=${encodeURIComponent(value)}`)
-  }
-  for (const [name, value] of Object.entries(query)) {
-    if (value === undefined) continue
-    if (typeof value !== 'object') add(name, value)
-    else if (Array.isArray(value)) for (const item of value) add(`${name}[]`, item as string)
-    else for (const [key, item] of Object.entries(value)) add(`${name}[${key}]`, item as number)
-  }
+  const pair = (name: string, value: string | number): string =>
+    `${encodeURIComponent(name)}=${encodeURIComponent(value)}`
+  const pairs = Object.entries(query).flatMap(([name, value]) => {
+    if (typeof value !== 'object') return value === undefined ? [] : pair(name, value)
+    if (Array.isArray(value)) return value.map((item: string) => pair(`${name}[]`, item))
+    return Object.entries(value).map(([key, item]) => pair(`${name}[${key}]`, item as number))
+  })
   return pairs.length === 0 ? '' : `?${pairs.join('&')}`
 }

@@ -4,7 +4,7 @@
  */
 import type { MadeEvent, ProviderRecord } from '../../../workflow/records.ts'
 import { chargeOf } from './stripe-facts.ts'
-import { amountOf, idIn, recordIn, recordsIn, textIn, type Json } from './json-fields.ts'
+import { amountOf, idIn, listIn, recordIn, recordsIn, textIn, type Json } from './json-fields.ts'
 
 /** What made events need beside the record. */
 export interface EventMaking {
@@ -107,9 +107,8 @@ function intentEvents(intent: Json): readonly Making[] {
   const tried = textIn(charge ?? {}, 'id') ?? idIn(intent, 'latest_charge')
   switch (textIn(intent, 'status')) {
     case 'succeeded': {
-      const [made, ...later] = ofCharge
       const own = { type: 'payment_intent.succeeded', object, at: charge?.['created'] }
-      return made === undefined ? [own] : [made, own, ...later]
+      return ofCharge.toSpliced(1, 0, own)
     }
     case 'processing':
       return [...ofCharge, { type: 'payment_intent.processing', object, fact: tried }]
@@ -128,7 +127,8 @@ function intentEvents(intent: Json): readonly Making[] {
 }
 
 function chargeEvents(charge: Json): readonly Making[] {
-  const object = without(charge, 'refunds')
+  // Events do not carry this list.
+  const { refunds: _, ...object } = charge
   const status = textIn(charge, 'status')
   if (status === 'failed') return [{ type: 'charge.failed', object }]
   if (status === 'pending') return [{ type: 'charge.pending', object }]
@@ -140,8 +140,8 @@ function chargeEvents(charge: Json): readonly Making[] {
 function refundedCharge(charge: Json): readonly Making[] {
   const sum = amountOf(charge, 'amount_refunded')
   if (sum === 0n) return []
-  const latest = recordsIn(recordIn(charge, 'refunds') ?? {}, 'data')[0]
-  const object = without(charge, 'refunds')
+  const latest = listIn(charge, 'refunds')[0]
+  const { refunds: _, ...object } = charge
   return [{ type: 'charge.refunded', object, fact: String(sum), at: latest?.['created'] }]
 }
 
@@ -181,7 +181,7 @@ function disputeEvents(dispute: Json): readonly Making[] {
 }
 
 function invoiceEvents(invoice: Json): readonly Making[] {
-  const object = without(invoice, 'payments')
+  const { payments: _, ...object } = invoice
   const times = recordIn(invoice, 'status_transitions') ?? {}
   switch (textIn(invoice, 'status')) {
     case 'paid': {
@@ -232,12 +232,6 @@ function subscriptionEvents(subscription: Json): readonly Making[] {
 /** The object with an id again where the whole object was asked for. */
 function collapsed(object: Json, field: string): Json {
   return recordIn(object, field) === null ? object : { ...object, [field]: idIn(object, field) }
-}
-
-/** The object without a list that events do not carry. */
-function without(object: Json, list: string): Json {
-  if (!(list in object)) return object
-  return Object.fromEntries(Object.entries(object).filter(([field]) => field !== list))
 }
 
 function secondsOf(value: unknown): number | null {

@@ -3,12 +3,13 @@
  * charge, session and invoice are other names of the same money.
  */
 import type { Fact, PaymentFact, ProviderRecord } from '../../../workflow/records.ts'
-import { amountOf, idIn, recordIn, recordsIn, textIn, type Json } from './json-fields.ts'
+import { amountOf, idIn, listIn, recordIn, textIn, type Json } from './json-fields.ts'
 import { kindOfId } from './stripe-kinds.ts'
 
 /** The facts of a record; none for an event, which tells of a moment and not of now. */
 export function factsOfStripe(record: ProviderRecord): readonly Fact[] {
-  const { object, account } = record
+  const { id, object, account } = record
+  const payment = idIn(object, 'payment_intent') ?? idIn(object, 'charge')
   switch (record.kind) {
     case 'payment_intent':
       return [intentFact(object, account)]
@@ -18,26 +19,14 @@ export function factsOfStripe(record: ProviderRecord): readonly Fact[] {
       return sessionFacts(object, account)
     case 'invoice':
       return invoiceFacts(object)
-    case 'refund':
-      return [
-        {
-          fact: 'refund',
-          id: record.id,
-          payment: idIn(object, 'payment_intent') ?? idIn(object, 'charge'),
-          standing: refundStanding(object),
-          ...moneyOf(object, 'amount'),
-        },
-      ]
-    case 'dispute':
-      return [
-        {
-          fact: 'dispute',
-          id: record.id,
-          payment: idIn(object, 'payment_intent') ?? idIn(object, 'charge'),
-          standing: disputeStanding(object),
-          ...(textIn(object, 'status')?.startsWith('warning_') === true && { isInquiry: true }),
-        },
-      ]
+    case 'refund': {
+      const standing = refundStanding(object)
+      return [{ fact: 'refund', id, payment, standing, ...moneyOf(object, 'amount') }]
+    }
+    case 'dispute': {
+      const inquiry = textIn(object, 'status')?.startsWith('warning_') && { isInquiry: true }
+      return [{ fact: 'dispute', id, payment, standing: disputeStanding(object), ...inquiry }]
+    }
     default:
       return []
   }
@@ -60,7 +49,7 @@ function intentFact(intent: Json, account: string): PaymentFact {
 
 /** The charge that paid an intent, where the answer has it whole; older versions list all that were tried. */
 export function chargeOf(intent: Json): Json | null {
-  const tried = recordsIn(recordIn(intent, 'charges') ?? {}, 'data')
+  const tried = listIn(intent, 'charges')
   return recordIn(intent, 'latest_charge') ?? tried[0] ?? null
 }
 
@@ -113,7 +102,7 @@ function sessionFacts(session: Json, account: string): readonly Fact[] {
 
 function invoiceFacts(invoice: Json): readonly Fact[] {
   const status = textIn(invoice, 'status')
-  const intents = recordsIn(recordIn(invoice, 'payments') ?? {}, 'data').map((payment) =>
+  const intents = listIn(invoice, 'payments').map((payment) =>
     idIn(recordIn(payment, 'payment') ?? {}, 'payment_intent'),
   )
   return [
@@ -131,7 +120,7 @@ function invoiceFacts(invoice: Json): readonly Fact[] {
 /** What was given back for good: a pending refund may still fail. */
 function refundedOf(charge: Json): bigint {
   const whole = amountOf(charge, 'amount_refunded')
-  const listed = recordsIn(recordIn(charge, 'refunds') ?? {}, 'data')
+  const listed = listIn(charge, 'refunds')
   const pending = listed
     .filter((refund) => refundStanding(refund) === 'pending')
     .reduce((sum, refund) => sum + amountOf(refund, 'amount'), 0n)

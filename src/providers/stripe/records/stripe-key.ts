@@ -51,12 +51,9 @@ export class KeyAccount {
       return textIn(account ?? {}, 'id')
     } catch (error) {
       if (error instanceof PermissionMissing) return error.account ?? null
-      const isUnsupported =
-        error instanceof RecordsError &&
-        error.trouble !== 'unavailable' &&
-        !(error instanceof KeyRefused)
-      if (isUnsupported) return null
-      throw error
+      if (!(error instanceof RecordsError) || error instanceof KeyRefused) throw error
+      if (error.trouble === 'unavailable') throw error
+      return null
     }
   }
 }

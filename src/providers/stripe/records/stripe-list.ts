@@ -10,6 +10,8 @@ import {
 } from '../../../workflow/records.ts'
 import { keepableName } from '../../event-naming.ts'
 import { comesAgain, nextCursor, readCursor } from '../../page-cursor.ts'
+import type { Page } from '../subscription/pages.ts'
+import type { Json } from './json-fields.ts'
 import type { StripeApi, StripeRead } from './stripe-api.ts'
 import { expansionsOf, type StripeKind } from './stripe-kinds.ts'
 import { isRecord } from '../../../core/json-values.ts'
@@ -18,12 +20,6 @@ import { isRecord } from '../../../core/json-values.ts'
 export interface StripeObject extends Readonly<Record<string, unknown>> {
   readonly id: string
   readonly created: number
-}
-
-/** The list's answer, with its form checked. */
-interface Answer {
-  readonly objects: readonly Readonly<Record<string, unknown>>[]
-  readonly hasMore: boolean
 }
 
 /** A page and what its records are made from. */
@@ -66,9 +62,14 @@ export async function listStripe(
   const objects = checkedObjects(kind, answer, { gte, lt, limit })
   const ids = objects.map((object) => object.id)
   if (comesAgain(cursor, ids)) throw garbage(kind, 'a page was returned twice')
-  if (answer.hasMore && objects.length < limit) await confirm(api, kind, read, ids)
+  // A page that is short, and yet not the last, is good when Stripe says the same twice.
+  if (answer.has_more && objects.length < limit) {
+    const again = (await ask(api, kind, read)).data
+    if (again.length !== ids.length || again.some(({ id }, at) => id !== ids[at]))
+      throw garbage(kind, 'records are missing in a page')
+  }
   // a full page that says it is the last is not believed: the next one may be empty
-  const isLast = !answer.hasMore && objects.length < limit
+  const isLast = !answer.has_more && objects.length < limit
   return { ...(await byShape(kind, objects)), next: isLast ? null : nextCursor(cursor, ids) }
 }
 
@@ -93,7 +94,8 @@ async function byShape(
   return { objects, ...(malformed.length > 0 && { malformed }) }
 }
 
-async function ask(api: StripeApi, kind: StripeKind, read: StripeRead): Promise<Answer> {
+/** The list's answer, with its form checked. */
+async function ask(api: StripeApi, kind: StripeKind, read: StripeRead): Promise<Page<Json>> {
   const answer = await api.get(read)
   if (answer === null) throw new RecordsError('refused', `Stripe does not have ${kind.path}`)
   const { data, has_more: hasMore } = answer
@@ -101,25 +103,12 @@ async function ask(api: StripeApi, kind: StripeKind, read: StripeRead): Promise<
     throw garbage(kind, 'the response is not a list')
   }
   if (hasMore && data.length === 0) throw garbage(kind, 'an empty page has has_more set')
-  return { objects: data, hasMore }
-}
-
-/** A page that is short, and yet not the last, is good when Stripe says the same twice. */
-async function confirm(
-  api: StripeApi,
-  kind: StripeKind,
-  read: StripeRead,
-  ids: readonly string[],
-): Promise<void> {
-  const again = await ask(api, kind, read)
-  const isSame =
-    again.objects.length === ids.length && again.objects.every(({ id }, at) => id === ids[at])
-  if (!isSame) throw garbage(kind, 'records are missing in a page')
+  return { data, has_more: hasMore }
 }
 
 function checkedObjects(
   kind: StripeKind,
-  { objects }: Answer,
+  { data: objects }: Page<Json>,
   { gte, lt, limit }: { gte: number; lt: number; limit: number },
 ): StripeObject[] {
   if (objects.length > limit) throw garbage(kind, 'a page has more records than requested')
@@ -140,10 +129,7 @@ function checkedObjects(
  *
  * @throws RecordsError `garbage`
  */
-export function checkedObject(
-  kind: StripeKind,
-  object: Readonly<Record<string, unknown>>,
-): StripeObject {
+export function checkedObject(kind: StripeKind, object: Json): StripeObject {
   const { id, created, object: name } = object
   const isWhole =
     name === kind.kind &&

@@ -2,22 +2,12 @@
  * Stripe's own records: events of thirty days for what was never delivered, objects as they are now for
  * what events cannot tell. Nothing here writes to Stripe, and an answer that cannot be true never passes.
  */
-import { priority, type Priority } from '../../../core/priority.ts'
+import { priority } from '../../../core/priority.ts'
 import type { Environment } from '../../../workflow/event.ts'
-import type {
-  EndpointState,
-  Fact,
-  KeyCheck,
-  ProviderRecord,
-  RecordKind,
-  RecordPage,
-  RecordQuery,
-  RecordReference,
-  Records,
-} from '../../../workflow/records.ts'
+import type { ProviderRecord, RecordReference, Records } from '../../../workflow/records.ts'
 import { RecordsError } from '../../../workflow/records.ts'
-import type { RequestLimits } from '../request-limits.ts'
-import { headerAccount, type ConnectOptions } from './connected.ts'
+import type { StripeCallsApiOptions } from '../stripe-calls.ts'
+import { headerAccount } from './connected.ts'
 import { textIn } from './json-fields.ts'
 import { paymentAliases } from './stripe-aliases.ts'
 import { StripeApi } from './stripe-api.ts'
@@ -26,20 +16,15 @@ import { factsOfStripe } from './stripe-facts.ts'
 import { KeyAccount, keyNeeds, requireMode } from './stripe-key.ts'
 import { expansionsOf, kindOfId, kindsIn, stripeKind, type StripeKind } from './stripe-kinds.ts'
 import { checkedObject, listStripe, type StripeObject } from './stripe-list.ts'
-import { connectedAccounts, connectEndpoints, webhookEndpoints } from './stripe-setup.ts'
+import { readAll, webhookEndpoints } from './stripe-setup.ts'
 import { upgradeEvent } from './upgrade-event.ts'
 
 /** How to ask Stripe. */
-export interface StripeRecordsOptions extends ConnectOptions {
-  readonly base: string
-  readonly key: string
-  /** The version of the API in which objects are asked for; the SDK's. */
-  readonly apiVersion?: string | undefined
+export interface StripeRecordsOptions extends StripeCallsApiOptions {
   /** The environment that the key must belong to, where it is known. */
   readonly environment?: Environment | undefined
   /** The id or URL of this source's webhook endpoint. */
   readonly endpoint?: string | undefined
-  readonly limits?: RequestLimits | undefined
 }
 
 /** How long one request may take, in milliseconds. */
@@ -55,25 +40,28 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
   const header = (account: string): string | null => headerAccount(options, account)
   return Object.freeze<Records>({
     isMetered: true,
-    async checkKey(check: KeyCheck): Promise<void> {
+    async checkKey(check) {
       requireMode(keyMode, check.environment)
       if (check.mayRead) await keyAccount.verify(check.signal)
     },
     needs: (handled) => keyNeeds(handled, options.connect === true),
     upgradeEvent: (event, fetch) => upgradeEvent(event, api.version, fetch),
-    get kinds(): readonly RecordKind[] {
+    get kinds() {
       return kindsIn(api.version).map(({ kind, holds, reachMs }) => ({ kind, holds, reachMs }))
     },
     get apiVersion(): string | undefined {
       return api.version
     },
-    async accounts(own: string, signal: AbortSignal): Promise<readonly string[]> {
+    async accounts(own, signal) {
       const { connect } = options
       if (connect === undefined || connect === false) return [own]
-      const others = connect === true ? await connectedAccounts(api, signal) : connect
+      const others =
+        connect === true
+          ? (await readAll(api, '/v1/accounts', signal)).map(({ id }) => id)
+          : connect
       return [...new Set([own, ...others])]
     },
-    async list(query: RecordQuery): Promise<RecordPage> {
+    async list(query) {
       const kind = knownKind(query.kind)
       const stripeAccount = header(query.account)
       const { objects, ...page } = await listStripe(api, kind, { ...query, stripeAccount })
@@ -84,11 +72,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
         ...page,
       }
     },
-    async fetch(
-      reference: RecordReference,
-      signal: AbortSignal,
-      rank: Priority = priority.background,
-    ): Promise<ProviderRecord | null> {
+    async fetch(reference, signal, rank = priority.background) {
       const kind = knownKind(reference.kind)
       const { id, account } = reference
       const object = await new StripeApi({ ...reach, priority: rank }).get({
@@ -106,24 +90,23 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
       requireShape(kind.kind, checked)
       return toRecord(kind, checked, account, environment)
     },
-    eventsOf: (record: ProviderRecord) =>
+    eventsOf: (record) =>
       stripeEventsOf(record, {
         apiVersion: api.version ?? null,
         stripeAccount: header(record.account),
         isLive: (environment ?? keyMode) === 'live',
       }),
     factsOf: factsOfStripe,
-    referenceOf: (_fact: Fact['fact'], id: string, account: string) => referenceOf(id, account),
-    namedBy: (name: { readonly value: string }, account: string) =>
-      referenceOf(name.value, account),
+    referenceOf: (_fact, id, account) => referenceOf(id, account),
+    namedBy: (name, account) => referenceOf(name.value, account),
     aliasesOf: ({ object, account }, handled) =>
       paymentAliases(api, object, header(account), handled),
-    endpoints: (_own: string, signal: AbortSignal): Promise<readonly EndpointState[]> =>
-      webhookEndpoints(api, signal, options.endpoint),
+    endpoints: (_own, signal) => webhookEndpoints(api, signal, options.endpoint),
     refundCall,
     ...(options.connect && {
       discovery: options.connect === true ? 'provider' : 'app',
-      connectEndpoints: (signal) => connectEndpoints(api, signal),
+      connectEndpoints: async (signal) =>
+        (await webhookEndpoints(api, signal)).filter(({ isConnect }) => isConnect),
     }),
   })
 }
@@ -157,11 +140,7 @@ function knownKind(name: string): StripeKind {
   return kind
 }
 
-function refundCall(payment: {
-  readonly id: string
-  readonly amount: bigint
-  readonly account?: string | undefined
-}): unknown {
+function refundCall(payment: Parameters<NonNullable<Records['refundCall']>>[0]): unknown {
   const kind = kindOfId(payment.id)
   if (kind !== 'payment_intent' && kind !== 'charge') return null
   return {

@@ -71,7 +71,7 @@ export function createStripeClient(
   if (problem !== undefined) throw new RecordsError('refused', problem)
   const base = new URL(reach.base)
   const seen: SeenAnswer = { status: undefined, headers: {}, isJson: false }
-  const client = sdkClient(reach.key, base, requester({ reach, base, signal, seen }), {
+  const client = sdkClient(reach.key, base, requester(reach, base, signal, seen), {
     timeout: reach.callMs,
     ...(reach.apiVersion !== undefined && { apiVersion: reach.apiVersion as never }),
     ...(typeof reach.stripeAccount === 'string' && { stripeAccount: reach.stripeAccount }),
@@ -79,14 +79,12 @@ export function createStripeClient(
   return { client, seen }
 }
 
-interface OneRequest {
-  readonly reach: StripeReach
-  readonly base: URL
-  readonly signal: AbortSignal
-  readonly seen: SeenAnswer
-}
-
-function requester({ reach, base, signal, seen }: OneRequest): MakeRequest {
+function requester(
+  reach: StripeReach,
+  base: URL,
+  signal: AbortSignal,
+  seen: SeenAnswer,
+): MakeRequest {
   return async (...[, , path, method, headers, data]) => {
     let hasBegun = false
     try {

@@ -8,7 +8,7 @@ import * as z from 'zod'
 import { toDotPath } from 'zod/v4/core'
 import { MalformedRecord } from '../../../workflow/records.ts'
 import { keepableName } from '../../event-naming.ts'
-import { recordIn, textIn, type Json } from './json-fields.ts'
+import { objectIn, textIn, type Json } from './json-fields.ts'
 
 type Shape = z.ZodType
 
@@ -183,7 +183,7 @@ function shapesAt(always: Level): Map<string | null, Shape> {
 function wrongField(kind: string, found: Json): PropertyKey[] | undefined {
   const own = shapes.get(kind)?.safeParse(found).error?.issues[0]
   if (own !== undefined || kind !== 'event') return own?.path
-  const carried = recordIn(recordIn(found, 'data') ?? {}, 'object') ?? {}
+  const carried = objectIn(found, 'data', 'object')
   const issue = shapesInEvents.get(textIn(carried, 'object'))?.safeParse(carried).error?.issues[0]
   return issue && ['data', 'object', ...issue.path]
 }

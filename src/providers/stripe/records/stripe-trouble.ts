@@ -108,11 +108,7 @@ export function lineOf(error: unknown, status: number, requestId: string | undef
 }
 
 /** Type, code and parameter of an error of the SDK, where they have the form of such words. */
-export function fieldsOf(error: unknown): {
-  type: string | undefined
-  code: string | undefined
-  param: string | undefined
-} {
+export function fieldsOf(error: unknown): Record<'type' | 'code' | 'param', string | undefined> {
   const given = isRecord(error) ? error : {}
   // Only what has the form of a code: other texts may quote what was sent.
   const word = (name: string): string | undefined => {

@@ -6,7 +6,7 @@ import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
 import { invoiceOf } from '../records/stripe-facts.ts'
 import { kindOfId } from '../records/stripe-kinds.ts'
 import { allOf, matching, unlessMissing } from '../subscription/pages.ts'
-import { invoiceLines } from '../subscription/prices.ts'
+import { invoiceLines, sessionLines } from '../subscription/prices.ts'
 import { saleOf } from './notice.ts'
 import { subscriptionDetails, type SaleObjects } from './translate.ts'
 
@@ -73,8 +73,11 @@ class SaleReader {
     if (intents.some(({ status }) => status !== 'succeeded')) return 'unpaid'
     if (!invoice && intents.length === 0 && session?.['payment_status'] === 'unpaid')
       return 'unpaid'
+    const lines = session
+      ? await sessionLines(this.#api, session.id, recordIn(session, 'line_items'))
+      : []
     return {
-      session: session && { ...session, line_items: wholeList(await this.#sessionLines(session)) },
+      session: session && { ...session, line_items: wholeList(lines) },
       invoice: invoice && { ...invoice, lines: wholeList(await invoiceLines(this.#api, invoice)) },
       receipt: invoice ? null : this.#invoice,
       intents,
@@ -97,10 +100,9 @@ class SaleReader {
   async #firstInvoice(session: Json): Promise<string | null> {
     const subscription = idIn(session, 'subscription')
     if (session['status'] !== 'expired' || subscription === null) return null
-    const all = await allOf({
-      path: 'GET /v1/invoices',
-      ask: (page) => this.#api.invoices.list({ subscription, ...page }),
-    })
+    const all = await allOf('GET /v1/invoices', (page) =>
+      this.#api.invoices.list({ subscription, ...page }),
+    )
     const first = all.find(
       (each) =>
         each['billing_reason'] === 'subscription_create' &&
@@ -137,11 +139,7 @@ class SaleReader {
   async #readInvoice(id: string): Promise<Found> {
     const expand = hasInvoicePayments(this.#api) ? ['payments'] : []
     const invoice: Found = { ...(await this.#api.invoices.retrieve(id, { expand })) }
-    const embedded = recordIn(invoice, 'payments')
-    const paid =
-      embedded?.['has_more'] === false
-        ? recordsIn(embedded, 'data').filter(({ status }) => status === 'paid')
-        : await fetchPayments(this.#api, invoice)
+    const paid = await fetchPayments(this.#api, invoice, recordIn(invoice, 'payments'))
     this.#payments = paid.filter((each) => intentIdOf(each) !== null)
     this.#charges = paid.filter(
       (each) =>
@@ -161,10 +159,7 @@ class SaleReader {
     const customer = idIn(invoice, 'customer')
     if (customer === null) return
     const { sessions } = this.#api.checkout
-    const all = await allOf({
-      path: sessionsPath,
-      ask: (page) => sessions.list({ customer, ...page }),
-    })
+    const all = await allOf(sessionsPath, (page) => sessions.list({ customer, ...page }))
     this.#session = (all.find((each) => idIn(each, 'invoice') === invoice.id) ??
       null) as Found | null
   }
@@ -177,17 +172,6 @@ class SaleReader {
     }
     this.#intents.set(id, intent)
     return intent
-  }
-
-  #sessionLines(session: Found): Promise<readonly Json[]> {
-    const { sessions } = this.#api.checkout
-    return allOf(
-      {
-        path: `${sessionsPath}/…/line_items`,
-        ask: (page) => sessions.listLineItems(session.id, page),
-      },
-      recordIn(session, 'line_items'),
-    )
   }
 }
 

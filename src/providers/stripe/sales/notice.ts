@@ -1,7 +1,7 @@
 /** Which of Stripe's events complete a sale. */
 import type { SaleNotice } from '../../../orders/rules/payments.ts'
 import { metadataIn } from '../billing/fields.ts'
-import { idIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, objectIn, textIn, type Json } from '../records/json-fields.ts'
 import { invoiceOf } from '../records/stripe-facts.ts'
 import { kindOfId } from '../records/stripe-kinds.ts'
 
@@ -13,7 +13,7 @@ export const saleTypes: readonly string[] = [
 ]
 
 export function saleOf(event: Json): SaleNotice | null {
-  const object = recordIn(recordIn(event, 'data') ?? {}, 'object') ?? {}
+  const object = objectIn(event, 'data', 'object')
   const [type, id] = [textIn(event, 'type') ?? '', textIn(object, 'id') ?? '']
   if (!saleTypes.includes(type) || id.length > 200 || kindOfId(id) === undefined) return null
   const metadata = metadataIn(object)

@@ -5,7 +5,7 @@ import type { ProviderSale } from '../../../orders/rules/payments.ts'
 import type { SaleAddress, SaleItem } from '../../../orders/rules/sales/sale.ts'
 import { metadataIn, moneyIn, required, timeIn, wholeNumber } from '../billing/fields.ts'
 import { integerIn, lineTotal } from '../billing/line-amounts.ts'
-import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, listIn, objectIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
 import { chargeOf } from '../records/stripe-facts.ts'
 import {
   embeddedPrice,
@@ -50,17 +50,17 @@ export function translateSale(
     ...metadataIn(checkout),
   }
   const buyer = (field: 'email' | 'name'): string | null =>
-    textIn(at(checkout, 'customer_details'), field) ??
+    textIn(objectIn(checkout, 'customer_details'), field) ??
     textIn(bill, `customer_${field}`) ??
     (field === 'email' ? textIn(intent, 'receipt_email') : null) ??
-    textIn(at(charge ?? {}, 'billing_details'), field)
+    textIn(objectIn(charge ?? {}, 'billing_details'), field)
   return {
     due: invoice ? collected(payments) : total,
     untracked: collected(objects.charges),
     canceled: money(integerIn(bill, 'pre_payment_credit_notes_amount') ?? 0, total.currency),
     createdAt: new Date(timeIn(main, 'created')),
     metadata: {
-      ...metadataIn(objects.receipt ?? at(checkout, 'invoice_creation', 'invoice_data')),
+      ...metadataIn(objects.receipt ?? objectIn(checkout, 'invoice_creation', 'invoice_data')),
       ...metadata,
     },
     sale: {
@@ -68,7 +68,7 @@ export function translateSale(
       total,
       paidAt: new Date(
         invoice
-          ? timeIn(at(invoice, 'status_transitions'), 'paid_at')
+          ? timeIn(objectIn(invoice, 'status_transitions'), 'paid_at')
           : timeIn(charge ?? main, 'created'),
       ),
       metadata: {
@@ -78,7 +78,7 @@ export function translateSale(
       },
       buyer: { email: buyer('email'), name: buyer('name'), customer: idIn(main, 'customer') },
       shipping: addressOf(
-        recordIn(at(checkout, 'collected_information'), 'shipping_details') ??
+        recordIn(objectIn(checkout, 'collected_information'), 'shipping_details') ??
           recordIn(checkout, 'shipping_details') ??
           recordIn(bill, 'shipping_details') ??
           recordIn(intent, 'shipping') ??
@@ -106,7 +106,7 @@ export function subscriptionDetails(invoice: Json): {
   id: string | null
   metadata: Readonly<Record<string, string>>
 } {
-  const details = at(recordIn(invoice, 'parent') ?? invoice, 'subscription_details')
+  const details = objectIn(recordIn(invoice, 'parent') ?? invoice, 'subscription_details')
   return {
     id: idIn(details, 'subscription') ?? idIn(invoice, 'subscription'),
     metadata: metadataIn(details),
@@ -121,11 +121,11 @@ function totalOf({ session, invoice, intents }: SaleObjects): Money {
 }
 
 function linesOf({ session, invoice }: SaleObjects): readonly Json[] {
-  return recordsIn(session ? at(session, 'line_items') : at(invoice ?? {}, 'lines'), 'data')
+  return session ? listIn(session, 'line_items') : listIn(invoice ?? {}, 'lines')
 }
 
 function itemOf(line: Json, currency: string): SaleItem {
-  const [price, details] = [embeddedPrice(line) ?? {}, at(line, 'pricing', 'price_details')]
+  const [price, details] = [embeddedPrice(line) ?? {}, objectIn(line, 'pricing', 'price_details')]
   const total = integerIn(line, 'amount_total') ?? lineTotal(line) ?? integerIn(line, 'amount')
   return {
     price: textIn(price, 'id') ?? idIn(details, 'price'),
@@ -138,7 +138,7 @@ function itemOf(line: Json, currency: string): SaleItem {
 
 function addressOf(shipping: Json | null): SaleAddress | null {
   if (shipping === null) return null
-  const part = (field: string): string | null => textIn(at(shipping, 'address'), field)
+  const part = (field: string): string | null => textIn(objectIn(shipping, 'address'), field)
   return {
     name: textIn(shipping, 'name'),
     line1: part('line1'),
@@ -148,9 +148,4 @@ function addressOf(shipping: Json | null): SaleAddress | null {
     postalCode: part('postal_code'),
     country: part('country'),
   }
-}
-
-/** The nested object, or an empty one. */
-function at(object: Json, ...fields: readonly string[]): Json {
-  return fields.reduce((outer, field) => recordIn(outer, field) ?? {}, object)
 }

@@ -109,7 +109,7 @@ export function customerToLink(
   if (current === null || status === undefined) return null
   if (!isEntitling(followed(options, current, status))) return null
   return isUnmarked(options, current) || namedSubject(options, current) === null
-    ? customerOf(current)
+    ? idOf(current.customer)
     : null
 }
 
@@ -163,7 +163,8 @@ function entitled(
   })
   const { entitle, unknown, hasPaidTime } = access
   const set = planSet(plans, current, countedItems(recalled(terms.items, memo), keyOf))
-  const evidence = { ...figuresOf(current), ...setFigures(set), valid_until: iso(access.until) }
+  const validUntil = access.until?.toISOString() ?? null
+  const evidence = { ...figuresOf(current), ...setFigures(set), valid_until: validUntil }
   if (entitle === undefined) {
     // a list of many has the first items of each only: the look that has them all decides
     return mirrored({
@@ -199,9 +200,9 @@ function reasonOf(
   { until, graceUntil, hasPaidTime }: Access,
 ): string | undefined {
   if (to === 'past_due')
-    return graceUntil === null ? 'past due: no grace' : `past due: grace until ${iso(graceUntil)}`
+    return graceUntil ? `past due: grace until ${graceUntil.toISOString()}` : 'past due: no grace'
   if (hasPaidTime) return 'collection is paused: access lasts until the paid period ends'
-  return until === null ? undefined : `${to}: ends ${iso(until)}`
+  return until === null ? undefined : `${to}: ends ${until.toISOString()}`
 }
 
 /** Whether only its price suggests that the subscription is this workflow's. */
@@ -223,19 +224,15 @@ function unlinked(
   input: SubscriptionInput,
   current: Stripe.Subscription,
 ): SubscriptionDecision {
-  const customer = customerOf(current)
+  const customer = idOf(current.customer)
   if (customer === null) {
     return contradict(`subscription ${current.id} names neither a subject nor a customer`)
   }
   if (!isTentative(options, input))
     return defer({ missing: linkedCustomer(customer), reason: noSubjectOfOurs })
   // Another workflow may still claim it, so the order is not opened.
-  return withExtras(
-    awaitSubject(input.event.source?.name ?? 'stripe', customer, [ownerOf(current)]),
-    {
-      unopened: true,
-    },
-  )
+  const source = input.event.source?.name ?? 'stripe'
+  return withExtras(awaitSubject(source, customer, [ownerOf(current)]), { unopened: true })
 }
 
 function ownerOf({ id }: Stripe.Subscription): Missing<never, never, never> {
@@ -266,17 +263,13 @@ function namedSubject(
 ): string | null {
   const subject: unknown = options.subject?.({
     subscription: current,
-    customer: customerOf(current),
+    customer: idOf(current.customer),
   })
   if (subject === undefined || subject === null || subject === '') return null
   if (typeof subject !== 'string') {
     throw new PermanentError('stripeSubscription(): subject must return a string, synchronously')
   }
   return subject
-}
-
-function customerOf(current: Stripe.Subscription): string | null {
-  return idOf(current.customer as string | { readonly id?: string } | null)
 }
 
 function figuresOf(current: Stripe.Subscription): Figures {
@@ -292,10 +285,6 @@ function setFigures({ prices, unknown }: PlanSet): Figures {
     prices: shortened(prices.join(', ')),
     ...(unknown.length > 0 && { unknown: shortened(unknown.join(', ')) }),
   }
-}
-
-function iso(date: Date | null): string | null {
-  return date === null ? null : date.toISOString()
 }
 
 function shortened(text: string): string {

@@ -79,9 +79,9 @@ async function withAllItems(api: Stripe, found: Stripe.Subscription): Promise<St
   const ask = (page: PageParameters) => api.subscriptionItems.list({ subscription, ...page })
   const isForeign = (each: Partial<Stripe.SubscriptionItem>) =>
     (each.subscription ?? subscription) !== subscription
-  const list = { path: 'GET /v1/subscription_items', ask, isForeign }
+  const pages = pagesOf<Stripe.SubscriptionItem>('GET /v1/subscription_items', ask, isForeign)
   const data: Stripe.SubscriptionItem[] = []
-  for await (const page of pagesOf<Stripe.SubscriptionItem>(list)) data.push(...page)
+  for await (const page of pages) data.push(...page)
   return { ...found, items: { ...found.items, data, has_more: false } }
 }
 

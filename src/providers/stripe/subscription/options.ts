@@ -100,10 +100,8 @@ function checkGrace(grace: unknown): void {
 }
 
 function onlyKnown(given: object, names: readonly string[], what: string): void {
-  for (const key of Object.keys(given)) {
-    if (names.includes(key)) continue
-    invalid(`unknown ${what} "${key}"${suggestion(key, names)}`)
-  }
+  const key = Object.keys(given).find((each) => !names.includes(each))
+  if (key !== undefined) invalid(`unknown ${what} "${key}"${suggestion(key, names)}`)
 }
 
 function invalid(problem: string): never {

@@ -15,36 +15,27 @@ export interface PageParameters {
   readonly starting_after?: string
 }
 
-/** One list of Stripe's. */
-export interface PagedList<T> {
-  /** For messages: `GET /v1/invoices`. */
-  readonly path: string
-  /** True for an entry that the request's filter excludes. The whole page is then rejected. */
-  readonly isForeign?: (entry: T) => boolean
-  /** Asks for one page. */
-  readonly ask: (parameters: PageParameters) => Promise<{
-    readonly data: readonly T[]
-    readonly has_more: boolean
-  }>
-}
+/** One page of a list. */
+export type Page<T> = { readonly data: readonly T[]; readonly has_more: boolean }
 
 /**
- * The pages of the list, as long as they are taken.
+ * The pages of a list, as long as they are taken. `path` is for messages: `GET /v1/invoices`. `isForeign` is true
+ * for an entry that the request's filter excludes, and the whole page is then rejected.
  *
  * @throws the SDK's error where Stripe did not answer, and RecordsError where the answer cannot be true
  */
-export async function* pagesOf<T extends { readonly id: string }>({
-  path,
-  ask,
-  isForeign,
-}: PagedList<T>): AsyncGenerator<readonly T[], void, undefined> {
+export async function* pagesOf<T extends { readonly id: string }>(
+  path: string,
+  ask: (parameters: PageParameters) => Promise<Page<T>>,
+  isForeign?: (entry: T) => boolean,
+): AsyncGenerator<readonly T[], void, undefined> {
   let after: string | undefined
   for (let page = 0; page < mostPages; page++) {
     const { data, has_more: hasMore } = await asked(
       path,
       ask({ limit: 100, ...(after !== undefined && { starting_after: after }) }),
     )
-    if (!Array.isArray(data) || !data.every(isObject))
+    if (!Array.isArray(data) || !data.every((each) => typeof each === 'object' && each !== null))
       throw garbage(path, 'the response is not a list')
     if (isForeign && data.some(isForeign)) throw foreign(path)
     yield data
@@ -57,12 +48,13 @@ export async function* pagesOf<T extends { readonly id: string }>({
 
 /** Every entry of a list. If `embedded`, the first page inside another object, is complete, nothing is fetched. */
 export async function allOf<T extends { readonly id: string }>(
-  list: PagedList<T>,
+  path: string,
+  ask: (parameters: PageParameters) => Promise<Page<T>>,
   embedded?: { readonly has_more?: unknown } | null,
 ): Promise<readonly Json[]> {
   if (embedded != null && embedded.has_more !== true) return recordsIn(embedded, 'data')
   const all: Json[] = []
-  for await (const page of pagesOf(list)) all.push(...page)
+  for await (const page of pagesOf(path, ask)) all.push(...page)
   return all
 }
 
@@ -82,13 +74,11 @@ function foreign(path: string): RecordsError {
 }
 
 /** The response, or null for a 404. */
-export async function unlessMissing<T>(request: Promise<T>): Promise<T | null> {
-  try {
-    return await request
-  } catch (error) {
-    if ((error as { readonly statusCode?: unknown }).statusCode === 404) return null
+export function unlessMissing<T>(request: Promise<T>): Promise<T | null> {
+  return request.catch((error: { readonly statusCode?: number }) => {
+    if (error.statusCode === 404) return null
     throw error
-  }
+  })
 }
 
 /** What cannot be true of an answer to `path`. */
@@ -105,10 +95,6 @@ async function asked<Answer>(path: string, answer: Promise<Answer>): Promise<Ans
     if (statusCode !== 404 || fieldsOf(error).code !== 'resource_missing') throw error
     throw new RecordsError('cursor_lost', `Stripe, ${path}: the list changed while it was read`)
   }
-}
-
-function isObject(value: unknown): boolean {
-  return typeof value === 'object' && value !== null
 }
 
 /** Undefined if Stripe rejects the request for good, as for a permission that the key lacks. */

@@ -15,12 +15,6 @@ import { isMetered } from '../billing/line-amounts.ts'
 import { recordIn, timeOf, type Json } from '../records/json-fields.ts'
 import { embeddedPrice, priceIds } from './prices.ts'
 
-/** What older versions of the API have on the subscription itself. */
-interface OlderPeriod {
-  readonly current_period_start?: unknown
-  readonly current_period_end?: unknown
-}
-
 /** A subscription as it was looked at. */
 export type LookedSubscription = Stripe.Subscription & {
   /** When its oldest unpaid invoice fell due, in Unix seconds. Absent if its invoices were not read. */
@@ -41,7 +35,7 @@ export function termsOf(
   subscription: LookedSubscription,
 ): SubscriptionTerms<StripeItem> & Pick<Subscription, 'unknown'> {
   const { items, unpaid_since: unpaidSince } = subscription
-  const periodEnd = latest(subscription, 'current_period_end')
+  const periodEnd = latest(subscription, 'end')
   const present = items.data
     .filter((item) => (item as { readonly deleted?: unknown }).deleted !== true)
     .map(itemOf)
@@ -52,7 +46,7 @@ export function termsOf(
   const billed = billsOf(subscription)
   return {
     items: present,
-    periodStart: latest(subscription, 'current_period_start'),
+    periodStart: latest(subscription, 'start'),
     periodEnd,
     // Older versions leave `cancel_at` out if the subscription ends with its period.
     endsAt:
@@ -110,10 +104,10 @@ export function intervalOf({ interval, interval_count: count }: Json): Interval 
   return unit && { unit, count: Number(count ?? 1) }
 }
 
-function latest(subscription: Stripe.Subscription, bound: keyof OlderPeriod): string | undefined {
-  const holders = [subscription, ...subscription.items.data] as OlderPeriod[]
+function latest(subscription: Stripe.Subscription, bound: 'start' | 'end'): string | undefined {
+  const holders = [subscription, ...subscription.items.data] as Partial<Stripe.SubscriptionItem>[]
   return holders
-    .flatMap((each) => timeOf(each[bound]) ?? [])
+    .flatMap((each) => timeOf(each[`current_period_${bound}`]) ?? [])
     .sort()
     .at(-1)
 }

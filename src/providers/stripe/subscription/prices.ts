@@ -1,7 +1,7 @@
 /** The prices of items and invoice lines, in the shapes from before and after 2025-03-31. */
 import type Stripe from 'stripe'
 import type { Item } from '../../../billing/rules/facts.ts'
-import { idIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, listIn, objectIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
 import { allOf, matching, unlessMissing } from './pages.ts'
 
 /** The ids under which a price can be listed: its lookup key, its own and its product's. */
@@ -19,10 +19,10 @@ export function embeddedPrice(holder: Json): Json | null {
 
 /** Returns a function that finds a line's whole price. It fetches those that the subscription lacks, once. */
 export function priceFinder(api: Stripe, subscription: Json): (line: Json) => Promise<Json | null> {
-  const own = recordsIn(recordIn(subscription, 'items') ?? {}, 'data').map(embeddedPrice)
+  const own = listIn(subscription, 'items').map(embeddedPrice)
   const known = new Map(own.map((price) => [price?.['id'], price]))
   return async (line) => {
-    const details = recordIn(recordIn(line, 'pricing') ?? {}, 'price_details') ?? {}
+    const details = objectIn(line, 'pricing', 'price_details')
     const embedded = embeddedPrice(line) ?? embeddedPrice(details)
     const id = idIn(details, 'price')
     if (embedded !== null || id === null) return embedded
@@ -51,8 +51,18 @@ export async function invoiceLines(api: Stripe, invoice: Json): Promise<readonly
   const id = String(invoice['id'])
   const path = 'GET /v1/invoices/…/lines'
   const first = recordIn(invoice, 'lines') ?? {}
-  const lines = await allOf({ path, ask: (page) => api.invoices.listLineItems(id, page) }, first)
+  const lines = await allOf(path, (page) => api.invoices.listLineItems(id, page), first)
   return first['has_more'] === true ? matching(path, { invoice: id }, lines) : lines
+}
+
+/** All lines of a Checkout Session, whose expanded `line_items` has only the `first` few. */
+export function sessionLines(
+  api: Stripe,
+  id: string,
+  first?: object | null,
+): Promise<readonly Json[]> {
+  const path = 'GET /v1/checkout/sessions/…/line_items'
+  return allOf(path, (page) => api.checkout.sessions.listLineItems(id, page), first)
 }
 
 /** The part of a line that has its proration fields. */
@@ -73,6 +83,6 @@ export function isCreditLine(line: Json): boolean {
 
 /** The id of a line's price. */
 export function priceIdOf(line: Json): unknown {
-  const details = recordIn(recordIn(line, 'pricing') ?? {}, 'price_details') ?? {}
+  const details = objectIn(line, 'pricing', 'price_details')
   return embeddedPrice(line)?.['id'] ?? idIn(details, 'price')
 }

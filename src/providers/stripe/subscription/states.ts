@@ -28,9 +28,6 @@ export interface SubscriptionStates {
   readonly transitions: Readonly<Record<SubscriptionState, readonly SubscriptionState[]>>
 }
 
-/** The only statuses in which anything is entitled; `past_due` only within its grace. */
-const entitling: ReadonlySet<string> = new Set(['trialing', 'active', 'past_due'])
-
 const ended: readonly SubscriptionState[] = ['canceled', 'gone']
 
 const running: readonly SubscriptionState[] = [
@@ -82,9 +79,9 @@ export function stateOfStatus(status: unknown): SubscriptionStatus | undefined {
     : undefined
 }
 
-/** Whether anything may be entitled in this state. */
+/** Whether anything may be entitled in this state; in `past_due` only within its grace. */
 export function isEntitling(state: SubscriptionState): boolean {
-  return entitling.has(state)
+  return subscriptionStates.states[state].entitles === true
 }
 
 /** Whether no subscription ever leaves this state for one in which anything is entitled. */

@@ -4,7 +4,7 @@
  * middle; the invoices do.
  */
 import type Stripe from 'stripe'
-import { recordIn, recordsIn } from '../records/json-fields.ts'
+import { listIn, recordIn } from '../records/json-fields.ts'
 import { subscriptionOf } from '../stripe-names.ts'
 import { garbage, pagesOf, type PageParameters } from './pages.ts'
 
@@ -23,7 +23,7 @@ export async function recentInvoices(api: Stripe, subscription: string): Promise
   const isForeign = (each: Stripe.Invoice) =>
     (subscriptionOf(each) ?? subscription) !== subscription
   const all: Stripe.Invoice[] = []
-  for await (const invoices of pagesOf({ path, ask, isForeign })) {
+  for await (const invoices of pagesOf(path, ask, isForeign)) {
     all.push(...invoices)
     if (invoices.some((each) => isPaid(each) && each.billing_reason !== 'subscription_update'))
       break
@@ -56,7 +56,7 @@ function startOf(invoice: Stripe.Invoice | null): number | null {
   if (invoice === null) return null
   const { created } = invoice
   if (!isMoment(created)) throw garbage(path, 'an invoice has no timestamp')
-  const lines = recordsIn(recordIn({ ...invoice }, 'lines') ?? {}, 'data')
+  const lines = listIn({ ...invoice }, 'lines')
   const starts = lines.flatMap((line) => {
     const { start, end } = recordIn(line, 'period') ?? {}
     return [isMoment(end) && end <= created ? end : start].filter(isMoment)
