@@ -2,6 +2,7 @@
  * What most commands begin with: the configuration, and the database that it, DATABASE_URL or a
  * running `dev` names. What is opened here is closed here.
  */
+import type { ArgsDef, CommandDef } from 'citty'
 import { HookledgerError } from '../core/errors.ts'
 import { partsOf } from '../hookledger.ts'
 import type { Database } from '../postgres/executor.ts'
@@ -10,7 +11,7 @@ import { createDatabase, createPool } from '../postgres/connection/pool.ts'
 import { describeSchema } from '../postgres/schema-name.ts'
 import { findConfigFile, loadConfig, type LoadedConfig } from './config-file.ts'
 import { findRunningDev, provideEmails, provideSimulated, type DevFile } from './dev/dev-file.ts'
-import type { CommandWorld } from './command.ts'
+import { command, type CommandInput, type CommandMeta, type CommandWorld } from './command.ts'
 import type { ExitCode } from './exit-codes.ts'
 
 /** The wired parts behind a configuration. */
@@ -98,6 +99,19 @@ export async function withDatabase(
     await requireCurrent(db)
     return work(db, project).finally(() => project.parts.close())
   })
+}
+
+/** Declares a command that runs entirely within {@link withDatabase}. */
+export function databaseCommand<const A extends ArgsDef>(
+  meta: CommandMeta,
+  args: A,
+  run: (input: CommandInput<A> & Project & { readonly db: Database }) => Promise<ExitCode>,
+): CommandDef {
+  return command(meta, args, (input) =>
+    withDatabase(input.world, input.args.config as string | undefined, (db, project) =>
+      run({ ...input, ...project, db }),
+    ),
+  )
 }
 
 async function requireCurrent(db: Database): Promise<void> {

@@ -75,7 +75,7 @@ export async function serve(options: ServeOptions): Promise<Serving> {
     limits: parts.config.limits,
     ready: async () => isReady && (await schemaVersion(parts.database())) >= newestMigration,
     metrics: () => metrics.render(),
-    ...(routes !== undefined && { routes }),
+    routes,
   })
   const address = await listen(options, server)
   if (worker !== undefined) {
@@ -142,12 +142,9 @@ function startableWorker(options: ServeOptions, metrics: Metrics): WorkProcess {
 }
 
 /** What is served beside webhooks: the console, and what the configuration has of its own. */
-function extraRoutes(options: ServeOptions): ExtraRoutes | undefined {
-  const all = [consoleRoutes(options), appRoutes(options), homeRoute(options)].filter(
-    (each) => each !== undefined,
-  )
-  if (all.length === 0) return undefined
-  return (request, response, path) => all.some((routes) => routes(request, response, path))
+function extraRoutes(options: ServeOptions): ExtraRoutes {
+  const all = [consoleRoutes(options), appRoutes(options), homeRoute(options)]
+  return (request, response, path) => all.some((routes) => routes?.(request, response, path))
 }
 
 /** @throws HookledgerError HKL_CONSOLE_OPEN where nothing says who may come in and others can reach it */

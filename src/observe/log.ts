@@ -29,7 +29,10 @@ export function logSignals(
   { advice = true }: { readonly advice?: boolean } = {},
 ): () => void {
   const stops = [
-    signals.on('inbox.event.decided', (outcome) => tellOutcome(log, withoutAddresses(outcome))),
+    signals.on('inbox.event.decided', (decided) => {
+      const outcome = withoutAddresses(decided)
+      log[levelOf(outcome)](outcomeFields(outcome), outcomeText(outcome))
+    }),
     signals.on('inbox.events.stored', ({ events, duplicates }) =>
       log.debug({ events, duplicates }, 'stored'),
     ),
@@ -153,10 +156,6 @@ function failedText(failed: FailedAttempt): string {
     ...(failed.error === null ? [] : [failed.error]),
     failed.nextInMs === null ? 'no automatic retry' : `retry in ${Math.round(failed.nextInMs)} ms`,
   ].join(' · ')
-}
-
-function tellOutcome(log: LogTarget, outcome: EventOutcome): void {
-  log[levelOf(outcome)](outcomeFields(outcome), outcomeText(outcome))
 }
 
 /** A subject may be somebody's address, and an erasure does not reach logs: `email:… pro`. */

@@ -64,22 +64,14 @@ function registryMeter(registry: Registry): Meter {
     histograms.set(name, new Histogram(options))
   }
   return {
-    count: (name, labels, by) =>
-      void (
-        by > 0 &&
-        counters
-          .get(name)
-          ?.labels(...labels)
-          .inc(by)
-      ),
-    observe: (name, labels, value) =>
-      void (
-        Number.isFinite(value) &&
-        histograms
-          .get(name)
-          ?.labels(...labels)
-          .observe(value)
-      ),
+    count(name, labels, by) {
+      const counter = counters.get(name)
+      if (by > 0) counter?.labels(...labels).inc(by)
+    },
+    observe(name, labels, value) {
+      const histogram = histograms.get(name)
+      if (Number.isFinite(value)) histogram?.labels(...labels).observe(value)
+    },
   }
 }
 

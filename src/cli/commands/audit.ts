@@ -2,15 +2,15 @@
 import type { CommandDef } from 'citty'
 import { promiseNames } from '../../app/audit-check.ts'
 import { auditFor, type AuditReport, type AuditResult } from '../../operator/audit/audit.ts'
-import { command, usageError } from '../command.ts'
+import { usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
-import { withDatabase } from '../project.ts'
+import { databaseCommand } from '../project.ts'
 import { duration, plural } from '../format/table.ts'
 import { neverRun } from '../../operator/status/never-run.ts'
 import { withNeverRun } from '../format/never-run-text.ts'
 
 /** The command. */
-export const auditCommand: CommandDef = command(
+export const auditCommand: CommandDef = databaseCommand(
   { name: 'audit', description: 'Run the integrity checks; exit 3 if one fails' },
   {
     bodies: {
@@ -19,16 +19,15 @@ export const auditCommand: CommandDef = command(
       valueHint: 'N',
     },
   },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const bodies = args.bodies === undefined ? undefined : wholeNumber(args.bodies)
-      const report = await auditFor(db, parts.config, bodies, (result) =>
-        out.progress(`audit: ${result.promise} ${result.check}`),
-      )
-      const warnings = await neverRun(db, parts.config)
-      out.result({ ...report, never_run: warnings }, withNeverRun(auditText))
-      return report.holds ? 0 : 3
-    }),
+  async ({ args, out, db, parts }) => {
+    const bodies = args.bodies === undefined ? undefined : wholeNumber(args.bodies)
+    const report = await auditFor(db, parts.config, bodies, (result) =>
+      out.progress(`audit: ${result.promise} ${result.check}`),
+    )
+    const warnings = await neverRun(db, parts.config)
+    out.result({ ...report, never_run: warnings }, withNeverRun(auditText))
+    return report.holds ? 0 : 3
+  },
 )
 
 function wholeNumber(text: string): number {

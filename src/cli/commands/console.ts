@@ -5,11 +5,11 @@
 import type { CommandDef } from 'citty'
 import { saysWhoMayEnter } from '../../config/console-options.ts'
 import { consoleSecret, keyPath, localKey } from '../../server/console/local-key.ts'
-import { command, usageError } from '../command.ts'
-import { withDatabase } from '../project.ts'
+import { usageError } from '../command.ts'
+import { databaseCommand } from '../project.ts'
 
 /** The command. */
-export const consoleCommand: CommandDef = command(
+export const consoleCommand: CommandDef = databaseCommand(
   {
     name: 'console',
     description: 'Print the console URL of a server on this machine',
@@ -20,19 +20,18 @@ export const consoleCommand: CommandDef = command(
       description: 'Use this server (default: http://127.0.0.1:4000, or PORT)',
     },
   },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts, dev }) => {
-      const { publicUrl } = parts.config.console
-      const given = args.url ?? dev?.url ?? `http://127.0.0.1:${world.environment.port ?? 4000}`
-      if (!URL.canParse(given) || !/^https?:$/.test(new URL(given).protocol))
-        throw usageError(`--url must be an http or https URL, not "${given}"`)
-      const hasOwnDoor = saysWhoMayEnter(parts.config.console)
-      // that of `dev` asks for no key; beside it another server may run on the same database
-      const isDev = dev !== null && new URL(given).origin === new URL(dev.url).origin
-      const page = `${hasOwnDoor && publicUrl !== null ? publicUrl : new URL(given).origin}/console`
-      const url =
-        hasOwnDoor || isDev ? page : `${page}/${keyPath}?key=${localKey(await consoleSecret(db))}`
-      out.result({ url }, (safe) => safe.url)
-      return 0
-    }),
+  async ({ args, out, world, db, parts, dev }) => {
+    const { publicUrl } = parts.config.console
+    const given = args.url ?? dev?.url ?? `http://127.0.0.1:${world.environment.port ?? 4000}`
+    if (!URL.canParse(given) || !/^https?:$/.test(new URL(given).protocol))
+      throw usageError(`--url must be an http or https URL, not "${given}"`)
+    const hasOwnDoor = saysWhoMayEnter(parts.config.console)
+    // that of `dev` asks for no key; beside it another server may run on the same database
+    const isDev = dev !== null && new URL(given).origin === new URL(dev.url).origin
+    const page = `${hasOwnDoor && publicUrl !== null ? publicUrl : new URL(given).origin}/console`
+    const url =
+      hasOwnDoor || isDev ? page : `${page}/${keyPath}?key=${localKey(await consoleSecret(db))}`
+    out.result({ url }, (safe) => safe.url)
+    return 0
+  },
 )

@@ -9,7 +9,7 @@ import { explainText } from '../format/explain-text.ts'
 import { warnUnknownTypes } from '../filter-warnings.ts'
 import { rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
-import { withDatabase } from '../project.ts'
+import { databaseCommand } from '../project.ts'
 import { reasonArgs, runReplay, typeArg } from './replay.ts'
 import { columns, plural, relative } from '../format/table.ts'
 import { optionalTime } from '../time-option.ts'
@@ -20,67 +20,63 @@ const since = {
   valueHint: 'TIME',
 } as const
 
-const errorsCommand: CommandDef = command(
+const errorsCommand: CommandDef = databaseCommand(
   { name: 'errors', description: 'Group dead and retrying events by error' },
   { since },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db) => {
-      const { items, total } = await listFailures(db, optionalTime('since', args.since))
-      out.rows(items, (rows) => {
-        if (total === 0) return 'no failed events'
-        const lines = rows.map((row) => [
-          String(row.dead),
-          String(row.retrying),
-          row.types.join(', '),
-          row.example,
-        ])
-        return `${columns([['dead', 'retrying', 'types', 'error'], ...lines])}\n${plural(total, 'failed event')}; replay with: hookledger replay --failed`
-      })
-      return 0
-    }),
+  async ({ args, out, db }) => {
+    const { items, total } = await listFailures(db, optionalTime('since', args.since))
+    out.rows(items, (rows) => {
+      if (total === 0) return 'no failed events'
+      const lines = rows.map((row) => [
+        String(row.dead),
+        String(row.retrying),
+        row.types.join(', '),
+        row.example,
+      ])
+      return `${columns([['dead', 'retrying', 'types', 'error'], ...lines])}\n${plural(total, 'failed event')}; replay with: hookledger replay --failed`
+    })
+    return 0
+  },
 )
 
-const listCommand: CommandDef = command(
+const listCommand: CommandDef = databaseCommand(
   { name: 'list', description: 'List dead-letter events, newest first' },
   {
     type: typeArg,
     since,
     limit: { type: 'string', description: 'Show at most this many (default: 100)', valueHint: 'N' },
   },
-  async ({ args, list, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const limit = rowLimit(args.limit)
-      await warnUnknownTypes(out, db, parts.config, list('type'))
-      const rows = await listDead(db, {
-        types: list('type'),
-        since: optionalTime('since', args.since),
-        limit: limit + 1,
-      })
-      out.rows(rows.slice(0, limit), listText)
-      if (rows.length > limit) out.note(`only the first ${limit}: raise --limit to see more`)
-      return 0
-    }),
+  async ({ args, list, out, db, parts }) => {
+    const limit = rowLimit(args.limit)
+    await warnUnknownTypes(out, db, parts.config, list('type'))
+    const rows = await listDead(db, {
+      types: list('type'),
+      since: optionalTime('since', args.since),
+      limit: limit + 1,
+    })
+    out.rows(rows.slice(0, limit), listText)
+    if (rows.length > limit) out.note(`only the first ${limit}: raise --limit to see more`)
+    return 0
+  },
 )
 
-const showCommand: CommandDef = command(
+const showCommand: CommandDef = databaseCommand(
   { name: 'show', description: 'Show a dead-letter event and its timeline' },
   { event: { type: 'positional', description: "The provider's event id", required: true } },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const [dead] = await listDead(db, { eventId: args.event, limit: 1 })
-      const story =
-        dead === undefined ? null : await explain(db, `event:${dead.event_key}`, sequencedOf(parts))
-      if (dead === undefined || story === null) {
-        throw new HookledgerError(
-          'HKL_NOT_FOUND',
-          `no dead event has the id ${JSON.stringify(args.event)}: see "hookledger dead list", or "hookledger explain ${args.event}"`,
-        )
-      }
-      out.result({ ...dead, story }, (safe, style) =>
-        [...deadLines(safe, style), '', explainText(safe.story, style)].join('\n'),
+  async ({ args, out, db, parts }) => {
+    const [dead] = await listDead(db, { eventId: args.event, limit: 1 })
+    const story = dead && (await explain(db, `event:${dead.event_key}`, sequencedOf(parts)))
+    if (!story) {
+      throw new HookledgerError(
+        'HKL_NOT_FOUND',
+        `no dead event has the id ${JSON.stringify(args.event)}: see "hookledger dead list", or "hookledger explain ${args.event}"`,
       )
-      return 0
-    }),
+    }
+    out.result({ ...dead, story }, (safe, style) =>
+      [...deadLines(safe, style), '', explainText(safe.story, style)].join('\n'),
+    )
+    return 0
+  },
 )
 
 const replayCommand: CommandDef = command(

@@ -26,27 +26,6 @@ import { plural } from '../format/table.ts'
 import { neverRun } from '../../operator/status/never-run.ts'
 import { withNeverRun } from '../format/never-run-text.ts'
 
-interface DoctorReport {
-  readonly healthy: boolean
-  readonly accept_durability: string | null
-  readonly found: readonly Diagnosis[]
-  /** What is wrong with destinations, one line each. */
-  readonly destinations: readonly string[]
-  /** Whether the database lost commits and is not whole yet. */
-  readonly fence: readonly string[]
-  /** What the roles and the fence leave open (P9): told, and no reason to fail. */
-  readonly roles: readonly string[]
-  /** Ids that their provider does not know. */
-  readonly catalogue: readonly string[]
-  /** What is wrong with `orders.rows`. */
-  readonly orders: readonly string[]
-  /** What is wrong with the endpoints for connected accounts. */
-  readonly connect: readonly string[]
-  readonly sources: readonly SourceNeeds[]
-  /** The kinds of the open findings of high severity. They do not change the exit code. */
-  readonly open_findings: readonly string[]
-}
-
 /** The command. */
 export const doctorCommand: CommandDef = command(
   {
@@ -57,49 +36,62 @@ export const doctorCommand: CommandDef = command(
   async ({ args, out, world }) => {
     const project = await openProject(world, args.config)
     return withConnection(world, project, async (db) => {
-      const { limits, environment, acceptDurability: accepted } = project.parts.config
-      const { lockTimeoutMs } = limits
-      const found = await diagnose(db, { lockTimeoutMs, environment, guards: schemaGuards })
-      const [message] = await asked(db, async () => [
-        await describeRollback(runningOf(db, project.parts.config)),
-      ])
-      if (message !== undefined) found.push({ code: 'advice', message })
-      found.push(...(await asked(db, () => ignoredLiveEvents(db))))
-      found.push(...(await asked(db, () => diagnoseUpkeep(db))))
-      const open = found.filter((each) => each.acceptable !== true || accepted === undefined)
-      const destinations = await diagnoseDestinations(db, project)
-      const [wentBack] = await asked(db, async () => [await wentBackProblems(db)])
-      const fence = wentBack?.lost ?? []
-      const sellerNotes: string[] = []
-      const catalogue = await catalogueProblems(project.parts.config, sellerNotes)
-      catalogue.push(...(await meterProblems(project.parts.config)))
-      destinations.push(...(await asked(db, () => sendingProblems(db))))
-      const orders = await asked(db, () => rowProblems(db, project))
-      const endpoints = await connectProblems(project.parts.config)
-      const report: DoctorReport = {
-        healthy: [open, destinations, fence, catalogue, orders, endpoints].flat().length === 0,
-        accept_durability: accepted ?? null,
-        found,
-        destinations,
-        fence,
-        catalogue,
-        orders,
-        connect: endpoints,
-        open_findings: await asked(db, () => seriousFindings(db)),
-        sources: sourceNeeds(project.parts.config),
-        roles: [
-          ...(await adviseRoles(db)),
-          ...(wentBack?.perhaps ?? []),
-          ...(await asked(db, () => fenceNotes(db, project))),
-          ...sellerNotes,
-        ],
-      }
+      const report = await examine(db, project)
       const warnings = await asked(db, () => neverRun(db, project.parts.config))
       out.result({ ...report, never_run: warnings }, withNeverRun(doctorText))
       return report.healthy ? 0 : 3
     })
   },
 )
+
+type DoctorReport = Awaited<ReturnType<typeof examine>>
+
+async function examine(db: Database, project: Project) {
+  const { limits, environment, acceptDurability: accepted } = project.parts.config
+  const { lockTimeoutMs } = limits
+  const found = await diagnose(db, { lockTimeoutMs, environment, guards: schemaGuards })
+  const [message] = await asked(db, async () => [
+    await describeRollback(runningOf(db, project.parts.config)),
+  ])
+  if (message !== undefined) found.push({ code: 'advice', message })
+  found.push(...(await asked(db, () => ignoredLiveEvents(db))))
+  found.push(...(await asked(db, () => diagnoseUpkeep(db))))
+  const open = found.filter((each) => each.acceptable !== true || accepted === undefined)
+  const destinations = await diagnoseDestinations(db, project)
+  const [wentBack] = await asked(db, async () => [await wentBackProblems(db)])
+  const fence = wentBack?.lost ?? []
+  const sellerNotes: string[] = []
+  const catalogue = await catalogueProblems(project.parts.config, sellerNotes)
+  catalogue.push(...(await meterProblems(project.parts.config)))
+  destinations.push(...(await asked(db, () => sendingProblems(db))))
+  const orders = await asked(db, () => rowProblems(db, project))
+  const endpoints = await connectProblems(project.parts.config)
+  return {
+    healthy: [open, destinations, fence, catalogue, orders, endpoints].flat().length === 0,
+    accept_durability: accepted ?? null,
+    found,
+    /** What is wrong with destinations, one line each. */
+    destinations,
+    /** Whether the database lost commits and is not whole yet. */
+    fence,
+    /** Ids that their provider does not know. */
+    catalogue,
+    /** What is wrong with `orders.rows`. */
+    orders,
+    /** What is wrong with the endpoints for connected accounts. */
+    connect: endpoints,
+    /** The kinds of the open findings of high severity. They do not change the exit code. */
+    open_findings: await asked(db, () => seriousFindings(db)),
+    sources: sourceNeeds(project.parts.config),
+    /** What the roles and the fence leave open (P9): told, and no reason to fail. */
+    roles: [
+      ...(await adviseRoles(db)),
+      ...(wentBack?.perhaps ?? []),
+      ...(await asked(db, () => fenceNotes(db, project))),
+      ...sellerNotes,
+    ],
+  }
+}
 
 /** A schema that is not there yet has nothing to tell of. */
 async function asked<T>(db: Database, ask: () => Promise<readonly T[]>): Promise<readonly T[]> {

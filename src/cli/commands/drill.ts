@@ -69,7 +69,8 @@ export const drillCommand: CommandDef = command(
   async ({ args, list, out, world }) => {
     const budgetMs = args.budget === undefined ? null : milliseconds(args.budget)
     const seed = args.seed === undefined ? 1 : wholeNumber(args.seed)
-    const only = args.only === undefined ? null : kindsOf(list('only'))
+    requireAmong('only', 'kind', list('only'), kinds)
+    const only = args.only === undefined ? null : (list('only') as (CaseKind | 'pure')[])
     const databaseUrl = args['database-url']
     if (databaseUrl !== undefined) requireDatabaseUrl(databaseUrl)
     const file = findConfigFile(world.cwd, args.config)
@@ -181,11 +182,6 @@ export function requireDatabaseUrl(text: string): void {
 function wholeNumber(text: string): number {
   if (!/^\d{1,9}$/.test(text)) throw usageError(`--seed must be a whole number, not "${text}"`)
   return Number(text)
-}
-
-function kindsOf(names: readonly string[]): readonly (CaseKind | 'pure')[] {
-  requireAmong('only', 'kind', names, kinds)
-  return names as readonly (CaseKind | 'pure')[]
 }
 
 const apiKey = 'sk_test_drill_only_0123456789'

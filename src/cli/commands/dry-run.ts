@@ -9,7 +9,7 @@ import { printableData } from '../../observe/printable.ts'
 import { usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { withDatabase } from '../project.ts'
-import { plural } from '../format/table.ts'
+import { joinLines, plural } from '../format/table.ts'
 import { interruptible } from '../shutdown.ts'
 
 /** As many differences as a JSON object holds; all are counted. */
@@ -63,22 +63,16 @@ function differenceText({
 
 function reportText(report: DryRunReport): string {
   const { events, orders, differences, not_run: notRun, expired, unanswered } = report
-  const more = expired.events > expired.examples.length ? ', …' : ''
-  return [
+  const kept = ({ events: count, examples }: typeof expired, lack: string): string | false =>
+    count > 0 &&
+    `${plural(count, 'event')} without ${lack} keep their recorded result: ${examples.join(', ')}${count > examples.length ? ', …' : ''}`
+  return joinLines([
     `${plural(events, 'event')} and ${plural(orders, 'order')} since ${report.since} re-evaluated; nothing was written`,
-    ...(expired.events === 0
-      ? []
-      : [
-          `${plural(expired.events, 'event')} without a body (payload expired) keep their recorded result: ${expired.examples.join(', ')}${more}`,
-        ]),
-    ...(unanswered.events === 0
-      ? []
-      : [
-          `${plural(unanswered.events, 'event')} without a stored provider response keep their recorded result: ${unanswered.examples.join(', ')}${unanswered.events > unanswered.examples.length ? ', …' : ''}`,
-        ]),
-    ...(notRun === 0 ? [] : [`${plural(notRun, 'event')} of plain handlers, which were not run`]),
+    kept(expired, 'a body (payload expired)'),
+    kept(unanswered, 'a stored provider response'),
+    notRun > 0 && `${plural(notRun, 'event')} of plain handlers, which were not run`,
     differences === 0
       ? 'the current code decides the same'
       : `${plural(differences, 'difference')} under the current code`,
-  ].join('\n')
+  ])
 }

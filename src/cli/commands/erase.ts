@@ -8,7 +8,7 @@ import { subjectsBehind } from '../../operator/customers/find-customer.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { command, usageError } from '../command.ts'
 import { withDatabase } from '../project.ts'
-import { plural } from '../format/table.ts'
+import { joinLines, plural } from '../format/table.ts'
 import { requireBy } from '../actor.ts'
 
 /** The command. */
@@ -72,21 +72,20 @@ export const eraseCommand: CommandDef = command(
 )
 
 function planText(plan: ErasureReport): string {
-  return [
+  return joinLines([
     `${plan.subjects.join(', ')}: ${plural(plan.orders, 'order')}, ${plural(plan.events, 'event')}, ${plural(plan.decisions, 'decision')}`,
     `would delete: ${bytesText(plan)}; the subject becomes a pseudonym`,
     ...plan.active.map(
       ({ order_id: order, entitlement }) =>
         `still active: ${entitlement} of order ${order}: the customer loses this access`,
     ),
-    ...(plan.kept_ids.length === 0
-      ? []
-      : [`these ids contain personal data and cannot be changed: ${plan.kept_ids.join(', ')}`]),
+    plan.kept_ids.length > 0 &&
+      `these ids contain personal data and cannot be changed: ${plan.kept_ids.join(', ')}`,
     ...plan.unfinished.map(({ id, state }) => `not finished: ${id} is ${state}`),
     plan.unfinished.length === 0
       ? `nothing was changed; to erase: hookledger erase ${plan.confirm} --apply --confirm ${plan.confirm} --reason '…'`
       : `nothing was changed; first: ${nextOf(plan.unfinished)}`,
-  ].join('\n')
+  ])
 }
 
 function doneText(done: ErasureReport): string {

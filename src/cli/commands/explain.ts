@@ -4,14 +4,13 @@ import { HookledgerError } from '../../core/errors.ts'
 import { explain } from '../../operator/explain/explain.ts'
 import { describeSchema } from '../../postgres/schema-name.ts'
 import { actorOf } from '../actor.ts'
-import { command } from '../command.ts'
 import { explainText } from '../format/explain-text.ts'
-import { withDatabase } from '../project.ts'
+import { databaseCommand } from '../project.ts'
 import { sequencedOf } from '../../operator/shared/config.ts'
 import { similarSubject } from '../../app/subjects/suggestions.ts'
 
 /** The command. */
-export const explainCommand: CommandDef = command(
+export const explainCommand: CommandDef = databaseCommand(
   {
     name: 'explain',
     description:
@@ -24,27 +23,26 @@ export const explainCommand: CommandDef = command(
       required: true,
     },
   },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const found = await explain(
-        db,
-        args.id,
-        sequencedOf(parts),
-        parts.config.billing?.catalogue,
-        parts.config.orders,
-        // The command line has no roles, so only the rights of its database login count.
-        { actor: actorOf(world), roles: ['admin'] },
+  async ({ args, out, world, db, parts }) => {
+    const found = await explain(
+      db,
+      args.id,
+      sequencedOf(parts),
+      parts.config.billing?.catalogue,
+      parts.config.orders,
+      // The command line has no roles, so only the rights of its database login count.
+      { actor: actorOf(world), roles: ['admin'] },
+    )
+    if (found === null) {
+      const near = await similarSubject(db, args.id)
+      throw new HookledgerError(
+        'HKL_NOT_FOUND',
+        `no customer, order, event, payment, operation or finding matches ${JSON.stringify(args.id)} in ${describeSchema(db)}; ` +
+          (near === null ? '' : `did you mean "${near}"? Otherwise `) +
+          `try "hookledger status" (has anything arrived?), "hookledger findings list", or the id that your provider shows`,
       )
-      if (found === null) {
-        const near = await similarSubject(db, args.id)
-        throw new HookledgerError(
-          'HKL_NOT_FOUND',
-          `no customer, order, event, payment, operation or finding matches ${JSON.stringify(args.id)} in ${describeSchema(db)}; ` +
-            (near === null ? '' : `did you mean "${near}"? Otherwise `) +
-            `try "hookledger status" (has anything arrived?), "hookledger findings list", or the id that your provider shows`,
-        )
-      }
-      out.result(found, explainText)
-      return 0
-    }),
+    }
+    out.result(found, explainText)
+    return 0
+  },
 )

@@ -18,12 +18,12 @@ import { rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
 import { assignCommand, dismissCommand, idArg } from './finding-acts.ts'
 import { requireEnough, requireFinding } from '../named-finding.ts'
-import { withDatabase } from '../project.ts'
-import { columns, moment, plural, relative } from '../format/table.ts'
+import { databaseCommand, withDatabase } from '../project.ts'
+import { columns, joinLines, moment, plural, relative } from '../format/table.ts'
 
 const states = ['open', 'repairing', 'closed', 'dismissed', 'all'] as const
 
-const listCommand: CommandDef = command(
+const listCommand: CommandDef = databaseCommand(
   { name: 'list', description: 'List findings by due date' },
   {
     state: {
@@ -43,30 +43,24 @@ const listCommand: CommandDef = command(
     overdue: { type: 'boolean', description: 'Show only overdue findings' },
     limit: { type: 'string', description: 'Show at most this many (default: 100)', valueHint: 'N' },
   },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const limit = rowLimit(args.limit)
-      if (args.kind !== undefined) await requireKind(db, args.kind)
-      if (args.owner !== undefined) await warnUnknownOwner(out, db, parts.config, args.owner)
-      const rows = await listFindings(db, {
-        states:
-          args.state === undefined
-            ? ['open', 'repairing']
-            : args.state === 'all'
-              ? []
-              : [args.state],
-        kind: args.kind,
-        class: args.class,
-        owner: args.owner,
-        orderId: args.order,
-        account: args.account,
-        overdue: args.overdue === true,
-        limit: limit + 1,
-      })
-      out.rows(rows.slice(0, limit), listText)
-      if (rows.length > limit) out.note(`only the first ${limit}: raise --limit to see more`)
-      return 0
-    }),
+  async ({ args, out, db, parts }) => {
+    const limit = rowLimit(args.limit)
+    if (args.kind !== undefined) await requireKind(db, args.kind)
+    if (args.owner !== undefined) await warnUnknownOwner(out, db, parts.config, args.owner)
+    const rows = await listFindings(db, {
+      states: args.state === 'all' ? [] : args.state ? [args.state] : ['open', 'repairing'],
+      kind: args.kind,
+      class: args.class,
+      owner: args.owner,
+      orderId: args.order,
+      account: args.account,
+      overdue: args.overdue === true,
+      limit: limit + 1,
+    })
+    out.rows(rows.slice(0, limit), listText)
+    if (rows.length > limit) out.note(`only the first ${limit}: raise --limit to see more`)
+    return 0
+  },
 )
 
 const showCommand: CommandDef = command(
@@ -154,22 +148,19 @@ function aboutOf(row: FindingView): string {
 
 function findingText(row: FindingView, style: Style): string {
   const about = aboutOf(row)
-  return [
+  return joinLines([
     `${style.strong(row.kind)} (${row.class}, ${row.severity}) is ${row.state}`,
-    ...(about === ''
-      ? []
-      : [
-          `about ${about}${row.event_id === null || row.order_id === null ? '' : `, by ${row.event_type} ${row.event_id}`}`,
-        ]),
+    about !== '' &&
+      `about ${about}${row.event_id === null || row.order_id === null ? '' : `, by ${row.event_type} ${row.event_id}`}`,
     ...figures(row.evidence),
     `first seen ${moment(row.first_seen_at)}, last ${moment(row.last_seen_at)}, ${row.times_seen} times`,
     `owner ${row.owner}, due ${moment(row.due_at)} (${row.overdue ? style.bad(`overdue, ${relative(row.due_at)}`) : relative(row.due_at)})`,
-    ...(row.record === null ? [] : [`compared with ${row.record.kind} ${row.record.id}`]),
+    row.record !== null && `compared with ${row.record.kind} ${row.record.id}`,
     ...(row.account === null || 'account' in Object(row.evidence)
       ? []
       : [`account ${row.account}`]),
     ...endOf(row),
     `timeline: hookledger explain ${row.order_id ?? row.event_id ?? operationOf(row) ?? row.finding_id}`,
     style.faint(row.finding_id),
-  ].join('\n')
+  ])
 }

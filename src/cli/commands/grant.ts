@@ -6,8 +6,6 @@ import type { CommandDef } from 'citty'
 import { endGiven, giveAway } from '../../app/subjects/doors.ts'
 import { printable } from '../../observe/printable.ts'
 import { command, usageError } from '../command.ts'
-import type { ExitCode } from '../exit-codes.ts'
-import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { moment } from '../format/table.ts'
 import { optionalTime } from '../time-option.ts'
@@ -49,7 +47,9 @@ export const grantCommand: CommandDef = command(
         throw usageError('--end cannot be combined with a subject, --entitlement, --until or --id')
       return withDatabase(world, args.config, async (db) => {
         const outcome = await db.transaction((tx) => endGiven(db, tx, { id: end, ...by }))
-        return ended(out, end, outcome)
+        const told = outcome === 'ended' ? 'has ended' : 'had already ended; nothing changed'
+        out.result({ order_id: end, outcome }, (safe) => `grant ${safe.order_id} ${told}`)
+        return 0
       })
     }
     const grouped = /=\d{1,3},\d{3}(?=,|$)/.exec(list('entitlement').join(','))
@@ -75,15 +75,6 @@ export const grantCommand: CommandDef = command(
     })
   },
 )
-
-function ended(out: Output, id: string, outcome: 'ended' | 'already_ended'): ExitCode {
-  out.result({ order_id: id, outcome }, (safe) =>
-    safe.outcome === 'ended'
-      ? `grant ${safe.order_id} has ended`
-      : `grant ${safe.order_id} had already ended; nothing changed`,
-  )
-  return 0
-}
 
 /**
  * What is before "=" is the name and what is behind it the quantity. A name that has a "=" itself can be given in

@@ -1,9 +1,8 @@
 /** `hookledger outbox pause|resume|resend`. */
 import type { CommandDef } from 'citty'
 import { resendOperation, setPaused } from '../../operator/outbox/controls.ts'
-import { command } from '../command.ts'
 import { requireOperation } from '../named-operation.ts'
-import { withDatabase } from '../project.ts'
+import { databaseCommand } from '../project.ts'
 import { actorOf } from '../actor.ts'
 
 const auditArgs = {
@@ -22,30 +21,29 @@ function audited(
 }
 
 function pausing(name: 'pause' | 'resume', description: string): CommandDef {
-  return command(
+  return databaseCommand(
     { name, description },
     {
       destination: { type: 'positional', description: 'Name of the destination', required: true },
       ...auditArgs,
     },
-    async ({ args, out, world }) =>
-      withDatabase(world, args.config, async (db, { parts }) => {
-        const request = {
-          destination: args.destination,
-          paused: name === 'pause',
-          ...audited(args, actorOf(world)),
-        }
-        out.result(
-          await setPaused(db, parts.config.destinations, request),
-          ({ destination, paused, outcome }) => {
-            const state = paused
-              ? `paused; operations stay queued until "hookledger outbox resume ${destination}"`
-              : 'active'
-            return `${destination} is ${outcome === 'unchanged' ? 'already ' : ''}${state}`
-          },
-        )
-        return 0
-      }),
+    async ({ args, out, world, db, parts }) => {
+      const request = {
+        destination: args.destination,
+        paused: name === 'pause',
+        ...audited(args, actorOf(world)),
+      }
+      out.result(
+        await setPaused(db, parts.config.destinations, request),
+        ({ destination, paused, outcome }) => {
+          const state = paused
+            ? `paused; operations stay queued until "hookledger outbox resume ${destination}"`
+            : 'active'
+          return `${destination} is ${outcome === 'unchanged' ? 'already ' : ''}${state}`
+        },
+      )
+      return 0
+    },
   )
 }
 
@@ -53,26 +51,25 @@ function pausing(name: 'pause' | 'resume', description: string): CommandDef {
 export const outboxControls: Readonly<Record<string, CommandDef>> = {
   pause: pausing('pause', 'Stop sending to a destination'),
   resume: pausing('resume', 'Resume sending to a destination'),
-  resend: command(
+  resend: databaseCommand(
     { name: 'resend', description: 'Send a sent operation again with a new idempotency key' },
     {
       id: { type: 'positional', description: 'Id or key of the operation', required: true },
       ...auditArgs,
     },
-    async ({ args, out, world }) =>
-      withDatabase(world, args.config, async (db, { parts }) => {
-        const original = await requireOperation(db, args.id)
-        const copy = await resendOperation(
-          db,
-          parts.config.destinations,
-          original,
-          audited(args, actorOf(world)),
-        )
-        out.result(
-          copy,
-          (safe) => `queued for ${safe.destination}: hookledger outbox show ${safe.operation_id}`,
-        )
-        return 0
-      }),
+    async ({ args, out, world, db, parts }) => {
+      const original = await requireOperation(db, args.id)
+      const copy = await resendOperation(
+        db,
+        parts.config.destinations,
+        original,
+        audited(args, actorOf(world)),
+      )
+      out.result(
+        copy,
+        (safe) => `queued for ${safe.destination}: hookledger outbox show ${safe.operation_id}`,
+      )
+      return 0
+    },
   ),
 }

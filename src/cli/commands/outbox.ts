@@ -4,18 +4,18 @@ import { actsAbout } from '../../operator/explain/order-record.ts'
 import { listOperations } from '../../operator/outbox/list.ts'
 import { causedBy, openStates, operationsAbout } from '../../operator/outbox/operations.ts'
 import { sequencedOf } from '../../operator/shared/config.ts'
-import { command, commandGroup, usageError } from '../command.ts'
+import { commandGroup, usageError } from '../command.ts'
 import { rowLimit } from '../limit.ts'
 import { requireOperation, unknownOperation } from '../named-operation.ts'
 import { discardCommand, idArg, resolveCommand, retryCommand } from './outbox-acts.ts'
 import { listText, operationText } from '../format/outbox-text.ts'
-import { withDatabase } from '../project.ts'
+import { databaseCommand } from '../project.ts'
 import { warnUnknownDestination } from '../filter-warnings.ts'
 import { outboxControls } from './outbox-controls.ts'
 
 const states = [...openStates, 'sent', 'canceled', 'discarded', 'all']
 
-const listCommand: CommandDef = command(
+const listCommand: CommandDef = databaseCommand(
   { name: 'list', description: 'List operations, newest first' },
   {
     state: {
@@ -32,25 +32,24 @@ const listCommand: CommandDef = command(
     },
     limit: { type: 'string', description: 'Show at most this many (default: 100)', valueHint: 'N' },
   },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const limit = rowLimit(args.limit)
-      if (args.destination !== undefined)
-        await warnUnknownDestination(out, db, parts.config, args.destination)
-      const filter = {
-        states: args.state === undefined ? openStates : args.state === 'all' ? [] : [args.state],
-        destination: args.destination,
-        orderId: args.order,
-        after: sequence(args.after),
-        limit: limit + 1,
-      }
-      const rows = await listOperations(db, filter, sequencedOf(parts))
-      const shown = rows.slice(0, limit)
-      out.rows(shown, listText)
-      if (rows.length > limit)
-        out.note(`only the first ${limit}: continue with --after ${shown.at(-1)?.sequence}`)
-      return 0
-    }),
+  async ({ args, out, db, parts }) => {
+    const limit = rowLimit(args.limit)
+    if (args.destination !== undefined)
+      await warnUnknownDestination(out, db, parts.config, args.destination)
+    const filter = {
+      states: args.state === undefined ? openStates : args.state === 'all' ? [] : [args.state],
+      destination: args.destination,
+      orderId: args.order,
+      after: sequence(args.after),
+      limit: limit + 1,
+    }
+    const rows = await listOperations(db, filter, sequencedOf(parts))
+    const shown = rows.slice(0, limit)
+    out.rows(shown, listText)
+    if (rows.length > limit)
+      out.note(`only the first ${limit}: continue with --after ${shown.at(-1)?.sequence}`)
+    return 0
+  },
 )
 
 function sequence(text: string | undefined): string | undefined {
@@ -58,19 +57,18 @@ function sequence(text: string | undefined): string | undefined {
   throw usageError(`--after must be the sequence number of an operation, not "${text}"`)
 }
 
-const showCommand: CommandDef = command(
+const showCommand: CommandDef = databaseCommand(
   { name: 'show', description: "Show an operation's attempts and its next step" },
   { id: { ...idArg, required: true } },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const { operation_id: id } = await requireOperation(db, args.id)
-      const about = { orderId: null, ids: [id] }
-      const [operation] = await operationsAbout(db, about, sequencedOf(parts))
-      if (operation === undefined) throw unknownOperation(args.id)
-      const acts = await actsAbout(db, [`operation:${id}`])
-      out.result({ ...operation, caused: await causedBy(db, operation), acts }, operationText)
-      return 0
-    }),
+  async ({ args, out, db, parts }) => {
+    const { operation_id: id } = await requireOperation(db, args.id)
+    const about = { orderId: null, ids: [id] }
+    const [operation] = await operationsAbout(db, about, sequencedOf(parts))
+    if (operation === undefined) throw unknownOperation(args.id)
+    const acts = await actsAbout(db, [`operation:${id}`])
+    out.result({ ...operation, caused: await causedBy(db, operation), acts }, operationText)
+    return 0
+  },
 )
 
 /** The commands about operations. */

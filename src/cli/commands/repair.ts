@@ -20,9 +20,10 @@ import type { ExitCode } from '../exit-codes.ts'
 import { requireFinding } from '../named-finding.ts'
 import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
-import { choiceLines, planJson, planText, reportJson, reportText } from '../format/repair-text.ts'
+import { offersText, planJson, planText, reportJson, reportText } from '../format/repair-text.ts'
 import { decoderFor } from '../../import/text-file.ts'
 import { byArgs, requireBy } from '../actor.ts'
+import { ChoiceNeeded } from '../../repair/findings/choices.ts'
 
 const findingArg = {
   type: 'positional',
@@ -122,13 +123,11 @@ async function withRepairs(
     try {
       return await work(repairs, finding)
     } catch (error) {
-      const lines = choiceLines(error)
-      if (lines === null) throw error
-      out.result(
-        { finding_id: finding.finding_id, plan: null, why: lines.why, choices: lines.choices },
-        () => lines.offers.join('\n'),
-      )
-      throw new HookledgerError('HKL_REPAIR_CHOICE', lines.why, { cause: error })
+      if (!(error instanceof ChoiceNeeded) || error.offers.length === 0) throw error
+      const why = `${error.why}: select one with --choice or --to`
+      const result = { finding_id: finding.finding_id, plan: null, why, choices: error.offers }
+      out.result(result, () => offersText(error.offers))
+      throw new HookledgerError('HKL_REPAIR_CHOICE', why, { cause: error })
     }
   })
 }

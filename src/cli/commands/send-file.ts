@@ -29,14 +29,11 @@ async function sourceOf(
 /** The source of the merchant that `--account` names. Undefined if it names a connected account, or is not given. */
 export async function merchantOf(
   world: CommandWorld,
-  {
-    provider,
-    account,
-    ...args
-  }: { provider: string } & Record<'config' | 'account' | 'secret' | 'body', string | undefined>,
+  args: { provider: string } & Record<'config' | 'account' | 'secret' | 'body', string | undefined>,
 ): Promise<Source | undefined> {
+  const { provider, account } = args
   if (account === undefined || args.secret !== undefined) return undefined
-  const { forAccount } = await sourceOf(world, { provider, ...args })
+  const { forAccount } = await sourceOf(world, args)
   if (forAccount === undefined && args.body !== undefined)
     throw usageError('--body is sent as it is: put the account in the file, and remove --account')
   const merchant = await forAccount?.(account, 'recent').catch((error: Error) => {

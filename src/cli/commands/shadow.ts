@@ -7,12 +7,12 @@ import { compareShadow, endShadow } from '../../repair/shadow/shadow.ts'
 import { listShadowDifferences, type ShadowDifferenceView } from '../../operator/status/shadow.ts'
 import { command, commandGroup } from '../command.ts'
 import { rowLimit } from '../limit.ts'
-import { withDatabase } from '../project.ts'
+import { databaseCommand, withDatabase } from '../project.ts'
 import { columns, plural } from '../format/table.ts'
 import { byArgs, requireBy } from '../actor.ts'
 import { interruptible } from '../shutdown.ts'
 
-const listCommand: CommandDef = command(
+const listCommand: CommandDef = databaseCommand(
   {
     name: 'list',
     description: "List where shadow workflows differ from the app's entitlements",
@@ -21,24 +21,23 @@ const listCommand: CommandDef = command(
     last: { type: 'boolean', description: 'Show the last comparison instead of running one' },
     limit: { type: 'string', description: 'Show at most this many (default: 100)', valueHint: 'N' },
   },
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const limit = rowLimit(args.limit)
-      if (args.last !== true) {
-        const compared = await compareShadow(db, parts.config, (subjects) =>
-          out.progress(`${subjects} subjects compared`),
-        )
-        const young =
-          compared.tooYoung === 0
-            ? ''
-            : `, ${compared.tooYoung} changed recently and will be compared next time`
-        out.note(`${plural(compared.subjects, 'subject')} compared${young}`)
-      }
-      const rows = await listShadowDifferences(db, limit + 1)
-      out.rows(rows.slice(0, limit), differencesText)
-      if (rows.length > limit) out.note(`only the first ${limit}: raise --limit to see more`)
-      return rows.length === 0 ? 0 : 3
-    }),
+  async ({ args, out, db, parts }) => {
+    const limit = rowLimit(args.limit)
+    if (args.last !== true) {
+      const compared = await compareShadow(db, parts.config, (subjects) =>
+        out.progress(`${subjects} subjects compared`),
+      )
+      const young =
+        compared.tooYoung === 0
+          ? ''
+          : `, ${compared.tooYoung} changed recently and will be compared next time`
+      out.note(`${plural(compared.subjects, 'subject')} compared${young}`)
+    }
+    const rows = await listShadowDifferences(db, limit + 1)
+    out.rows(rows.slice(0, limit), differencesText)
+    if (rows.length > limit) out.note(`only the first ${limit}: raise --limit to see more`)
+    return rows.length === 0 ? 0 : 3
+  },
 )
 
 const endCommand: CommandDef = command(

@@ -5,28 +5,23 @@ import { wordings } from '../../operator/findings/wording.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'
 import { statusAdvice } from '../../operator/status/status-advice.ts'
 import { status, type StatusReport } from '../../operator/status/status.ts'
-import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
-import { withDatabase } from '../project.ts'
+import { databaseCommand } from '../project.ts'
 import { reconciliationText } from '../format/status-reconciliation.ts'
-import { columns, duration, moment, plural, relative } from '../format/table.ts'
+import { columns, duration, joinLines, moment, plural, relative } from '../format/table.ts'
 import { neverRun } from '../../operator/status/never-run.ts'
 import { withNeverRun } from '../format/never-run-text.ts'
 
 /** The command. */
-export const statusCommand: CommandDef = command(
+export const statusCommand: CommandDef = databaseCommand(
   { name: 'status', description: 'Show queue sizes, ages and what needs attention' },
   {},
-  async ({ args, out, world }) =>
-    withDatabase(world, args.config, async (db, { parts }) => {
-      const report = { ...(await status(db)), never_run: await neverRun(db, parts.config) }
-      const rollback = await describeRollback(runningOf(db, parts.config))
-      out.result(
-        { ...report, ...(rollback !== undefined && { rollback }) },
-        withNeverRun(statusText),
-      )
-      return 0
-    }),
+  async ({ out, db, parts }) => {
+    const report = { ...(await status(db)), never_run: await neverRun(db, parts.config) }
+    const rollback = await describeRollback(runningOf(db, parts.config))
+    out.result({ ...report, ...(rollback !== undefined && { rollback }) }, withNeverRun(statusText))
+    return 0
+  },
 )
 
 /** The report for a person. */
@@ -54,7 +49,7 @@ export function statusText(
     deliveries.last_new_event_at === null
       ? ''
       : `, the last new event ${relative(deliveries.last_new_event_at)}`
-  return [
+  return joinLines([
     style.strong(`${report.schema} (${report.environment}), migration ${report.migration}`),
     '',
     columns(counts, [1]),
@@ -68,9 +63,8 @@ export function statusText(
       : `running: ${workers.processes.map(({ role, processes }) => `${role} ${processes}`).join(', ')}`,
     `${plural(report.entitlements.active, 'active entitlement')}`,
     ...ordersText(report),
-    ...(report.estimated
-      ? [style.faint('totals are estimated; pending, waiting and dead events are exact')]
-      : []),
+    report.estimated &&
+      style.faint('totals are estimated; pending, waiting and dead events are exact'),
     ...destinationsText(report),
     ...gatheringText(report.gathering),
     ...reconciliationText(report.reconciliation),
@@ -78,16 +72,15 @@ export function statusText(
     ...findingsText(report),
     ...rejectionsText(report),
     ...(advice.length === 0 ? [] : ['', ...advice]).map((line) => style.bad(line)),
-  ].join('\n')
+  ])
 }
 
 function split(pending: StatusReport['pending']): string {
-  const parts = [
+  return joined(
     pending.delayed === 0 ? '' : `${pending.delayed} waiting for a retry`,
     pending.suspects === 0 ? '' : `${pending.suspects} isolated after a worker crash`,
     pending.gathering === 0 ? '' : `${pending.gathering} waiting for a fetch`,
-  ]
-  return joined(...parts)
+  )
 }
 
 function joined(...parts: string[]): string {

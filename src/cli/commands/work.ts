@@ -53,11 +53,12 @@ export const workCommand: CommandDef = command(
     })
     const flush = reportCounts(parts.signals)
     const roles = list('roles')
+    const fetches = roles.includes('gather') && parts.asksProviders
     const running: Running = {
       ...(roles.includes('work') && { work: await startWork(parts) }),
-      ...(roles.includes('gather') && { gather: await startGather(parts) }),
-      ...(roles.includes('dispatch') && { dispatch: await startDispatch(parts) }),
-      ...(roles.includes('reconcile') && { reconcile: await startReconcile(parts) }),
+      ...(fetches && { gather: started(await parts.gatherer()) }),
+      ...(roles.includes('dispatch') && { dispatch: started(await parts.dispatcher()) }),
+      ...(roles.includes('reconcile') && { reconcile: started(await parts.reconciler()) }),
     }
     const heartbeat = parts.heartbeat(roles)
     heartbeat.start()
@@ -76,7 +77,7 @@ export const workCommand: CommandDef = command(
 type Running = { readonly [Role in WorkRole]?: RunningRole }
 
 interface RunningRole {
-  wake(): void
+  wake?(): void
   stop(timeoutMs: number): Promise<unknown>
 }
 
@@ -94,26 +95,10 @@ async function startWork(parts: Parts): Promise<RunningRole> {
   }
 }
 
-/** Dispatches. A call that dies with this process is uncertain, and made again under the same key. */
-async function startDispatch(parts: Parts): Promise<RunningRole> {
-  const dispatcher = await parts.dispatcher()
-  dispatcher.start()
-  return { wake: () => dispatcher.wake(), stop: (timeoutMs) => dispatcher.stop(timeoutMs) }
-}
-
-/** Asks the providers, where any workflow looks at them. A request that dies with this process is made anew. */
-async function startGather(parts: Parts): Promise<RunningRole> {
-  if (!parts.asksProviders) return { wake: () => {}, stop: () => Promise.resolve() }
-  const gatherer = await parts.gatherer()
-  gatherer.start()
-  return { wake: () => gatherer.wake(), stop: (timeoutMs) => gatherer.stop(timeoutMs) }
-}
-
-/** Compares with the providers on its schedule. */
-async function startReconcile(parts: Parts): Promise<RunningRole> {
-  const reconciler = await parts.reconciler()
-  reconciler.start()
-  return { wake: () => {}, stop: (timeoutMs) => reconciler.stop(timeoutMs) }
+/** A call or a fetch that dies with this process is made again, a call under the same key. */
+function started(role: RunningRole & { start(): void }): RunningRole {
+  role.start()
+  return role
 }
 
 interface End {
@@ -136,7 +121,7 @@ function followParent(): End {
 function obey(order: WorkOrder, running: Running, log: Log, ended: End): void {
   switch (order.kind) {
     case 'wake':
-      for (const role of order.roles) running[role]?.wake()
+      for (const role of order.roles) running[role]?.wake?.()
       return report({ kind: 'awake' })
     case 'log':
       log.level = order.level

@@ -112,6 +112,7 @@ function ticketLines({ tickets }: SimulationReport): string[][] {
 }
 
 function whatBecame({ now, effects, teams, emails }: SimulationReport, style: Style): string[][] {
+  const { service } = emails
   const states = now.orders.map(
     (each) =>
       `${each.orders} ${each.state}${each.workflow === 'license' ? '' : ` (${each.workflow})`}`,
@@ -125,16 +126,12 @@ function whatBecame({ now, effects, teams, emails }: SimulationReport, style: St
     ['  entitlements', `${now.entitlements.active} active`],
     ...(teams === null ? [] : teamLines(teams)),
     ['  emails', emailsText(emails, style)],
-    ...(emails.service === null
-      ? []
-      : [
-          ['  mail faults', faultsText(emails.service)],
-          [
-            '  retried',
-            `${plural(emails.service.absorbed, 'duplicate')} prevented by idempotency keys`,
-          ],
-        ]),
-  ]
+    service && ['  mail faults', faultsText(service)],
+    service && [
+      '  retried',
+      `${plural(service.absorbed, 'duplicate')} prevented by idempotency keys`,
+    ],
+  ].filter((row) => row !== null)
 }
 
 /** How the subscriptions were followed: what was asked, and what that makes. */
@@ -159,7 +156,9 @@ function whatWasFound({ now, reconciliation }: SimulationReport, style: Style): 
     now.findings.filter((each) => each.class === name).map((each) => `${each.open} ${each.kind}`)
   const seen = tampered.filter((each) => each.finding_id !== null).length
   const contradictions = open('contradiction')
-  const lag = open('lag')
+  const waiting = open('lag').map((each) => `${each} (lag)`)
+  if (now.waiting.events > 0)
+    waiting.unshift(`${plural(now.waiting.events, 'event')} with a missing prerequisite`)
   return [
     [
       '  reconciled',
@@ -173,31 +172,17 @@ function whatWasFound({ now, reconciliation }: SimulationReport, style: Style): 
         ? `${plural(lost, 'event')} never delivered: ${style.good(`${recovered} recovered`)} by reconciliation`
         : style.bad(`${missing.length} of ${plural(lost, 'dropped event')} missing`),
     ],
-    ...(tampered.length === 0
-      ? []
-      : [
-          [
-            '  tampered with',
-            `${plural(tampered.length, 'order')} changed by SQL: ${seen === tampered.length ? style.good('all detected') : style.bad(`${seen} found`)}`,
-          ],
-        ]),
+    tampered.length > 0 && [
+      '  tampered with',
+      `${plural(tampered.length, 'order')} changed by SQL: ${seen === tampered.length ? style.good('all detected') : style.bad(`${seen} found`)}`,
+    ],
     [
       '  contradictions',
       contradictions.length === 0 ? 'none' : `${list(contradictions)}: these need an operator`,
     ],
-    [
-      '  waiting',
-      lag.length === 0 && now.waiting.events === 0
-        ? 'nothing'
-        : list([
-            ...(now.waiting.events === 0
-              ? []
-              : [`${plural(now.waiting.events, 'event')} with a missing prerequisite`]),
-            ...lag.map((each) => `${each} (lag)`),
-          ]),
-    ],
+    ['  waiting', waiting.join(', ') || 'nothing'],
     ['  dead', now.events.dead === 0 ? 'nothing' : style.bad(`${now.events.dead} events`)],
-  ]
+  ].filter((row) => row !== false)
 }
 
 /** Everything on which the database disagrees with the simulated services. */
@@ -293,41 +278,34 @@ function nextThings(
   const tampered = reconciliation.tampered.find((each) => each.finding_id !== null)
   const finding = tampered?.finding_id?.slice(0, 8)
   return [
-    ...(catalogue
-      ? [[`  ${catalogue.store_url}`, 'buy from the catalogue, then refund, dispute or renew']]
-      : []),
+    catalogue && [
+      `  ${catalogue.store_url}`,
+      'buy from the catalogue, then refund, dispute or renew',
+    ],
     [`  ${program} explain ${first}`, 'show the timeline of an order that was paid twice'],
-    ...(second === undefined
-      ? []
-      : [[`  ${program} explain ${second}`, 'an order that was refunded in parts']]),
-    ...(third === undefined ? [] : [[`  ${program} explain ${third}`, 'an underpaid order']]),
-    ...(teams === null || teams.example === null
-      ? []
-      : [[`  ${program} explain ${teams.example}`, 'a subscription and its fetches']]),
+    second && [`  ${program} explain ${second}`, 'an order that was refunded in parts'],
+    third && [`  ${program} explain ${third}`, 'an underpaid order'],
+    teams?.example && [`  ${program} explain ${teams.example}`, 'a subscription and its fetches'],
     [`  ${program} status`, 'show counts by state'],
     [`  ${program} findings`, 'list discrepancies and their owners'],
-    ...(tampered === undefined || finding === undefined
-      ? []
-      : [
-          [
-            `  ${program} repair plan ${finding}`,
-            `preview the repair of order ${tampered.order_id}`,
-          ],
-          [
-            `  ${program} repair apply ${finding} --reason "changed by hand"`,
-            'apply it, with an audit record',
-          ],
-        ]),
+    finding && [
+      `  ${program} repair plan ${finding}`,
+      `preview the repair of order ${tampered?.order_id}`,
+    ],
+    finding && [
+      `  ${program} repair apply ${finding} --reason "changed by hand"`,
+      'apply it, with an audit record',
+    ],
     [`  ${program} reconcile`, 'reconcile again; nothing changes'],
     [`  ${program} audit`, 'check the guarantees'],
     [`  ${program} outbox list --state sent`, 'list sent operations and their attempts'],
-    ...(emailsUrl === null ? [] : [[`  curl ${emailsUrl}`, 'show the delivered emails']]),
+    emailsUrl && [`  curl ${emailsUrl}`, 'show the delivered emails'],
     [
       `  ${program} send stripe checkout.session.completed --order demo-1 --times 3`,
       'deliver one event three times; its unknown payment then opens a finding',
     ],
     [`  kill -9 ${process.pid}, then start again`, 'the simulation resumes'],
-  ]
+  ].filter((row) => Array.isArray(row))
 }
 
 function list(parts: readonly string[]): string {

@@ -107,9 +107,7 @@ export async function simulate(options: SimulateOptions): Promise<void> {
     signal,
     chances: demoChances,
     onProgress: (progress) => out.progress(progressText(progress)),
-    ...(options.project.loaded.routes === undefined
-      ? {}
-      : { openOrder: (order: SimulatedOrder) => openOrder(options.url, order) }),
+    ...(options.project.loaded.routes && { openOrder: (order) => openOrder(options.url, order) }),
   })
   if (result.stopped || !(await settled(options))) return
   const count = Math.floor(options.orders / ordersPerTampering)
@@ -133,16 +131,13 @@ export async function simulate(options: SimulateOptions): Promise<void> {
   out.progress('running the audit')
   const seeded = { lost: result.lost, tampered }
   const report = await persistently(() => reportOf(options, result, seeded, past))
+  const next = { program: world.program, consoleUrl: options.consoleUrl }
   out.result(
     { ...report, ...(catalogue && { catalogue }), ...(tickets && { tickets }) },
     (safe, style) =>
       options.fullReport
         ? simulationText(safe, world.program, style)
-        : simulationSummary(
-            safe,
-            { program: world.program, consoleUrl: options.consoleUrl },
-            style,
-          ),
+        : simulationSummary(safe, next, style),
   )
   out.text('simulation finished')
 }
@@ -230,8 +225,6 @@ async function reportOf(
   const tampered = new Set(seeded.tampered.map((each) => each.orderId))
   const audited = await audit(db, { ...defaultAuditLimits, pendingMs: limits.deferralMs })
   const now = await status(db)
-  const byScenario = (scenario: SimulatedOrder['scenario']): string | undefined =>
-    result.orders.find((order) => order.scenario === scenario)?.id
   return {
     counts: result.counts,
     elapsed_ms: result.elapsedMs,
@@ -250,11 +243,9 @@ async function reportOf(
       broken: audited.checks.filter((each) => !each.holds).map((each) => each.check),
       known: audited.checks.reduce((sum, each) => sum + each.known, 0),
     },
-    examples: [
-      byScenario('paid_twice'),
-      byScenario('refunded_in_parts'),
-      byScenario('underpaid'),
-    ].filter((id) => id !== undefined),
+    examples: (['paid_twice', 'refunded_in_parts', 'underpaid'] as const).flatMap(
+      (scenario) => result.orders.find((order) => order.scenario === scenario)?.id ?? [],
+    ),
     emails_url: mail.double === null ? null : mail.url,
   }
 }

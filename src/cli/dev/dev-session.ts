@@ -35,6 +35,7 @@ import { serve, type Serving } from '../serve.ts'
 import { listenForShutdown, type Shutdown } from '../shutdown.ts'
 import { requireDemoShop, simulate } from '../demo/simulate.ts'
 import { simulatedSources } from '../../dev/testing/stripe/simulated-sources.ts'
+import { joinLines } from '../format/table.ts'
 
 /** The port where none is asked for; another one when it is taken. */
 export const defaultPort = 4000
@@ -310,18 +311,16 @@ export class DevSession {
 
   #tellWhere(where: Where): void {
     this.#out.result(where, (safe, style) =>
-      [
+      joinLines([
         `${style.strong('hookledger')} at ${safe.url}`,
-        ...(safe.store_url === undefined
-          ? []
-          : [`  store       ${safe.store_url} (make a test purchase)`]),
-        ...(safe.console_url === undefined ? [] : [`  console     ${safe.console_url}`]),
+        safe.store_url !== undefined && `  store       ${safe.store_url} (make a test purchase)`,
+        safe.console_url !== undefined && `  console     ${safe.console_url}`,
         `  webhooks    POST ${safe.webhooks}`,
         `  database    ${safe.database_url}`,
         `  provider    ${safe.provider_url} (simulated)`,
-        ...(safe.email_url === undefined ? [] : [`  emails      ${safe.email_url}`]),
+        safe.email_url !== undefined && `  emails      ${safe.email_url}`,
         `  variables   ${safe.env_file} (for your app)`,
-      ].join('\n'),
+      ]),
     )
   }
 

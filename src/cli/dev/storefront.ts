@@ -34,18 +34,8 @@ export async function storefront(
     const product = form.get('product')
     if (product === null) return new URL(here)
     const quantity = Number(form.get('quantity') || 1)
-    return new URL(
-      (
-        await billing.checkout({
-          subject,
-          product,
-          quantity,
-          source,
-          successUrl: here,
-          cancelUrl: here,
-        })
-      ).url,
-    )
+    const purchase = { subject, product, quantity, source, successUrl: here, cancelUrl: here }
+    return new URL((await billing.checkout(purchase)).url)
   }
   const isCurrent = await caughtUp(double, hookledger)
   const overview = await billing.overview(subject)

@@ -1,7 +1,7 @@
 /** The report of a drill for people. */
 import type { DrillReport, FaultReport } from '../../dev/drill/drill-report.ts'
 import type { Style } from './output.ts'
-import { duration, plural } from './table.ts'
+import { duration, joinLines, plural } from './table.ts'
 
 /** How many of what was left out are named. */
 const mostNamed = 30
@@ -10,7 +10,7 @@ const mostNamed = 30
 export function drillText(report: DrillReport, style: Style): string {
   const { promises, faults, cases, recovery, left_out: left, not_a_release_decision: no } = report
   const plays = Object.values(report.in_memory).reduce((sum, count) => sum + count, 0)
-  return [
+  return joinLines([
     ...promises.map(({ id, title, holds, cases: count, not_applicable: none, lacks_case }) => {
       const word = !holds
         ? style.bad('BROKEN')
@@ -39,14 +39,11 @@ export function drillText(report: DrillReport, style: Style): string {
     report.no_go === null
       ? style.good('GO: every case that ran passed')
       : style.bad(`NO GO: ${report.no_go}`),
-    ...(no === null ? [] : [`${style.warning('not a release decision')}: ${no}`]),
+    no !== null && `${style.warning('not a release decision')}: ${no}`,
     ...report.not_covered.map((what) => `not covered: ${what}`),
-    ...(left.length === 0
-      ? []
-      : [
-          `left out: ${left.slice(0, mostNamed).join(', ')}${left.length > mostNamed ? `, and ${left.length - mostNamed} more` : ''}`,
-        ]),
-  ].join('\n')
+    left.length > 0 &&
+      `left out: ${left.slice(0, mostNamed).join(', ')}${left.length > mostNamed ? `, and ${left.length - mostNamed} more` : ''}`,
+  ])
 }
 
 function faultLines(fault: FaultReport, style: Style): string[] {

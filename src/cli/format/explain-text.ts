@@ -16,7 +16,7 @@ import { openStates } from '../../operator/outbox/operations.ts'
 import { nextStep, operationName, unmetAction } from '../../operator/outbox/story.ts'
 import type { OperationRecord } from '../../operator/outbox/views.ts'
 import type { Style } from './output.ts'
-import { columns, moment, relative } from './table.ts'
+import { columns, joinLines, moment, relative } from './table.ts'
 
 /** The text of an explanation. */
 export function explainText(found: Explanation, style: Style): string {
@@ -134,27 +134,22 @@ function saidLine(act: SubjectActView): string {
 }
 
 function recordText({ asked }: Explanation, record: ExplainedRecord, style: Style): string {
-  return [
+  return joinLines([
     ...headline(asked, record, style),
     ...appOrderLines(record, style),
     '',
-    ...(record.omitted_decisions === 0
-      ? []
-      : [style.faint(`… ${record.omitted_decisions} older decisions are left out`)]),
+    record.omitted_decisions !== 0 &&
+      style.faint(`… ${record.omitted_decisions} older decisions are left out`),
     ...story(record.timeline, asked.kind === 'event' ? asked.id : null, style),
     ...section('now', nowLines(record, style), style),
     ...section('open', openLines(record, style), style),
-  ].join('\n')
+  ])
 }
 
 function headline(asked: Explanation['asked'], record: ExplainedRecord, style: Style): string[] {
   const { order } = record
-  const found =
-    asked.kind === 'order'
-      ? []
-      : [
-          `${asked.id} is ${article(asked.kind)}${order === null ? '' : ` of order ${order.order_id}`}`,
-        ]
+  const of = order === null ? '' : ` of order ${order.order_id}`
+  const found = asked.kind === 'order' ? [] : [`${asked.id} is ${article(asked.kind)}${of}`]
   if (order === null) {
     const operations = record.operations.map(
       (operation) => `operation ${operationName(operation)} is ${operation.state}`,

@@ -52,47 +52,35 @@ export class Output {
 
   /** The result: data as JSON, or as `render` makes text of it (its strings are safe to show). */
   result<T>(data: T, render: (safe: T, style: Style) => string): void {
-    this.#clearProgress()
     if (this.json) this.#json(data)
-    else this.#lines(this.#options.stdout, render(printableData(data), this.style))
+    else this.text(render(printableData(data), this.style))
   }
 
   /** A list: one JSON line a row, or the text that `render` makes of all of them. */
   rows<T>(rows: readonly T[], render: (safe: readonly T[], style: Style) => string): void {
     this.#clearProgress()
     if (this.json) for (const row of rows) this.#json(row)
-    else this.#lines(this.#options.stdout, render(printableData(rows), this.style))
+    else this.text(render(printableData(rows), this.style))
   }
 
   /** Text that is the same for people and programs (a graph, SQL). */
   text(text: string): void {
-    this.#clearProgress()
     this.#lines(this.#options.stdout, text)
   }
 
   /** What goes on, for a person; silent with `--quiet`. */
   note(text: string): void {
-    if (this.#options.quiet) return
-    this.#clearProgress()
-    this.#lines(this.#options.stderr, printableLines(text))
+    if (!this.#options.quiet) this.#narrate(printableLines(text))
   }
 
   /** What a person must know, also with `--quiet`. */
   warn(text: string): void {
-    this.#clearProgress()
-    this.#lines(
-      this.#options.stderr,
-      `${this.#narration.warning('warning:')} ${printableLines(text)}`,
-    )
+    this.#narrate(`${this.#narration.warning('warning:')} ${printableLines(text)}`)
   }
 
   /** Why the command ends: one line. */
   error(text: string): void {
-    this.#clearProgress()
-    this.#lines(
-      this.#options.stderr,
-      `${this.#narration.bad('hookledger:')} ${printableLines(text)}`,
-    )
+    this.#narrate(`${this.#narration.bad('hookledger:')} ${printableLines(text)}`)
   }
 
   /** How far it is: one line that rewrites itself on a terminal, a new one every few seconds elsewhere. */
@@ -115,11 +103,16 @@ export class Output {
     this.#options.stderr.write('\r\u001b[2K')
   }
 
+  #narrate(text: string): void {
+    this.#lines(this.#options.stderr, text)
+  }
+
   #json(data: unknown): void {
-    this.#options.stdout.write(`${printableJson(toJson(data))}\n`)
+    this.text(`${printableJson(toJson(data))}\n`)
   }
 
   #lines(stream: OutputStream, text: string): void {
+    this.#clearProgress()
     if (text !== '') stream.write(text.endsWith('\n') ? text : `${text}\n`)
   }
 }

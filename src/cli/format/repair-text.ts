@@ -6,7 +6,6 @@ import type { Style } from './output.ts'
 import { moment } from './table.ts'
 import { planAnswer, reportAnswer } from '../../operator/findings/repair-views.ts'
 import { adviceFor } from '../../operator/findings/wording.ts'
-import { ChoiceNeeded } from '../../repair/findings/choices.ts'
 
 /** A plan with the keys that `--json` prints. */
 export function planJson(plan: RepairPlan): object {
@@ -90,17 +89,7 @@ function findingLine({ finding }: RepairReport, problem: string | null, style: S
   )
 }
 
-/** The choices of an error that asks for one, a line each; null for any other error. */
-export function choiceLines(error: unknown): {
-  readonly why: string
-  readonly choices: readonly ChoiceOffer[]
-  readonly offers: readonly string[]
-} | null {
-  if (!(error instanceof ChoiceNeeded) || error.offers.length === 0) return null
-  const { why, offers } = error
-  return {
-    why: `${why}: select one with --choice or --to`,
-    choices: offers,
-    offers: printableData(offers).map(offerLine),
-  }
+/** The choices for a person, a line each. */
+export function offersText(offers: readonly ChoiceOffer[]): string {
+  return printableData(offers).map(offerLine).join('\n')
 }

@@ -1,15 +1,17 @@
 /** Reconciliation in `hookledger status`: how far it has looked, what the last passes came to, what is late. */
-import type { ReconciliationStatus, RunView } from '../../operator/findings/reconciliation.ts'
+import {
+  newestRuns,
+  type ReconciliationStatus,
+  type RunView,
+} from '../../operator/findings/reconciliation.ts'
 import { columns, duration, plural, relative } from './table.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 /** The lines about it; none where nothing was ever reconciled. */
 export function reconciliationText(report: ReconciliationStatus): string[] {
   const { checkpoints, runs, repairs } = report
   if (checkpoints.length === 0 && runs.length === 0) return []
-  const bySource = new Map<string, typeof checkpoints>()
-  for (const each of checkpoints)
-    bySource.set(each.source, [...(bySource.get(each.source) ?? []), each])
-  const rows = [...bySource].map(([source, kinds]) => {
+  const rows = [...groupBy(checkpoints, ({ source }) => source)].map(([source, kinds]) => {
     const oldest = kinds.reduce((a, b) => (a.age_ms >= b.age_ms ? a : b))
     const inWork = kinds.filter((each) => each.in_work).length
     return [
@@ -21,18 +23,11 @@ export function reconciliationText(report: ReconciliationStatus): string[] {
   })
   return [
     '',
-    ...(rows.length === 0 ? [] : [columns([['reconciled', '', '', ''], ...rows])]),
-    ...newest(runs).map(runText),
-    ...(repairs.applied === 0
-      ? []
-      : [
-          `${plural(repairs.applied, 'repair')}${repairs.unverified === 0 ? ', all of them verified' : `, ${repairs.unverified} not verified yet`}`,
-        ]),
-  ]
-}
-
-function newest(runs: readonly RunView[]): RunView[] {
-  return runs.filter((run, at) => runs.findIndex((each) => each.source === run.source) === at)
+    rows.length > 0 && columns([['reconciled', '', '', ''], ...rows]),
+    ...newestRuns(runs).map(runText),
+    repairs.applied > 0 &&
+      `${plural(repairs.applied, 'repair')}${repairs.unverified === 0 ? ', all of them verified' : `, ${repairs.unverified} not verified yet`}`,
+  ].filter((line) => line !== false)
 }
 
 function runText(run: RunView): string {

@@ -22,6 +22,11 @@ export function columns(
     .join('\n')
 }
 
+/** Joins the lines of a text. A line that is `false` does not apply, and is left out. */
+export function joinLines(lines: readonly (string | false)[]): string {
+  return lines.filter((line) => line !== false).join('\n')
+}
+
 /** A time of day with its date, in UTC, to the millisecond. */
 export function moment(at: string): string {
   return at.replace('T', ' ').replace('Z', ' UTC')

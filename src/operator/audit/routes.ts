@@ -3,7 +3,7 @@ import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { cached } from '../shared/cached.ts'
 import { flag, text, time } from '../shared/columns.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { requiredTime } from '../shared/row-values.ts'
 import { auditFor, auditResult } from './audit.ts'
 import { promiseNames } from '../../app/audit-check.ts'
@@ -34,10 +34,8 @@ const askPromises = cached(60_000, async (db, config: ResolvedConfig) => {
 })
 
 export const auditRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/promises',
-    permission: 'read',
     summary:
       'Run the integrity checks of `hookledger audit`. They read whole tables, so the result is cached for a minute.',
     shape: { answer },

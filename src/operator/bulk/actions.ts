@@ -58,36 +58,24 @@ const common = { bulk_id: z.uuid(), reason: bulkReason }
 
 const nothing = z.strictObject({}).default({})
 
+function planOf<Act extends string, Filter extends z.ZodType, Details extends z.ZodType>(
+  act: Act,
+  filter: Filter,
+  details: Details,
+) {
+  return z.strictObject({ ...common, act: z.literal(act), filter, details })
+}
+
+/** Null: what each kind of finding suggests. */
+const choice = z.enum(['provider', 'restore', 'accept', 'keep']).nullable().default(null)
+
 export const planBody = z.discriminatedUnion('act', [
-  z.strictObject({ ...common, act: z.literal('replay'), filter: eventFilter, details: nothing }),
-  z.strictObject({ ...common, act: z.literal('retry'), filter: operationFilter, details: nothing }),
-  z.strictObject({
-    ...common,
-    act: z.literal('discard'),
-    filter: operationFilter,
-    details: nothing,
-  }),
-  z.strictObject({
-    ...common,
-    act: z.literal('assign'),
-    filter: findingFilter,
-    details: z.strictObject({ owner: z.string().trim().min(1).max(200) }),
-  }),
-  z.strictObject({
-    ...common,
-    act: z.literal('dismiss'),
-    filter: findingFilter,
-    details: z.strictObject({ until: timeInput }),
-  }),
-  z.strictObject({
-    ...common,
-    act: z.literal('repair'),
-    filter: findingFilter,
-    details: z.strictObject({
-      /** Null: what each kind of finding suggests. */
-      choice: z.enum(['provider', 'restore', 'accept', 'keep']).nullable().default(null),
-    }),
-  }),
+  planOf('replay', eventFilter, nothing),
+  planOf('retry', operationFilter, nothing),
+  planOf('discard', operationFilter, nothing),
+  planOf('assign', findingFilter, z.strictObject({ owner: z.string().trim().min(1).max(200) })),
+  planOf('dismiss', findingFilter, z.strictObject({ until: timeInput })),
+  planOf('repair', findingFilter, z.strictObject({ choice })),
 ])
 
 export type BulkEvents = View<typeof eventFilter>

@@ -33,7 +33,7 @@ export async function planBulk(
       text: `select actor from ${s}bulk_acts where bulk_id = $1::uuid`,
       values: [bulkId],
     })
-    if (known.length > 0) return planned(db, tx, bulkId, by)
+    if (known.length > 0) return planned(await readBulk(db, bulkId, tx), by)
     requireFitting(targets.length)
     const rows = await tx.query({
       text: `insert into ${s}bulk_acts (bulk_id, act, filter, details, targets, reason, actor, needs_approval)
@@ -49,7 +49,7 @@ export async function planBulk(
         needsApproval(targets.length),
       ],
     })
-    if (rows.length === 0) return planned(db, tx, bulkId, by)
+    if (rows.length === 0) return planned(await readBulk(db, bulkId, tx), by)
     await tx.query({
       text: `insert into ${s}bulk_items (bulk_id, number, target, was)
         select $1::uuid, t.number, t.target, t.was from unnest($2::text[], $3::text[]) with ordinality as t(target, was, number)`,
@@ -58,7 +58,7 @@ export async function planBulk(
     })
     const details = { act: work.act, targets: targets.length }
     await recordAction(s, tx, { action: 'bulk plan', target: `bulk:${bulkId}`, by, details })
-    return readBulk(over(db, tx), bulkId)
+    return readBulk(db, bulkId, tx)
   })
 }
 
@@ -71,13 +71,7 @@ export interface BulkPlanRequest {
   readonly needsApproval: (targets: number) => boolean
 }
 
-async function planned(
-  db: Database,
-  tx: Executor,
-  bulkId: string,
-  by: ActReason,
-): Promise<BulkView> {
-  const bulk = await readBulk(over(db, tx), bulkId)
+function planned(bulk: BulkView, by: ActReason): BulkView {
   if (bulk.actor === by.actor && bulk.state === 'planned') return bulk
   throw new HookledgerError('HKL_BULK_STATE', 'another bulk action has this id: create a new plan')
 }
@@ -192,7 +186,7 @@ function step(
       text: `select 1 from ${db.schema}bulk_acts where bulk_id = $1::uuid for no key update`,
       values: [bulkId],
     })
-    const bulk = await readBulk(over(db, tx), bulkId)
+    const bulk = await readBulk(db, bulkId, tx)
     const taken = await decide(tx, bulk)
     if (taken === null) return bulk
     const { name, sets, by } = taken
@@ -203,12 +197,8 @@ function step(
     const { done, failed, pending } = bulk
     const details = { from: bulk.state, done, failed, pending }
     await recordAction(db.schema, tx, { action: name, target: `bulk:${bulkId}`, by, details })
-    return readBulk(over(db, tx), bulkId)
+    return readBulk(db, bulkId, tx)
   })
-}
-
-function over(db: Database, tx: Executor): { readonly schema: string } & Pick<Executor, 'query'> {
-  return { schema: db.schema, query: (statement) => tx.query(statement) }
 }
 
 function requireState(bulk: BulkView, states: readonly BulkState[], what: string): void {

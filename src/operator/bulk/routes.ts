@@ -8,7 +8,7 @@ import { replayResults, replayResultsView } from '../events/failures.ts'
 import type { View } from '../shared/columns.ts'
 import { by, confirmText } from '../shared/inputs.ts'
 import { pageQuery, pageView } from '../shared/list.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, defineRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { bulkReason, planBody, type BulkWork } from './actions.ts'
 import { approveBulk, cancelBulk, planBulk, rejectBulk, startBulk } from './lifecycle.ts'
 import { wakeBulk } from './run.ts'
@@ -41,18 +41,14 @@ const params = z.strictObject({ bulk_id: z.uuid() })
 const confirmedBody = z.strictObject({ reason: bulkReason, confirm: confirmText })
 
 export const bulkRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/bulk',
-    permission: 'read',
     summary: 'List bulk actions, newest first.',
     shape: { query: pageQuery.extend({ state: bulkState.optional() }), answer: pageView(bulkView) },
     handle: ({ db }, { query }) => listBulk(db, query),
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/bulk/{bulk_id}',
-    permission: 'read',
     summary: "Get a bulk action's plan and progress.",
     shape: { params, answer: bulkWithSample },
     handle: async ({ db, parts }, { params: { bulk_id: id } }) => {
@@ -62,10 +58,8 @@ export const bulkRoutes: readonly ApiRoute[] = [
       return withSample(db, view)
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/bulk/{bulk_id}/items',
-    permission: 'read',
     summary: "List a bulk action's targets and their results.",
     shape: {
       params,
@@ -77,10 +71,8 @@ export const bulkRoutes: readonly ApiRoute[] = [
       return listBulkItems(db, id, query)
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/bulk',
-    permission: 'operate',
     summary: 'Plan a bulk action and fix its targets, without running it.',
     shape: { body: planBody, answer: bulkWithSample },
     handle: async (context, { body }) => {
@@ -94,16 +86,13 @@ export const bulkRoutes: readonly ApiRoute[] = [
       return withSample(context.db, await planBulk(context.db, request, by(context, body)))
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/bulk/{bulk_id}/start',
-    permission: 'operate',
     summary: 'Start a bulk action that you planned. `confirm` is the number of targets.',
     shape: { params, body: confirmedBody, answer: bulkWithSample },
     handle: async (context, { params: { bulk_id: id }, body }) => {
       const { db, parts } = context
-      const typed = { ...by(context, body), confirm: body.confirm }
-      const started = await startBulk(db, id, typed)
+      const started = await startBulk(db, id, { ...body, ...by(context, body) })
       if (started.state === 'running') wakeBulk(parts)
       return withSample(db, started)
     },
@@ -116,8 +105,7 @@ export const bulkRoutes: readonly ApiRoute[] = [
     shape: { params, body: confirmedBody, answer: bulkWithSample },
     handle: async (context, { params: { bulk_id: id }, body }) => {
       const { db, parts } = context
-      const typed = { ...by(context, body), confirm: body.confirm }
-      const approved = await approveBulk(db, id, typed)
+      const approved = await approveBulk(db, id, { ...body, ...by(context, body) })
       wakeBulk(parts)
       return withSample(db, approved)
     },
@@ -131,10 +119,8 @@ export const bulkRoutes: readonly ApiRoute[] = [
     handle: async (context, { params: { bulk_id: id }, body }) =>
       withSample(context.db, await rejectBulk(context.db, id, by(context, body))),
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/bulk/{bulk_id}/cancel',
-    permission: 'operate',
     summary: 'Cancel the rest of a bulk action. Finished items are not undone.',
     shape: { params, body: z.strictObject({ reason: bulkReason }), answer: bulkWithSample },
     handle: async (context, { params: { bulk_id: id }, body }) =>

@@ -116,8 +116,7 @@ async function runItem(parts: AdminContext, bulk: RunningBulk, item: BulkItem): 
       return true
     } catch (error) {
       if (error instanceof Overtaken) return isRunning(db, bulk)
-      const answer = tries < mostTries && isPassing(error) ? null : answerTo(error)
-      if (answer !== null) return answered(db, bulk, item, answer)
+      if (tries >= mostTries || !isPassing(error)) return answered(db, bulk, item, answerTo(error))
       await sleep(100 * tries * (0.5 + Math.random()))
     }
   }

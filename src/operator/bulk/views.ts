@@ -69,10 +69,11 @@ export type BulkItemView = View<typeof bulkItemView>
  * @throws HookledgerError HKL_NOT_FOUND
  */
 export async function readBulk(
-  db: { readonly schema: string } & Pick<Executor, 'query'>,
+  db: Database,
   bulkId: string,
+  tx: Pick<Executor, 'query'> = db,
 ): Promise<BulkView> {
-  const [row] = await queryView(db, bulkView, {
+  const [row] = await queryView(tx, bulkView, {
     text: `${selectBulk(db.schema)} where b.bulk_id = $1::uuid`,
     values: [bulkId],
   })

@@ -166,14 +166,10 @@ export async function readPlans(
       order by e.data ->> 'paidAt' desc, e.decision_id desc limit 500`,
     values: [subject],
   })
-  const owing = subscriptions.filter(({ state }) => state === 'past_due' || state === 'unpaid')
-  const unpaid =
-    owing.length === 0
-      ? []
-      : await unpaidBills(
-          db,
-          owing.map(({ order }) => order),
-        )
+  const owing = subscriptions.flatMap(({ order, state }) =>
+    state === 'past_due' || state === 'unpaid' ? order : [],
+  )
+  const unpaid = owing.length === 0 ? [] : await unpaidBills(db, owing)
   return subscriptions.map(({ order, id, state, items, price, interval, ...rest }) => {
     const last = billed.find((line) => line.id === id && line.ids.includes(price ?? ''))
     return {

@@ -17,7 +17,7 @@ import { requireKnown } from '../../config/config-problem.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
 import { by, idText, orderParams, reasonText } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, type ApiRoute } from '../shared/route.ts'
 
 const takenView = z.strictObject({
   /** Afterwards. */
@@ -111,35 +111,27 @@ const termsOf = (
 ): MoveTerms => ({ subscription, to, keepCustomer })
 
 export const correctionRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/credits/take-back/preview',
-    permission: 'operate',
     summary: 'Get the balance that taking credits back would leave.',
     shape: { body: takeTerms, answer: takenView },
     handle: async ({ parts }, { body }) => taken(await takeBack(parts, body)),
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/credits/take-back',
-    permission: 'operate',
     summary: 'Take credits back, once per key.',
     shape: { body: takeTerms.extend({ key: idText, reason: reasonText }), answer: takenView },
     handle: async (context, { body }) =>
       taken(await takeBack(context.parts, body, { key: body.key, ...by(context, body) })),
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/orders/{order_id}/move/preview',
-    permission: 'operate',
     summary: 'Get what moving a subscription to another subject would move.',
     shape: { params: orderParams, body: moveTerms, answer: movedView },
     handle: ({ parts }, { params, body }) => move(parts, termsOf(params, body)),
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/orders/{order_id}/move',
-    permission: 'operate',
     summary: 'Move a subscription, with its unspent credits, to another subject.',
     shape: {
       params: orderParams,

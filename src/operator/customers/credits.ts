@@ -10,7 +10,7 @@ import type { ResolvedConfig } from '../../config/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
 import { by, idText, reasonText, timeInput } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, type ApiRoute } from '../shared/route.ts'
 
 const givenView = z.strictObject({
   /** After the grant. */
@@ -40,10 +40,8 @@ export async function giveCredits(
 }
 
 export const creditRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/credits/grant',
-    permission: 'operate',
     summary: 'Give credits, once per key.',
     shape: {
       body: z.strictObject({

@@ -15,13 +15,11 @@ import {
   requireConfirmed,
   timeInput,
 } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, type ApiRoute } from '../shared/route.ts'
 
 export const grantRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/grants/preview',
-    permission: 'operate',
     summary: 'Check a grant for unknown names, without changing anything.',
     shape: {
       body: z.strictObject({ subject: idText, entitlements: z.array(idText).max(50) }),
@@ -36,10 +34,8 @@ export const grantRoutes: readonly ApiRoute[] = [
       ),
     }),
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/grants',
-    permission: 'operate',
     summary: 'Grant entitlements manually, idempotently by id. `confirm` is the subject.',
     shape: {
       body: z.strictObject({
@@ -72,10 +68,8 @@ export const grantRoutes: readonly ApiRoute[] = [
       return { order_id: given, subject, ...(warnings.length > 0 && { warnings }) }
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/grants/{order_id}/end',
-    permission: 'operate',
     summary: 'End a manual grant. `confirm` is its order id.',
     shape: {
       params: z.strictObject({ order_id: idText }),
@@ -93,10 +87,8 @@ export const grantRoutes: readonly ApiRoute[] = [
       return { order_id: id, outcome }
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/subjects/{subject}/merge',
-    permission: 'operate',
     summary: 'Merge two subjects permanently. `confirm` is the subject.',
     shape: {
       params: z.strictObject({ subject: idText }),
@@ -110,10 +102,8 @@ export const grantRoutes: readonly ApiRoute[] = [
       return { outcome }
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/customers/link',
-    permission: 'operate',
     summary: "Link a provider's customer to a subject. `confirm` is the subject.",
     shape: {
       body: z.strictObject({

@@ -10,7 +10,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import { digits, text, type View } from '../shared/columns.ts'
 import { by, idText, orderParams, reasonText, subjectParams } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, type ApiRoute } from '../shared/route.ts'
 
 export const operatorAction = z.enum(['cancel', 'refund'])
 type OperatorAction = z.output<typeof operatorAction>
@@ -58,10 +58,8 @@ const cancelFields = {
 }
 
 export const moneyActionRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/orders/{order_id}/refund/preview',
-    permission: 'operate',
     summary: 'Get what is left to refund of a sale, without calling the provider.',
     shape: { params: orderParams, answer: z.strictObject({ amount: digits, currency: text }) },
     async handle({ parts }, { params }) {
@@ -70,10 +68,8 @@ export const moneyActionRoutes: readonly ApiRoute[] = [
       return { amount: String(amount), currency }
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/orders/{order_id}/refund',
-    permission: 'operate',
     summary: 'Refund a sale, once per key. `amount` is in minor units (default: all that is left).',
     shape: {
       params: orderParams,
@@ -85,10 +81,8 @@ export const moneyActionRoutes: readonly ApiRoute[] = [
       return outcomeOf(await refund({ order: params.order_id, ...body, ...by(context, body) }))
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/subjects/{subject}/cancel/preview',
-    permission: 'operate',
     summary: 'Get what a cancellation would lose. It reads from the provider, and changes nothing.',
     shape: {
       params: subjectParams,
@@ -101,10 +95,8 @@ export const moneyActionRoutes: readonly ApiRoute[] = [
       return { losses: byKind(reading.losses) }
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/subjects/{subject}/cancel',
-    permission: 'operate',
     summary: "Cancel a subject's subscription, once per key. It refunds nothing.",
     shape: { params: subjectParams, body: keyed.extend(cancelFields), answer: outcomeView },
     async handle(context, { params, body }) {

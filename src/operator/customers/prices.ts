@@ -4,15 +4,13 @@ import { cachedPrices } from '../../billing/calls/prices.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import { digits, text } from '../shared/columns.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { readRoute, type ApiRoute } from '../shared/route.ts'
 
 const readers = new WeakMap<HookledgerParts, ReturnType<typeof cachedPrices>>()
 
 /** A route of its own, so that no page waits for a provider. */
-export const pricesRoute: ApiRoute = defineRoute({
-  method: 'GET',
+export const pricesRoute: ApiRoute = readRoute({
   path: '/prices',
-  permission: 'read',
   summary:
     "List the catalogue's prices. If a provider fails, the list is empty and `error` says why.",
   shape: {

@@ -6,7 +6,7 @@ import { findSubject } from '../explain/find-subject.ts'
 import { eventHits, searchHit } from '../explain/search.ts'
 import { flag, text } from '../shared/columns.ts'
 import { idText, subjectParams } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { accountView, readAccount } from './account.ts'
 import { activityLimit, activityView, customerActivity, recentEventKeys } from './activity.ts'
 import { addressesOf } from './addresses.ts'
@@ -55,10 +55,8 @@ export const customerRoutes: readonly ApiRoute[] = [
   removeTopUpRoute,
   ...grantRoutes,
   ...eraseRoutes,
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/subjects/{subject}',
-    permission: 'read',
     summary: "Get a subject's entitlements, orders, customers and merges.",
     shape: { params: subjectParams, answer: subjectView },
     handle: async ({ db }, { params: { subject } }) => {
@@ -70,10 +68,8 @@ export const customerRoutes: readonly ApiRoute[] = [
       )
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/subjects/{subject}/summary',
-    permission: 'read',
     summary:
       'Get everything about a customer, given a subject, an email address, a user id, an order id or a provider id.',
     shape: {

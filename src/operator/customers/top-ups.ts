@@ -5,7 +5,7 @@ import { mergedSubjectsSql } from '../../billing/rules/overview.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { count, digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
 import { by, idText, reasonText, subjectParams } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, type ApiRoute } from '../shared/route.ts'
 
 const ruleView = z.strictObject({
   subject: text,
@@ -65,10 +65,8 @@ export async function readSavedCard(db: Database, subject: string): Promise<Save
   }
 }
 
-export const removeTopUpRoute: ApiRoute = defineRoute({
-  method: 'POST',
+export const removeTopUpRoute: ApiRoute = actionRoute({
   path: '/subjects/{subject}/top-up/remove',
-  permission: 'operate',
   summary: 'Remove the top-up rule of a credit. A queued purchase is then not charged.',
   shape: {
     params: subjectParams,

@@ -158,20 +158,12 @@ function keptAs(
   state: EventState | undefined,
 ): readonly { readonly table: string; readonly where: string }[] | null {
   const whole = (table: string) => ({ table, where: 'true' })
-  switch (state) {
-    case undefined:
-    case 'processed':
-      return null
-    case 'pending':
-      return [
-        ...['inbox_ready', 'inbox_delayed', 'inbox_suspects'].map(whole),
-        { table: 'inbox_gathers', where: 'k.waiting' },
-      ]
-    case 'deferred':
-    case 'dead':
-    case 'ignored':
-      return [whole(`inbox_${state}`)]
-  }
+  if (state === undefined || state === 'processed') return null
+  if (state !== 'pending') return [whole(`inbox_${state}`)]
+  return [
+    ...['inbox_ready', 'inbox_delayed', 'inbox_suspects'].map(whole),
+    { table: 'inbox_gathers', where: 'k.waiting' },
+  ]
 }
 
 /** Whether an event `e` is in a state: one probe by its key for each list. */

@@ -20,7 +20,7 @@ import {
   reasonText,
   requireConfirmed,
 } from '../shared/inputs.ts'
-import { defineRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
 import { requireEvent } from './event-named.ts'
 
 export const recordedDecision = decisionView.pick({
@@ -82,10 +82,8 @@ const redecided = z.strictObject({
 })
 
 export const redecideRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/events/{source}/{event_id}/redecide/plan',
-    permission: 'operate',
     summary: 'Preview the re-evaluation of an event. Reading its body is audited.',
     shape: {
       params: eventParams,
@@ -111,10 +109,8 @@ export const redecideRoutes: readonly ApiRoute[] = [
       return { outcome: 'plan' as const, plan, decision: null, confirm: planned.plan.order.id }
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/events/{source}/{event_id}/redecide',
-    permission: 'operate',
     summary: 'Re-evaluate an event exactly as planned, or not at all. `confirm` is the order.',
     shape: {
       params: eventParams,

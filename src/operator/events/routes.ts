@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { replayEvent } from '../../repair/replay/replay.ts'
 import { count, flag, fromRow, text } from '../shared/columns.ts'
 import { by, eventParams, reasonBody, timeFilter } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { deliveryList } from './deliveries.ts'
 import { eventStates } from './event-keys.ts'
 import { requireEvent } from './event-named.ts'
@@ -20,10 +20,8 @@ export const eventRoutes: readonly ApiRoute[] = [
   ...rejectionList,
   ...redecideRoutes,
   ...revealRoutes,
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/events/counts',
-    permission: 'read',
     summary: 'Count events by state. In a long history, processed and ignored ones are estimated.',
     shape: {
       answer: z.strictObject({
@@ -36,10 +34,8 @@ export const eventRoutes: readonly ApiRoute[] = [
       estimated: await isEstimated(db, 'inbox_events', 'inbox_ignored'),
     }),
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/failures',
-    permission: 'read',
     summary: 'Group dead and retrying events by error.',
     shape: {
       query: z.strictObject({ since: timeFilter }),
@@ -48,10 +44,8 @@ export const eventRoutes: readonly ApiRoute[] = [
     handle: ({ db }, { query: { since } }) =>
       listFailures(db, since === undefined ? undefined : new Date(since)),
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/events/{source}/{event_id}/replay',
-    permission: 'operate',
     summary: 'Replay an event. If it has a final decision, return that decision.',
     shape: {
       params: eventParams,

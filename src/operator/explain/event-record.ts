@@ -154,20 +154,12 @@ async function readWaits(db: Database, key: string): Promise<EventDetail['waits'
 /** What became of it, as a sentence. */
 function verdictOf(event: EventView, record: OrderRecord): string {
   const last = record.decisions.findLast((each) => each.event_key === event.event_key)
-  const why = last === undefined ? '' : `${last.kind}: ${last.reason}`
-  switch (event.state) {
-    case 'processed':
-    case 'ignored':
-      return why === '' ? event.state : why
-    case 'deferred':
-      return `waits for ${event.waits_for}`
-    case 'dead':
-      return `processing failed: ${event.last_error}`
-    default: {
-      const after = event.last_error === null ? '' : ` after ${event.last_error}`
-      return event.waits_for === null
-        ? `not processed yet${after}`
-        : `waits for ${event.waits_for}${after}`
-    }
-  }
+  if (event.state === 'processed' || event.state === 'ignored')
+    return last === undefined ? event.state : `${last.kind}: ${last.reason}`
+  if (event.state === 'deferred') return `waits for ${event.waits_for}`
+  if (event.state === 'dead') return `processing failed: ${event.last_error}`
+  const after = event.last_error === null ? '' : ` after ${event.last_error}`
+  return event.waits_for === null
+    ? `not processed yet${after}`
+    : `waits for ${event.waits_for}${after}`
 }

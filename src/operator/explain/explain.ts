@@ -4,26 +4,21 @@
  */
 import type { Catalogue } from '../../billing/rules/catalogue.ts'
 import { holdingsOf } from '../../billing/rules/credits/access.ts'
-import {
-  creditBalances,
-  creditHistory,
-  type CreditBalance,
-  type CreditEntry,
-} from '../../billing/rules/credits/reads.ts'
+import { creditBalances, creditHistory } from '../../billing/rules/credits/reads.ts'
 import { subscriptionsOf, type BillingOverview } from '../../billing/rules/overview.ts'
 import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { actsAboutSubjects, type SubjectActView } from '../customers/acts-about-subjects.ts'
+import { actsAboutSubjects } from '../customers/acts-about-subjects.ts'
 import {
   findCustomer,
   mayBeCustomer,
   unindexedLimits,
   type CustomerMatch,
 } from '../customers/find-customer.ts'
-import { customerProblems, type CustomerProblem } from '../customers/problems.ts'
+import { customerProblems } from '../customers/problems.ts'
 import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
-import { readUsagePeriods, type UsagePeriodView } from '../customers/usage.ts'
+import { readUsagePeriods } from '../customers/usage.ts'
 import { findFindings, operationOf } from '../findings/findings.ts'
 import { noneInSequence, type Sequenced } from '../outbox/operations.ts'
 import { numberedOrders, readAppOrder, type AppOrderView } from './app-order.ts'
@@ -33,31 +28,7 @@ import type { TimelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 
 /** The answer of `hookledger explain`; the keys are what `--json` prints. */
-export interface Explanation extends SavedCardView {
-  /** What was asked, and as what it was found. */
-  readonly asked: Subject
-  /** Of a subject or a customer: its links and merges, by whom and why. */
-  readonly subject_acts: readonly SubjectActView[]
-  /** One for each order that the id leads to; without any, one for its events. */
-  readonly records: readonly ExplainedRecord[]
-  /** Of a customer: what is wrong, and what fixes it. */
-  readonly problems: readonly CustomerProblem[]
-  /** The subscriptions among those orders, with their items and what is scheduled. */
-  readonly subscriptions: BillingOverview['subscriptions']
-  /** The current balances of the customer, or of the subjects of those orders. */
-  readonly credits: readonly (CreditBalance & { readonly subject: string })[]
-  /** Those of the subjects that are on the free plan, which is configured and not stored. */
-  readonly free_plan: readonly {
-    readonly subject: string
-    readonly entitlements: Readonly<Record<string, number>>
-    /** Allowances that the next spend grants. They are not part of `credits`. */
-    readonly due: Readonly<Record<string, number>>
-  }[]
-  /** Their latest periods of usage, newest first. */
-  readonly usage: readonly (UsagePeriodView & { readonly subject: string })[]
-  /** The latest entries of each of those subjects, oldest first. */
-  readonly credit_history: readonly (CreditEntry & { readonly subject: string })[]
-}
+export type Explanation = NonNullable<Awaited<ReturnType<typeof explain>>>
 
 /** How many credit entries are shown per subject. */
 export const creditEntryLimit = 20
@@ -77,7 +48,7 @@ export async function explain(
   catalogue?: Catalogue,
   own: ResolvedOrders | null = null,
   reader?: Identity,
-): Promise<Explanation | null> {
+) {
   const { asked: known, customer } = await findAnything(db, id)
   const asked = known ?? (await findRows(db, own, id))
   if (asked === null) return null
@@ -117,20 +88,29 @@ export async function explain(
       free.push({
         subject,
         entitlements: catalogue.free.entitlements,
+        /** Allowances that the next spend grants. They are not part of `credits`. */
         due: Object.fromEntries(due),
       })
   }
   const problems = customer === undefined ? [] : await customerProblems(db, customer)
-  const acts = await actsAboutSubjects(db, asked)
   return {
+    /** What was asked, and as what it was found. */
     asked,
-    subject_acts: acts,
+    /** Of a subject or a customer: its links and merges, by whom and why. */
+    subject_acts: await actsAboutSubjects(db, asked),
+    /** One for each order that the id leads to; without any, one for its events. */
     records,
+    /** Of a customer: what is wrong, and what fixes it. */
     problems,
+    /** The subscriptions among those orders, with their items and what is scheduled. */
     subscriptions: [...subscriptions.values()],
+    /** The current balances of the customer, or of the subjects of those orders. */
     credits,
+    /** Those of the subjects that are on the free plan, which is configured and not stored. */
     free_plan: free,
+    /** Their latest periods of usage, newest first. */
     usage,
+    /** The latest entries of each of those subjects, oldest first. */
     credit_history: history,
     top_ups: cards.flatMap((each) => each.top_ups),
     card_purchases: cards.flatMap((each) => each.card_purchases),

@@ -70,50 +70,42 @@ function subject(kind: SubjectKind, id: string, rows: readonly Found[]): Subject
   }
 }
 
+/** A search that is one statement, with the id as `$1`. */
+function finder(kind: SubjectKind, sql: (s: string) => string) {
+  return async (db: Database, id: string): Promise<Subject | null> =>
+    subject(kind, id, await db.query<Found>({ text: sql(db.schema), values: [id] }))
+}
+
 export function distinct(values: readonly (string | null)[]): string[] {
   return [...new Set(values)].filter((value) => value !== null)
 }
 
-async function findOrder(db: Database, id: string): Promise<Subject | null> {
-  const rows = await db.query<Found>({
-    text: `select order_id, null as event_key from ${db.schema}orders where order_id = $1`,
-    values: [id],
-  })
-  return subject('order', id, rows)
-}
+const findOrder = finder('order', (s) => {
+  return `select order_id, null as event_key from ${s}orders where order_id = $1`
+})
 
 /** Sources are few: one probe of the unique index for each. */
-async function findEvent(db: Database, id: string): Promise<Subject | null> {
-  const s = db.schema
-  const rows = await db.query<Found>({
-    text: `select e.event_key, coalesce(
+const findEvent = finder('event', (s) => {
+  return `select e.event_key, coalesce(
           (select d.order_id from ${s}ledger_decisions d where d.event_key = e.event_key and d.final),
           (select d.order_id from ${s}ledger_decisions d where d.event_key = e.event_key and not d.final
            order by d.decision_id desc limit 1),
           (select g.order_id from ${s}inbox_gathers g where g.event_key = e.event_key and g.waiting)) as order_id
-      from ${s}sources n join ${s}inbox_events e on e.source_id = n.source_id and e.event_id = $1 order by e.event_key`,
-    values: [id],
-  })
-  return subject('event', id, rows)
-}
+      from ${s}sources n join ${s}inbox_events e on e.source_id = n.source_id and e.event_id = $1 order by e.event_key`
+})
 
 /**
  * Names stand under (source, kind, name): the few pairs of source and kind are found by jumping from
  * one to the next in the index, and each is probed.
  */
-async function findName(db: Database, id: string): Promise<Subject | null> {
-  const s = db.schema
-  const rows = await db.query<Found>({
-    text: `${withKinds(s, 'order_names')}
+const findName = finder('name', (s) => {
+  return `${withKinds(s, 'order_names')}
       select n.order_id, w.event_key
       from kinds k
       cross join lateral (select * from ${s}order_names n
         where n.source_id = k.source_id and n.kind = k.kind and n.name = $1 offset 0) n
-      left join ${s}inbox_waits w on w.kind = n.kind and w.source_id = n.source_id and w.name = n.name`,
-    values: [id],
-  })
-  return subject('name', id, rows)
-}
+      left join ${s}inbox_waits w on w.kind = n.kind and w.source_id = n.source_id and w.name = n.name`
+})
 
 function withKinds(s: string, table: string): string {
   return `with recursive kinds as (
@@ -125,15 +117,10 @@ function withKinds(s: string, table: string): string {
   )`
 }
 
-async function findPayment(db: Database, id: string): Promise<Subject | null> {
-  const s = db.schema
-  const rows = await db.query<Found>({
-    text: `select p.order_id, null as event_key
-      from ${s}sources n join ${s}ledger_payments p on p.source_id = n.source_id and p.payment_id = $1`,
-    values: [id],
-  })
-  return subject('payment', id, rows)
-}
+const findPayment = finder('payment', (s) => {
+  return `select p.order_id, null as event_key
+      from ${s}sources n join ${s}ledger_payments p on p.source_id = n.source_id and p.payment_id = $1`
+})
 
 /** An object that orders follow, by its own id; or an order of which nothing but a look is known yet. */
 async function findLooked(db: Database, id: string): Promise<Subject | null> {
@@ -242,26 +229,18 @@ export async function ordersOf(db: Database, id: string): Promise<Found[]> {
 }
 
 /** The last resort: references have no index of their own. */
-async function findEffect(db: Database, id: string): Promise<Subject | null> {
-  const rows = await db.query<Found>({
-    text: `select order_id, null as event_key from ${db.schema}fulfillment_effects
-      where effect_reference = $1 and effect_reference <> '' limit 10`,
-    values: [id],
-  })
-  return subject('effect', id, rows)
-}
+const findEffect = finder('effect', (s) => {
+  return `select order_id, null as event_key from ${s}fulfillment_effects
+      where effect_reference = $1 and effect_reference <> '' limit 10`
+})
 
 /**
  * An order that was never opened, since what claimed it was a contradiction: somebody may have paid for
  * it all the same. Only the findings, which are few, say for which order it was meant.
  */
-export async function findRefusedOrder(db: Database, id: string): Promise<Subject | null> {
-  const rows = await db.query<Found>({
-    text: `select distinct null as order_id, event_key from ${db.schema}findings
+export const findRefusedOrder = finder('order', (s) => {
+  return `select distinct null as order_id, event_key from ${s}findings
       where event_key is not null and order_id is null
         and (evidence ->> 'order' = $1 or $1 = any (string_to_array(evidence ->> 'orders', ', ')))
-      order by event_key limit 100`,
-    values: [id],
-  })
-  return subject('order', id, rows)
-}
+      order by event_key limit 100`
+})

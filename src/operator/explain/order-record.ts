@@ -75,9 +75,7 @@ export async function readRecord(
         ]
   const operations = await operationsAbout(db, { orderId, ids: operationIds }, sequenced)
   const findings = await findingsAbout(db, { orderId, eventKeys, operationIds })
-  const concerned = [...decisions, ...findings].flatMap((row) =>
-    row.event_key === null ? [] : [row.event_key],
-  )
+  const concerned = [...decisions, ...findings].flatMap((row) => row.event_key ?? [])
   const keys = [...new Set([...eventKeys, ...waiting, ...concerned])]
   const repairs = await repairsAbout(db, {
     orderId,

@@ -118,13 +118,9 @@ function refused(
     to_state: to === decision.from_state ? null : to,
     reason: decision.reason,
     finding_ids: record.findings
-      .filter((each) => isOf(each, decision))
+      .filter((each) => decision.event_key !== null && each.event_key === decision.event_key)
       .map((each) => each.finding_id),
   }
-}
-
-function isOf(finding: FindingView, { event_key: key }: DecisionView): boolean {
-  return key !== null && finding.event_key === key
 }
 
 /** What is unfinished about a record, what asks for a person first. */

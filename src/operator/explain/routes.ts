@@ -10,7 +10,7 @@ import { operationDetail } from '../outbox/views.ts'
 import { text } from '../shared/columns.ts'
 import { configuredWorkflow, sequencedOf } from '../shared/config.ts'
 import { eventParams, findingParams, operationParams, orderParams } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { appOrderView, numberedOrders, readAppOrder } from './app-order.ts'
 import { eventDetail, eventRecord } from './event-record.ts'
 import { findOrder } from './find-order.ts'
@@ -49,10 +49,8 @@ const operationAnswer = z.strictObject({
 })
 
 export const explainRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/search',
-    permission: 'read',
     summary: 'Search by any id or name.',
     shape: {
       query: z.strictObject({ q: z.string().trim().min(1).max(512) }),
@@ -84,10 +82,8 @@ export const explainRoutes: readonly ApiRoute[] = [
       return { ...found, items: described }
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/orders/{order_id}',
-    permission: 'read',
     summary: 'Get an order with its timeline and ledger rows.',
     shape: { params: orderParams, answer: orderAnswer },
     handle: async ({ db, parts, identity }, { params: { order_id: id } }) => {
@@ -107,10 +103,8 @@ export const explainRoutes: readonly ApiRoute[] = [
       }
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/orders/{order_id}/graph',
-    permission: 'read',
     summary: "Get an order's path through its workflow's states.",
     shape: { params: orderParams, answer: orderGraphView },
     handle: async ({ db, parts }, { params: { order_id: id } }) => {
@@ -119,10 +113,8 @@ export const explainRoutes: readonly ApiRoute[] = [
       return graph
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/events/{source}/{event_id}',
-    permission: 'read',
     summary: 'Get an event, without its body.',
     shape: { params: eventParams, answer: eventDetail },
     handle: async ({ db, parts }, { params }) => {
@@ -132,10 +124,8 @@ export const explainRoutes: readonly ApiRoute[] = [
       return found
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/operations/{operation_id}',
-    permission: 'read',
     summary: 'Get an operation, without its request and responses.',
     shape: { params: operationParams, answer: operationAnswer },
     handle: async ({ db, parts }, { params: { operation_id: id } }) => {
@@ -154,10 +144,8 @@ export const explainRoutes: readonly ApiRoute[] = [
       }
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/findings/{finding_id}',
-    permission: 'read',
     summary: 'Get a finding and its available actions.',
     shape: { params: findingParams, answer: findingDetail },
     handle: async ({ db }, { params }) =>

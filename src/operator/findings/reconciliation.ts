@@ -94,6 +94,11 @@ export async function reconciliationStatus(db: Database): Promise<Reconciliation
   return { checkpoints, runs, repairs }
 }
 
+/** The first run of each source, which in a status is its newest. */
+export function newestRuns(runs: readonly RunView[]): RunView[] {
+  return runs.filter((run, at) => runs.findIndex((each) => each.source === run.source) === at)
+}
+
 /** The checkpoints that show whether reconciliation keeps up. Stripe's objects are listed only once a day. */
 export function frequentCheckpoints(all: readonly CheckpointView[]): CheckpointView[] {
   // A platform's newest checkpoints of two kinds may belong to different accounts.

@@ -16,7 +16,7 @@ import {
   requireConfirmed,
   timeInput,
 } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, defineRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { requireFinding } from './findings.ts'
 import { findingList, runList } from './list.ts'
 import { checkpointView, readCheckpoints } from './reconciliation.ts'
@@ -42,18 +42,14 @@ async function actionResult(
 export const findingRoutes: readonly ApiRoute[] = [
   ...findingList,
   ...runList,
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/checkpoints',
-    permission: 'read',
     summary: 'List reconciliation checkpoints.',
     shape: { answer: z.strictObject({ items: z.array(checkpointView) }) },
     handle: async ({ db }) => ({ items: await readCheckpoints(db) }),
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/findings/{finding_id}/assign',
-    permission: 'operate',
     summary: 'Assign a finding.',
     shape: {
       params: findingParams,
@@ -67,10 +63,8 @@ export const findingRoutes: readonly ApiRoute[] = [
       return actionResult(context.db, id, !done.isUnchanged)
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/findings/{finding_id}/dismiss',
-    permission: 'operate',
     summary: 'Dismiss a finding until a date. It reopens if its evidence changes.',
     shape: {
       params: findingParams,
@@ -123,10 +117,8 @@ export const findingRoutes: readonly ApiRoute[] = [
       }
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/findings/{finding_id}/apply',
-    permission: 'operate',
     summary:
       "Apply a repair exactly as planned, or not at all. Idempotent. `confirm` is the order, or the finding's kind if it has none.",
     shape: {

@@ -8,7 +8,7 @@ import { digits, flag, text } from '../shared/columns.ts'
 import { configuredWorkflow } from '../shared/config.ts'
 import { csvDownload } from '../shared/csv.ts'
 import { idText, period, textFilter, timeFilter } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { isEstimated } from '../shared/sampled.ts'
 import { actList } from './acts.ts'
 import { exportCsv, exportNames, type ExportName } from './export.ts'
@@ -44,10 +44,8 @@ export const ledgerRoutes: readonly ApiRoute[] = [
   ...actList,
   ...salesRoutes,
   ...exportNames.map((name) =>
-    defineRoute({
-      method: 'GET',
+    readRoute({
       path: `/export/${name}.csv`,
-      permission: 'read',
       summary: `Stream all ${name} as CSV, with the customer.`,
       answers: 'text/csv',
       shape: {
@@ -66,10 +64,8 @@ export const ledgerRoutes: readonly ApiRoute[] = [
       },
     }),
   ),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/workflows',
-    permission: 'read',
     summary: 'List workflows, including removed ones that still have orders.',
     shape: { answer: workflowsAnswer },
     handle: async ({ db, parts }) => {
@@ -93,10 +89,8 @@ export const ledgerRoutes: readonly ApiRoute[] = [
       }
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/workflows/{name}',
-    permission: 'read',
     summary: "Get a workflow's states, order counts, transitions and versions.",
     shape: { params: z.strictObject({ name: idText }), answer: workflowView },
     handle: async ({ db, parts }, { params: { name } }) => {

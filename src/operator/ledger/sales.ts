@@ -6,7 +6,7 @@ import { presentSubject } from '../../postgres/present-subject.ts'
 import { cached } from '../shared/cached.ts'
 import { count, digits, queryView, text, time, type View } from '../shared/columns.ts'
 import { period } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { refundsSql } from './export.ts'
 import { isRunningSql, joinedSql, paidAtSql, planProductsSql, soldProductsSql } from './products.ts'
 
@@ -98,10 +98,8 @@ function report<Schema extends z.ZodObject>(
 const dayMs = 86_400_000
 
 export const salesRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/sales',
-    permission: 'read',
     summary:
       'Sum applied payments and unreversed refunds by day, product and currency (default: 30 days).',
     shape: {
@@ -118,10 +116,8 @@ export const salesRoutes: readonly ApiRoute[] = [
       return { from: iso(from), to: iso(to), days: await salesByDay(db, from, to) }
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/sales/standing',
-    permission: 'read',
     summary: 'Count subscribers by plan, and sum outstanding credits.',
     shape: { answer: z.strictObject({ plans: z.array(planCount), credits: z.array(creditTotal) }) },
     async handle({ db }) {

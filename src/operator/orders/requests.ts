@@ -11,7 +11,7 @@ import { OrderFacts } from '../../orders/rules/facts.ts'
 import type { OrdersSetup } from '../../orders/rules/setup.ts'
 import { digits, text, type View } from '../shared/columns.ts'
 import { by, idText, orderParams, reasonText } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, type ApiRoute } from '../shared/route.ts'
 
 export const requestsView = z.strictObject({
   /** Oldest first. */
@@ -50,10 +50,8 @@ export function requestsSide(
 }
 
 export const orderRequestRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/orders/{order_id}/refund-requests',
-    permission: 'operate',
     summary:
       'Queue a refund for an order in your own table, once per key. `amount` is in minor units.',
     shape: {

@@ -21,19 +21,13 @@ export function destinationProblems(
   const others = present.flatMap((each) => {
     const name = `destination "${each.destination}"`
     const open = each.pending + each.sending + each.uncertain
-    const unknown =
-      open > 0 && !configured.has(each.destination)
-        ? [
-            `${name} is not configured, and operations to it are not sent (${open}): configure it again`,
-          ]
-        : []
-    const paused =
-      each.closed_until === null
-        ? []
-        : [
-            `${name}: circuit breaker open until ${each.closed_until}; it failed ${each.failures} times in a row`,
-          ]
-    return [...unknown, ...paused]
+    return [
+      open > 0 &&
+        !configured.has(each.destination) &&
+        `${name} is not configured, and operations to it are not sent (${open}): configure it again`,
+      each.closed_until !== null &&
+        `${name}: circuit breaker open until ${each.closed_until}; it failed ${each.failures} times in a row`,
+    ].filter((line) => line !== false)
   })
   return [...unusable, ...others]
 }

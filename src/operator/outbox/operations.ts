@@ -79,19 +79,17 @@ export async function operationsAbout(
       ) c order by c.sequence`,
     values: [about.orderId, about.ids],
   })
-  const tries = await readAttempts(
-    db,
-    rows.map((row) => row.operation_id),
-  )
+  const tries = await readAttempts(db, rows)
   const views = await markBlocked(db, rows, sequenced)
   return views.map((view) => ({ ...view, tries: tries.get(view.operation_id) ?? [] }))
 }
 
 async function readAttempts(
   db: Database,
-  ids: readonly string[],
+  operations: readonly OperationView[],
 ): Promise<Map<string, AttemptView[]>> {
   const s = db.schema
+  const ids = operations.map((each) => each.operation_id)
   const found = new Map<string, AttemptView[]>(ids.map((id) => [id, []]))
   if (ids.length === 0) return found
   const rows = await db.query<{ operation_id: string }>({

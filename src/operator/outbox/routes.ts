@@ -13,7 +13,7 @@ import {
   reasonText,
   requireConfirmed,
 } from '../shared/inputs.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { actionRoute, readRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
 import { actsOver, resendOperation, setPaused } from './controls.ts'
 import { destinationStatus, destinationView } from './destinations.ts'
 import { operationList } from './list.ts'
@@ -59,17 +59,16 @@ function actAnswer(report: ActReport): z.input<typeof operationAct> {
   }
 }
 
-async function requireOperationConfirmed(db: Database, id: string, typed: string): Promise<void> {
+async function confirmedActs({ db, parts }: ApiContext, id: string, typed: string) {
   const operation = await requireOperation(db, id)
   requireConfirmed(typed, operation.order_id ?? operation.destination)
+  return actsOver(parts, db)
 }
 
 export const outboxRoutes: readonly ApiRoute[] = [
   ...operationList,
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/operations/{operation_id}/retry',
-    permission: 'operate',
     summary: 'Retry a dead or uncertain operation.',
     shape: { params: operationParams, body: reasonBody, answer: operationAct },
     handle: async (context, { params: { operation_id: id }, body }) => {
@@ -77,10 +76,8 @@ export const outboxRoutes: readonly ApiRoute[] = [
       return actAnswer(await acts.retry(id, by(context, body), { skipRepeat: true }))
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/operations/{operation_id}/resolve',
-    permission: 'operate',
     summary:
       'Record whether an operation was done. `confirm` is its order, or its destination if it has none.',
     shape: {
@@ -93,15 +90,12 @@ export const outboxRoutes: readonly ApiRoute[] = [
       answer: operationAct,
     },
     handle: async (context, { params: { operation_id: id }, body }) => {
-      await requireOperationConfirmed(context.db, id, body.confirm)
-      const acts = await actsOver(context.parts, context.db)
+      const acts = await confirmedActs(context, id, body.confirm)
       return actAnswer(await acts.resolve(id, { as: body.as }, by(context, body)))
     },
   }),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/operations/{operation_id}/discard',
-    permission: 'operate',
     summary: 'Discard an operation. `confirm` is its order, or its destination if it has none.',
     shape: {
       params: operationParams,
@@ -109,24 +103,19 @@ export const outboxRoutes: readonly ApiRoute[] = [
       answer: operationAct,
     },
     handle: async (context, { params: { operation_id: id }, body }) => {
-      await requireOperationConfirmed(context.db, id, body.confirm)
-      const acts = await actsOver(context.parts, context.db)
+      const acts = await confirmedActs(context, id, body.confirm)
       return actAnswer(await acts.discard(id, by(context, body)))
     },
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/destinations',
-    permission: 'read',
     summary: 'List destinations with their queue and status.',
     shape: { answer: z.strictObject({ items: z.array(destinationView) }) },
     handle: async ({ db }) => ({ items: await destinationStatus(db) }),
   }),
   ...[true, false].map((paused) =>
-    defineRoute({
-      method: 'POST',
+    actionRoute({
       path: `/destinations/{destination}/${paused ? 'pause' : 'resume'}`,
-      permission: 'operate',
       summary: paused
         ? 'Stop sending to a destination; operations stay queued.'
         : 'Resume sending to a destination.',
@@ -143,10 +132,8 @@ export const outboxRoutes: readonly ApiRoute[] = [
         }),
     }),
   ),
-  defineRoute({
-    method: 'POST',
+  actionRoute({
     path: '/operations/{operation_id}/resend',
-    permission: 'operate',
     summary:
       'Send a sent operation again as a new one. Pass a new UUID as `id` to make the request idempotent.',
     shape: {

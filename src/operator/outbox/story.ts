@@ -28,28 +28,17 @@ export function operationEntries(operation: OperationRecord): TimelineEntry[] {
     { kind: 'operation', id: operation.operation_id },
     { decision_id: operation.decision_id },
   )
-  const recorded: TimelineEntry[] =
-    operation.decision_id === null
-      ? [
-          {
-            ...base,
-            at: operation.created_at,
-            what: 'recorded',
-            text: `operation ${operationName(operation)} was recorded`,
-            details: [operation.operation_id],
-          },
-        ]
-      : []
-  const called = operation.tries.map((attempt): TimelineEntry => {
-    return {
-      ...base,
-      at: attempt.started_at,
-      what: 'called',
-      text: `${operationName(operation)}: ${attempt.kind} ${attempt.number}, ${outcomeOf(operation, attempt)}`,
-      details: attemptDetails(operation, attempt),
-    }
-  })
-  return [...recorded, ...called]
+  const called = operation.tries.map((attempt): TimelineEntry => ({
+    ...base,
+    at: attempt.started_at,
+    what: 'called',
+    text: `${operationName(operation)}: ${attempt.kind} ${attempt.number}, ${outcomeOf(operation, attempt)}`,
+    details: attemptDetails(operation, attempt),
+  }))
+  if (operation.decision_id !== null) return called
+  const { created_at: at, operation_id: id } = operation
+  const text = `operation ${operationName(operation)} was recorded`
+  return [{ ...base, at, what: 'recorded', text, details: [id] }, ...called]
 }
 
 /** The operation of a billing action is also `sent` if the action was not carried out. Then this says why. */
@@ -71,28 +60,20 @@ export function outcomeOf(operation: OperationView, attempt: AttemptView): strin
 }
 
 function attemptDetails(operation: OperationView, attempt: AttemptView): string[] {
-  const took =
-    attempt.answered_at === null
-      ? []
-      : [`after ${Date.parse(attempt.answered_at) - Date.parse(attempt.started_at)} ms`]
   const facts = [
-    ...(attempt.status === null ? [] : [`status ${attempt.status}`]),
-    ...took,
-    ...(attempt.key_generation > 1
-      ? [`with key ${operation.operation_id}:${attempt.key_generation}`]
-      : []),
+    attempt.status !== null && `status ${attempt.status}`,
+    attempt.answered_at !== null &&
+      `after ${Date.parse(attempt.answered_at) - Date.parse(attempt.started_at)} ms`,
+    attempt.key_generation > 1 && `with key ${operation.operation_id}:${attempt.key_generation}`,
     `by ${attempt.dispatcher}`,
   ]
   return [
-    ...(attempt.error === null ? [] : [`because ${attempt.error}`]),
-    ...(attempt.late
-      ? ['the response arrived after the lease expired and is kept as evidence']
-      : []),
-    ...(outcomeOf(operation, attempt) === 'outcome unknown'
-      ? ['the dispatcher stopped or lost the database before it recorded a response']
-      : []),
-    facts.join(', '),
-  ]
+    attempt.error !== null && `because ${attempt.error}`,
+    attempt.late && 'the response arrived after the lease expired and is kept as evidence',
+    outcomeOf(operation, attempt) === 'outcome unknown' &&
+      'the dispatcher stopped or lost the database before it recorded a response',
+    facts.filter((fact) => fact !== false).join(', '),
+  ].filter((line) => line !== false)
 }
 
 /** What an operation's promise means, as a sentence. */

@@ -1,22 +1,16 @@
 /** What the operator layer reads from the configuration. */
 import { actionDestinationNames } from '../../billing/calls/action-destinations.ts'
 import { usageDestinations } from '../../billing/calls/usage-sending.ts'
-import type { ResolvedConfig } from '../../config/options.ts'
-import type { Signals } from '../../core/signals.ts'
 import { requestDestination } from '../../orders/rules/requests/operations.ts'
 import type { HookledgerParts } from '../../parts.ts'
-import type { Database } from '../../postgres/executor.ts'
-import type { Installation } from '../../postgres/schema/migrate.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 
 /** What an operator action needs of a configured Hookledger. */
-export interface AdminContext extends Pick<HookledgerParts, 'features' | 'destinations'> {
-  readonly config: ResolvedConfig
-  readonly signals: Signals
-  database(): Database
-  installation(): Promise<Installation>
-}
+export type AdminContext = Pick<
+  HookledgerParts,
+  'config' | 'signals' | 'database' | 'installation' | 'features' | 'destinations'
+>
 
 /** The workflow with this name, including built-in ones, or null if it is no longer configured. */
 export function configuredWorkflow(

@@ -5,7 +5,7 @@ import type { Database, Row } from '../../postgres/executor.ts'
 import { text, type View } from './columns.ts'
 import { csvDownload, writeCsv } from './csv.ts'
 import type { Page, PageRequest } from './pager.ts'
-import { defineRoute, type ApiContext, type ApiRoute } from './route.ts'
+import { readRoute, type ApiContext, type ApiRoute } from './route.ts'
 
 export const pageQuery = z.strictObject({
   /** The `next` of the previous page. */
@@ -55,18 +55,14 @@ export function defineList<Filters extends z.ZodRawShape, Item extends z.ZodObje
     } while (cursor !== undefined)
   }
   return [
-    defineRoute({
-      method: 'GET',
+    readRoute({
       path: `/${name}`,
-      permission: 'read',
       summary,
       shape: { query: pageQuery.extend(filters), answer: pageView<z.ZodObject>(item) },
       handle: (context, { query }) => page(context, query),
     }),
-    defineRoute({
-      method: 'GET',
+    readRoute({
       path: `/export/${name}.csv`,
-      permission: 'read',
       summary: `Stream the whole list as CSV. ${summary}`,
       answers: 'text/csv',
       shape: { query: z.strictObject(filters), answer: text },

@@ -63,3 +63,15 @@ export type ApiRoute = Omit<RouteDefinition<RouteShape>, 'handle'> & {
 export function defineRoute<Shape extends RouteShape>(route: RouteDefinition<Shape>): ApiRoute {
   return route as unknown as ApiRoute
 }
+
+type UsualRoute<Shape extends RouteShape> = Omit<RouteDefinition<Shape>, 'method' | 'permission'>
+
+/** A GET that needs the permission `read`. */
+export function readRoute<Shape extends RouteShape>(route: UsualRoute<Shape>): ApiRoute {
+  return defineRoute({ ...route, method: 'GET', permission: 'read' })
+}
+
+/** A POST that needs the permission `operate`. */
+export function actionRoute<Shape extends RouteShape>(route: UsualRoute<Shape>): ApiRoute {
+  return defineRoute({ ...route, method: 'POST', permission: 'operate' })
+}

@@ -6,6 +6,7 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { count, time, type View } from '../shared/columns.ts'
 import { counted } from '../shared/row-values.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 export const activityFigures = z.strictObject({
   /** New events, from any origin. */
@@ -106,17 +107,13 @@ export class Activity {
       text: activityStatement(this.#db.schema),
       values: [step, new Date(first * 1000).toISOString()],
     })
-    const byBucket = new Map<number, Map<string, number>>()
-    for (const { what, at, n } of rows) {
-      const bucket = byBucket.get(Number(at)) ?? new Map<string, number>()
-      byBucket.set(Number(at), bucket.set(what, counted(n)))
-    }
-    return new Map([...byBucket].map(([at, counts]) => [at, figuresOf(counts)]))
+    const buckets = [...groupBy(rows, ({ at }) => at)]
+    return new Map(buckets.map(([at, counts]) => [Number(at), figuresOf(counts)]))
   }
 }
 
-function figuresOf(counts: ReadonlyMap<string, number>): ActivityFigures {
-  const of = (what: string): number => counts.get(what) ?? 0
+function figuresOf(counts: readonly Record<'what' | 'n', string>[]): ActivityFigures {
+  const of = (what: string): number => counted(counts.find((each) => each.what === what)?.n)
   return {
     received: of('received'),
     decided: of('decided'),

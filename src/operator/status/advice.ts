@@ -3,7 +3,11 @@
  * person can end, and that before what is late. Pure.
  */
 import { z } from 'zod'
-import { frequentCheckpoints, type ReconciliationStatus } from '../findings/reconciliation.ts'
+import {
+  frequentCheckpoints,
+  newestRuns,
+  type ReconciliationStatus,
+} from '../findings/reconciliation.ts'
 import { text, type View } from '../shared/columns.ts'
 import { duration, relative } from '../shared/durations.ts'
 import { reference, type Reference } from '../shared/reference.ts'
@@ -41,17 +45,18 @@ const checkpointMs = 3_600_000
 /** A run that did not show itself for so long was left behind by a process that died, in milliseconds. */
 const silentMs = 300_000
 
+/** The result of a rule, which is false if the rule does not apply. */
+type Ruling = Advice | false
+
 /** Everything that there is to do. */
 export function adviceOf(facts: AdviceFacts): Advice[] {
   return [
-    ...databaseAdvice(facts),
-    ...schemaAdvice(facts),
-    ...receivingAdvice(facts),
+    ...storageAdvice(facts),
     ...workAdvice(facts),
     ...personAdvice(facts),
     ...sendAdvice(facts),
     ...reconcileAdvice(facts, Date.parse(facts.at)),
-  ]
+  ].filter((each) => each !== false)
 }
 
 export function advice(code: string, text: string, about: Reference | null = null): Advice {
@@ -66,121 +71,91 @@ function at(facts: AdviceFacts, role: string): number {
   return facts.processes.filter((each) => each.alive && each.roles.includes(role)).length
 }
 
-function databaseAdvice({ wentBack, firsts }: AdviceFacts): Advice[] {
-  if (!wentBack) return []
+function storageAdvice({ wentBack, firsts, schema, rejections = [] }: AdviceFacts): Ruling[] {
   return [
-    advice(
-      'database_went_back',
-      'the database lost commits in a restore or failover: reconciliation recovers provider events, and the finding lists what else to check',
-      firsts.went_back,
-    ),
-  ]
-}
-
-function schemaAdvice({ schema }: AdviceFacts): Advice[] {
-  if (schema?.drift !== 'older') return []
-  return [
-    advice(
-      'schema_older',
-      `the database is at migration ${schema.migration}, this version knows ${schema.newest}: hookledger migrate`,
-    ),
-  ]
-}
-
-function receivingAdvice({ rejections = [] }: AdviceFacts): Advice[] {
-  return rejections
-    .filter(({ reason }) => reason === 'api_key_refused')
-    .map(({ source, reason }) =>
+    wentBack &&
       advice(
-        reason,
-        `webhooks of ${source} were not stored in the last 24 hours because the provider refused its apiKey: correct the key before the provider stops retrying`,
+        'database_went_back',
+        'the database lost commits in a restore or failover: reconciliation recovers provider events, and the finding lists what else to check',
+        firsts.went_back,
       ),
-    )
+    schema?.drift === 'older' &&
+      advice(
+        'schema_older',
+        `the database is at migration ${schema.migration}, this version knows ${schema.newest}: hookledger migrate`,
+      ),
+    ...rejections
+      .filter(({ reason }) => reason === 'api_key_refused')
+      .map(({ source, reason }) =>
+        advice(
+          reason,
+          `webhooks of ${source} were not stored in the last 24 hours because the provider refused its apiKey: correct the key before the provider stops retrying`,
+        ),
+      ),
+  ]
 }
 
-function workAdvice(facts: AdviceFacts): Advice[] {
+function workAdvice(facts: AdviceFacts): Ruling[] {
   const { unserved, stages, decided_last_minute: decided, gathering } = facts
   const waiting = plural(unserved.events, 'event')
   const isGathering = (stages.find(({ stage }) => stage === 'gathering')?.unfinished ?? 0) > 0
-  const told: Advice[] = []
   const onlyGathering =
     isGathering && stages.every(({ stage, unfinished }) => stage !== 'inbox' || unfinished === 0)
-  if (unserved.events > 0 && !onlyGathering) {
-    if (at(facts, 'work') === 0 && decided === 0)
-      told.push(
-        advice(
-          'no_worker',
-          `${waiting} arrived and no worker is running: start a worker (hookledger start --roles work)`,
-        ),
-      )
-    else if (decided === 0)
-      told.push(
-        advice(
-          'worker_stuck',
-          `${waiting} arrived, but the worker processed nothing in the last minute: check its log`,
-        ),
-      )
-  }
+  const isStalled = unserved.events > 0 && !onlyGathering && decided === 0
   const unasked =
     gathering !== null &&
     gathering.failing === 0 &&
     gathering.paused.length === 0 &&
     (gathering.oldest_age_ms ?? 0) > lateMs
-  if (unasked)
-    told.push(
+  return [
+    isStalled &&
+      (at(facts, 'work') === 0
+        ? advice(
+            'no_worker',
+            `${waiting} arrived and no worker is running: start a worker (hookledger start --roles work)`,
+          )
+        : advice(
+            'worker_stuck',
+            `${waiting} arrived, but the worker processed nothing in the last minute: check its log`,
+          )),
+    unasked &&
       advice(
         'no_gatherer',
         'no process is fetching from providers: start a gatherer (hookledger start --roles gather)',
       ),
-    )
-  return told
+  ]
 }
 
-function personAdvice(facts: AdviceFacts): Advice[] {
-  const { firsts, findings, unserved, stages } = facts
+function personAdvice({ firsts, findings, unserved, stages, asking }: AdviceFacts): Ruling[] {
   const dead = stages.find(({ stage }) => stage === 'inbox')?.dead ?? 0
-  const [unservedOrder] = unserved.items.filter(({ about }) => about.kind !== 'event')
-  const told: Advice[] = []
-  if (dead > 0)
-    told.push(
+  const overdue = stages.find(({ stage }) => stage === 'waiting')?.overdue ?? 0
+  const order = unserved.items.find(({ about }) => about.kind !== 'event')
+  const mismatches = plural(findings.contradiction, 'mismatch', 'mismatches')
+  return [
+    dead > 0 &&
       advice(
         'dead_events',
         `${plural(dead, 'dead event')}: fix the cause, then replay`,
         firsts.dead_event,
       ),
-    )
-  if (facts.asking > 0)
-    told.push(
+    asking > 0 &&
       advice(
         'operations_ask',
-        `${plural(facts.asking, 'operation')} that an operator must resolve`,
+        `${plural(asking, 'operation')} that an operator must resolve`,
         firsts.asking_operation,
       ),
-    )
-  if (unservedOrder !== undefined)
-    told.push(advice('unserved', unservedText(unservedOrder), unservedOrder.about))
-  if (findings.overdue > 0)
-    told.push(
-      advice('findings_overdue', `${plural(findings.overdue, 'finding')} overdue`, firsts.finding),
-    )
-  else if (findings.contradiction > 0)
-    told.push(
-      advice(
-        'contradictions',
-        `${plural(findings.contradiction, 'mismatch', 'mismatches')} to review`,
-        firsts.finding,
-      ),
-    )
-  const overdue = stages.find(({ stage }) => stage === 'waiting')?.overdue ?? 0
-  if (overdue > 0)
-    told.push(
+    order !== undefined && advice('unserved', unservedText(order), order.about),
+    findings.overdue > 0
+      ? advice('findings_overdue', `${plural(findings.overdue, 'finding')} overdue`, firsts.finding)
+      : findings.contradiction > 0 &&
+        advice('contradictions', `${mismatches} to review`, firsts.finding),
+    overdue > 0 &&
       advice(
         'waits_overdue',
         `${plural(overdue, 'event waits', 'events wait')} past the deadline`,
         firsts.overdue_event,
       ),
-    )
-  return told
+  ]
 }
 
 function unservedText({
@@ -192,7 +167,7 @@ function unservedText({
   return `order ${order}: ${why}${subject === null ? '' : ` (customer ${subject})`}`
 }
 
-function sendAdvice(facts: AdviceFacts): Advice[] {
+function sendAdvice(facts: AdviceFacts): Ruling[] {
   const late = facts.destinations.filter(
     (each) =>
       (each.oldest_due_age_ms ?? 0) > lateMs && each.closed_until === null && !each.paused_at,
@@ -200,16 +175,13 @@ function sendAdvice(facts: AdviceFacts): Advice[] {
   const paused = facts.destinations.filter((each) => each.closed_until !== null)
   const names = late.map((each) => each.destination).join(', ')
   return [
-    ...(late.length === 0
-      ? []
-      : [
-          advice(
-            'dispatch_late',
-            at(facts, 'dispatch') === 0
-              ? `operations to ${names} are due and no dispatcher is running: start a dispatcher (hookledger start --roles dispatch)`
-              : `operations to ${names} are late: check that a dispatcher has this destination, and its rate limit`,
-          ),
-        ]),
+    late.length > 0 &&
+      advice(
+        'dispatch_late',
+        at(facts, 'dispatch') === 0
+          ? `operations to ${names} are due and no dispatcher is running: start a dispatcher (hookledger start --roles dispatch)`
+          : `operations to ${names} are late: check that a dispatcher has this destination, and its rate limit`,
+      ),
     ...facts.destinations
       .filter((each) => each.paused_at)
       .map(({ destination, pending }) =>
@@ -232,9 +204,7 @@ export function reconcileAdvice(
   { checkpoints, runs, repairs }: ReconciliationStatus,
   now: number,
 ): Advice[] {
-  const newest = runs.filter(
-    (run, index) => runs.findIndex((each) => each.source === run.source) === index,
-  )
+  const newest = newestRuns(runs)
   const late = frequentCheckpoints(checkpoints).filter((each) => each.age_ms > checkpointMs)
   return [
     ...newest
@@ -253,21 +223,15 @@ export function reconcileAdvice(
           `a reconciliation of ${run.source} was interrupted ${relative(run.seen_at, now)}: the next one resumes it (hookledger reconcile)`,
         ),
       ),
-    ...(late.length === 0
-      ? []
-      : [
-          advice(
-            'reconcile_late',
-            `reconciliation is ${duration(Math.max(...late.map((each) => each.age_ms)))} behind: start a reconciler (hookledger start --roles reconcile)`,
-          ),
-        ]),
-    ...((repairs.oldest_unverified_age_ms ?? 0) <= checkpointMs
-      ? []
-      : [
-          advice(
-            'repairs_unverified',
-            `${plural(repairs.unverified, 'repair')} not verified: run hookledger reconcile`,
-          ),
-        ]),
-  ]
+    late.length > 0 &&
+      advice(
+        'reconcile_late',
+        `reconciliation is ${duration(Math.max(...late.map((each) => each.age_ms)))} behind: start a reconciler (hookledger start --roles reconcile)`,
+      ),
+    (repairs.oldest_unverified_age_ms ?? 0) > checkpointMs &&
+      advice(
+        'repairs_unverified',
+        `${plural(repairs.unverified, 'repair')} not verified: run hookledger reconcile`,
+      ),
+  ].filter((each) => each !== false)
 }

@@ -25,34 +25,20 @@ export type Stage = View<typeof stageView>
 export async function readStages(db: Database): Promise<Stage[]> {
   const [row] = await db.query<Record<string, string | null>>({ text: stagesStatement(db.schema) })
   const of = (name: string): number => counted(row?.[name])
-  const age = (name: string): number | null => {
-    const value = row?.[name] ?? null
-    return value === null ? null : Math.max(0, counted(value))
-  }
-  const nothing = { dead: 0, overdue: 0, uncertain: 0 }
+  const stage = (name: Stage['stage'], unfinished: number, oldest: string): Stage => ({
+    dead: 0,
+    overdue: 0,
+    uncertain: 0,
+    stage: name,
+    unfinished,
+    oldest_age_ms: row?.[oldest] == null ? null : Math.max(0, of(oldest)),
+  })
+  const pending = of('ready') + of('delayed') + of('suspects')
   return [
-    {
-      ...nothing,
-      stage: 'inbox',
-      unfinished: of('ready') + of('delayed') + of('suspects'),
-      oldest_age_ms: age('inbox_ms'),
-      dead: of('dead'),
-    },
-    {
-      ...nothing,
-      stage: 'waiting',
-      unfinished: of('deferred'),
-      oldest_age_ms: age('waiting_ms'),
-      overdue: of('overdue'),
-    },
-    { ...nothing, stage: 'gathering', unfinished: of('gathers'), oldest_age_ms: age('fetches_ms') },
-    {
-      ...nothing,
-      stage: 'findings',
-      unfinished: of('findings'),
-      oldest_age_ms: age('findings_ms'),
-      overdue: of('findings_overdue'),
-    },
+    { ...stage('inbox', pending, 'inbox_ms'), dead: of('dead') },
+    { ...stage('waiting', of('deferred'), 'waiting_ms'), overdue: of('overdue') },
+    stage('gathering', of('gathers'), 'fetches_ms'),
+    { ...stage('findings', of('findings'), 'findings_ms'), overdue: of('findings_overdue') },
   ]
 }
 
@@ -149,12 +135,8 @@ export async function schemaFacts(
   newest: Count,
 ): Promise<{ readonly at: IsoTime; readonly facts: SchemaFacts }> {
   const s = db.schema
-  const [row] = await db.query<{
-    environment: string
-    migration: number
-    partitions_until: string | null
-    at: Date | string
-  }>({
+  type Stored = 'environment' | 'migration' | 'partitions_until'
+  const [row] = await db.query<Pick<SchemaFacts, Stored> & { at: Date | string }>({
     text: `select i.environment, (select max(migration_id) from ${s}migrations) as migration, clock_timestamp() as at,
         (select to_char(max(to_date(right(c.relname, 8), 'YYYYMMDD')), 'YYYY-MM-DD')
          from pg_inherits h join pg_class c on c.oid = h.inhrelid join pg_class p on p.oid = h.inhparent

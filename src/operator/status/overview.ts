@@ -8,7 +8,11 @@ import { wordsOf } from '../../core/labels.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { gatheringStatus } from '../events/looks.ts'
-import { frequentCheckpoints, reconciliationStatus } from '../findings/reconciliation.ts'
+import {
+  frequentCheckpoints,
+  newestRuns,
+  reconciliationStatus,
+} from '../findings/reconciliation.ts'
 import { destinationStatus } from '../outbox/destinations.ts'
 import { count, text, type View } from '../shared/columns.ts'
 import { activityFigures, totalOf, type Activity } from './activity.ts'
@@ -153,9 +157,6 @@ function withReconciliation(facts: OverviewFacts): OverviewFacts {
   const sum = (key: 'pending' | 'sending' | 'uncertain' | 'dead'): number =>
     destinations.reduce((total, each) => total + each[key], 0)
   const ages = destinations.flatMap((each) => each.oldest_due_age_ms ?? [])
-  const newest = runs.filter(
-    (run, index) => runs.findIndex((each) => each.source === run.source) === index,
-  )
   const outbox: Stage = {
     stage: 'outbox',
     unfinished: sum('pending') + sum('sending') + sum('uncertain'),
@@ -169,7 +170,7 @@ function withReconciliation(facts: OverviewFacts): OverviewFacts {
     stage: 'reconciliation',
     unfinished: repairs.unverified,
     oldest_age_ms: behind.length === 0 ? null : Math.max(...behind),
-    dead: newest.filter((run) => run.state === 'failed').length,
+    dead: newestRuns(runs).filter((run) => run.state === 'failed').length,
     overdue: behind.filter((age) => age > 3_600_000).length,
     uncertain: 0,
   }

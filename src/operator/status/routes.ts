@@ -3,7 +3,7 @@ import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { cached } from '../shared/cached.ts'
-import { defineRoute, type ApiRoute } from '../shared/route.ts'
+import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { Activity, activityBucket, type ActivityWindow } from './activity.ts'
 import { overview, overviewView } from './overview.ts'
 
@@ -28,18 +28,14 @@ const seriesOf = {
 } as const satisfies Readonly<Record<ActivityWindow, unknown>>
 
 export const statusRoutes: readonly ApiRoute[] = [
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/overview',
-    permission: 'read',
     summary: 'Check whether every paying customer is served, and what to do first.',
     shape: { answer: overviewView },
     handle: ({ db, parts }) => presentOverview(db, parts.config),
   }),
-  defineRoute({
-    method: 'GET',
+  readRoute({
     path: '/overview/series',
-    permission: 'read',
     summary: 'Get activity over an hour, day or week, including empty buckets.',
     shape: {
       query: z.strictObject({ window: z.enum(['1h', '24h', '7d']).default('1h') }),

@@ -5,94 +5,23 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
-import { gatheringStatus, type GatheringStatus } from '../events/looks.ts'
+import { gatheringStatus } from '../events/looks.ts'
 import { wentBackProblems } from './went-back.ts'
-import { reconciliationStatus, type ReconciliationStatus } from '../findings/reconciliation.ts'
+import { reconciliationStatus } from '../findings/reconciliation.ts'
 import { countOrders } from '../ledger/workflows.ts'
-import { destinationStatus, type DestinationStatus } from '../outbox/destinations.ts'
-import { age, count, flag, queryOne, time } from '../shared/columns.ts'
-import { counted, type Count, type IsoTime } from '../shared/row-values.ts'
+import { destinationStatus } from '../outbox/destinations.ts'
+import { age, count, flag, queryOne, queryView, text, time, type View } from '../shared/columns.ts'
+import { counted } from '../shared/row-values.ts'
 import { isSampled, sampled, sampledCount, withSamples } from '../shared/sampled.ts'
-import { findingCounts, refusedLately, schemaFacts, type FindingCounts } from './overview-parts.ts'
-import { shadowStatus, type ShadowStatus } from './shadow.ts'
-import { retentionStatus, type RetentionStatus } from './upkeep.ts'
+import { findingCounts, refusedLately, schemaFacts } from './overview-parts.ts'
+import { shadowStatus } from './shadow.ts'
+import { retentionStatus } from './upkeep.ts'
 
 /** The answer of `hookledger status`; the keys are what `--json` prints. Ages are in milliseconds. */
-export interface StatusReport {
-  readonly schema: string
-  readonly environment: string
-  readonly migration: number
-  /** The totals of finished events, deliveries, orders and entitlements may come from samples. */
-  readonly estimated: boolean
-  readonly events: {
-    readonly total: Count
-    readonly pending: Count
-    readonly deferred: Count
-    readonly processed: Count
-    readonly ignored: Count
-    readonly dead: Count
-  }
-  readonly pending: {
-    readonly ready: Count
-    /** Failed, to be tried again when due. */
-    readonly delayed: Count
-    /** Were in the hands of a worker that died; they run alone. */
-    readonly suspects: Count
-    /** Wait for an answer of their provider. */
-    readonly gathering: Count
-    readonly oldest_age_ms: Count | null
-  }
-  readonly waiting: {
-    readonly events: Count
-    /** Past their deadline; still woken when what they wait for comes. */
-    readonly overdue: Count
-    readonly next_deadline_at: IsoTime | null
-  }
-  readonly deliveries: {
-    readonly total: Count
-    /** Deliveries of events that were stored already. */
-    readonly duplicates: Count
-    readonly last_new_event_at: IsoTime | null
-  }
-  readonly orders: readonly {
-    readonly workflow: string
-    readonly state: string
-    readonly orders: Count
-  }[]
-  readonly entitlements: { readonly active: Count }
-  readonly findings: FindingCounts['by_kind']
-  /** One line for each open `database_went_back`, by whether commits are known to be lost. */
-  readonly failovers: { readonly lost: readonly string[]; readonly perhaps: readonly string[] }
-  /** Where operations go, and what of them is not finished. */
-  readonly destinations: readonly DestinationStatus[]
-  /** Reads reconciliation's checkpoints, runs and repairs. */
-  readonly reconciliation: ReconciliationStatus
-  /** Requests to providers for what events are decided from; null where there are none. */
-  readonly gathering: GatheringStatus | null
-  /** Workflows that decide and grant nothing; null where there are none. */
-  readonly shadow: ShadowStatus | null
-  readonly workers: {
-    /** Batches in work now, each held by one worker. */
-    readonly batches: Count
-    /** Processes heard of in the last 30 seconds, by what they do; what nobody does is absent. */
-    readonly processes: readonly { readonly role: string; readonly processes: Count }[]
-    readonly oldest_batch_age_ms: Count | null
-    readonly decided_last_minute: Count
-  }
-  /** Requests refused in the last 24 hours. */
-  readonly rejections: readonly {
-    readonly source: string
-    readonly reason: string
-    readonly times: Count
-  }[]
-  /** The last complete round of retention, and the error of the latest one. */
-  readonly retention: RetentionStatus
-  /** The last day for which bodies have a partition of their own. */
-  readonly partitions_until: string | null
-}
+export type StatusReport = Awaited<ReturnType<typeof status>>
 
 /** Reads the status of a schema. */
-export async function status(db: Database): Promise<StatusReport> {
+export async function status(db: Database) {
   const [
     { facts: about },
     row,
@@ -123,6 +52,7 @@ export async function status(db: Database): Promise<StatusReport> {
     schema: db.schemaName,
     environment: about.environment,
     migration: about.migration,
+    /** The totals of finished events, deliveries, orders and entitlements may come from samples. */
     estimated: row.estimated,
     events: {
       total: row.events,
@@ -134,30 +64,37 @@ export async function status(db: Database): Promise<StatusReport> {
     },
     pending: {
       ready,
+      /** Failed, to be tried again when due. */
       delayed,
+      /** Were in the hands of a worker that died; they run alone. */
       suspects,
+      /** Wait for an answer of their provider. */
       gathering,
       oldest_age_ms: row.oldest_pending_ms,
     },
     waiting: {
       events: row.deferred,
+      /** Past their deadline; still woken when what they wait for comes. */
       overdue: row.overdue,
       next_deadline_at: row.next_deadline_at,
     },
     deliveries: {
       total: row.deliveries,
+      /** Deliveries of events that were stored already. */
       duplicates: Math.max(0, row.deliveries - row.delivered),
       last_new_event_at: row.last_new_event_at,
     },
     orders: orders.map((each) => ({ ...each, orders: counted(each.orders) })),
     entitlements: { active: row.entitled },
     findings: findings.by_kind,
+    /** One line for each open `database_went_back`, by whether commits are known to be lost. */
     failovers,
     destinations,
     reconciliation,
     gathering: gatherings,
     shadow,
     workers: {
+      /** Batches in work now, each held by one worker. */
       batches: row.batches,
       processes,
       oldest_batch_age_ms: row.oldest_batch_ms,
@@ -165,6 +102,7 @@ export async function status(db: Database): Promise<StatusReport> {
     },
     rejections: rejections.map(({ source, reason, times }) => ({ source, reason, times })),
     retention: await retentionStatus(db),
+    /** The last day for which bodies have a partition of their own. */
     partitions_until: about.partitions_until,
   }
 }
@@ -192,13 +130,14 @@ const totals = z.strictObject({
   last_new_event_at: time.nullable(),
 })
 
-/** Who was heard of lately, by what they do. */
-async function processesAtWork(db: Database): Promise<StatusReport['workers']['processes']> {
-  const rows = await db.query<{ role: string; processes: string }>({
+const roleCount = z.strictObject({ role: text, processes: count })
+
+/** The processes with a heartbeat in the last 30 seconds, by role. A role without any is absent. */
+function processesAtWork(db: Database): Promise<View<typeof roleCount>[]> {
+  return queryView(db, roleCount, {
     text: `select r.role, count(*) as processes from ${db.schema}processes p cross join unnest(p.roles) as r(role)
       where p.seen_at > clock_timestamp() - interval '30 seconds' group by r.role order by r.role`,
   })
-  return rows.map(({ role, processes }) => ({ role, processes: counted(processes) }))
 }
 
 /**
