@@ -5,6 +5,7 @@
 import type { Database } from '../../postgres/executor.ts'
 import { expectedTeams, type ExpectedTeam } from './simulation/expected-teams.ts'
 import type { StripeVerbs } from '../testing/stripe/double/verbs.ts'
+import { sum } from './simulation/mail-comparison.ts'
 
 /** What became of them; the keys are what `--json` prints. */
 export interface TeamsReport {
@@ -54,8 +55,8 @@ export async function reportTeams(
     organizations: organizations.length,
     subscriptions: ids.length,
     states,
-    seats: sum(teams.map((team) => team.entitlements.get('team') ?? 0)),
-    credits: sum(teams.map((team) => team.credits)),
+    seats: sum(teams, (team) => team.entitlements.get('team') ?? 0),
+    credits: sum(teams, (team) => team.credits),
     ...(await lookFigures(db, ids)),
     differences: [
       ...expected.subscriptions.flatMap(({ id, org, state }) => {
@@ -140,8 +141,4 @@ async function lookFigures(db: Database, ids: readonly string[]): Promise<LookFi
     values: [ids],
   })
   return row!
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0)
 }

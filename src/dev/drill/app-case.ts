@@ -11,7 +11,7 @@ import type { Violation } from './oracle/verdict.ts'
 import { signedEvents, type PlayedHistory } from './played-history.ts'
 import type { CaseResult, CaseWorld } from './run-case.ts'
 import { openLiveAccount, type LiveAccount, type Purchase } from './world/live-account.ts'
-import { createSender } from './world/sender.ts'
+import { Sender } from './world/sender.ts'
 
 interface AppCase {
   readonly detail: string
@@ -48,9 +48,9 @@ export async function runAppCase(
     config.sources.get(purchase.source)?.source as Source,
     purchase,
   )
-  provider.forward(account.serve)
+  provider.live = account.serve
   const processes = new CaseProcesses(pool, ask)
-  const sender = createSender(() => processes.port)
+  const sender = new Sender(() => processes.port)
   const deliver = async (): Promise<void> => {
     for (const event of signedEvents(played, await account.takeEvents(), config, world))
       await sender.deliver(event)

@@ -22,9 +22,10 @@ export class CaseProcesses {
   readonly #beside: DrillProcess[] = []
   #keeping = false
   #kept: Promise<void> = Promise.resolve()
-  #port = 0
   #lastError: string | null = null
   #outsideWrite: string | null = null
+  /** Where deliveries are received at the moment. */
+  port = 0
   /** Ends that no fault explains. */
   readonly died: string[] = []
   /** What it said when it could not start. */
@@ -44,10 +45,6 @@ export class CaseProcesses {
     this.#ask = ask
   }
 
-  get port(): number {
-    return this.#port
-  }
-
   /** Starts a role. @throws ChildFailure where the product refuses to start */
   async start(role: DrillRole, plan = ''): Promise<void> {
     const child = await this.#pool.take(role)
@@ -55,7 +52,7 @@ export class CaseProcesses {
     if (plan.includes(':kill')) this.#plannedKills.add(child)
     try {
       const port = await child.open(role, plan)
-      if (role === 'receive') this.#port = port
+      if (role === 'receive') this.port = port
       if (role === 'reconcile') await child.reconcile()
     } catch (error) {
       // it suffered its fault while it started: whoever runs it starts it again, and so does the keeper

@@ -58,12 +58,12 @@ export class DrillProcess {
   readonly ready: Promise<void>
   /** How it ended. */
   readonly exited: Promise<string>
-  #isGone = false
+  isGone = false
   #waiting:
-    | { take(report: ChildReport): void; gone(how: string): void; stopped(): void }
-    | undefined
-  #fault: FaultAction | null = null
+    { take(report: ChildReport): void; gone(how: string): void; stopped(): void } | undefined
   #refused: string[] = []
+  /** The fault that it said would happen, since it was last opened. */
+  fault: FaultAction | null = null
   /** The role that it has, or had last. */
   lastRole: DrillRole | null = null
   /** Why an event last failed, since the process was last opened. */
@@ -91,7 +91,7 @@ export class DrillProcess {
     this.#child.on('error', () => {})
     this.exited = new Promise((resolve) =>
       this.#child.once('exit', (code, signal) => {
-        this.#isGone = true
+        this.isGone = true
         const lines = last.trim().split('\n')
         const said = lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? ''
         const how =
@@ -112,15 +112,6 @@ export class DrillProcess {
     this.#child.on('message', (report: ChildReport) => this.#receive(report))
   }
 
-  get isGone(): boolean {
-    return this.#isGone
-  }
-
-  /** The fault that it said would happen, since it was last opened. */
-  get fault(): FaultAction | null {
-    return this.#fault
-  }
-
   /** Where it wanted to connect to that is not the drill's, since this was last asked. */
   takeRefused(): readonly string[] {
     return this.#refused.splice(0)
@@ -128,12 +119,11 @@ export class DrillProcess {
 
   /** Becomes one role of the product, with faults planned; answers the port where it receives. */
   async open(role: DrillRole, plan = ''): Promise<number> {
-    this.#fault = null
+    this.fault = null
     this.lastRole = role
     this.lastError = this.outsideWrite = null
     await this.ready
-    const report = await this.#expect({ kind: 'open', role, plan }, 'opened')
-    return report.kind === 'opened' ? report.port : 0
+    return (await this.#expect({ kind: 'open', role, plan }, 'opened')).port
   }
 
   async act(acts: AppActs): Promise<void> {
@@ -141,8 +131,7 @@ export class DrillProcess {
   }
 
   async call(call: AppCall): Promise<unknown> {
-    const report = await this.#expect({ kind: 'call', call }, 'done')
-    return report.kind === 'done' ? report.result : undefined
+    return (await this.#expect({ kind: 'call', call }, 'done')).result
   }
 
   async reconcile(): Promise<void> {
@@ -151,15 +140,11 @@ export class DrillProcess {
 
   async check(seed: number, samples: number, recorded: RecordedHistories): Promise<PureReport> {
     await this.ready
-    const report = await this.#expect(
-      { kind: 'check', seed, samples, recorded },
-      'checked',
-      300_000,
-    )
-    if (report.kind !== 'checked') throw new ChildGone('did not respond')
+    const order: ChildOrder = { kind: 'check', seed, samples, recorded }
+    const { report } = await this.#expect(order, 'checked', 300_000)
     // the play in memory names what was begun during it
     this.#refused = []
-    return report.report
+    return report
   }
 
   /** Ends the role; the process goes on. */
@@ -176,13 +161,13 @@ export class DrillProcess {
   }
 
   async end(): Promise<void> {
-    if (!this.#isGone) this.#child.kill('SIGKILL')
+    if (!this.isGone) this.#child.kill('SIGKILL')
     await this.exited
   }
 
   #receive(report: ChildReport): void {
     if (report.kind === 'fault') {
-      this.#fault = report.action
+      this.fault = report.action
       // one that is stopped while it starts says nothing more until it is continued
       if (report.action === 'stop') this.#waiting?.stopped()
     } else if (report.kind === 'refused') this.#refused.push(report.where)
@@ -197,13 +182,13 @@ export class DrillProcess {
     if (this.#child.connected) this.#child.send(order, () => {})
   }
 
-  #expect(
+  #expect<Kind extends ChildReport['kind']>(
     order: ChildOrder | null,
-    kind: ChildReport['kind'],
+    kind: Kind,
     withinMs: number = orderMs,
-  ): Promise<ChildReport> {
+  ): Promise<ChildReport & { kind: Kind }> {
     return new Promise((resolve, reject) => {
-      if (this.#isGone) return reject(new ChildGone('is gone'))
+      if (this.isGone) return reject(new ChildGone('is gone'))
       const timer = setTimeout(() => {
         this.#waiting = undefined
         const how =
@@ -221,14 +206,14 @@ export class DrillProcess {
           // what was stopped says late that it had opened
           if (report.kind === 'opened' && kind !== 'opened') return
           finish()
-          if (report.kind === kind) resolve(report)
+          if (report.kind === kind) resolve(report as never)
           else if (report.kind === 'failed') reject(new ChildFailure(report.code, report.message))
           else reject(new ChildGone(`sent "${report.kind}" where "${kind}" was expected`))
         },
         stopped() {
           if (kind !== 'opened') return
           finish()
-          resolve({ kind: 'opened', port: 0 })
+          resolve({ kind: 'opened', port: 0 } as never)
         },
         gone(how) {
           finish()
@@ -293,7 +278,7 @@ export class ChildPool {
     for (const [role, each] of this.#open) if (each === child) this.#open.delete(role)
     if (child.isGone || (this.#forgets && child.lastRole === 'work')) return void this.#end(child)
     this.#idle.unshift(child)
-    while (this.#idle.length > mostIdle) void this.#end(this.#idle.pop())
+    for (const surplus of this.#idle.splice(mostIdle)) void this.#end(surplus)
   }
 
   async end(): Promise<void> {
@@ -310,8 +295,7 @@ export class ChildPool {
     return child
   }
 
-  async #end(child: DrillProcess | undefined): Promise<void> {
-    if (child === undefined) return
+  async #end(child: DrillProcess): Promise<void> {
     await child.end()
     this.#all.delete(child)
   }

@@ -70,7 +70,7 @@ class DrillChild {
     for (const each of this.#running) each.wake()
   }
 
-  async obey(order: ChildOrder): Promise<void> {
+  async obey(order: Exclude<ChildOrder, { kind: 'wake' }>): Promise<void> {
     switch (order.kind) {
       case 'open':
         return this.#line.send({ kind: 'opened', port: await this.#open(order.role, order.plan) })
@@ -96,8 +96,6 @@ class DrillChild {
       case 'close':
         await this.#close()
         return this.#line.send({ kind: 'closed' })
-      case 'wake':
-        return
     }
   }
 
@@ -112,20 +110,13 @@ class DrillChild {
     const product = createHookledger(drilledOptions(options, config, this.#drill, this.#world))
     this.#product = product
     await this.#requireScratch(product)
-    if (role !== 'receive') await asStartup(() => userFunctionsOf(partsOf(product)).prepared())
-    switch (role) {
-      case 'receive':
-        return this.#receive(product)
-      case 'work':
-        await this.#work(product, plan)
-        return 0
-      case 'dispatch':
-        await this.#dispatch(product)
-        return 0
-      case 'reconcile':
-        await partsOf(product).register()
-        return 0
-    }
+    if (role === 'receive') return this.#receive(product)
+    const parts = partsOf(product)
+    await asStartup(() => userFunctionsOf(parts).prepared())
+    await parts.register()
+    if (role === 'work') await this.#work(product, plan)
+    if (role === 'dispatch') await this.#dispatch(product)
+    return 0
   }
 
   /**
@@ -166,7 +157,6 @@ class DrillChild {
 
   async #work(product: Hookledger, plan: string): Promise<void> {
     const parts = partsOf(product)
-    await parts.register()
     parts.signals.on('outbox.operations.recorded', () =>
       this.#line.send({ kind: 'wake', role: 'dispatch' }),
     )
@@ -185,7 +175,6 @@ class DrillChild {
 
   async #dispatch(product: Hookledger): Promise<void> {
     const parts = partsOf(product)
-    await parts.register()
     parts.signals.on('outbox.events.woken', () => this.#line.send({ kind: 'wake', role: 'work' }))
     const dispatcher = await parts.dispatcher()
     dispatcher.start()

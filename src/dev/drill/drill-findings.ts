@@ -1,5 +1,6 @@
 /** What a drill has found so far, and what it comes to: what was never exercised counts as well as what broke. */
 import type { ResolvedConfig } from '../../config/options.ts'
+import { groupBy } from '../../core/group-by.ts'
 import {
   caseKinds,
   crashPoints,
@@ -74,7 +75,6 @@ export class DrillFindings {
   /** Promises that a case with processes and a database put to the test. */
   readonly #testedForReal = new Set<PromiseId>()
   readonly #families = new Set<string>()
-  readonly #recovery = new Map<CaseKind, number[]>()
   #inMemory: Readonly<Record<string, number>> = {}
 
   constructor(options: FindingsOptions) {
@@ -120,11 +120,6 @@ export class DrillFindings {
         this.#test(promise, 1)
         this.#testedForReal.add(promise)
       }
-      if (result.recoveryMs !== null)
-        this.#recovery.set(drillCase.kind, [
-          ...(this.#recovery.get(drillCase.kind) ?? []),
-          result.recoveryMs,
-        ])
     }
     for (const violation of violations)
       this.#fault({ ...violation, case: name, schedule: scheduleOf(planned), planned })
@@ -279,10 +274,11 @@ export class DrillFindings {
   }
 
   #recoveries(): readonly RecoveryReport[] {
-    return [...this.#recovery].map(([kind, times]) => {
-      const sorted = [...times].sort((a, b) => a - b)
+    const recovered = this.#cases.filter((each) => each.exercised && each.recovery_ms !== null)
+    return [...groupBy(recovered, (each) => each.case.split('/')[0])].map(([kind, cases]) => {
+      const sorted = cases.map((each) => each.recovery_ms!).sort((a, b) => a - b)
       return {
-        kind: caseKinds[kind].title,
+        kind: caseKinds[kind as CaseKind].title,
         cases: sorted.length,
         median_ms: sorted[Math.floor(sorted.length / 2)] ?? 0,
         longest_ms: sorted.at(-1) ?? 0,

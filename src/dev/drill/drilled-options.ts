@@ -79,7 +79,8 @@ export function drilledOptions(
     workflows: workflows?.map((each) => Object.freeze({ ...each, histories: undefined })),
     orders: options.orders && drilledOrders(options.orders),
     limits: { ...limits, ...quickLimits },
-    findings: withoutEscalation(findings),
+    // Nothing gets overdue within a drill, and a destination of its own would only be one more to configure.
+    findings: findings && { ...findings, escalate: undefined },
     gather: { ...options.gather, ...quickGather },
     reconcile: quickReconcile,
     log: undefined,
@@ -87,13 +88,6 @@ export function drilledOptions(
     notifications: undefined,
     traces: false,
   }
-}
-
-/** Nothing gets overdue within a drill, and a destination of its own would only be one more to configure. */
-function withoutEscalation(findings: HookledgerOptions['findings']): HookledgerOptions['findings'] {
-  if (findings === undefined) return undefined
-  const { escalate: _, ...rest } = findings
-  return rest
 }
 
 /** A source with the drill's secret and API. One that cannot sign is delivered to as Standard Webhooks. */

@@ -2,6 +2,7 @@
  * Which cases a drill has, in which order: first one of each fault family, then the steps at which most is at stake, then a
  * covering array of steps, actions and histories. The same seed gives the same cases.
  */
+import { groupBy } from '../../core/group-by.ts'
 import { faultActions } from '../testing/fault-plan.ts'
 import { orderings, seededRandom, shuffled } from '../../workflow/orderings.ts'
 import { crashPoints, familyOf, userFamilies, type CaseKind, type DrillCase } from './drill-case.ts'
@@ -219,11 +220,5 @@ function coveringArray(
 }
 
 function distinct(cases: readonly PlannedCase[], by: (each: DrillCase) => string): PlannedCase[] {
-  const seen = new Set<string>()
-  return cases.filter(({ drillCase }) => {
-    const name = by(drillCase)
-    if (seen.has(name)) return false
-    seen.add(name)
-    return true
-  })
+  return [...groupBy(cases, ({ drillCase }) => by(drillCase)).values()].map(([first]) => first!)
 }

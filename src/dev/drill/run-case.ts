@@ -33,7 +33,7 @@ import type { ArmedFault, CommitFaultMode, CommitProxy } from './proxy/commit-pr
 import type { DestinationDouble, DestinationFault } from './world/destination-double.ts'
 import type { ProviderDouble, ProviderFault } from './world/provider-double.ts'
 import type { Scratch } from './world/scratch-database.ts'
-import { createSender, type Sender, type Signed } from './world/sender.ts'
+import { Sender, type Signed } from './world/sender.ts'
 import { isBilling } from '../../workflow/workflow.ts'
 
 /** Everything that cases share. */
@@ -118,7 +118,7 @@ class CaseRun {
     this.#case = drillCase
     this.#played = played
     this.#processes = new CaseProcesses(shared.pool, shared.scratch.ask)
-    this.#sender = createSender(() => this.#processes.port)
+    this.#sender = new Sender(() => this.#processes.port)
   }
 
   async #prepare(db: Asked): Promise<void> {
@@ -253,14 +253,14 @@ class CaseRun {
   #plant(): void {
     const { kind, detail } = this.#case
     const { destination, provider } = this.#shared
-    if (kind === 'destination')
-      destination.fail([detail as DestinationFault, detail as DestinationFault])
-    if (kind === 'provider') provider.fail([detail as ProviderFault, detail as ProviderFault])
+    const twice = [detail, detail]
+    if (kind === 'destination') destination.faults = twice as DestinationFault[]
+    if (kind === 'provider') provider.faults = twice as ProviderFault[]
     if (kind !== 'commit') return
     const [whose = '', mode = ''] = detail.split('.')
     const arm = (): void => this.#arm(mode as CommitFaultMode, commitsOf[whose])
     // a dispatcher commits all the time: what counts is the commit in which it says what came of a call
-    if (whose === 'dispatch') destination.onNextCall(arm)
+    if (whose === 'dispatch') destination.onNextCall = arm
     else arm()
   }
 

@@ -18,6 +18,7 @@ import {
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { HookledgerError } from '../../core/errors.ts'
+import { orElse } from './or-else.ts'
 import { currentScope, isRunning, readProcess } from './process-table.ts'
 import type { ProcessScope } from './process-table.ts'
 
@@ -57,14 +58,10 @@ export async function acquireDirectoryLock(
   const beatMs = options.beatMs ?? defaultBeatMs
   for (let attempt = 0; attempt < attempts; attempt += 1) {
     const current = latestGeneration(directory)
-    const holder = current === 0 ? null : readHolder(generationFile(directory, current))
+    const file = generationFile(directory, current)
+    const holder = current === 0 ? null : readHolder(file)
     if (holder === 'vanished') continue
-    if (
-      holder &&
-      (await isAlive(holder, generationFile(directory, current), beatMs, options.log))
-    ) {
-      throw inUse(directory, holder)
-    }
+    if (holder && (await isAlive(holder, file, beatMs, options.log))) throw inUse(directory, holder)
     const taken = tryGeneration(directory, current + 1)
     if (taken) return hold(directory, current + 1, beatMs)
   }
@@ -174,13 +171,9 @@ function readHolder(file: string): Holder | null | 'vanished' {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 'vanished'
     throw error
   }
-  try {
-    const value = JSON.parse(text) as Partial<Holder> & { released?: boolean }
-    return typeof value.pid === 'number' ? (value as Holder) : null
-  } catch {
-    // Links appear whole; only a power failure leaves an unreadable one, and no holder survives that.
-    return null
-  }
+  // Links appear whole; only a power failure leaves an unreadable one, and no holder survives that.
+  const value = orElse(null, () => JSON.parse(text) as Partial<Holder> | null)
+  return typeof value?.pid === 'number' ? (value as Holder) : null
 }
 
 function latestGeneration(directory: string): number {
@@ -197,11 +190,7 @@ function generationFile(directory: string, generation: number): string {
 }
 
 function modifiedAt(file: string): number {
-  try {
-    return statSync(file).mtimeMs
-  } catch {
-    return -1
-  }
+  return orElse(-1, () => statSync(file).mtimeMs)
 }
 
 function inUse(directory: string, holder: Holder): HookledgerError {

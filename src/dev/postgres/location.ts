@@ -17,8 +17,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { HookledgerError } from '../../core/errors.ts'
 import { writeFileDurably } from './durable-file.ts'
+import { startFailed, unavailable } from './failures.ts'
 import { canUse } from './server-account.ts'
 import type { ServerAccount } from './server-account.ts'
 
@@ -84,8 +84,7 @@ function createOutside(account: ServerAccount | null): string {
     }
     if (home) rmSync(home, { recursive: true, force: true })
   }
-  throw new HookledgerError(
-    'HKL_EMBEDDED_UNAVAILABLE',
+  throw unavailable(
     `The embedded PostgreSQL cannot run as root and its account can enter neither the data directory nor ${outsidePlaces.join(' nor ')}: run as an ordinary user, or set DATABASE_URL.`,
   )
 }
@@ -101,8 +100,7 @@ function moveCluster(from: string, to: string): void {
   const copying = `${to}.copying-${randomBytes(4).toString('hex')}`
   const { status } = spawnSync('cp', ['-Rp', from, copying], { stdio: 'ignore' })
   if (status !== 0) {
-    throw new HookledgerError(
-      'HKL_EMBEDDED_START_FAILED',
+    throw startFailed(
       `The database could not be copied from ${from} to ${to}: check the free space there.`,
     )
   }
@@ -121,8 +119,7 @@ function readPointer(base: string): Pointer {
   } catch {
     // Unreadable is told like gone: a new, empty database must never be made in silence.
   }
-  throw new HookledgerError(
-    'HKL_EMBEDDED_START_FAILED',
+  throw startFailed(
     `${file} points to a database directory that is missing: restore that directory, or remove the file to begin with an empty database.`,
   )
 }

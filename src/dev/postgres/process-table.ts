@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { orElse } from './or-else.ts'
 
 /** One running process. */
 export interface ProcessEntry {
@@ -31,15 +32,15 @@ export function currentScope(): ProcessScope {
   if (!hasProcFs) return { host: hostname(), boot: '', namespace: '' }
   return {
     host: hostname(),
-    boot: orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()),
-    namespace: orEmpty(() => readlinkSync('/proc/self/ns/pid')),
+    boot: orElse('', () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()),
+    namespace: orElse('', () => readlinkSync('/proc/self/ns/pid')),
   }
 }
 
 /** The process with this id, or null when there is none that can be seen. */
 export function readProcess(pid: number): ProcessEntry | null {
   if (!hasProcFs) return runPs(['-p', String(pid)])[0] ?? null
-  try {
+  return orElse(null, () => {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // The name in parentheses may itself contain spaces and parentheses: count from the last one.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -51,9 +52,7 @@ export function readProcess(pid: number): ProcessEntry | null {
       startedAt: fields[19] ?? '',
       command: command.replaceAll('\0', ' ').trim(),
     }
-  } catch {
-    return null
-  }
+  })
 }
 
 /** All processes that can be seen. */
@@ -92,13 +91,11 @@ export function isRunning(pid: number): boolean {
 /** Whether the process works in this directory; null when the system does not tell. */
 export function worksIn(pid: number, directory: string): boolean | null {
   if (!hasProcFs) return null
-  try {
+  return orElse(null, () => {
     const cwd = statSync(`/proc/${pid}/cwd`)
     const wanted = statSync(directory)
     return cwd.dev === wanted.dev && cwd.ino === wanted.ino
-  } catch {
-    return null
-  }
+  })
 }
 
 function runPs(selection: string[]): ProcessEntry[] {
@@ -116,12 +113,4 @@ function runPs(selection: string[]): ProcessEntry[] {
     const zombie = stat.startsWith('Z')
     return [{ pid: Number(pid), parentPid: Number(parentPid), zombie, startedAt, command }]
   })
-}
-
-function orEmpty(read: () => string): string {
-  try {
-    return read()
-  } catch {
-    return ''
-  }
 }

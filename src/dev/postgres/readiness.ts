@@ -8,6 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { HookledgerError } from '../../core/errors.ts'
 import { ownerRole } from './cluster.ts'
+import { startFailed } from './failures.ts'
+import { orElse } from './or-else.ts'
 import type { ServerLog } from './server-log.ts'
 import type { ServerProcess } from './server-process.ts'
 
@@ -20,11 +22,8 @@ export const publicFirst = 'search_path = public, "$user"'
 const readyTimeoutMs = 300_000
 const noticeAfterMs = 5_000
 
-/** Whether the server became ready; `'port taken'` when another program has its port. */
-export type Readiness = 'ready' | 'port taken'
-
 /**
- * Waits for the server.
+ * Waits for the server. It is `'port taken'` when another program has its port.
  *
  * @throws HookledgerError HKL_EMBEDDED_START_FAILED when it ends or does not become ready in time.
  */
@@ -34,7 +33,7 @@ export async function waitUntilReady(
   serverLog: ServerLog,
   logFile: string,
   log: (message: string) => void,
-): Promise<Readiness> {
+): Promise<'ready' | 'port taken'> {
   const started = performance.now()
   let noticed = false
   while (!saysReady(cluster, server.pid)) {
@@ -42,13 +41,13 @@ export async function waitUntilReady(
       const reason = serverLog.firstFatal()
       if (reason !== null && /could not create any TCP\/IP sockets/.test(reason))
         return 'port taken'
-      throw failed(
+      throw startFailed(
         `PostgreSQL exited during startup: ${reason ?? 'no reason given'}. See ${logFile}.`,
       )
     }
     const waited = performance.now() - started
     if (waited > readyTimeoutMs) {
-      throw failed(`PostgreSQL is not ready after ${readyTimeoutMs / 1000} s. See ${logFile}.`)
+      throw startFailed(`PostgreSQL is not ready after ${readyTimeoutMs / 1000} s. See ${logFile}.`)
     }
     if (waited > noticeAfterMs && !noticed) {
       noticed = true
@@ -82,7 +81,9 @@ export async function ensureDatabase(
       [databaseName],
     )
     if (realpathSync(rows[0]?.directory ?? '') !== realpathSync(cluster)) {
-      throw failed(`Port ${port} belongs to a different PostgreSQL from the one in ${cluster}.`)
+      throw startFailed(
+        `Port ${port} belongs to a different PostgreSQL from the one in ${cluster}.`,
+      )
     }
     if (rows[0]?.present === false) {
       await client.query(`create database ${databaseName}`)
@@ -91,12 +92,12 @@ export async function ensureDatabase(
   } catch (error) {
     if (error instanceof HookledgerError) throw error
     if ((error as { code?: string }).code === '28P01') {
-      throw failed(
+      throw startFailed(
         'The password file of the embedded PostgreSQL does not match its database: restore the file, or choose another HOOKLEDGER_DATA_DIR.',
         error,
       )
     }
-    throw failed(`PostgreSQL on port ${port} is not responding correctly.`, error)
+    throw startFailed(`PostgreSQL on port ${port} is not responding correctly.`, error)
   } finally {
     await client.end().catch(() => {})
   }
@@ -104,14 +105,6 @@ export async function ensureDatabase(
 
 /** The postmaster writes its status into its lock file; line 8 is padded to a fixed width. */
 function saysReady(cluster: string, pid: number): boolean {
-  try {
-    const lines = readFileSync(join(cluster, 'postmaster.pid'), 'utf8').split('\n')
-    return Number(lines[0]) === pid && lines[7]?.trim() === 'ready'
-  } catch {
-    return false
-  }
-}
-
-function failed(message: string, cause?: unknown): HookledgerError {
-  return new HookledgerError('HKL_EMBEDDED_START_FAILED', message, { cause })
+  const lines = orElse('', () => readFileSync(join(cluster, 'postmaster.pid'), 'utf8')).split('\n')
+  return Number(lines[0]) === pid && lines[7]?.trim() === 'ready'
 }

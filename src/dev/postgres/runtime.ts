@@ -8,7 +8,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rename, rm, symlink } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
 import { promisify } from 'node:util'
-import { HookledgerError } from '../../core/errors.ts'
+import { unavailable } from './failures.ts'
 import type { PackageBinaries } from './package-binaries.ts'
 import type { ServerAccount } from './server-account.ts'
 
@@ -43,8 +43,7 @@ export async function prepareRuntime(
   await rename(fresh, copy)
   const copied = probe(copy, account)
   if (copied) return copied
-  throw new HookledgerError(
-    'HKL_EMBEDDED_UNAVAILABLE',
+  throw unavailable(
     `The embedded PostgreSQL does not run on this machine (${whyNot(copy, account)}): set DATABASE_URL to a PostgreSQL of your own.`,
   )
 }

@@ -14,7 +14,8 @@ import {
   statSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { HookledgerError } from '../../core/errors.ts'
+import { startFailed, unavailable } from './failures.ts'
+import { orElse } from './or-else.ts'
 
 /** An account of the operating system by its numbers. */
 export interface ServerAccount {
@@ -36,8 +37,7 @@ export function chooseServerAccount(cluster: string): ServerAccount | null {
   const owner = existsSync(cluster) ? statSync(cluster) : null
   if (uid !== 0) {
     if (owner && owner.uid !== uid) {
-      throw new HookledgerError(
-        'HKL_EMBEDDED_START_FAILED',
+      throw startFailed(
         `The database in ${cluster} belongs to another account (uid ${owner.uid}): start it as root or as that account, or choose another HOOKLEDGER_DATA_DIR.`,
       )
     }
@@ -46,8 +46,7 @@ export function chooseServerAccount(cluster: string): ServerAccount | null {
   if (owner && owner.uid !== 0) return { uid: owner.uid | 0, gid: owner.gid | 0 }
   const account = unprivilegedAccounts().find(canBecome)
   if (account) return account
-  throw new HookledgerError(
-    'HKL_EMBEDDED_UNAVAILABLE',
+  throw unavailable(
     'The embedded PostgreSQL cannot run as root and found no unprivileged account to run as (postgres, nobody): run as an ordinary user, or set DATABASE_URL.',
   )
 }
@@ -82,12 +81,7 @@ export function giveTo(account: ServerAccount, directory: string): void {
 }
 
 function unprivilegedAccounts(): ServerAccount[] {
-  let lines: string[]
-  try {
-    lines = readFileSync('/etc/passwd', 'utf8').split('\n')
-  } catch {
-    return []
-  }
+  const lines = orElse([], () => readFileSync('/etc/passwd', 'utf8').split('\n'))
   const fields = lines.map((line) => line.split(':'))
   return unprivilegedNames.flatMap((name) => {
     const found = fields.find((entry) => entry[0] === name)

@@ -2,7 +2,7 @@
  * The server's log file, bounded. The server writes to the file itself and not to a pipe, so that a
  * stopped or busy parent never blocks a backend; the parent only cuts the file when it has grown.
  */
-import { closeSync, copyFileSync, openSync, readSync, statSync, truncateSync } from 'node:fs'
+import { closeSync, copyFileSync, openSync, readFileSync, statSync, truncateSync } from 'node:fs'
 
 const largestBytes = 4 * 1024 * 1024
 const checkMs = 10_000
@@ -46,17 +46,10 @@ function cutIfLarge(file: string): void {
 }
 
 function firstFatal(file: string, start: number): string | null {
-  const fd = openSync(file, 'r')
-  try {
-    const buffer = Buffer.alloc(64 * 1024)
-    const length = readSync(fd, buffer, 0, buffer.length, start)
-    const lines = buffer.toString('utf8', 0, length).split('\n')
-    // While it recovers a server answers everyone with a FATAL of its own: those are no reason to fail.
-    const line = lines.find(
-      (text) => /(FATAL|PANIC):/.test(text) && !/the database system is/.test(text),
-    )
-    return line?.replace(/^.*?(FATAL|PANIC):\s*/, '') ?? null
-  } finally {
-    closeSync(fd)
-  }
+  const written = readFileSync(file).toString('utf8', start, start + 64 * 1024)
+  // While it recovers a server answers everyone with a FATAL of its own: those are no reason to fail.
+  const line = written
+    .split('\n')
+    .find((text) => /(FATAL|PANIC):/.test(text) && !/the database system is/.test(text))
+  return line?.replace(/^.*?(FATAL|PANIC):\s*/, '') ?? null
 }

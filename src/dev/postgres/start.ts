@@ -8,6 +8,7 @@ import { dirname, join, resolve } from 'node:path'
 import { HookledgerError } from '../../core/errors.ts'
 import { ensureCluster, ownerRole, readOrCreatePassword, sweepLeftovers } from './cluster.ts'
 import { acquireDirectoryLock } from './directory-lock.ts'
+import { startFailed } from './failures.ts'
 import { clusterIn, findCluster, settleHome } from './location.ts'
 import { clearOrphans } from './orphan.ts'
 import { chooseRuntime } from './choose-runtime.ts'
@@ -71,7 +72,7 @@ export async function startEmbeddedPostgres(
   options: EmbeddedPostgresOptions,
 ): Promise<EmbeddedPostgres> {
   const log = options.log ?? (() => {})
-  return explained(async () => {
+  try {
     const base = makeBase(options.dataDir)
     return await underLocks(base, log, async (alsoLock, release) => {
       const present = findCluster(base)
@@ -88,7 +89,15 @@ export async function startEmbeddedPostgres(
       const ready = { base, cluster: clusterIn(home), runtime, account, password, options }
       return await launch(ready, release)
     })
-  })
+  } catch (error) {
+    if (error instanceof HookledgerError) throw error
+    const denied = ['EACCES', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')
+    const hint = denied
+      ? '. Start it as the account that made it, or choose another HOOKLEDGER_DATA_DIR'
+      : ''
+    const reason = (error instanceof Error ? error.message : String(error)) + hint
+    throw startFailed(`The embedded PostgreSQL did not start: ${reason}`, error)
+  }
 }
 
 /**
@@ -132,8 +141,7 @@ async function launch(ready: Ready, release: () => void): Promise<EmbeddedPostgr
       }
     }
     if (options.port !== undefined || attempt === portAttempts) {
-      throw new HookledgerError(
-        'HKL_EMBEDDED_START_FAILED',
+      throw startFailed(
         `Port ${port} on 127.0.0.1 is taken by another program: stop it, or choose another port.`,
       )
     }
@@ -188,23 +196,5 @@ async function underLocks<T>(
   } catch (error) {
     release()
     throw error
-  }
-}
-
-async function explained<T>(work: () => Promise<T>): Promise<T> {
-  try {
-    return await work()
-  } catch (error) {
-    if (error instanceof HookledgerError) throw error
-    const denied = ['EACCES', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')
-    const hint = denied
-      ? '. Start it as the account that made it, or choose another HOOKLEDGER_DATA_DIR'
-      : ''
-    const reason = (error instanceof Error ? error.message : String(error)) + hint
-    throw new HookledgerError(
-      'HKL_EMBEDDED_START_FAILED',
-      `The embedded PostgreSQL did not start: ${reason}`,
-      { cause: error },
-    )
   }
 }

@@ -142,7 +142,7 @@ export function play(workflows: readonly Workflow[], options: PlayOptions = {}):
     open: ({ workflow, ...opening }) =>
       run.open(workflowOf(workflows, workflow), checkedOpening(opening), now),
     deliver(events, { source } = {}) {
-      const list: readonly Deliverable[] = isList(events) ? events : [events]
+      const list: readonly Deliverable[] = Array.isArray(events) ? events : [events]
       const batch = list.map((each) =>
         sources.eventOf(each, { key: ++arrived, receivedAt: now, source }),
       )
@@ -198,10 +198,6 @@ function requireDestinations(destinations: PlayDestinations | undefined): void {
       `destination "${name}" has no encode function: use http(…), stripeCalls(…) or custom(…), as configured; omit destinations to accept any name`,
     )
   }
-}
-
-function isList(events: Deliverable | readonly Deliverable[]): events is readonly Deliverable[] {
-  return Array.isArray(events)
 }
 
 function workflowOf(workflows: readonly Workflow[], name: string | undefined): Workflow {

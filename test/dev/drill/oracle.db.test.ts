@@ -5,10 +5,7 @@ import { judge } from '../../../src/dev/drill/oracle/judge.ts'
 import { ledgerChecks } from '../../../src/dev/drill/oracle/ledger-checks.ts'
 import { outboxChecks } from '../../../src/dev/drill/oracle/outbox-checks.ts'
 import type { Asked, SeenHistory } from '../../../src/dev/drill/oracle/verdict.ts'
-import {
-  startDestinationDouble,
-  type DestinationDouble,
-} from '../../../src/dev/drill/world/destination-double.ts'
+import { startDestinationDouble } from '../../../src/dev/drill/world/destination-double.ts'
 import { http } from '../../../src/outbox/destinations/http.ts'
 import {
   chargeDisputeClosed,
@@ -28,7 +25,7 @@ const events = [
   chargeDisputeClosed({ order: '1', id: 'du_1' }),
 ]
 
-let destination: DestinationDouble
+let destination: Awaited<ReturnType<typeof startDestinationDouble>>
 let shop: Shop
 beforeAll(async () => {
   destination = await startDestinationDouble()

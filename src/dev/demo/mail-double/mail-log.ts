@@ -59,10 +59,9 @@ export interface MailCounts {
 export class MailLog {
   readonly #journal: Journal | undefined
   readonly #keys = new Map<string, MailKeyRecord>()
-  readonly #emails: MailSentEntry[] = []
-  readonly #faults: Partial<Record<MailFault, number>> = {}
-  #calls = 0
-  #absorbed = 0
+  /** The emails that were sent, oldest first. */
+  readonly emails: MailSentEntry[] = []
+  readonly #counts = { calls: 0, emails: 0, absorbed: 0, faults: {} as Record<string, number> }
 
   constructor(dataDir?: string) {
     if (dataDir === undefined) return
@@ -77,11 +76,6 @@ export class MailLog {
     this.#keep(entry)
   }
 
-  /** The emails that were sent, oldest first. */
-  get emails(): readonly MailSentEntry[] {
-    return this.#emails
-  }
-
   /** What is known of a key. */
   find(key: string): MailKeyRecord | undefined {
     return this.#keys.get(key)
@@ -93,12 +87,7 @@ export class MailLog {
   }
 
   counts(): MailCounts {
-    return {
-      calls: this.#calls,
-      emails: this.#emails.length,
-      absorbed: this.#absorbed,
-      faults: { ...this.#faults },
-    }
+    return structuredClone(this.#counts)
   }
 
   close(): void {
@@ -106,21 +95,15 @@ export class MailLog {
   }
 
   #keep(entry: MailLogEntry): void {
-    switch (entry.kind) {
-      case 'call':
-        this.#calls++
-        if (entry.key !== null) this.#keepCall(entry.key, entry.sha256)
-        return
-      case 'email':
-        this.#emails.push(entry)
-        this.#keys.get(entry.key)?.emails.push(entry)
-        return
-      case 'absorbed':
-        this.#absorbed++
-        return
-      case 'answer':
-        if (entry.fault !== null) this.#faults[entry.fault] = (this.#faults[entry.fault] ?? 0) + 1
-    }
+    const counts = this.#counts
+    if (entry.kind === 'call') {
+      counts.calls++
+      if (entry.key !== null) this.#keepCall(entry.key, entry.sha256)
+    } else if (entry.kind === 'email') {
+      counts.emails = this.emails.push(entry)
+      this.#keys.get(entry.key)?.emails.push(entry)
+    } else if (entry.kind === 'absorbed') counts.absorbed++
+    else if (entry.fault) counts.faults[entry.fault] = (counts.faults[entry.fault] ?? 0) + 1
   }
 
   #keepCall(key: string, sha256: string): void {

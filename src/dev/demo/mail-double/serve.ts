@@ -1,16 +1,11 @@
 /** The simulated mail service on a port of its own. */
 import type { MailDouble } from './mail-double.ts'
-import { serveLocally } from '../../testing/local-server.ts'
+import { serveLocally, type LocalServer } from '../../testing/local-server.ts'
 
-/** A listening service. */
-export interface ServedMail {
-  /** `http://127.0.0.1:12112/emails`: where emails are posted. */
-  readonly url: string
-  /** Stops listening and ends all connections, those that wait for an answer too. */
-  close(): Promise<void>
-}
+/** A listening service. Its `url` is where emails are posted, such as `http://127.0.0.1:12112/emails`. */
+export type ServedMail = Omit<LocalServer, 'port'>
 
-/** Serves on a free port of this machine. */
+/** Serves on a free port of this machine. `close` also ends the connections that wait for an answer. */
 export async function serveMailDouble(double: MailDouble): Promise<ServedMail> {
   const underWay = new Set<Promise<void>>()
   const server = await serveLocally((request, response) => {

@@ -52,6 +52,6 @@ function differencesOf(operation: EmailOperation, records: readonly MailKeyRecor
   return differences
 }
 
-function sum<T>(items: readonly T[], valueOf: (item: T) => number): number {
+export function sum<T>(items: readonly T[], valueOf: (item: T) => number): number {
   return items.reduce((total, item) => total + valueOf(item), 0)
 }

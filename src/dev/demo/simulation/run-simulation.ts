@@ -90,7 +90,7 @@ class Simulation {
   readonly #position = new Map<string, number>()
   readonly #tracks: Track[] = []
   readonly #lost: LostEvent[] = []
-  readonly #counts = { lost: 0, openedFirst: 0, openedLate: 0, failedOpenings: 0 }
+  readonly #counts = { openedFirst: 0, openedLate: 0, failedOpenings: 0 }
   #begun = 0
   #acknowledged = 0
   #reportedMs = 0
@@ -131,7 +131,18 @@ class Simulation {
       await untilAborted(Promise.all(this.#sent), signal)
     }
     this.#report(true)
-    return { ...this.#truth(), counts: this.#countAll(), elapsedMs: Date.now() - started, stopped }
+    const all = expectedOutcomes(this.#options.double)
+    const outcomes = this.#orders.flatMap(({ id }) => all.get(id) ?? [])
+    return {
+      orders: this.#orders,
+      lost: this.#lost,
+      outcomes: new Map(outcomes.map((outcome) => [outcome.orderId, outcome])),
+      accounts: this.#accounts,
+      organizations: this.#organizations,
+      counts: this.#countAll(),
+      elapsedMs: Date.now() - started,
+      stopped,
+    }
   }
 
   #planOrder(order: SimulatedOrder): void {
@@ -196,7 +207,6 @@ class Simulation {
     for (const event of events) this.#position.set(event.id, this.#position.size)
     const plan = planDeliveries(events, isLastStep, this.#chances, random)
     for (const event of plan.lost) {
-      this.#counts.lost++
       this.#lost.push({ eventId: event.id, type: event.type, orderId: track.orderId })
       this.#options.sender.lose(event)
     }
@@ -253,19 +263,6 @@ class Simulation {
     })
   }
 
-  #truth(): Pick<SimulationResult, 'orders' | 'lost' | 'outcomes' | 'accounts' | 'organizations'> {
-    const { double } = this.#options
-    const all = expectedOutcomes(double)
-    const outcomes = this.#orders.flatMap(({ id }) => all.get(id) ?? [])
-    return {
-      orders: this.#orders,
-      lost: this.#lost,
-      outcomes: new Map(outcomes.map((outcome) => [outcome.orderId, outcome])),
-      accounts: this.#accounts,
-      organizations: this.#organizations,
-    }
-  }
-
   #countAll(): SimulationCounts {
     const copies = [...this.#copies.values()]
     const deliveries = copies.reduce((sum, count) => sum + count, 0)
@@ -283,6 +280,7 @@ class Simulation {
         0,
       ),
       undelivered: [...this.#copies.keys()].filter((id) => !isAcknowledged(id)).length,
+      lost: this.#lost.length,
       ...this.#counts,
     }
   }

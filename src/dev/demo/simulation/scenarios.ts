@@ -4,7 +4,7 @@
  */
 import type { Random } from '../../testing/stripe/double/random.ts'
 import type { OrderLife } from './order-life.ts'
-import { listPrice, type Naming, type Opening, type Scenario } from './simulated-order.ts'
+import { listPrice, type Naming, type Opening } from './simulated-order.ts'
 
 interface ScenarioPlan {
   /** Of 300 orders. */
@@ -16,7 +16,8 @@ interface ScenarioPlan {
   plan: (life: OrderLife) => OrderLife
 }
 
-const plans: Readonly<Record<Exclude<Scenario, 'paid'>, ScenarioPlan>> = {
+/** Every scenario by name, except `paid`. */
+const plans: Readonly<Record<string, ScenarioPlan>> = {
   intent_only: { share: 20, intentOnly: true, plan: (life) => life.payIntent() },
   declined_then_paid: {
     share: 6,
@@ -78,9 +79,9 @@ const plans: Readonly<Record<Exclude<Scenario, 'paid'>, ScenarioPlan>> = {
 }
 
 /** The scenarios of so many orders, in random order: each at least once when there is room. */
-export function dealScenarios(orders: number, random: Random): Scenario[] {
-  const dealt: Scenario[] = Object.entries(plans).flatMap(([name, { share }]) =>
-    Array.from({ length: Math.max(1, Math.round((share * orders) / 300)) }, () => name as Scenario),
+export function dealScenarios(orders: number, random: Random): string[] {
+  const dealt = Object.entries(plans).flatMap(([name, { share }]) =>
+    Array.from({ length: Math.max(1, Math.round((share * orders) / 300)) }, () => name),
   )
   const chosen = random.shuffle(dealt).slice(0, orders)
   while (chosen.length < orders) chosen.push('paid')
@@ -88,13 +89,13 @@ export function dealScenarios(orders: number, random: Random): Scenario[] {
 }
 
 /** Plans the scenario's steps. */
-export function planScenario(scenario: Scenario, life: OrderLife): OrderLife {
-  return scenario === 'paid' ? life.pay() : plans[scenario].plan(life)
+export function planScenario(scenario: string, life: OrderLife): OrderLife {
+  return scenario === 'paid' ? life.pay() : plans[scenario]!.plan(life)
 }
 
 /** How the provider's objects name an order of the scenario. */
-export function dealNaming(scenario: Scenario, random: Random): Naming {
-  if (scenario !== 'paid' && plans[scenario].intentOnly) return 'intent_order_and_email'
+export function dealNaming(scenario: string, random: Random): Naming {
+  if (plans[scenario]?.intentOnly) return 'intent_order_and_email'
   return random.pick([
     'reference',
     'reference',
@@ -110,8 +111,7 @@ export function dealNaming(scenario: Scenario, random: Random): Naming {
  * Who opens an order of the scenario. The shop expects its list price and the address of its own form:
  * orders of which something else is true are opened by their events, so that no finding is made of it.
  */
-export function dealOpening(scenario: Scenario, naming: Naming, random: Random): Opening {
-  const isRegular = scenario === 'paid' || (plans[scenario].regular ?? true)
-  if (!isRegular || naming === 'intent_other_email') return 'event'
+export function dealOpening(scenario: string, naming: Naming, random: Random): Opening {
+  if (plans[scenario]?.regular === false || naming === 'intent_other_email') return 'event'
   return random.pick(['event', 'event', 'event', 'shop_first', 'shop_late'] as const)
 }

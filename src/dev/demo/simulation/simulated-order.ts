@@ -2,36 +2,6 @@
  * The words of the simulated shop: what an order is, and what can happen to it.
  */
 
-/** What happens to an order, from the purchase to the end. */
-export type Scenario =
-  | 'paid'
-  | 'intent_only'
-  | 'declined_then_paid'
-  | 'refunded'
-  | 'refunded_in_parts'
-  | 'partly_refunded'
-  | 'refund_pending'
-  | 'refund_failed'
-  | 'refund_returned'
-  | 'dispute_won'
-  | 'dispute_lost'
-  | 'dispute_open'
-  | 'inquiry_closed'
-  | 'partly_refunded_dispute_won'
-  | 'partly_refunded_dispute_lost'
-  | 'refunded_dispute_won'
-  | 'paid_twice'
-  | 'paid_twice_one_refunded'
-  | 'paid_twice_both_refunded'
-  | 'underpaid'
-  | 'underpaid_then_paid'
-  | 'wrong_currency'
-  | 'expired'
-  | 'expired_then_paid'
-  | 'async_paid'
-  | 'async_failed'
-  | 'free'
-
 /** Which of the provider's objects name the order, and how. */
 export type Naming =
   /** The session's `client_reference_id`; the intent names nothing. */
@@ -66,7 +36,8 @@ export interface SimulatedOrder {
   readonly amount: number
   /** Lower case, as Stripe writes it. */
   readonly currency: string
-  readonly scenario: Scenario
+  /** What happens to it, from the purchase to the end: a name from scenarios.ts. */
+  readonly scenario: string
   readonly naming: Naming
   readonly opening: Opening
 }

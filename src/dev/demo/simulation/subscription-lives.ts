@@ -17,16 +17,24 @@ const monthly = [
   { lookupKey: 'credits_dinar', currency: 'kwd', unitAmount: 5500 },
 ] as const
 
-/** The prices that subscriptions are sold at: those that an earlier run made, and the missing ones. */
+/** The prices that subscriptions are sold at. */
 export function prepareCatalog(double: StripeVerbs): Stripe.Price[] {
+  return prepareMonthlyPrices(double, 'Credits', monthly)
+}
+
+/** A product's monthly prices: those that an earlier run made, and the missing ones. */
+export function prepareMonthlyPrices(
+  double: StripeVerbs,
+  name: string,
+  prices: readonly { lookupKey: string; unitAmount: number }[],
+): Stripe.Price[] {
   const known = new Map(double.all('price').map((price) => [price.lookup_key, price]))
   const product =
-    double.all('product').find(({ name }) => name === 'Credits') ??
-    double.createProduct({ name: 'Credits' })
-  return monthly.map(
+    double.all('product').find((each) => each.name === name) ?? double.createProduct({ name })
+  return prices.map(
     (price) =>
       known.get(price.lookupKey) ??
-      double.createPrice({ product: product.id, interval: 'month', nickname: 'Credits', ...price }),
+      double.createPrice({ product: product.id, interval: 'month', nickname: name, ...price }),
   )
 }
 

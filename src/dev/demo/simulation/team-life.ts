@@ -7,6 +7,7 @@ import { later } from '../../testing/stripe/double/billing-period.ts'
 import type { Random } from '../../testing/stripe/double/random.ts'
 import type { StripeVerbs } from '../../testing/stripe/double/verbs.ts'
 import type { Step } from './order-life.ts'
+import { prepareMonthlyPrices } from './subscription-lives.ts'
 
 /** What organizations buy: a seat each, or one for all. Minor units a month. */
 const monthly = [
@@ -22,15 +23,7 @@ export type TeamCatalog = ReadonlyMap<string, Stripe.Price>
 
 /** Makes the prices that organizations buy, where they are missing. */
 export function prepareTeamCatalog(double: StripeVerbs): TeamCatalog {
-  const known = new Map(double.all('price').map((price) => [price.lookup_key, price]))
-  const product =
-    double.all('product').find(({ name }) => name === 'Teams') ??
-    double.createProduct({ name: 'Teams' })
-  const prices = monthly.map(
-    (price) =>
-      known.get(price.lookupKey) ??
-      double.createPrice({ product: product.id, interval: 'month', ...price }),
-  )
+  const prices = prepareMonthlyPrices(double, 'Teams', monthly)
   return new Map(monthly.map(({ lookupKey }, at) => [lookupKey, prices[at]!]))
 }
 

@@ -23,16 +23,12 @@ export interface TimelineOptions {
 /** A queue of moments. */
 export class Timeline {
   readonly #entries: Entry[] = []
-  #nowMs = 0
-
   /** The moment of the entry that runs now, in milliseconds of simulated time. */
-  get nowMs(): number {
-    return this.#nowMs
-  }
+  nowMs = 0
 
   /** Adds an entry; a moment that has passed means "as soon as possible". */
   add(atMs: number, run: () => void | Promise<void>): void {
-    const entry: Entry = { atMs: Math.max(atMs, this.#nowMs), run }
+    const entry: Entry = { atMs: Math.max(atMs, this.nowMs), run }
     // Equal moments keep their order.
     this.#entries.splice(
       this.#entries.findLastIndex((each) => each.atMs <= entry.atMs) + 1,
@@ -49,7 +45,7 @@ export class Timeline {
       const waitMs = started + entry.atMs * pace - Date.now()
       if (waitMs > 1) await sleep(waitMs, undefined, { signal }).catch(() => {})
       if (signal?.aborted) return
-      this.#nowMs = entry.atMs
+      this.nowMs = entry.atMs
       await entry.run()
     }
   }

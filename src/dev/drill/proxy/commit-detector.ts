@@ -5,7 +5,6 @@
  * unit starts in. Commits inside procedures are not seen.
  */
 import { classifyStatement, splitStatements } from './sql-statements.ts'
-import { leadingStrings } from './wire-frames.ts'
 import type { Frame } from './wire-frames.ts'
 
 /** A message that makes the server commit. */
@@ -36,24 +35,26 @@ export class CommitDetector {
 
   /** Takes a client's message; the commit that it causes, or null. */
   clientSends(frame: Frame): CommitPoint | null {
+    // Each of these messages begins with zero-terminated strings.
+    const strings = (): string[] => frame.body.toString('utf8').split('\0', 2)
     switch (frame.type) {
       case 'Q': {
-        const [text = ''] = leadingStrings(frame.body, 1)
+        const [text = ''] = strings()
         const points = splitStatements(text).map((statement) => this.#run(statement))
         return this.#endOfUnit() ?? points.findLast((point) => point !== null) ?? null
       }
       case 'P': {
-        const [name = '', text = ''] = leadingStrings(frame.body, 2)
+        const [name = '', text = ''] = strings()
         this.#prepared.set(name, text)
         return null
       }
       case 'B': {
-        const [portal = '', name = ''] = leadingStrings(frame.body, 2)
+        const [portal = '', name = ''] = strings()
         this.#portals.set(portal, this.#prepared.get(name) ?? '')
         return null
       }
       case 'E': {
-        const [portal = ''] = leadingStrings(frame.body, 1)
+        const [portal = ''] = strings()
         const [statement] = splitStatements(this.#portals.get(portal) ?? '')
         return statement === undefined ? null : this.#run(statement)
       }

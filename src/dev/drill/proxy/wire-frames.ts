@@ -42,16 +42,3 @@ export class FrameReader {
     this.#pending = this.#pending.length === 0 ? bytes : Buffer.concat([this.#pending, bytes])
   }
 }
-
-/** The zero-terminated strings at the beginning of a message. */
-export function leadingStrings(body: Buffer, count: number): string[] {
-  const strings: string[] = []
-  let start = 0
-  while (strings.length < count) {
-    const end = body.indexOf(0, start)
-    if (end === -1) break
-    strings.push(body.toString('utf8', start, end))
-    start = end + 1
-  }
-  return strings
-}

@@ -44,7 +44,9 @@ export async function checkInMemory(
   for (const workflow of workflows) {
     const idle: string[] = []
     for (const history of workflow.histories ?? []) {
-      const tell = teller(found, workflow.name, history.name)
+      const where = { workflow: workflow.name, history: history.name }
+      const tell: Tell = (fault, detail, schedule = []) =>
+        void found.faults.push({ fault, ...where, detail, schedule })
       const io = await watchIo(() => {
         const why = checkOne(workflow, history, options, found, tell)
         if (why !== null) idle.push(why)
@@ -68,11 +70,6 @@ export async function checkInMemory(
       })
   }
   return found
-}
-
-function teller(found: PureReport, workflow: string, history: string): Tell {
-  return (fault, detail, schedule = []) =>
-    void found.faults.push({ fault, workflow, history, detail, schedule })
 }
 
 function count(found: PureReport, name: string, times = 1): void {

@@ -1,4 +1,5 @@
 /** What is asked about the money of a history: whether it came, whether it counted once, and what is left when it is paid back. */
+import { factsOfBody } from '../../../workflow/body-event.ts'
 import type { PlayRun } from '../../../workflow/play.ts'
 import type { History, Workflow } from '../../../workflow/workflow.ts'
 import type { Standing } from '../messages.ts'
@@ -103,7 +104,7 @@ export function checkRefund(played: PlayedMoney, tell: Tell): number {
     const end = played.play(paidBack, order)
     if (!isEntitling(end)) continue
     const told = end.events.filter(({ event }) =>
-      refunds.some((each) => idIn(each) === event.eventId),
+      refunds.some((each) => factsOfBody(each).eventId === event.eventId),
     )
     if (isBeyondHistory(told, played)) return 0
     // a shop may leave it to a person what a part of the money takes away
@@ -113,10 +114,6 @@ export function checkRefund(played: PlayedMoney, tell: Tell): number {
     break
   }
   return 1
-}
-
-function idIn(event: object): unknown {
-  return (event as { readonly id?: unknown }).id
 }
 
 /**

@@ -2,6 +2,7 @@
  * The report of a drill as JUnit, for continuous integration: a test case a promise, a fault and a case. It fails where
  * the drill is no go, and nowhere else.
  */
+import { html } from 'hono/html'
 import type { DrillReport, FaultReport } from '../drill-report.ts'
 
 /** The XML. */
@@ -72,17 +73,7 @@ function seconds(ms: number): string {
   return (ms / 1000).toFixed(3)
 }
 
-const entities: Readonly<Record<string, string>> = {
-  '&': '&amp;',
-  '<': '&lt;',
-  '>': '&gt;',
-  '"': '&quot;',
-  "'": '&#39;',
-}
-
 /** Text for XML and HTML; what XML has no character for is shown as such. */
 export function escaped(text: string): string {
-  return text
-    .replace(/[&<>"']/g, (character) => entities[character] ?? character)
-    .replace(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd]/g, '\ufffd')
+  return String(html`${text}`).replace(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd]/g, '\ufffd')
 }

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type pg from 'pg'
 import { HookledgerError } from '../../../core/errors.ts'
 import { markPrefix, type Scratch, type ScratchOptions } from './scratch-database.ts'
-import { asking, fill, withClient } from './scratch-client.ts'
+import { fill, withClient } from './scratch-client.ts'
 
 /** Everything that can be dropped, of whatever kind: what initdb makes has an id below 16384. */
 const contents = `
@@ -55,23 +55,20 @@ export async function openGiven(
   mark: string,
 ): Promise<Scratch> {
   const { name, comment } = await withClient(url, lookAt)
-  let productTables: readonly string[] = []
   const empty = (told: string): Promise<void> =>
     withClient(url, async (client) => {
       await client.query(endingSessions)
       await client.query(emptying)
       await client.query(`comment on database ${name} is ${told}`)
     })
-  return {
+  const scratch: Scratch = {
     url,
     mark,
-    get productTables() {
-      return productTables
-    },
-    ask: asking(url),
+    productTables: [],
+    ask: (work) => withClient(url, work),
     async reset() {
       await empty(`'${mark}'`)
-      productTables = await fill(options, url)
+      scratch.productTables = await fill(options, url)
     },
     async crash() {
       await withClient(url, (client) => client.query(endingSessions))
@@ -79,6 +76,7 @@ export async function openGiven(
     },
     close: () => empty(comment),
   }
+  return scratch
 }
 
 async function lookAt(client: pg.Client): Promise<Given> {

@@ -1,6 +1,5 @@
 /** How a drill itself speaks to its database: a connection for each thing that it asks, so that none is there between. */
 import pg from 'pg'
-import type { Asked } from '../oracle/verdict.ts'
 import { noteChanges, prepareNotes } from './changed-columns.ts'
 import type { ScratchOptions } from './scratch-database.ts'
 
@@ -23,23 +22,17 @@ export async function withClient<T>(
   }
 }
 
-/** Asks the database of a url, on a connection for each question. */
-export const asking =
-  (url: string) =>
-  async <T>(work: (db: Asked) => Promise<T>): Promise<T> =>
-    withClient(url, (client) => work(client as Asked))
-
 /** Makes both schemas; answers which tables are not the app's. */
 export async function fill(
   { migrate, setup }: Pick<ScratchOptions, 'migrate' | 'setup'>,
   url: string,
 ): Promise<readonly string[]> {
   await migrate(url)
-  await asking(url)(prepareNotes)
+  await withClient(url, prepareNotes)
   const tables = await tablesIn(url)
   await setup(url)
   const ofApp = (await tablesIn(url)).filter((name) => !tables.includes(name))
-  await asking(url)((db) => noteChanges(db, ofApp))
+  await withClient(url, (db) => noteChanges(db, ofApp))
   return tables
 }
 

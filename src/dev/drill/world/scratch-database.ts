@@ -11,7 +11,7 @@ export interface Scratch {
   /** What the database's comment says. */
   readonly mark: string
   /** The tables of the product and of the drill itself, as `schema.table`: every other one is the app's, whatever schema it is in. */
-  readonly productTables: readonly string[]
+  productTables: readonly string[]
   /** Empties it and makes schema and the app's tables anew. Nobody may be connected. */
   reset(): Promise<void>
   /** Asks on a connection of its own. */

@@ -14,7 +14,7 @@ import {
   type EmbeddedPostgres,
 } from '../../postgres/start.ts'
 import { openGiven } from './given-database.ts'
-import { asking, fill, withClient } from './scratch-client.ts'
+import { fill, withClient } from './scratch-client.ts'
 import { markPrefix, type Scratch, type ScratchOptions } from './scratch-database.ts'
 import { publicFirst } from '../../postgres/readiness.ts'
 
@@ -55,24 +55,21 @@ async function openEmbedded(options: ScratchOptions, mark: string): Promise<Scra
       await client.query(`alter role current_user set ${publicFirst}`)
       await client.query(`create database ${templateName}`)
     })
-    let productTables: readonly string[] = []
     // The template is filled and flushed while the drill's processes start. The first reset reports a failure.
-    const filled = fill(options, withName(home, templateName)).then((tables) => {
-      productTables = tables
-      return withClient(home, (client) => client.query('checkpoint'))
+    const filled = fill(options, withName(home, templateName)).then(async (tables) => {
+      await withClient(home, (client) => client.query('checkpoint'))
+      return tables
     })
     filled.catch(() => {})
-    return {
+    const scratch: Scratch = {
       url,
       mark,
-      get productTables() {
-        return productTables
-      },
+      productTables: [],
       close,
-      ask: asking(url),
+      ask: (work) => withClient(url, work),
       reset: () =>
         withClient(home, async (client) => {
-          await filled
+          scratch.productTables = await filled
           await client.query(`drop database if exists ${caseName} with (force)`)
           await client.query(`create database ${caseName} template ${templateName}`)
           await client.query(`comment on database ${caseName} is '${mark}'`)
@@ -86,6 +83,7 @@ async function openEmbedded(options: ScratchOptions, mark: string): Promise<Scra
         server = await startEmbeddedPostgres({ dataDir: directory, port, log: note })
       },
     }
+    return scratch
   } catch (error) {
     await close().catch(() => {})
     throw error

@@ -15,32 +15,27 @@ export interface Signed {
   readonly headers: () => Readonly<Record<string, string>>
 }
 
-/** What delivers, to wherever the receiver is at the moment. */
-export interface Sender {
-  readonly log: readonly SentDelivery[]
-  /** Delivers until it is answered 2xx, for 20 s at most. */
-  deliver(event: Signed): Promise<void>
-}
-
 /** How long one request waits for its answer, and how long passes before it is made again, in milliseconds. */
 const answerMs = 1500
 const againMs = 60
 
-/** A sender to the port that `port` says, asked before every request. */
-export function createSender(port: () => number): Sender {
-  const log: SentDelivery[] = []
-  const attempt = async (event: Signed): Promise<boolean> => {
-    const status = await post(port(), event)
-    const sha256 = createHash('sha256').update(event.body).digest('hex')
-    log.push({ eventId: event.eventId, sha256, outcome: outcomeOf(status) })
-    return status !== null && status >= 200 && status <= 299
+/** Delivers to the port that `port` says, asked before every request. */
+export class Sender {
+  readonly log: SentDelivery[] = []
+  readonly #port: () => number
+
+  constructor(port: () => number) {
+    this.#port = port
   }
-  return {
-    log,
-    async deliver(event) {
-      const until = performance.now() + 20_000
-      while (!(await attempt(event)) && performance.now() <= until) await sleep(againMs)
-    },
+
+  /** Delivers until it is answered 2xx, for 20 s at most. */
+  async deliver(event: Signed): Promise<void> {
+    const sha256 = createHash('sha256').update(event.body).digest('hex')
+    for (const until = performance.now() + 20_000; ; await sleep(againMs)) {
+      const outcome = outcomeOf(await post(this.#port(), event))
+      this.log.push({ eventId: event.eventId, sha256, outcome })
+      if (outcome === 'ok' || performance.now() > until) return
+    }
   }
 }
 

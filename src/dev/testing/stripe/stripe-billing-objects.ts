@@ -5,6 +5,7 @@ import type Stripe from 'stripe'
 import { defaultCreated } from './stripe-checkout-objects.ts'
 import { stripeId } from './stripe-ids.ts'
 import { warnUnknownInBuilder } from './builder-options.ts'
+import { list } from './stripe-lists.ts'
 
 /** Options of `invoice()`. Amounts are in minor units. */
 export interface InvoiceOptions {
@@ -107,16 +108,14 @@ export function invoice(options: InvoiceOptions = {}): Stripe.Invoice {
     hosted_invoice_url: `https://invoice.stripe.com/i/${id}`,
     invoice_pdf: `https://pay.stripe.com/invoice/${id}/pdf`,
     issuer: { type: 'self' },
-    lines: {
-      object: 'list',
-      data: [line(id, subscription, { amount, created, currency, livemode })],
-      has_more: false,
-      url: `/v1/invoices/${id}/lines`,
-    },
+    lines: list(`/v1/invoices/${id}/lines`, [
+      line(id, subscription, { amount, created, currency, livemode }),
+    ]),
     livemode,
     metadata: options.metadata ?? {},
     number: `SHOP-${String(number).padStart(4, '0')}`,
-    parent: subscription === null ? null : parent(subscription, options.subscriptionMetadata ?? {}),
+    parent:
+      subscription === null ? null : invoiceParent(subscription, options.subscriptionMetadata),
     payment_settings: {
       default_mandate: null,
       payment_method_options: null,
@@ -142,10 +141,13 @@ export function invoice(options: InvoiceOptions = {}): Stripe.Invoice {
   }
 }
 
-function parent(subscription: string, metadata: Stripe.Metadata): Stripe.Invoice.Parent {
+export function invoiceParent(
+  subscription: string,
+  metadata?: Stripe.Metadata,
+): Stripe.Invoice.Parent {
   return {
     quote_details: null,
-    subscription_details: { metadata, subscription },
+    subscription_details: { metadata: metadata ?? {}, subscription },
     type: 'subscription_details',
   }
 }

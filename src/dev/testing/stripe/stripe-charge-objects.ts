@@ -7,6 +7,7 @@ import type { PurchaseOptions } from './stripe-checkout-objects.ts'
 import { billingAddress, defaultCreated } from './stripe-checkout-objects.ts'
 import { chargeId, paymentIntentId, stripeId } from './stripe-ids.ts'
 import { warnUnknownInBuilder } from './builder-options.ts'
+import { list } from './stripe-lists.ts'
 
 /** Options of `charge()`. */
 export interface ChargeOptions extends PurchaseOptions {
@@ -89,14 +90,7 @@ export function charge(options: ChargeOptions = {}): Stripe.Charge {
     payment_method_details: { card: cardDetails(amount), type: 'card' },
     receipt_url: `https://pay.stripe.com/receipts/payment/${stripeId('rcpt', id)}`,
     refunded: amountRefunded >= amount,
-    ...(refunds !== undefined && {
-      refunds: {
-        object: 'list',
-        data: [...refunds],
-        has_more: false,
-        url: `/v1/charges/${id}/refunds`,
-      },
-    }),
+    ...(refunds !== undefined && { refunds: list(`/v1/charges/${id}/refunds`, [...refunds]) }),
     status: 'succeeded',
   }
 }

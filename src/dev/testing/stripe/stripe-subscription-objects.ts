@@ -7,6 +7,7 @@ import { defaultSubscription } from './stripe-billing-objects.ts'
 import { defaultCreated } from './stripe-checkout-objects.ts'
 import { stripeId } from './stripe-ids.ts'
 import { warnUnknownInBuilder } from './builder-options.ts'
+import { list } from './stripe-lists.ts'
 
 /** One price of a subscription, and how many of it. */
 export interface SubscriptionItemOptions {
@@ -125,12 +126,10 @@ export function subscription(options: SubscriptionOptions = {}): Stripe.Subscrip
       footer: null,
       issuer: { type: 'self' },
     },
-    items: {
-      object: 'list',
-      data: items.map((item, at) => itemOf(id, at, item, { created, livemode, ...period })),
-      has_more: false,
-      url: `/v1/subscription_items?subscription=${id}`,
-    },
+    items: list(
+      `/v1/subscription_items?subscription=${id}`,
+      items.map((item, at) => itemOf(id, at, item, { created, livemode, ...period })),
+    ),
     latest_invoice:
       options.latestInvoice === undefined ? stripeId('in', id, 1) : options.latestInvoice,
     livemode,

@@ -6,10 +6,7 @@ import {
   runSimulation,
   type SimulationOptions,
 } from '../../../../src/dev/demo/simulation/run-simulation.ts'
-import type {
-  Scenario,
-  SimulatedOrder,
-} from '../../../../src/dev/demo/simulation/simulated-order.ts'
+import type { SimulatedOrder } from '../../../../src/dev/demo/simulation/simulated-order.ts'
 import type { SimulationProgress } from '../../../../src/dev/demo/simulation/simulation-report.ts'
 import {
   createStripeDouble,
@@ -21,6 +18,8 @@ import {
 } from '../../../../src/dev/testing/stripe/double/webhook-sender.ts'
 import { receiveWebhooks } from './webhook-receiver.ts'
 import { creditsOfRun } from '../../../support/expected-credits.ts'
+
+type Scenario = SimulatedOrder['scenario']
 
 /** What each scenario leaves, written down by hand. */
 const ends: Record<

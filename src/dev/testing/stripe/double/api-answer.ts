@@ -68,9 +68,6 @@ export function errorAnswer(error: unknown): Answer {
   if (error instanceof StripeApiError) {
     return { status: error.status, body: JSON.stringify({ error: error.body }, null, 2) }
   }
-  const message = error instanceof Error ? error.message : 'unknown'
-  const body = {
-    error: { type: 'api_error', message: `The simulated provider failed: ${message}` },
-  }
-  return { status: 500, body: JSON.stringify(body, null, 2) }
+  const message = `The simulated provider failed: ${error instanceof Error ? error.message : 'unknown'}`
+  return errorAnswer(new StripeApiError(500, { type: 'api_error', message }, false))
 }

@@ -2,6 +2,7 @@
  * Subscriptions as Stripe's API writes them since 2025: the periods stand on the items.
  */
 import type Stripe from 'stripe'
+import { list } from '../stripe-lists.ts'
 import { defaults } from './object-defaults.ts'
 import type { Metadata } from './object-kinds.ts'
 import type { Transaction } from './transaction.ts'
@@ -95,14 +96,4 @@ export function itemPrice(price: Stripe.Price): Pick<Stripe.SubscriptionItem, 'p
     usage_type: price.recurring?.usage_type ?? 'licensed',
   }
   return { plan, price }
-}
-
-/** A whole list in Stripe's envelope. */
-export function list<T>(url: string, data: T[]): Stripe.ApiList<T> {
-  return { object: 'list', data, has_more: false, url }
-}
-
-/** A list as an object embeds it: the first ten entries. */
-export function firstPage<T>(url: string, data: T[]): Stripe.ApiList<T> {
-  return { ...list(url, data.slice(0, 10)), has_more: data.length > 10 }
 }

@@ -1,7 +1,7 @@
 /** Credit notes: on an open invoice they reduce what is due, and on a paid one they give money back. */
 import type Stripe from 'stripe'
+import { list } from '../stripe-lists.ts'
 import { refused } from './api-error.ts'
-import { list } from './billing-objects.ts'
 import { payInvoice } from './invoice-verbs.ts'
 import { refund } from './refund-verbs.ts'
 import type { Transaction } from './transaction.ts'

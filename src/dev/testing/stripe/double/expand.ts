@@ -3,8 +3,8 @@
  * default (a charge's refunds, an invoice's payments, a session's line items) are put in.
  */
 import { groupBy } from '../../../../core/group-by.ts'
+import { firstPage, list } from '../stripe-lists.ts'
 import { invalidRequest } from './api-error.ts'
-import { firstPage, list } from './billing-objects.ts'
 import type { ObjectKinds } from './object-kinds.ts'
 import { sessionLines } from './session-lines.ts'
 import type { Transaction } from './transaction.ts'

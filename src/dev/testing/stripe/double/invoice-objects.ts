@@ -4,7 +4,9 @@
  * and the payment intent.
  */
 import type Stripe from 'stripe'
-import { list, type Period } from './billing-objects.ts'
+import { invoiceParent } from '../stripe-billing-objects.ts'
+import { list } from '../stripe-lists.ts'
+import type { Period } from './billing-objects.ts'
 import { defaults } from './object-defaults.ts'
 import type { LineInput, Metadata } from './object-kinds.ts'
 import { amountFor, isMetered } from './price-amounts.ts'
@@ -78,11 +80,7 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     livemode: tx.livemode,
     metadata: input.metadata,
     number: `${customer.id.slice(4, 12).toUpperCase()}-${String(customer.next_invoice_sequence ?? 1).padStart(4, '0')}`,
-    parent: subscription && {
-      quote_details: null,
-      subscription_details: { metadata: subscription.metadata, subscription: subscription.id },
-      type: 'subscription_details',
-    },
+    parent: subscription && invoiceParent(subscription.id, subscription.metadata),
     period_end: input.period.start,
     period_start: input.period.start,
     status: 'open',

@@ -3,8 +3,8 @@
  * pays and an invoice payment connects with it.
  */
 import type Stripe from 'stripe'
+import { firstPage } from '../stripe-lists.ts'
 import { refused } from './api-error.ts'
-import { firstPage } from './billing-objects.ts'
 import { periodOf } from './billing-period.ts'
 import { activeDiscounts, amountOff, couponOf } from './discounts.ts'
 import {

@@ -179,15 +179,6 @@ export class ObjectState {
     this.#journal?.close()
   }
 
-  #account(id: string): Account {
-    let account = this.#accounts.get(id)
-    if (!account) {
-      account = { records: new Map(), byKind: new Map(), answers: new Map() }
-      this.#accounts.set(id, account)
-    }
-    return account
-  }
-
   /** Writes a line to the journal, and then applies it. */
   #commit(at: number, account: string, changes: Partial<JournalLine>): void {
     const line: JournalLine = { at, account, counter: this.#counter, put: [], ...changes }
@@ -201,7 +192,13 @@ export class ObjectState {
   }
 
   #apply(line: JournalLine): void {
-    const account = this.#account(line.account)
+    if (!this.has(line.account))
+      this.#accounts.set(line.account, {
+        records: new Map(),
+        byKind: new Map(),
+        answers: new Map(),
+      })
+    const account = this.#accounts.get(line.account)!
     this.#counter = Math.max(this.#counter, line.counter)
     if (line.answer) account.answers.set(line.answer.key, line.answer)
     if (line.gone !== undefined) remove(account, line.gone)
