@@ -121,7 +121,8 @@ async function run(
     out.note(
       'this is permanently a test schema, which ignores live events: production needs another, or "hookledger reset --drop" first',
     )
-  if (separate)
+  if (present) out.note("the roles' rights are up to date")
+  else if (withRoles)
     out.note(
       'roles created: set a password for each login role, and give each process its own DATABASE_URL',
     )
