@@ -39,6 +39,10 @@ export function stale(): HookledgerError {
   )
 }
 
+function refused(message: string): HookledgerError {
+  return new HookledgerError('HKL_BUYER_REFUSED', message)
+}
+
 /** The buyer's name in the audit log. */
 export function actorOf({ actor = 'buyer' }: Buyer): string {
   return actor
@@ -132,10 +136,7 @@ export async function refuseDuplicates(
     ...offer.addOns.filter(({ product }) => addOns[product]),
   ].find((each) => isAmong(elsewhere, each) && !isAmong(present, each))
   if (duplicate !== undefined)
-    throw new HookledgerError(
-      'HKL_BUYER_REFUSED',
-      `You already have "${duplicate.name}" in another subscription.`,
-    )
+    throw refused(`You already have "${duplicate.name}" in another subscription.`)
 }
 
 /** Checks a choice against the offers and the app's own rule. */
@@ -156,7 +157,7 @@ export async function chosenBy(
     addOns: chosen.addOns,
   }
   const message = await options.refuse?.(buyer, choice)
-  if (message) throw new HookledgerError('HKL_BUYER_REFUSED', message)
+  if (message) throw refused(message)
   return { ...chosen, choice }
 }
 
@@ -176,10 +177,7 @@ export async function changeOf(
   const chosen = await chosenBy(visit, shelf, given, plan)
   const { offer, price, quantity } = chosen
   if ((await besidePlan(visit, shelf, plan))(offer.product) !== undefined)
-    throw new HookledgerError(
-      'HKL_BUYER_REFUSED',
-      `"${offer.name}" is sold separately, and cannot replace your plan.`,
-    )
+    throw refused(`"${offer.name}" is sold separately, and cannot replace your plan.`)
   await refuseDuplicates(visit, chosen, plan)
   const isMetered = offer.meter !== null && price.amount === null && quantity === 1
   const waits = plan.state !== 'trialing' && (await isLowered(visit, shelf, plan, chosen))

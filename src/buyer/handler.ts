@@ -71,10 +71,8 @@ export function createBuyer(hookledger: Hookledger, options: BuyerOptions): Buye
     if (isPost) requireSameOrigin(request, [page.origin])
     const run = route.accept(isPost ? await jsonOf(request) : Object.fromEntries(searchParams))
     if (!route.isLocal) count(buyer.subject)
-    const parts = partsOf(hookledger)
-    return respond(
-      await run({ billing: hookledger.billing, parts, options, buyer, page, shelf, guess }),
-    )
+    const [billing, parts] = [hookledger.billing, partsOf(hookledger)]
+    return respond(await run({ billing, parts, options, buyer, page, shelf, guess }))
   }
 
   const fetch = (request: Request): Promise<Response> =>

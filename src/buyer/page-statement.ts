@@ -33,16 +33,14 @@ export async function pageStatement(visit: Visit): Promise<PageStatement> {
   const offers = list.offers.map((offer) => ({ ...offer, beside: beside?.(offer.product) }))
   const own = prices.filter((each) => isListed || each.isOwn)
   const seller = sellersOf(parts.config).find(({ name }) => name === items[0]?.source)
+  const priced =
+    isListed || currency === null ? null : shownTo({ ...list, offers }, prices, currency)
   const hasCodes = seller?.adapter.actions?.promotion !== undefined
   return {
     ...statement,
     items: items.map((item) => ({ ...item, name: nameIn(own, item.product) })),
     isDiscounted: isDiscounted && !isListed,
-    offers: isListed
-      ? list
-      : currency === null
-        ? null
-        : shownTo({ ...list, offers }, prices, currency),
+    offers: isListed ? list : priced,
     takesPromotionCode: Boolean(options.promotionCodes) && hasCodes && !isDiscounted,
   }
 }

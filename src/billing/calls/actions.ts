@@ -95,13 +95,8 @@ export function createActions(parts: BillingParts): Actions {
       const { product, price, quantity } = request
       const { when, ...more } = options
       // A key of an earlier release keeps its digest.
-      const values = [
-        product,
-        price,
-        quantity,
-        when,
-        ...(Object.keys(more).length > 0 ? [more] : []),
-      ]
+      const values: unknown[] = [product, price, quantity, when]
+      if (Object.keys(more).length > 0) values.push(more)
       return command(parts, 'change', request, values, async () =>
         planChange(parts, await resolveChange(parts, request, options)),
       )
@@ -222,6 +217,8 @@ async function previewChange(parts: BillingParts, resolved: Resolved): Promise<C
   return { ...charge, ...lossesField(reading.losses), ...(refusal && { refusal }) }
 }
 
+const outdated = { code: 'superseded', detail: 'a change with a higher version is recorded' }
+
 /** A command is recorded even if its target holds now, because an earlier one may still be under way. */
 function command(
   parts: BillingParts,
@@ -247,19 +244,9 @@ function command(
       const { seller, order, request, reading } = await plan()
       const decide = async (tx: Executor): ReturnType<Prepared['decide']> => {
         const details = detailsOf(request)
-        if (
-          request.version !== undefined &&
-          (await isOutdated(db.schema, tx, order, request.version))
-        ) {
-          const refusal = {
-            code: 'superseded',
-            detail: 'a change with a higher version is recorded',
-          }
-          return {
-            request: { subscription: request.subscription, v2: { ...request, refusal } },
-            details,
-          }
-        }
+        const { subscription: id, version } = request
+        if (version !== undefined && (await isOutdated(db.schema, tx, order, version)))
+          return { request: { subscription: id, v2: { ...request, refusal: outdated } }, details }
         const earlier = await commandsOf(db.schema, tx, order, start?.at)
         return { request: queuedBehind(earlier, request, reading), details }
       }

@@ -39,6 +39,7 @@ export interface PricesRequest {
   readonly currency?: string | undefined
 }
 
+type Prices = readonly (CurrentPrice | null | undefined)[]
 type Fetch = () => Promise<readonly ListedPrice[]>
 
 const freshMs = 5 * 60_000
@@ -108,10 +109,14 @@ export function costOf(price: CurrentPrice | null | undefined, quantity: number)
   return Number.isNaN(cost) ? null : Math.round(cost)
 }
 
+/** The same for several items, each with the price at its position. */
+export function costOfAll(prices: Prices, items: readonly { quantity: number }[]): number | null {
+  const sum = items.reduce((all, item, at) => all + (costOf(prices[at], item.quantity) ?? NaN), 0)
+  return Number.isNaN(sum) ? null : sum
+}
+
 /** The tax behavior of a sum of these prices. Null if it is unknown or mixed. */
-export function sharedTax(
-  prices: readonly (CurrentPrice | null | undefined)[],
-): TaxBehavior | null {
+export function sharedTax(prices: Prices): TaxBehavior | null {
   const [tax = null, another] = new Set(prices.map((price) => price?.tax ?? null))
   return another === undefined ? tax : null
 }

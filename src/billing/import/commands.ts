@@ -81,12 +81,9 @@ export async function submit(
   seller: Seller,
   events: readonly MadeEvent[],
 ): Promise<readonly bigint[]> {
-  const keys = await storeMadeEvents(
-    parts.database(),
-    'reconciliation',
-    seller,
-    events,
-    (tx, stored) => reserve(parts, tx, stored),
+  const db = parts.database()
+  const keys = await storeMadeEvents(db, 'reconciliation', seller, events, (tx, stored) =>
+    reserve(parts, tx, stored),
   )
   await decide(parts, keys)
   return keys

@@ -34,26 +34,15 @@ export async function readKnown(
   kind: OrderKind,
   openings: readonly Opening<unknown>[],
 ): Promise<Known[]> {
-  const { config, signals } = parts
+  const { signals } = parts
   const { provider, account, environment } = seller
   const db = parts.database()
-  const registry = createRegistry(
-    config.workflows.filter((each) => !isBilling(each)),
-    [],
-  )
+  const ofApp = parts.config.workflows.filter((each) => !isBilling(each))
+  const config = { ...parts.config, registry: createRegistry(ofApp, []) }
   const installed = await parts.installation()
-  const { preview } = createSetup({
-    db,
-    installed,
-    config: { ...config, registry },
-    signals,
-    features: [],
-  })
-  const claims = await preview.previewEach(
-    seller,
-    account,
-    openings.map(({ made }) => [made]),
-  )
+  const { preview } = createSetup({ db, installed, config, signals, features: [] })
+  const events = openings.map(({ made }) => [made])
+  const claims = await preview.previewEach(seller, account, events)
   const keys = openings.map(({ id, route: { subscription, customer, names: own } }, index) => ({
     index,
     own: billingOrderId(provider, kind, id),

@@ -68,11 +68,8 @@ export async function importBilling(
     const rows = await db.query<{ workflow: string }>({
       text: `select distinct workflow from ${db.schema}workflow_states`,
     })
-    requireKnown(
-      'workflow to take over',
-      options.takeOver,
-      rows.map((row) => row.workflow),
-    )
+    const workflows = rows.map((row) => row.workflow)
+    requireKnown('workflow to take over', options.takeOver, workflows)
   }
   await beginCommand(parts, 'import', options)
   const report: ImportReport = {
@@ -264,14 +261,8 @@ class SourceImport {
     const givesAccess = route.subscription === undefined && status !== 'ended'
     const unknown = givesAccess ? unknownIds(catalogue, source, items) : []
     report.unknown_prices.push(...unknown.filter((each) => !report.unknown_prices.includes(each)))
-    if (
-      owner !== null &&
-      givesAccess &&
-      (unknown.length > 0 ||
-        ownership !== 'ours' ||
-        subject === undefined ||
-        owner.subjects.length > 1)
-    ) {
+    const isClear = unknown.length === 0 && ownership === 'ours' && subject !== undefined
+    if (owner !== null && givesAccess && (!isClear || owner.subjects.length > 1)) {
       const reason = `order ${owner.order} keeps it: a take-over needs listed prices and exactly one subject`
       report.unfinished.push({ id, reason })
       return []

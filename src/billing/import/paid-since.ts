@@ -1,6 +1,5 @@
 /** A checkout's record shows when it was created. Only its event shows that it was paid after the cutover. */
-import { findOpening } from '../rules/openings.ts'
-import { isPermanent } from '../../core/errors.ts'
+import { findOpening, unlessMalformed } from '../rules/openings.ts'
 import type { ProviderClient } from '../../reconciliation/provider/client.ts'
 import type { Seller } from '../calls/sellers.ts'
 import { pagesOf } from './commands.ts'
@@ -18,13 +17,11 @@ export async function salesPaidSince(
     const from = new Date(Math.max(fromMs, Date.now() - (reachMs ?? Infinity)))
     for await (const page of pagesOf(asker, { account, kind, from, to })) {
       for (const record of page) {
-        try {
-          const found = findOpening(adapter.sales, seller, records.eventsOf(record))
-          if (found !== undefined) ids.add(found.id)
-        } catch (error) {
-          // Reconciliation reports an event of an unexpected shape.
-          if (!isPermanent(error)) throw error
-        }
+        // Reconciliation reports an event of an unexpected shape.
+        const found = unlessMalformed(() =>
+          findOpening(adapter.sales, seller, records.eventsOf(record)),
+        )
+        if (found !== undefined) ids.add(found.id)
       }
     }
   }

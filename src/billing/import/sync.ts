@@ -109,14 +109,10 @@ async function* ordersOf(
         from ${s}orders o where o.order_id > $1 and o.workflow = $2 and o.provider_account = $3 order by o.order_id limit 200`,
       values: [after, workflow, account, version],
     })
-    const orders = await db.transaction((tx) =>
-      ledger.readOrders(
-        tx,
-        rows.map(({ id }) => id),
-      ),
-    )
+    const ids = rows.map(({ id }) => id)
+    const orders = await db.transaction((tx) => ledger.readOrders(tx, ids))
     yield rows.map((row) => ({ ...row, order: orders.get(row.id) as OrderLedger }))
-    after = rows.at(-1)?.id
+    after = ids.at(-1)
   }
 }
 
@@ -139,10 +135,8 @@ function plan(
   const record = recordOf(order)
   if (record === undefined) return undefined
   const grantsCredits = credits !== ''
-  const change = [
-    ...saleChanges(catalogue, seller.name, order, record),
-    ...(grantsCredits ? [`add ${credits}`] : []),
-  ].join(', ')
+  const changes = saleChanges(catalogue, seller.name, order, record)
+  const change = [...changes, ...(grantsCredits ? [`add ${credits}`] : [])].join(', ')
   return change === '' ? undefined : { order, change, record: record.sale.record, grantsCredits }
 }
 

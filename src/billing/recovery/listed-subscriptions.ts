@@ -4,11 +4,10 @@
  * that is missing from the list, or whose access depends on its bills, is left to its own fetch.
  */
 import type { BillingAdapter } from '../rules/adapter.ts'
-import { findOpening } from '../rules/openings.ts'
+import { findOpening, unlessMalformed } from '../rules/openings.ts'
 import { billingOrderId, workflowName } from '../rules/routing.ts'
 import { isSettledSql, memoSql, type Memo } from '../rules/subscription/memo.ts'
 import { isUnchanged } from '../rules/subscription/renewal.ts'
-import { isPermanent } from '../../core/errors.ts'
 import type { ProviderRecord } from '../../workflow/records.ts'
 import { accountSource } from '../../reconciliation/provider/sources.ts'
 import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
@@ -96,11 +95,9 @@ function confirms(
 ): boolean {
   if (record === undefined) return false
   const { provider, records } = source.source
-  try {
+  const isSame = unlessMalformed(() => {
     const found = findOpening([subscriptions], { ...source, provider }, records.eventsOf(record))
     return found !== undefined && isUnchanged(memo, subscriptions.read(record.object, found.event))
-  } catch (error) {
-    if (isPermanent(error)) return false
-    throw error
-  }
+  })
+  return isSame === true
 }

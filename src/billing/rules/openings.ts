@@ -1,4 +1,5 @@
 /** Finds out which sale or subscription an event made from the provider's records would open. */
+import { isPermanent } from '../../core/errors.ts'
 import type { SourceIdentity } from '../../workflow/event.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
@@ -18,6 +19,16 @@ type Configured = Omit<SourceIdentity, 'provider'> & { readonly source: { provid
 /** How the events of a configured source name it. */
 export function identityOf({ name, account, environment, source }: Configured): SourceIdentity {
   return { name, provider: source.provider, account, environment }
+}
+
+/** Undefined if `read` meets a record of an unexpected shape. */
+export function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (isPermanent(error)) return undefined
+    throw error
+  }
 }
 
 /** The first of the events that opens an order. @throws PermanentError for an unexpected shape */

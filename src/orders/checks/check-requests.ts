@@ -95,8 +95,14 @@ export async function checkRequests(
 }
 
 /** It has another id than the rules' finding of its kind, so that a fault in the rules cannot close it. */
-function discrepancyOf(sum: Sum): Discrepancy {
-  const { order_id: order, kind, key, requests, through } = sum
+function discrepancyOf({
+  order_id: order,
+  kind,
+  key,
+  requests,
+  through,
+  ...sum
+}: Sum): Discrepancy {
   const amount = formatMoney(money(sum.amount, sum.currency))
   const doubt = sum.may_be_retried ? ', unless an equal request that failed too was its retry' : ''
   const figures =

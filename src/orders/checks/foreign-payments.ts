@@ -101,12 +101,8 @@ async function closeRecorded(
   )
   for (const source of new Set(foreign.map(({ sourceId }) => sourceId))) {
     const own = foreign.filter(({ sourceId }) => sourceId === source)
-    const found = await readPayments(
-      db.schema,
-      db,
-      source,
-      own.map(({ payment }) => payment),
-    )
+    const ids = own.map(({ payment }) => payment)
+    const found = await readPayments(db.schema, db, source, ids)
     for (const each of own) if (found.has(each.payment)) recorded.add(each)
   }
   const resolved = [...recorded].map(({ id }) => ({ id, because: 'the payment is recorded' }))

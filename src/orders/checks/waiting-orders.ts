@@ -59,7 +59,7 @@ export class WaitingOrders {
 
   /** Keeps the list up to date, and has the orders decided again whose rows have changed. */
   async track(inspected: readonly InspectedOrder[]): Promise<void> {
-    const { db } = this.#deps
+    const { db, orders } = this.#deps
     const changed = inspected.filter(({ id, isWaiting }) => isWaiting !== this.#listed.has(id))
     // An order that was decided since the inspection keeps its entry until the next one.
     if (changed.length > 0)
@@ -82,17 +82,11 @@ export class WaitingOrders {
         ({ source }) => this.#accounts.get(source)?.payments.fetch !== undefined,
       )
       if (fetchable.length > 0) this.#underWay.set(id, fetchable)
-      const isAutomatic = this.#deps.orders?.options.autoCapture === true
-      const isAccepted =
-        this.#deps.orders?.options.acceptPaidRows && row && isPaidAndCovered(facts, row)
+      const { autoCapture, acceptPaidRows } = orders?.options ?? {}
+      const isAccepted = acceptPaidRows && row && isPaidAndCovered(facts, row)
       const notLost = await timesNotLost(db, id, facts)
-      if (
-        notLost.length === 0 &&
-        !isOutdated(facts, row) &&
-        !isAccepted &&
-        !(isAutomatic && wantedRequest(facts, row))
-      )
-        continue
+      const isDue = notLost.length > 0 || isOutdated(facts, row) || isAccepted
+      if (!isDue && !(autoCapture === true && wantedRequest(facts, row))) continue
       // An earlier review that is unfinished or dead has the same id, so it is not repeated.
       const [decisions] = await db.query<{ count: string }>({
         text: `select count(*)::text from ${db.schema}ledger_decisions where order_id = $1 and final`,

@@ -35,11 +35,8 @@ export async function fetchRepairSale(
       'HKL_RECONCILE_UNAVAILABLE',
       `fetching the sale of order ${id} from source "${source}" failed: ${why}; nothing was changed, try again`,
     )
-  return fetchSale(
-    orders,
-    { source, account, id: wanted.payment },
-    AbortSignal.timeout(callMs),
-  ).then(
+  const asked = { source, account, id: wanted.payment }
+  return fetchSale(orders, asked, AbortSignal.timeout(callMs)).then(
     (found) =>
       found === null || found === 'unpaid' ? failed('it has no such paid sale') : found.sale,
     (error: Error) => failed(error.message),

@@ -165,25 +165,12 @@ async function retry(repair: Repair, id: string): Promise<OrderChange> {
 }
 
 async function refund(repair: Repair, about: string | null): Promise<Chosen> {
-  const { context, finding, payments, choices, row } = repair
+  const { payments, choices } = repair
   const offered = payments.filter(({ id }) =>
     choices.some(({ choice }) => choice === `refund:${id}`),
   )
   const payment = offered.find(({ id }) => about === null || id === about) as OrderPayment
-  const { installationId } = context
-  const isOlderPlan = repair.asked.isOlderPlan === true
-  const { recorded, ...made } = planRefund(
-    {
-      installationId,
-      isOlderPlan,
-      order: finding.orderId ?? '',
-      kind: finding.kind,
-      facts: await presentFacts(repair),
-      row,
-      payments,
-    },
-    payment,
-  )
+  const { recorded, ...made } = planRefund(repair, await presentFacts(repair), payment)
   // The request is recorded with the payment, so that replaying a dead letter cannot ship what was refunded.
   const change = await command(repair, { action: 'refund', ...recorded }, payment)
   return { choice: `refund:${payment.id}`, change, refund: made, choices }

@@ -10,28 +10,28 @@ import { refundedOf } from '../rules/records.ts'
 import type { AppRow } from '../rules/rows.ts'
 import { countedCaptures, dueOf } from '../rules/rules.ts'
 import { appOperationId } from '../../postgres/permanent-id.ts'
+import type { DraftInput, RepairContext } from '../../repair/findings/ports.ts'
 import type { MadeRefund } from '../../repair/findings/refund.ts'
 import type { OrderPayment } from './fetch-payments.ts'
 
-interface RefundInput {
-  readonly installationId: string
-  /** Plans as 0.5.0 did, so that a plan file from it is applied exactly as it was reviewed. */
-  readonly isOlderPlan: boolean
-  readonly order: string
-  readonly kind: string
-  /** They include what was just fetched. */
-  readonly facts: OrderFacts
+interface RefundInput extends DraftInput {
+  readonly context: RepairContext
   readonly row: AppRow | undefined
   readonly payments: readonly OrderPayment[]
 }
 
-/** Returns what is left of the payment. For `overpaid` and `paid_twice`, it returns at most the excess. */
+/**
+ * Returns what is left of the payment. For `overpaid` and `paid_twice`, it returns at most the excess.
+ * `facts` include what was just fetched.
+ */
 export function planRefund(
-  { installationId, isOlderPlan, order, kind, facts, row, payments }: RefundInput,
+  { context: { installationId }, finding, asked, row, payments }: RefundInput,
+  facts: OrderFacts,
   { id, source: { sourceId, account }, name, fetched }: OrderPayment,
 ): MadeRefund & { readonly recorded: Pick<Command, 'request' | 'refund'> } {
   const refused = (why: string): HookledgerError =>
     new HookledgerError('HKL_REPAIR_IMPOSSIBLE', `payment ${id} cannot be refunded: ${why}`)
+  const [order, kind] = [finding.orderId ?? '', finding.kind]
   const { captures } = facts
   const capture = captures.find(({ payment, source }) => payment === id && source === sourceId)
   if (fetched === null) throw refused('the provider does not know it')
@@ -59,7 +59,8 @@ export function planRefund(
   if (amount <= 0n) throw refused('the provider cannot return its rest, as for a voucher')
   const planned = { payment: id, account, amount, currency }
   const target = { source: sourceId, payment: id }
-  if (isOlderPlan) {
+  // A plan file from 0.5.0 is applied exactly as it was reviewed.
+  if (asked.isOlderPlan === true) {
     const [to, key] = [refundsOf(name), `refund:${sourceId}:${id}:${refunded + amount}`]
     const body: RefundBody = { payment: id, amount: String(amount), currency }
     const call = { to, key, operationId: appOperationId(installationId, to, key), body }

@@ -100,8 +100,12 @@ async function send(
   return provider.call(request)
 }
 
-function requestOf(call: CustomCall<RequestBody>): RefundRequest & CaptureRequest {
-  const { body, key, operationId, signal } = call
+function requestOf({
+  body,
+  key,
+  operationId,
+  signal,
+}: CustomCall<RequestBody>): RefundRequest & CaptureRequest {
   const { payment: id, account, params } = body
   const amount = money(body.amount, body.currency)
   const captured = body.captured && { captured: money(body.captured, body.currency) }

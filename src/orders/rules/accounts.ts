@@ -129,10 +129,8 @@ export function decideForAccount(
   const findings = isCounted ? [] : foreignFinding(input, payment, source, reason)
   if ('to' in decided && decided.to !== undefined)
     return withExtras(decided, { ...extrasOf(decided), findings })
-  return withExtras(
-    skip(`account ${input.event.source.account} may not pay this order: ${reason}`),
-    { unopened: true, findings },
-  )
+  const skipped = skip(`account ${input.event.source.account} may not pay this order: ${reason}`)
+  return withExtras(skipped, { unopened: true, findings })
 }
 
 /** A stranger's refund, or the row's former account, may have opened the order. Lists and exports must not credit them. */

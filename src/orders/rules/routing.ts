@@ -72,12 +72,8 @@ export function route(
   if (opens === null && hasReturns(payment))
     return { kind: 'wait', names: [captured], precedence: { rank: 'first' } }
   if (opens === null) return notOurs("it has another app's tag")
-  if (
-    opens === undefined &&
-    payment.metadata !== undefined &&
-    !hasReturns(payment) &&
-    !payment.followsCheckout
-  )
+  const isUntagged = opens === undefined && payment.metadata !== undefined
+  if (isUntagged && !hasReturns(payment) && !payment.followsCheckout)
     return notOurs(`it has no ${tagKey} tag`)
   const [own = captured] = learnedNames({ payment })
   const names = opens === undefined ? [captured, name(attemptName, payment.id)] : [own]

@@ -1,8 +1,9 @@
 /** Whether a subject may buy a product now, and whether it gets the trial. */
+import type { StoredSubscription } from '../../rules/account/stored.ts'
 import type { Catalogue, CatalogueProduct } from '../../rules/catalogue.ts'
 import { mergedSubjectsSql } from '../../rules/overview.ts'
 import { standings } from '../../rules/subscription/decide.ts'
-import { memoSql, type Memo } from '../../rules/subscription/memo.ts'
+import { memoSql } from '../../rules/subscription/memo.ts'
 import { hasUsedTrial, heldInPlan } from '../../rules/subscription/trials.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import type { Database } from '../../../postgres/executor.ts'
@@ -20,12 +21,7 @@ export interface Eligibility {
 interface History {
   readonly isBeingErased: boolean
   readonly erasures: string
-  readonly subscriptions: readonly {
-    readonly order: string
-    readonly state: string
-    readonly memo: Memo | null
-    readonly hadTrial: boolean
-  }[]
+  readonly subscriptions: Pick<StoredSubscription, 'order' | 'state' | 'memo' | 'hadTrial'>[]
 }
 
 /**

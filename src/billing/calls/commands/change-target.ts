@@ -130,19 +130,25 @@ function wantedProduct(
   return listed.get(price)
 }
 
-/** An item keeps its product after its lookup key has moved to a newer price. */
-async function heldItems(parts: BillingParts, { seller, order, current }: Found): Promise<Held[]> {
+async function heldItems(parts: BillingParts, found: Found): Promise<Held[]> {
+  const { seller, current } = found
   const items = itemsOf(current)
   if (items.length !== current.itemCount)
     refuseUnsupported(seller, "the subscription has several items: use the provider's own API")
   if (items.length > 1) requireFeature(seller, 'items', 'a change of several items')
+  return itemsWithProducts(parts, found)
+}
+
+/** An item keeps its product after its lookup key has moved to a newer price. */
+export async function itemsWithProducts(parts: BillingParts, found: Found): Promise<Held[]> {
+  const { seller, order, current } = found
   const db = parts.database()
   const [row] = await db.query<{ memo: Memo | null }>({
     text: `select ${memoSql(db.schema, '$1::text')} as memo`,
     values: [order],
   })
   const { catalogue } = billingOf(parts.config)
-  return recalled(items, row?.memo).map((item) => ({
+  return recalled(itemsOf(current), row?.memo).map((item) => ({
     ...item,
     product: productOf(catalogue, seller.name, item),
   }))
@@ -218,8 +224,12 @@ async function furtherItems(
     readonly addOns: AddOnEntries
   },
 ): Promise<{ readonly items: NewItem[]; readonly named: string[] }> {
-  const { plan, rest, wanted = plan.product } = change
-  const { interval } = change.price
+  const {
+    plan,
+    rest,
+    wanted = plan.product,
+    price: { interval },
+  } = change
   const quantities = addOnsOf(catalogue, wanted, change.addOns)
   const [leaving = [], coming = []] =
     wanted === plan.product

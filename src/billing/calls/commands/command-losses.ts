@@ -27,11 +27,9 @@ export async function withForecast(
   const isComplete = held !== undefined && preparations.length === 0 && resumes === undefined
   if (isComplete || reading.refusal !== undefined || isOver(current)) return reading
   const stakes = await readStakes(reader, current, request.command, reading.bills)
+  const shown = resumes === undefined ? current : { ...current, ends: 'never' as const }
   const forfeitsOf = (sent: Command): readonly LossKind[] =>
-    reader.actions.forfeits?.(
-      resumes === undefined ? current : { ...current, ends: 'never' },
-      sent,
-    ) ?? []
+    reader.actions.forfeits?.(shown, sent) ?? []
   let { command } = reading
   const forfeits = [
     ...(held ? [] : forfeitsOf(command)),
@@ -57,15 +55,10 @@ export async function withForecast(
   const losses = expectedLosses(atStake, command, forfeits).filter(
     ({ kind }) => !named.includes(kind),
   )
-  const refusal =
-    command.kind === 'change'
-      ? lossRefusal(
-          losses,
-          request.allowLoss ?? [],
-          !forfeitsOf({ ...command, when: 'period_end' }).includes('usage'),
-        )
-      : undefined
-  return { ...reading, command, losses, refusal, forecast: { stakes, losses, named } }
+  const result = { ...reading, command, losses, forecast: { stakes, losses, named } }
+  if (command.kind !== 'change') return result
+  const keepsUsageLater = !forfeitsOf({ ...command, when: 'period_end' }).includes('usage')
+  return { ...result, refusal: lossRefusal(losses, request.allowLoss ?? [], keepsUsageLater) }
 }
 
 /** The forecast before the next request. It keeps what the command's earlier requests have already removed. */

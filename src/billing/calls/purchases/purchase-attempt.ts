@@ -3,7 +3,7 @@ import type { Ending, RefusalCode } from '../../rules/actions.ts'
 import type { Catalogue } from '../../rules/catalogue.ts'
 import { findNewerCatalogue } from '../../rules/context.ts'
 import { mergedSubjectsSql } from '../../rules/overview.ts'
-import type { CardInvoice, CardPurchase, PurchaseAdapter } from '../../rules/purchases.ts'
+import type { CardInvoice, CardItem, CardPurchase, PurchaseAdapter } from '../../rules/purchases.ts'
 import { billingOrderId } from '../../rules/routing.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { isPseudonym } from '../../../core/recorded-text.ts'
@@ -88,12 +88,11 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
           detail: await adapter.cannotCharge?.(api, stored.customer),
         }
     } catch (cause) {
+      const isOwn = cause instanceof HookledgerError
       // A module that cannot be loaded must not stop the rule.
-      if (cause instanceof HookledgerError && cause.retryable)
-        return { kind: 'retry', error: cause.message }
-      const kind = cause instanceof HookledgerError ? 'refused' : actions.failureOf(cause)
-      const failure =
-        cause instanceof HookledgerError ? { error: cause.message } : failureOf(calls, cause)
+      if (isOwn && cause.retryable) return { kind: 'retry', error: cause.message }
+      const kind = isOwn ? 'refused' : actions.failureOf(cause)
+      const failure = isOwn ? { error: cause.message } : failureOf(calls, cause)
       // A purchase whose invoice cannot be read may have been charged, so it must not end.
       if (kind === 'retry' || kind === 'uncertain' || (isFirst && stored.invoice !== null))
         return {
@@ -105,11 +104,7 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
         // An earlier attempt that was still running may have taken this step.
         invoice = before && (await adapter.fetch(api, before.id))
         if (invoice?.state === before?.state)
-          stop = {
-            outcome: 'failed',
-            detail: failure.error,
-            isOfCatalogue: cause instanceof HookledgerError,
-          }
+          stop = { outcome: 'failed', detail: failure.error, isOfCatalogue: isOwn }
       }
     }
     if (invoice !== undefined && stored.invoice === null) invoice = await bind(attempt, invoice)
@@ -149,21 +144,14 @@ async function leaveToNewer(
 
 function purchaseOf({ catalogue, operation }: PurchaseAttempt, stored: Stored): CardPurchase {
   const { customer, quantity, product, source, subject, recordedMs } = stored
-  const idOf = (name: string): string => catalogue.products.get(name)?.ids.get(source)?.[0] ?? ''
-  const addOns = Object.entries(stored.addOns ?? {}).map(([name, units]) => ({
-    id: idOf(name),
+  const itemOf = ([name, units]: [string, number]): CardItem => ({
+    id: catalogue.products.get(name)?.ids.get(source)?.[0] ?? '',
     quantity: units,
-  }))
+  })
+  const addOns = Object.entries(stored.addOns ?? {}).map(itemOf)
   const tag = { hookledger: `${catalogue.app}:${subject}` }
-  return {
-    operation,
-    customer,
-    id: idOf(product),
-    quantity,
-    addOns,
-    tag,
-    recordedAt: new Date(recordedMs),
-  }
+  const recordedAt = new Date(recordedMs)
+  return { operation, customer, ...itemOf([product, quantity]), addOns, tag, recordedAt }
 }
 
 /** Why the purchase must not be charged, if there is a reason. */

@@ -1,9 +1,7 @@
 /** What a subscriber's items cost that subscriber. A catalogue id can lead to a newer price, or show another currency. */
 import type { TaxBehavior } from '../../rules/actions.ts'
-import { productOf } from '../../rules/catalogue.ts'
-import { itemsOf } from '../../rules/commands/items.ts'
-import { memoSql, recalled, type Memo } from '../../rules/subscription/memo.ts'
 import { actionsOf } from '../action-operations.ts'
+import { itemsWithProducts } from '../commands/change-target.ts'
 import type { Found } from '../commands/subscription-commands.ts'
 import { costOf, currencyOf, priceTermsOf, type PriceTerms } from '../prices.ts'
 import { billingOf, type BillingParts } from '../sellers.ts'
@@ -31,24 +29,18 @@ export interface OwnPrices<Product extends string = string> {
 }
 
 /** An item whose price the provider does not state has no amount. */
-export async function ownPrices(
-  parts: BillingParts,
-  { seller, order, current }: Found,
-): Promise<OwnPrices> {
+export async function ownPrices(parts: BillingParts, found: Found): Promise<OwnPrices> {
+  const { seller, current } = found
   const { catalogue } = billingOf(parts.config)
-  const db = parts.database()
-  const [[row], prices = [], discounts = []] = await Promise.all([
-    db.query<{ memo: Memo | null }>({
-      text: `select ${memoSql(db.schema, '$1::text')} as memo`,
-      values: [order],
-    }),
+  const [held, prices = [], discounts = []] = await Promise.all([
+    itemsWithProducts(parts, found),
     seller.call(async (api) => seller.adapter.outlook?.prices(api, current)),
     seller.call(async (api) => actionsOf(seller).discounts?.(api, current, true)),
   ])
   const { currency = prices[0]?.currency, tax = null } = current
   if (currency === undefined) return { currency: null, tax, items: [], isDiscounted: false }
-  const items = recalled(itemsOf(current), row?.memo).flatMap((item): PricedItem[] => {
-    const product = productOf(catalogue, seller.name, item)?.name
+  const items = held.flatMap((item): PricedItem[] => {
+    const product = item.product?.name
     const price = item.ids.find((id) => catalogue.byId.get(seller.name)?.has(id))
     if (product === undefined || price === undefined) return []
     const { quantity, interval } = item

@@ -15,7 +15,7 @@ import {
 } from '../commands/change-request.ts'
 import { resolveChange, type Resolved } from '../commands/change-target.ts'
 import { isCollection } from '../commands/command-queue.ts'
-import { costOf, currencyOf, sharedTax } from '../prices.ts'
+import { costOfAll, currencyOf, sharedTax } from '../prices.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, type BillingParts } from '../sellers.ts'
 import type { SubscriptionChoice } from '../commands/subscription-commands.ts'
@@ -119,7 +119,13 @@ async function quoteChange(
 ): Promise<Quote> {
   const resolved = await resolveChange(parts, request, checkedChange(request))
   const { seller, current, price } = resolved
-  const { reading, refusal, changesItems, isBilled, due } = await priceChange(parts, resolved)
+  const {
+    reading,
+    refusal = null,
+    changesItems,
+    isBilled,
+    due,
+  } = await priceChange(parts, resolved)
   const change = reading.command as Change
   const { when, endTrial, prorate, step, isNewInterval } = change
   const { periodEnd = null } = current
@@ -165,8 +171,7 @@ async function quoteChange(
     balances: isProrated
       ? balancesAfter(parts, request, resolved, change, { now, balances })
       : balances,
-    ...{ when, changesItems, resumes, keepsSchedule, losses: reading.losses ?? [] },
-    refusal: refusal ?? null,
+    ...{ when, changesItems, resumes, keepsSchedule, losses: reading.losses ?? [], refusal },
   }
 }
 
@@ -194,11 +199,8 @@ async function renewalOf(
     const isForeign = prices.some(
       (each) => each && currencyOf(each) !== (currency ?? currencyOf(each)),
     )
-    const amount = items.reduce(
-      (sum, item, n) => sum + (costOf(prices[n], item.quantity) ?? NaN),
-      0,
-    )
-    if (isForeign || Number.isNaN(amount)) return { amount: null, tax }
+    const amount = costOfAll(prices, items)
+    if (isForeign || amount === null) return { amount: null, tax }
     if (!actions.discounts || outlook?.hasUnlistedDiscount?.(current)) return { amount: null, tax }
     if (!change.coupon && !(await actions.discounts(api, current, true))?.length)
       return { amount, tax }

@@ -11,7 +11,7 @@ import { linkedCustomers } from '../checkout/checkout.ts'
 import { readBills } from '../commands/command-losses.ts'
 import { withCataloguePlan } from '../commands/change-target.ts'
 import { findSubscription, type Found } from '../commands/subscription-commands.ts'
-import { costOf, currencyOf, sharedTax } from '../prices.ts'
+import { costOfAll, currencyOf, sharedTax } from '../prices.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, sellersOf, type BillingParts } from '../sellers.ts'
 import { nextCharge, type Billed, type NextCharge } from './next-charge.ts'
@@ -190,11 +190,8 @@ export async function topUpCost(
         if (error instanceof HookledgerError && error.code !== 'HKL_BILLING_UNAVAILABLE') return []
         throw error
       })
-    const amount = items.reduce(
-      (sum, item, at) => sum + (costOf(prices?.[at], item.quantity) ?? NaN),
-      0,
-    )
-    if (prices?.[0] === undefined || Number.isNaN(amount)) return undefined
+    const amount = costOfAll(prices ?? [], items)
+    if (prices?.[0] === undefined || amount === null) return undefined
     return { product, quantity, amount, currency: currencyOf(prices[0]), tax: sharedTax(prices) }
   }
   return undefined

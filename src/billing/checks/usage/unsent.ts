@@ -16,24 +16,20 @@ import {
 /** Opens `usage_late` and `usage_withheld`, also for a meter that the catalogue no longer has. */
 export async function checkUnsentUsage({ db, billing }: CheckDeps): Promise<CheckResult> {
   if (billing === null) return {}
-  const as =
-    (kind: FindingKind) =>
-    ({ period, order, meter, periodStart, units }: UsageTrouble): Discrepancy => {
-      const figures = {
-        order,
-        meter,
-        period_start: periodStart.toISOString(),
-        units: String(units),
-      }
-      return discrepancy(finding(kind, `usage:${period}`, figures), { orderId: order })
-    }
   const late = await lateUsage(db.schema, db)
   const withheld = await withheldUsage(db.schema, db)
   withheld.push(...(await unmeteredUsage(db.schema, db, billing.catalogue)))
   return {
-    found: [...late.map(as('usage_late')), ...withheld.map(as('usage_withheld'))],
+    found: [...discrepancies('usage_late', late), ...discrepancies('usage_withheld', withheld)],
     resolved: await billedAfterAll(db),
   }
+}
+
+function discrepancies(kind: FindingKind, troubles: readonly UsageTrouble[]): Discrepancy[] {
+  return troubles.map(({ period, order, meter, periodStart, units }) => {
+    const figures = { order, meter, period_start: periodStart.toISOString(), units: String(units) }
+    return discrepancy(finding(kind, `usage:${period}`, figures), { orderId: order })
+  })
 }
 
 /**

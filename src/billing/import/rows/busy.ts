@@ -1,9 +1,8 @@
 /** Finds the subjects whose sales or refunds the app and Hookledger may not both have seen. */
 import type { BillingParts, Seller } from '../../calls/sellers.ts'
 import type { Route } from '../../rules/adapter.ts'
-import { routedEvents } from '../../rules/openings.ts'
+import { routedEvents, unlessMalformed } from '../../rules/openings.ts'
 import { billingOrderId } from '../../rules/routing.ts'
-import { isPermanent } from '../../../core/errors.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
 import type { ProviderRecord } from '../../../workflow/records.ts'
 import { askerOf, pagesOf } from '../commands.ts'
@@ -58,22 +57,16 @@ async function* routesSince(
 ): AsyncGenerator<Route[]> {
   const { account, adapter, records } = seller
   const asker = askerOf(parts, seller)
-  const routesOf = (record: ProviderRecord): Route[] => {
-    try {
-      return [...routedEvents(adapter.sales, seller, records.eventsOf(record))]
-        .filter(({ made }) => (made.occurredAt ?? record.createdAt) >= from)
-        .map(({ route }) => route)
-        .filter(({ ignore, isUnpaid }) => ignore === undefined && isUnpaid !== true)
-    } catch (error) {
-      // Reconciliation reports a record of an unexpected shape.
-      if (isPermanent(error)) return []
-      throw error
-    }
-  }
+  const routesOf = (record: ProviderRecord): Route[] =>
+    [...routedEvents(adapter.sales, seller, records.eventsOf(record))]
+      .filter(({ made }) => (made.occurredAt ?? record.createdAt) >= from)
+      .map(({ route }) => route)
+      .filter(({ ignore, isUnpaid }) => ignore === undefined && isUnpaid !== true)
   const events = records.kinds.filter(({ holds }) => holds === 'events')
   const to = new Date(Date.now() + 1000)
   for (const { kind } of events.length > 0 ? events : records.kinds) {
+    // Reconciliation reports a record of an unexpected shape.
     for await (const page of pagesOf(asker, { account, kind, from, to }))
-      yield page.flatMap(routesOf)
+      yield page.flatMap((record) => unlessMalformed(() => routesOf(record)) ?? [])
   }
 }

@@ -52,6 +52,12 @@ export class InvalidRows extends Error {
   }
 }
 
+interface Run {
+  readonly parts: BillingParts
+  readonly seller: Seller
+  readonly options: RowsOptions
+}
+
 interface Snapshot {
   readonly rows: AppRows
   readonly plan: LinkPlan
@@ -79,9 +85,10 @@ export async function importRows(parts: BillingParts, options: RowsOptions): Pro
     values: [target],
   })
   const isFinished = ended !== undefined
-  const { scope, imported, kept } = await linkAndImport(parts, seller, options, isFinished)
+  const run = { parts, seller, options }
+  const { scope, imported, kept } = await linkAndImport(run, isFinished)
   // An import can take an hour. Against rows that old, every subject that has paid since would be busy.
-  const snapshot = kept ?? (await takeSnapshot(parts, seller, options))
+  const snapshot = kept ?? (await takeSnapshot(run))
   const report: RowsReport = {
     ...imported,
     unknown_prices: [...new Set([...imported.unknown_prices, ...(await flaggedPrices(db))])],
@@ -95,7 +102,7 @@ export async function importRows(parts: BillingParts, options: RowsOptions): Pro
     })),
     spent: [],
   }
-  await compare(parts, seller, options, { snapshot, scope, report })
+  await compare({ ...run, snapshot, scope, report })
   if (options.finish === true && options.apply && !isFinished && isMatched(report)) {
     const details = { subjects: report.subjects }
     const action = 'billing import finish'
@@ -105,11 +112,8 @@ export async function importRows(parts: BillingParts, options: RowsOptions): Pro
   return report
 }
 
-async function takeSnapshot(
-  parts: BillingParts,
-  seller: Seller,
-  { file, settleMs, onProgress }: RowsOptions,
-): Promise<Snapshot> {
+async function takeSnapshot({ parts, seller, options }: Run): Promise<Snapshot> {
+  const { file, settleMs, onProgress } = options
   const rows = new AppRows(billingOf(parts.config).catalogue)
   const ofFile = (message: string): InvalidRows =>
     new InvalidRows([...rows.problems, { row: null, column: null, message }])
@@ -128,19 +132,18 @@ async function takeSnapshot(
 
 /** `kept` is the snapshot, unless a newer one is worth its time and memory. */
 async function linkAndImport(
-  parts: BillingParts,
-  seller: Seller,
-  options: RowsOptions,
+  run: Run,
   isFinished: boolean,
 ): Promise<{
   readonly scope: RowScope
   readonly imported: ImportReport & Pick<RowsReport, 'manual_grants'>
   readonly kept: Snapshot | undefined
 }> {
+  const { parts, seller, options } = run
   const { apply: by, onProgress } = options
   const db = parts.database()
   const startedAt = performance.now()
-  const snapshot = await takeSnapshot(parts, seller, options)
+  const snapshot = await takeSnapshot(run)
   const plan = isFinished ? { ...snapshot.plan, grants: [] } : snapshot.plan
   if (by !== undefined) {
     await parts.registration.ensure()
@@ -174,19 +177,14 @@ async function flaggedPrices(db: Database): Promise<string[]> {
   return rows.map(({ price }) => price)
 }
 
-interface Comparison {
+interface Comparison extends Run {
   readonly snapshot: Snapshot
   readonly scope: RowScope
   readonly report: RowsReport
 }
 
-async function compare(
-  parts: BillingParts,
-  seller: Seller,
-  options: RowsOptions,
-  comparison: Comparison,
-): Promise<void> {
-  const { snapshot, scope, report } = comparison
+async function compare(comparison: Comparison): Promise<void> {
+  const { parts, seller, options, snapshot, scope, report } = comparison
   const { rows, plan, since } = snapshot
   const db = parts.database()
   // Unprocessed events come first: one that is decided meanwhile is then found in the ledger.
@@ -204,7 +202,7 @@ async function compare(
       values: [batch.map(({ subject }) => subject), since.toISOString()],
     })
     for (const { subject } of sold) if (!busy.has(subject)) busy.set(subject, busyReasons.recent)
-    await matchBalances(db, options, comparison, batch, busy)
+    await matchBalances(db, comparison, batch, busy)
     options.onProgress?.((compared += batch.length), `of ${rows.subjects.size} subjects compared`)
     if (report.finished) continue
     const comparable = batch.filter((own) => {
@@ -223,8 +221,7 @@ async function compare(
 /** One statement reads the batch. Only the accounts that differ are locked, and read again under the lock. */
 async function matchBalances(
   db: Database,
-  { apply: by }: RowsOptions,
-  { snapshot, report }: Comparison,
+  { options: { apply: by }, snapshot, report }: Comparison,
   batch: readonly AppSubject[],
   busy: Map<string, string>,
 ): Promise<void> {

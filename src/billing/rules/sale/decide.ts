@@ -44,7 +44,6 @@ export interface SaleInput extends DecideInput {
 
 /** Whose sale it is, and what this decision does with it. */
 interface Assessment {
-  readonly source: string
   readonly subject: string | undefined
   readonly isForeign: boolean
   /** False leaves the sale's names and payment free for one of the app's workflows. */
@@ -80,14 +79,8 @@ export function decideSale(
   if (facts.sale === undefined || !(isNew || command?.action === 'sync' || command?.keepsMonths)) {
     const subject = order.subject ?? undefined
     const binds = isAlone || subject !== undefined || record.items.length > 0
-    return apply(catalogue, input, record, {
-      source,
-      subject,
-      isForeign: order.state === 'foreign',
-      binds,
-      grants: false,
-      isNew,
-    })
+    const isForeign = order.state === 'foreign'
+    return apply(catalogue, input, record, { subject, isForeign, binds, grants: false, isNew })
   }
 
   const { buyer, subscription, isAdHoc } = facts.sale
@@ -111,14 +104,8 @@ export function decideSale(
     return withExtras(wait, { learn: context?.freeNames ?? input.names })
   }
   const isForeign = ownership === 'foreign'
-  return apply(catalogue, input, record, {
-    source,
-    subject,
-    isForeign,
-    binds: isAlone || isOurs,
-    grants: !isForeign,
-    isNew,
-  })
+  const binds = isAlone || isOurs
+  return apply(catalogue, input, record, { subject, isForeign, binds, grants: !isForeign, isNew })
 }
 
 /** Refunds and disputes wait for the sale. A record whose status is unknown leaves its order pending. */
@@ -155,7 +142,8 @@ function apply(
   assessment: Assessment,
 ): Decision {
   const { event, order, facts, context, names } = input
-  const { source, subject, isForeign, binds, grants, isNew } = assessment
+  const source = event.source.name ?? ''
+  const { subject, isForeign, binds, grants, isNew } = assessment
   const { sale, total, currency } = record
   const command = commandOf(event)
   // After a take-over the payment stays with the old order. Otherwise the ledger refuses a second use.
@@ -205,7 +193,7 @@ function apply(
       ...(command?.action === 'sync' ? [{ type: 'sync', reference: command.run }] : []),
       ...takeOverEffects(command, names, sale.subscription === undefined),
     ],
-    entitle: entitlementClaims(catalogue, record, assessment),
+    entitle: entitlementClaims(catalogue, source, record, assessment),
     // The provider may report a subscription's first payment, or a change of it, only as this sale.
     ...(isNew &&
       (context?.memo?.needsBills === true || (facts.changesSubscription === true && !isSilent)) && {
@@ -242,8 +230,9 @@ function supplementsOf(
 /** Undefined leaves them as they are. A refund that names lines restates those that were granted. */
 function entitlementClaims(
   catalogue: Catalogue,
+  source: string,
   record: SaleRecord,
-  { source, subject, grants }: Assessment,
+  { subject, grants }: Assessment,
 ): EntitlementClaim[] | undefined {
   const { sale, items, splits } = record
   if (subject === undefined || !(grants || splits.size > 0)) return undefined
@@ -287,11 +276,8 @@ function addReturns(
 
 function flagsOf(catalogue: Catalogue, source: string, { sale, items }: SaleRecord): Flag[] {
   const lines = sale.lines.filter((line) => !(sale.imported && line.recurring))
-  const unknown = unknownIds(
-    catalogue,
-    source,
-    lines.filter((line) => !items.some((item) => item.line === line.id)),
-  )
+  const ungranted = lines.filter((line) => !items.some((item) => item.line === line.id))
+  const unknown = unknownIds(catalogue, source, ungranted)
   const unshared = lines.filter(
     (line) =>
       line.share === null &&

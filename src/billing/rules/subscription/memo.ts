@@ -3,8 +3,10 @@ import type { Lookup } from '../../../workflow/built-in.ts'
 import { clockOffsetSql } from '../clock.ts'
 import type { Bill, Interval, Item, Line, Subscription } from '../facts.ts'
 
+type Times = 'createdAt' | 'periodStart' | 'periodEnd' | 'trialEnd' | 'endsAt' | 'endedAt'
+
 /** Stored in the decision's evidence. */
-export interface Memo {
+export interface Memo extends Pick<Subscription, Times | 'returnsUnusedTime' | 'prices'> {
   /** The lookup key that each price had. A provider can move a key to a new price. */
   readonly keys: Readonly<Record<string, string>>
   /** Whether access includes paid time that only the invoices show. */
@@ -12,11 +14,6 @@ export interface Memo {
   readonly items?: readonly MemoItem[]
   /** Whether every item is a listed product that has entitlements and no credits. */
   readonly givesOnlyAccess?: boolean
-  readonly periodEnd?: string | undefined
-  readonly endsAt?: string | undefined
-  readonly periodStart?: string | undefined
-  readonly endedAt?: string | undefined
-  readonly trialEnd?: string | undefined
   /** A change that applies later, with all listed items that the subscription will then have. */
   readonly scheduled?: { readonly at: string; readonly items: readonly MemoItem[] } | undefined
   /** A change that applies once its invoice is paid. */
@@ -24,7 +21,6 @@ export interface Memo {
     { readonly expiresAt?: string | undefined; readonly items: readonly MemoItem[] } | undefined
   /** The provider's mode of paused collection. */
   readonly pause?: string | undefined
-  readonly returnsUnusedTime?: boolean | undefined
   /** The bills last fetched, oldest first, without paid ones whose time has passed. */
   readonly bills?: readonly Bill<Line & { readonly product?: string | undefined }>[] | undefined
   /** Whether the first bill is pending or failed and none is paid. `active` then proves nothing. */
@@ -33,8 +29,6 @@ export interface Memo {
   readonly terms?: string | undefined
   /** The version of the catalogue that access was computed with. */
   readonly catalogue?: string | undefined
-  readonly createdAt?: string | undefined
-  readonly prices?: Subscription['prices']
   /** The metered items, if the source sells a meter. See `meteredMemo`. */
   readonly metered?: object | undefined
   /** Set if the period comes from an event: the number of the fetch that the rest comes from. */

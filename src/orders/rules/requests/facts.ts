@@ -104,11 +104,9 @@ export function requestsOf(facts: Facts): Request[] {
     new Map(inOrder(type).map((each) => [each.name, each]))
   const asked = inOrder('request')
   if (asked.length === 0) return []
-  const [plans, receipts, ends] = [
-    newest('requestPlan'),
-    newest('requestReceipt'),
-    newest('requestEnd'),
-  ]
+  const plans = newest('requestPlan')
+  const receipts = newest('requestReceipt')
+  const ends = newest('requestEnd')
   const ended = inOrder('requestEnd').map(({ name }) => name)
   return asked.map(({ name: key, ...each }) => ({
     ...each,

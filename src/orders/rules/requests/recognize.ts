@@ -10,21 +10,15 @@ import { addPlan } from './plan.ts'
 /** The request, and the earlier tries whose refund would make it unnecessary. */
 export function claimantsOf(facts: OrderFacts, request: Request): Request[] {
   const tries = triesOf(requestsOf(facts), request)
-  const earlier = tries.slice(
-    0,
-    tries.findIndex(({ key }) => key === request.key),
-  )
+  const position = tries.findIndex(({ key }) => key === request.key)
   // A failed try becomes `done` when its refund is reported. One that returned only a part leaves the rest owed.
   const whole = askedAmount(tries[0] ?? request)
   const isWhole = (each: Request): boolean =>
     each.reason === null &&
     (each.amount === null || (whole !== null && BigInt(each.amount) >= whole))
-  return [
-    request,
-    ...earlier.filter(
-      (each) => each.status === 'failed' || each.key === request.retries || isWhole(each),
-    ),
-  ]
+  const isClaimant = (each: Request): boolean =>
+    each.status === 'failed' || each.key === request.retries || isWhole(each)
+  return [request, ...tries.slice(0, position).filter(isClaimant)]
 }
 
 /** Whether a refund with the id of an earlier try is what that try asked for. */

@@ -84,8 +84,13 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
             : withoutTakenPayments(sql, sourceId, fetched as SaleParts),
         ),
       ),
-    decide: (input: { readonly evidence: SaleParts; readonly context?: SaleParts }) =>
-      decideFetched(input.context ?? input.evidence),
+    decide: ({
+      evidence,
+      context,
+    }: {
+      readonly evidence: SaleParts
+      readonly context?: SaleParts
+    }) => decideFetched(context ?? evidence),
   }
 }
 
