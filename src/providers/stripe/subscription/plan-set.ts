@@ -92,7 +92,7 @@ function givenBy(
     if (isPlanEntitlement(each)) return each
     throw new PermanentError(
       `stripeSubscription(): the plan "${key}" of subscription ${input.subscription.id} must return, synchronously, ` +
-        `with { entitlement, quantity } (a text of at most ${maxKeyBytes} bytes, and a whole number from 0), ` +
+        `{ entitlement, quantity } (a text of at most ${maxKeyBytes} bytes, and a whole number from 0), ` +
         'a list of them, or null',
     )
   })
