@@ -2,10 +2,18 @@
  * Bundles the two parts of undici that the outbox uses. Its entry point would add another 330 KB to every
  * bundled route. These paths are private, so package.json pins undici's version.
  */
+import { createRequire } from 'node:module'
+import { gzipSync } from 'node:zlib'
 import { build } from 'rolldown'
 
 const entry = `export { default as Client } from 'undici/lib/dispatcher/client.js'
 export { default as buildConnector } from 'undici/lib/core/connect.js'`
+
+/** The parser's WebAssembly takes 70 KB as plain base64. It is unpacked once, for the first connection. */
+function packedParser(id) {
+  const packed = gzipSync(createRequire(import.meta.url)(id)).toString('base64')
+  return `module.exports = require('node:zlib').gunzipSync(Buffer.from('${packed}', 'base64'))`
+}
 
 /** Writes one file and returns its chunks. It is CommonJS, because undici requires Node's modules lazily. */
 export async function bundleHttpClient(file) {
@@ -14,7 +22,8 @@ export async function bundleHttpClient(file) {
     resolveId: (id) => (id === 'http-client' ? id : null),
     load(id) {
       if (id === 'http-client') return entry
-      // The parser has two builds of 70 KB, and this one needs no SIMD instructions.
+      if (id.endsWith('llhttp-wasm.js')) return packedParser(id)
+      // The parser has two builds, and this one needs no SIMD instructions.
       if (id.endsWith('llhttp_simd-wasm.js')) return `module.exports = require('./llhttp-wasm.js')`
     },
   }
