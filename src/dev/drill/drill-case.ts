@@ -6,7 +6,21 @@ import { faultActions } from '../testing/fault-plan.ts'
 import type { PromiseId } from './oracle/verdict.ts'
 
 /** Kinds of case, in the order of the documentation. */
-export type CaseKind = keyof typeof kinds
+export type CaseKind =
+  | 'plain'
+  | 'kill'
+  | 'permutation'
+  | 'duplicate'
+  | 'simultaneous'
+  | 'twin'
+  | 'refund'
+  | 'off'
+  | 'postgres'
+  | 'commit'
+  | 'provider'
+  | 'destination'
+  | 'reconcile'
+  | 'app'
 
 interface KindOfCase {
   /** What it is, for people. */
@@ -19,7 +33,8 @@ interface KindOfCase {
 
 const actions = `\\.(${faultActions.join('|')})`
 
-const kinds = {
+/** Every kind that is played on a database. */
+export const caseKinds: Readonly<Record<CaseKind, KindOfCase>> = {
   plain: { title: 'no fault', promises: [] },
   kill: {
     title: 'a fault is injected at a named step',
@@ -54,10 +69,7 @@ const kinds = {
     promises: ['P2'],
     details: /^(hold|(refund|cancel|change|report)\.D[056])$/,
   },
-} satisfies Record<string, KindOfCase>
-
-/** Every kind that is played on a database. */
-export const caseKinds: Readonly<Record<CaseKind, KindOfCase>> = kinds
+}
 
 /** One case. */
 export interface DrillCase {
@@ -153,13 +165,18 @@ export function slugOf(name: string): string {
 /** Which promises a case puts to the test. */
 export function promisesOf(drillCase: DrillCase): readonly PromiseId[] {
   const always: PromiseId[] = ['P5', 'P8', 'P9']
-  return [...new Set([...caseKinds[drillCase.kind].promises, ...byRole(drillCase), ...always])]
+  const byStep = drillCase.kind === 'kill' ? promisesOfStep(drillCase.detail) : []
+  const byCommit = drillCase.detail.startsWith('receive.')
+    ? (['P1'] as const)
+    : drillCase.detail.startsWith('dispatch.')
+      ? (['P6'] as const)
+      : []
+  return [...new Set([...caseKinds[drillCase.kind].promises, ...byStep, ...byCommit, ...always])]
 }
 
-/** The promises of the role whose step or commit is struck. */
-function byRole({ kind, detail }: DrillCase): readonly PromiseId[] {
-  if (kind !== 'kill' && kind !== 'commit') return []
-  if (/^(R|receive\.)/.test(detail)) return ['P1']
-  if (/^(D|dispatch\.)/.test(detail)) return ['P6']
-  return kind === 'kill' ? ['P2', 'P3'] : []
+function promisesOfStep(detail: string): readonly PromiseId[] {
+  const letter = detail[0]
+  if (letter === 'R') return ['P1']
+  if (letter === 'D') return ['P6']
+  return ['P2', 'P3']
 }
