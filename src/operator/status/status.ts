@@ -94,7 +94,7 @@ export async function status(db: Database) {
     gathering: gatherings,
     shadow,
     workers: {
-      /** Batches in work now, each held by one worker. */
+      /** How many batches of events the workers are processing now. */
       batches: row.batches,
       processes,
       oldest_batch_age_ms: row.oldest_batch_ms,
