@@ -33,8 +33,13 @@ export const actList = defineList({
 const letters = ['a', 'p', 'o', 'r'] as const
 const orNothing = ({ source }: RegExp): RegExp => new RegExp(`^$|${source}`, 'u')
 const number = orNothing(cursorForms.bigint)
+const unanchored = ({ source }: RegExp): string => source.slice(1, -1)
+/** A repair's time and id. Cursors from before 0.7.0 have only the time. */
+const repair = new RegExp(
+  `^${unanchored(cursorForms.timestamptz)}(/${unanchored(cursorForms.uuid)})?$`,
+)
 /** The position in each table. It is empty until a row of that table was shown. */
-const positions = [number, number, number, orNothing(cursorForms.timestamptz)]
+const positions = [number, number, number, orNothing(repair)]
 
 async function listActs(
   db: Database,
@@ -42,6 +47,7 @@ async function listActs(
 ): Promise<Page<View<typeof listedAct>>> {
   const cursor = readCursor(filter.cursor, positions)
   const at = (index: number): string | null => cursor?.[index] || null
+  const [repairedAt = null, repairId = null] = at(3)?.split('/') ?? []
   const targets = filter.target === undefined ? null : await writtenTargets(db, filter.target)
   const rows = await db.query<{ stream: number; position: string }>({
     text: actsStatement(db.schema),
@@ -49,13 +55,14 @@ async function listActs(
       at(0),
       at(1),
       at(2),
-      at(3),
+      repairedAt,
       filter.actor ?? null,
       filter.act ?? null,
       targets,
       filter.from ?? null,
       filter.to ?? null,
       filter.limit + 1,
+      repairId,
     ],
   })
   const shown = rows.slice(0, filter.limit)
@@ -64,7 +71,7 @@ async function listActs(
   )
   return {
     items: shown.map((row) =>
-      fromRow(listedAct, { ...row, act_id: `${letters[row.stream]}${row.position}` }),
+      fromRow(listedAct, { ...row, act_id: `${letters[row.stream]}${row.position.split('/')[0]}` }),
     ),
     next: rows.length > filter.limit ? writeCursor(stopped) : null,
   }
@@ -92,8 +99,8 @@ function actsStatement(s: string): string {
       and ($8::timestamptz is null or c.${time} >= $8::timestamptz) and ($9::timestamptz is null or c.${time} < $9::timestamptz)`
   const stream = (number: number, inner: string, order: string): string =>
     `(select ${number} as stream, l.position, l.act, l.target, l.reason, l.actor, l.database_role, l.acted_at,
-        row_number() over (order by l.${order} desc) as place, min(l.acted_at) over (order by l.${order} desc) as merged_at
-      from (select c.* from (${inner}) c where ${rest('acted_at')} order by c.${order} desc limit $10) l)`
+        row_number() over (order by ${order}) as place, min(l.acted_at) over (order by ${order}) as merged_at
+      from (select c.* from (${inner}) c where ${rest('acted_at')} order by ${order} limit $10) l)`
   const acts = `select a.act_id, a.act_id::text as position, a.act, a.target as raw_target,
       coalesce(case when a.target like 'event:%' and a.target ~ '^event:[0-9]{1,18}$'
         then ${event} substr(a.target, 7)::bigint) end, a.target) as target,
@@ -106,13 +113,15 @@ function actsStatement(s: string): string {
   const requests = `select r.read_id, r.read_id::text as position, 'read_operation' as act, 'operation:' || r.operation_id as raw_target,
       'operation:' || r.operation_id as target, r.reason, r.actor, r.database_role, r.read_at as acted_at
     from ${s}operation_reads r where $3::text is null or r.read_id < $3::text::bigint`
-  const repairs = `select r.applied_at, r.applied_at::text as position, 'repair' as act, 'finding:' || r.finding_id as raw_target,
+  const repairs = `select r.applied_at, r.repair_id, r.applied_at::text || '/' || r.repair_id as position,
+      'repair' as act, 'finding:' || r.finding_id as raw_target,
       'finding:' || r.finding_id as target, r.reason, r.actor, r.database_role, r.applied_at as acted_at
-    from ${s}repairs r where $4::text is null or r.applied_at < $4::text::timestamptz`
+    from ${s}repairs r where $4::text is null or (r.applied_at <= $4::text::timestamptz
+      and (r.applied_at < $4::text::timestamptz or r.repair_id > $11::uuid))`
   return `select * from (${[
-    stream(0, acts, 'act_id'),
-    stream(1, bodies, 'read_id'),
-    stream(2, requests, 'read_id'),
-    stream(3, repairs, 'applied_at'),
+    stream(0, acts, 'act_id desc'),
+    stream(1, bodies, 'read_id desc'),
+    stream(2, requests, 'read_id desc'),
+    stream(3, repairs, 'applied_at desc, repair_id'),
   ].join('\n union all ')}) u order by merged_at desc, stream, place limit $10`
 }

@@ -1,5 +1,6 @@
 /** Lists page by page at the API: nothing is left out or shown twice, whatever the size of a page. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { writeCursor } from '../../../src/operator/shared/pager.ts'
 import { createConsoleHistory, type ConsoleHistory } from '../../support/console-history.ts'
 import { startApi, type TestApi } from '../../support/console-api.ts'
 
@@ -201,6 +202,30 @@ describe('other filters', () => {
     const kinds = new Set((await whole('/acts')).map((item) => item['act']))
     for (const kind of ['repair', 'read_payload', 'replay', 'findings dismiss'])
       expect(kinds).toContain(kind)
+  })
+})
+
+describe('repairs of one microsecond in the audit log', () => {
+  const query = { actor: 'dora' }
+  beforeAll(async () => {
+    await history.pool.query(
+      `insert into hookledger.repairs (repair_id, finding_id, plan, reason, actor, previous_state, new_state, applied_at)
+       select gen_random_uuid(), finding_id, '{}', 'twins', 'dora', '{}', '{}',
+         timestamptz '2026-01-02 00:00+00' + row_number() over () % 2 * interval '1 day'
+       from hookledger.findings where first_seen_at = '2026-01-01'`,
+    )
+  })
+
+  it.each([1, 2, 4])('are each shown once in pages of %i', async (limit) => {
+    const items = await throughPages('/acts', limit, query)
+    expect(items).toHaveLength(5)
+    expect(items).toEqual(await whole('/acts', query))
+    for (const item of items) expect(item['act_id']).toMatch(/^r2026-[-+:\d ]+$/)
+  })
+
+  it('continue from a cursor of 0.6.0, which has only a time', async () => {
+    const cursor = writeCursor(['', '', '', '2026-01-03 00:00:00+00'])
+    expect((await api.get<Page>('/acts', { ...query, cursor })).items).toHaveLength(2)
   })
 })
 
