@@ -59,7 +59,26 @@ it('finds a promotion code in any case, and applies it at checkout', async () =>
     await api.promotionCodes.create({ code, promotion: { type: 'coupon', coupon: 'half' } })
   const { data } = await api.promotionCodes.list({ code: 'launch', active: true })
   expect(data).toMatchObject([{ code: 'LAUNCH' }])
+  expect((await api.promotionCodes.list({ active: false })).data).toEqual([])
   expect((await checkout({ discounts: [{ promotion_code: data[0].id }] })).amount_total).toBe(500)
+})
+
+it.each([
+  ['payment', 'once'],
+  ['subscription', 'once'],
+  ['subscription', 'forever'],
+] as const)('counts a promotion code when a %s checkout completes (%s)', async (mode, duration) => {
+  const { double, api, checkout, price: monthly } = await open()
+  const price = mode === 'payment' ? double.createPrice({ unitAmount: 1000 }).id : monthly
+  double.createCoupon({ id: 'half', percentOff: 50, duration })
+  const code = await api.promotionCodes.create({ promotion: { type: 'coupon', coupon: 'half' } })
+  const uses = async () => (await api.promotionCodes.retrieve(code.id)).times_redeemed
+  const discounts = [{ promotion_code: code.id }]
+  const { id } = await checkout({ mode, line_items: [{ price }], discounts })
+  double.declineSession(id)
+  expect(await uses()).toBe(0)
+  double.completeSession(id)
+  expect(await uses()).toBe(1)
 })
 
 it('needs tax codes on an account with Managed Payments, unless a checkout turns it off', async () => {

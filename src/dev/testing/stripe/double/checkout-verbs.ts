@@ -56,6 +56,8 @@ export interface CreateSessionInput {
   trialDays?: number
   /** The id of a coupon from `createCoupon`, instead of `discount`. */
   coupon?: string
+  /** The id of a promotion code, instead of `coupon`. Its use counts when the session completes. */
+  promotionCode?: string
   customerCreation?: 'always' | 'if_required'
   /** `invoice_creation.enabled`. Needs `lines`. */
   invoiceCreation?: boolean
@@ -86,6 +88,10 @@ export function createSession(
   input: CreateSessionInput = {},
 ): Stripe.Checkout.Session {
   const { mode, lines, amount, currency } = priceSession(tx, input)
+  if (input.promotionCode) {
+    const { promotion } = tx.get('promotion_code', input.promotionCode, 'promotion_code')
+    input = { ...input, coupon: input.coupon ?? (promotion.coupon as string) }
+  }
   const discount = discountOf(tx, input, amount)
   if (discount > amount)
     throw invalidRequest('The discount is larger than the amount.', { param: 'discounts' })
@@ -117,6 +123,7 @@ export function createSession(
     ...defined({
       invoiceCreation: input.invoiceCreation,
       manualCapture: input.manualCapture,
+      promotionCode: input.promotionCode,
       savesCard: input.savesCard,
       skipsCard: input.skipsCard,
       withoutCard: input.withoutCard,
@@ -258,6 +265,8 @@ export function completeSession(
   const intent = free || subscribes ? null : paySession(tx, buying, { outcome: attempt, ...payer })
   if (intent && buying.customer && tx.get('session_plan', planId(id)).savesCard)
     savePaymentMethod(tx, intent, input.method === 'ideal')
+  const code = tx.find('promotion_code', tx.get('session_plan', planId(id)).promotionCode ?? '')
+  if (code) tx.change(code, { times_redeemed: code.times_redeemed + 1 })
   const done = tx.update('checkout.session.completed', session, {
     ...(subscribes && subscribe(tx, buying, attempt === 'processing')),
     ...(attempt === 'succeeded' && invoicePurchase(tx, buying, intent?.id ?? null)),

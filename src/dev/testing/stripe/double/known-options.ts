@@ -18,7 +18,7 @@ const known = {
     'id product currency unitAmount tiers tiersMode taxBehavior interval intervalCount metered meter lookupKey transferLookupKey nickname metadata',
   createCoupon: 'id percentOff amountOff duration months',
   createSession:
-    'shippingCountries amount discount currency clientReferenceId metadata paymentIntentMetadata description customer customerEmail price quantity expiresInSeconds successUrl cancelUrl lines mode subscriptionMetadata trialDays coupon customerCreation invoiceCreation manualCapture savesCard automaticTax isManaged skipsCard withoutCard isEmbedded returnUrl paymentLink',
+    'shippingCountries amount discount currency clientReferenceId metadata paymentIntentMetadata description customer customerEmail price quantity expiresInSeconds successUrl cancelUrl lines mode subscriptionMetadata trialDays coupon promotionCode customerCreation invoiceCreation manualCapture savesCard automaticTax isManaged skipsCard withoutCard isEmbedded returnUrl paymentLink',
   completeSession: 'outcome email name method shipping',
   openPaymentLink: 'clientReferenceId customerEmail',
   createPaymentIntent:

@@ -107,6 +107,7 @@ export interface SessionPlan {
   withoutCard?: 'cancel' | 'pause' | 'create_invoice'
   /** A coupon that outlasts a subscription's first invoice. */
   coupon?: string
+  promotionCode?: string
   /** The session's `subscription_data`. */
   subscription?: { metadata?: Metadata; trialDays?: number }
 }

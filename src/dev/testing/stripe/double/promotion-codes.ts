@@ -1,7 +1,6 @@
 /** Codes that buyers type to redeem a coupon. */
 import type Stripe from 'stripe'
 import { nested, requiredText, text } from './parameter-readers.ts'
-import type { Transaction } from './transaction.ts'
 import { endpoint, type WriteEndpoint } from './write-parameters.ts'
 
 /** Creates one. */
@@ -26,8 +25,3 @@ export const promotionCodeEndpoint: WriteEndpoint = endpoint(
     })
   },
 )
-
-/** The coupon of the promotion code with this id. */
-export function promotedCoupon(tx: Transaction, id: string | undefined): string | undefined {
-  return id && (tx.get('promotion_code', id, 'promotion_code').promotion.coupon as string)
-}

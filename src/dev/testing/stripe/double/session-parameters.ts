@@ -4,7 +4,6 @@
 import { invalidRequest, missingParameter } from './api-error.ts'
 import { buildPrice, buildProduct } from './catalog-objects.ts'
 import type { CreateSessionInput } from './checkout-verbs.ts'
-import { promotedCoupon } from './promotion-codes.ts'
 import type { Parameters } from './form-parameters.ts'
 import {
   defined,
@@ -62,7 +61,8 @@ export function readSession(tx: Transaction, parameters: Parameters): CreateSess
         trialEnd === undefined
           ? integer(subscription, 'trial_period_days')
           : (trialEnd - tx.now) / 86_400,
-      coupon: text(discount, 'coupon') ?? promotedCoupon(tx, text(discount, 'promotion_code')),
+      coupon: text(discount, 'coupon'),
+      promotionCode: text(discount, 'promotion_code'),
       isManaged: isManaged(tx, parameters, lines),
       skipsCard: text(parameters, 'payment_method_collection') === 'if_required' || undefined,
       withoutCard: oneOf(atTrialEnd, 'missing_payment_method', [
