@@ -46,7 +46,7 @@ describe('hookledger repair plan', () => {
     expect(stdout).toContain('the order then grants nothing')
     expect(stdout).toContain('sends refund to email, because of effect refund')
     expect(stdout).toContain('--choice keep')
-    expect(stdout).toContain(`hookledger repair apply ${id.slice(0, 8)} --reason`)
+    expect(stdout).toContain(`hookledger repair apply ${id.slice(0, 8)} --choice provider --reason`)
     expect(await bench.order('p1')).toMatchObject({ state: 'paid' })
     expect(await bench.finding(id)).toMatchObject({ state: 'open', repairs: 0 })
   })

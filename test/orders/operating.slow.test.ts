@@ -87,6 +87,23 @@ it('counts old rows that a corrected query reveals as external, and no order wit
   ])
 })
 
+it('warns against restoring an old row, and prints commands that repeat the planned choice', async () => {
+  const shop = await openShop({ before: threeCarts })
+  await shop.play(paid(), refund(), `status = 'paid' where id = 1`)
+  await shop.reconcile()
+  const config = join(import.meta.dirname, 'unindexed.config.ts')
+  const cli = (line) =>
+    run([...line.split(' '), '--config', config], {
+      variables: { DATABASE_URL: shop.database.url },
+    })
+  const [finding] = await shop.column(`select finding_id from findings where kind = 'row_differs'`)
+  const { stdout } = await cli(`repair plan ${finding} --choice restore`)
+  expect(stdout).toMatch(/what to do: .*hookledger rescan.*Do not restore such a row/)
+  expect(stdout).toContain(`repair apply ${finding.slice(0, 8)} --choice restore --reason`)
+  const saved = await cli(/repair plan .* --json/.exec(stdout)[0])
+  expect(JSON.parse(saved.stdout)).toMatchObject({ choice: 'restore' })
+})
+
 it('passes an audit and a dry run after repairs, and fails each check when it is broken', async () => {
   const shop = await openShop({
     before: `${threeCarts}; insert into shop.carts (id, status) values (4, 'paid')`,

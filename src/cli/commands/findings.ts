@@ -153,7 +153,7 @@ function findingText(row: FindingView, style: Style): string {
     about !== '' &&
       `about ${about}${row.event_id === null || row.order_id === null ? '' : `, by ${row.event_type} ${row.event_id}`}`,
     ...figures(row.evidence),
-    `first seen ${moment(row.first_seen_at)}, last ${moment(row.last_seen_at)}, ${row.times_seen} times`,
+    `first seen ${moment(row.first_seen_at)}, last ${moment(row.last_seen_at)}, ${plural(row.times_seen, 'time')}`,
     `owner ${row.owner}, due ${moment(row.due_at)} (${row.overdue ? style.bad(`overdue, ${relative(row.due_at)}`) : relative(row.due_at)})`,
     row.record !== null && `compared with ${row.record.kind} ${row.record.id}`,
     ...(row.account === null || 'account' in Object(row.evidence)

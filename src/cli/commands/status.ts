@@ -56,8 +56,8 @@ export function statusText(
     '',
     `${plural(events.total, 'event')} in ${plural(deliveries.total, 'delivery')}, ${plural(deliveries.duplicates, 'duplicate')}${last}`,
     workers.batches === 0
-      ? `no batch running, ${workers.decided_last_minute} decisions in the last minute`
-      : `${plural(workers.batches, 'batch')} running (oldest ${duration(workers.oldest_batch_age_ms ?? 0)}), ${workers.decided_last_minute} decisions in the last minute`,
+      ? `no batch running, ${plural(workers.decided_last_minute, 'decision')} in the last minute`
+      : `${plural(workers.batches, 'batch')} running (oldest ${duration(workers.oldest_batch_age_ms ?? 0)}), ${plural(workers.decided_last_minute, 'decision')} in the last minute`,
     workers.processes.length === 0
       ? 'no heartbeat from any process in the last 30 seconds'
       : `running: ${workers.processes.map(({ role, processes }) => `${role} ${processes}`).join(', ')}`,

@@ -46,10 +46,10 @@ export function planText(given: RepairPlan, finding: FindingView, style: Style):
   ].join('\n')
 }
 
-function chosenText({ choice, kind }: RepairPlan): string {
+/** The choice is always named, because the finding may have another default, or none. */
+function chosenText({ choice }: RepairPlan): string {
   if (choice.startsWith('target:')) return ` --to ${choice.slice('target:'.length)}`
-  const isPlain = choice === 'restore' || (choice === 'provider' && kind !== '')
-  return isPlain ? '' : ` --choice ${choice}`
+  return ` --choice ${choice}`
 }
 
 function offerLine({ choice, does }: ChoiceOffer): string {

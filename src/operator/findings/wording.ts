@@ -29,7 +29,7 @@ const findingWording: Readonly<Record<FindingKind | 'unknown_price', FindingWord
   foreign_account: { action: 'Have a developer check which account was paid.' },
   payment_held: {
     action:
-      'Plan a repair to refund the payment or to accept it, or correct the order in your app. If a reset of your test tables has reused an order id, run hookledger reset.',
+      'Plan a repair to refund the payment or to accept it, or correct the order in your app. If a reset of your test tables has reused an order id, run hookledger reset, which deletes all of Hookledger’s test data.',
   },
   request_failed: {
     action:
@@ -41,7 +41,7 @@ const findingWording: Readonly<Record<FindingKind | 'unknown_price', FindingWord
       'Cancel a refund in the provider’s dashboard if it is still pending. Otherwise settle it with the buyer, and dismiss this.',
   },
   row_differs: {
-    action: `Correct the order in your app, or plan a repair. ${externalRowAdvice}`,
+    action: `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
   },
   approval_uncaptured: { action: 'Have the payment captured, or cancel the order in your app.' },
   reversal_unreturned: {
