@@ -38,11 +38,12 @@ export function ordersFeature(
         await (await load(import('./checks/check-rows.ts'))).checkAppRows(setup, run)
       },
     },
-    recover: (setup, { source }) => ({
-      storable: async (_, missing) =>
-        orders.options.creates
-          ? (await load(import('./checks/missed-sales.ts'))).doubtListedSales(setup.db, missing)
-          : missing,
+    recover: (setup, { source }, recovered) => ({
+      async storable(list, missing) {
+        if (!orders.options.creates) return missing
+        const { doubtListedSales } = await load(import('./checks/missed-sales.ts'))
+        return doubtListedSales(setup, { ...list, name: source.name }, missing, recovered)
+      },
       notLost: (missing) =>
         unexpectedEvents(setup, source.name, missing, source.source.payments?.optionalTypes),
     }),

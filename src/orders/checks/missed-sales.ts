@@ -28,6 +28,9 @@ const overlapMs = 300_000
 /** The name under which `check_rotations` keeps the time of the latest sale that another configuration took. */
 const lastMissed = 'missed-sale'
 
+/** The events that complete one sale can be this far apart. */
+const saleSpanMs = 60_000
+
 interface Missed {
   /** A sale's event that announced nothing, a refund or dispute, an ignored internal event, or a created order. */
   readonly what: 'event' | 'return' | 'internal' | 'order'
@@ -116,22 +119,27 @@ async function rewindLists(
 }
 
 /**
- * Marks the announcements that the lists of objects lead to as late, if another configuration may have taken their
+ * Marks the announcements that the provider's lists lead to as late, if another configuration may have taken their
  * sale. Its stored event cannot hold it once the provider has dropped that event, or while its fetch fails.
  */
 export async function doubtListedSales(
-  db: Database,
+  { db, registry: { followUps } }: ReconcileSetup,
+  { sourceId, ...source }: Readonly<{ sourceId: number; name: string; account: string }>,
   events: readonly MadeEvent[],
+  recovered: RecoveredEvents,
 ): Promise<readonly MadeEvent[]> {
-  if (!events.some(({ eventType }) => eventType === announcedType)) return events
+  const following = events.flatMap((event) => followUps?.of(source, event) ?? [])
+  if (![...events, ...following].some(({ eventType }) => eventType === announcedType)) return events
   const [last] = await db.query<{ ms: string }>({
     text: `select after_order as ms from ${db.schema}check_rotations where name = '${lastMissed}'`,
   })
-  return events.map((event) =>
-    event.eventType === announcedType && Number(event.occurredAt) <= Number(last?.ms)
-      ? { ...event, body: { ...event.body, isLate: true } }
-      : event,
-  )
+  const isLate = ({ eventType, occurredAt }: MadeEvent): boolean =>
+    eventType === announcedType && Number(occurredAt) <= Number(last?.ms) + saleSpanMs
+  const marked = (one: MadeEvent): MadeEvent => ({ ...one, body: { ...one.body, isLate: true } })
+  // These are stored first, so that the recovered events' own announcements are duplicates.
+  const late = following.filter(isLate).map((event) => ({ sourceId, event: marked(event) }))
+  if (late.length > 0) recovered.announce(await db.transaction((tx) => recovered.insert(tx, late)))
+  return events.map((event) => (isLate(event) ? marked(event) : event))
 }
 
 /** A free sale has no payment whose record would close its finding. */

@@ -248,6 +248,22 @@ describe('after a long rollback', () => {
     expect(await shop.column(`select state from orders where order_id = '${id}'`)).toEqual(['held'])
   })
 
+  it.each(['checkout.session.completed', 'payment_intent.succeeded'])(
+    'a sale that a handler of %s took is held, although that event cannot be fetched',
+    async (type) => {
+      const shop = await open()
+      await shop.deploy({}, { orders: undefined, handlers: [handle('stripe', type, () => {})] })
+      shop.buy()
+      const event = shop.events.find((each) => each.type === type)
+      // The sale's other event is a little younger, and only reconciliation finds it.
+      await shop.deliver([{ ...event, created: event.created - 2 }])
+      shop.stripe.fault({ match: { path: `/v1/events/${event.id}` }, respond: { status: 500 } })
+      await shop.deploy({}, { reconcile: { ...shopConfig(shop.access).reconcile, settleMs: 500 } })
+      await shop.reconcile()
+      await expect.poll(() => shop.work().then(() => shop.summary())).toBe('held payment_held')
+    },
+  )
+
   it('a refund reaches changed although createsFrom has moved past it', async () => {
     const shop = await rolledBack({})
     await shop.deliver().then(() => shop.reconcile())
