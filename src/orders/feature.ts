@@ -38,14 +38,19 @@ export function ordersFeature(
         await (await load(import('./checks/check-rows.ts'))).checkAppRows(setup, run)
       },
     },
-    recover: (setup, { source }, recovered) => ({
+    recover: (setup, run, recovered) => ({
       async storable(list, missing) {
         if (!orders.options.creates) return missing
         const { doubtListedSales } = await load(import('./checks/missed-sales.ts'))
-        return doubtListedSales(setup, { ...list, name: source.name }, missing, recovered)
+        return doubtListedSales(setup, run, list, missing, recovered)
       },
       notLost: (missing) =>
-        unexpectedEvents(setup, source.name, missing, source.source.payments?.optionalTypes),
+        unexpectedEvents(
+          setup,
+          run.source.name,
+          missing,
+          run.source.source.payments?.optionalTypes,
+        ),
     }),
     repair: async () => (await load(import('./repairs/repairs.ts'))).orderRepairs,
   }

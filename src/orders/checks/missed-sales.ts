@@ -9,6 +9,7 @@ import { openFindings } from '../../reconciliation/findings/read.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
+import type { RecordList } from '../../reconciliation/scan/page.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { replayKeys } from '../../repair/replay/replay.ts'
@@ -30,6 +31,9 @@ const lastMissed = 'missed-sale'
 
 /** The events that complete one sale can be this far apart. */
 const saleSpanMs = 60_000
+
+/** The reconciliations that have caught up. Each is known by the signal that the runs of its sources share. */
+const caughtUp = new WeakSet<AbortSignal>()
 
 interface Missed {
   /** A sale's event that announced nothing, a refund or dispute, an ignored internal event, or a created order. */
@@ -81,6 +85,7 @@ export async function catchUpSales(deps: ReconcileSetup, run: SourceRun): Promis
     recovered.announce(await db.transaction((tx) => recovered.insert(tx, slice.flatMap(eventFor))))
   }
   await savePosition(db, name, String(run.now.getTime() - overlapMs))
+  caughtUp.add(run.signal)
   await recovered.waitUntilDecided(
     Math.min(settings.settleMs, (run.options.listUntil ?? Infinity) - performance.now()),
   )
@@ -124,12 +129,17 @@ async function rewindLists(
  */
 export async function doubtListedSales(
   { db, registry: { followUps } }: ReconcileSetup,
-  { sourceId, ...source }: Readonly<{ sourceId: number; name: string; account: string }>,
+  run: SourceRun,
+  { sourceId, account }: RecordList,
   events: readonly MadeEvent[],
   recovered: RecoveredEvents,
 ): Promise<readonly MadeEvent[]> {
+  const source = { name: run.source.name, account }
   const following = events.flatMap((event) => followUps?.of(source, event) ?? [])
   if (![...events, ...following].some(({ eventType }) => eventType === announcedType)) return events
+  // The page is not stored, so the next run reads it again.
+  if (!caughtUp.has(run.signal))
+    throw new Error('no sale was recovered, because an earlier check of this run failed')
   const [last] = await db.query<{ ms: string }>({
     text: `select after_order as ms from ${db.schema}check_rotations where name = '${lastMissed}'`,
   })

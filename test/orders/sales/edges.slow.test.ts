@@ -264,6 +264,34 @@ describe('after a long rollback', () => {
     },
   )
 
+  it('a sale that a handler took is not recovered while the search for such sales fails', async () => {
+    const shop = await open()
+    const type = 'checkout.session.completed'
+    await shop.deploy({}, { orders: undefined, handlers: [handle('stripe', type, () => {})] })
+    shop.buy()
+    await shop.deliver(shop.events.filter((each) => each.type === type))
+    await shop.deploy()
+    await shop.rows(
+      `alter table check_rotations add constraint broken check (name <> 'missed-sale')`,
+    )
+    const { complete } = await shop.hookledger
+      .reconcile()
+      .finally(() => shop.rows('alter table check_rotations drop constraint broken'))
+    await shop.work()
+    expect([complete, await shop.summary()]).toEqual([false, ''])
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('held payment_held')
+  })
+
+  it("a sale that the app's own route took is ignored once createsFrom has moved past it", async () => {
+    const shop = await rolledBack({})
+    shop.buy()
+    await shop.reconcile()
+    await shop.deploy({ createsFrom: new Date(Date.now() - days) })
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('refunded delivered')
+  })
+
   it('a refund reaches changed although createsFrom has moved past it', async () => {
     const shop = await rolledBack({})
     await shop.deliver().then(() => shop.reconcile())
