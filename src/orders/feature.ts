@@ -26,9 +26,13 @@ export function ordersFeature(
     destinations: () => requestDestinations(parts.database(), orders),
     checks: {
       async first(setup, run) {
-        await recordEarlierRows(setup.db, orders.rows)
-        if (orders.options.creates || orders.options.fetchSale)
-          await (await load(import('./checks/missed-sales.ts'))).catchUpSales(setup, run)
+        try {
+          await recordEarlierRows(setup.db, orders.rows)
+        } finally {
+          // The scan stops without the catch-up, and a broken `rows` must delay only the orders.
+          if (orders.options.creates || orders.options.fetchSale)
+            await (await load(import('./checks/missed-sales.ts'))).catchUpSales(setup, run)
+        }
       },
       async last(setup, run) {
         if (orders.options.accounts)

@@ -301,6 +301,25 @@ describe('after a long rollback', () => {
   })
 })
 
+it("recovers a handler's lost event beside a sale while the rows query is broken", async () => {
+  let handled = 0
+  const shop = await open(
+    { rows: 'select id, total, currency, state from shop.carts' },
+    {
+      handlers: [handle('stripe', 'customer.created', () => void handled++)],
+      reconcile: { callsPerSecond: 10_000, lagMs: 0, settleMs: 500 },
+    },
+  )
+  shop.stripe.createCustomer({ email: 'ada@example.com' })
+  shop.buy()
+  await shop.rows('alter table shop.carts rename total to sum')
+  const { complete } = await shop.hookledger
+    .reconcile()
+    .finally(() => shop.rows('alter table shop.carts rename sum to total'))
+  expect(complete).toBe(false)
+  await expect.poll(() => shop.work().then(() => handled)).toBe(1)
+})
+
 it("holds a merchant's sale that was ignored until accounts was set", async () => {
   const shop = await open()
   shop.buy({ metadata: { seller: 'acct_ann' } }, {}, shop.stripe.forAccount('acct_ann'))
