@@ -17,6 +17,7 @@ export const releases = {
   '0.4.0': 'a4dffc5',
   '0.5.0': '7705db48',
   '0.6.0': '26620501',
+  '0.7.0': 'd4cddf29',
 }
 
 /** The compiled checkout, in which `hookledger` means the current source. */

@@ -4,8 +4,9 @@ import pg from 'pg'
 import { shopOptions } from './shop.ts'
 
 // JSON has no functions, so the value 'hang()' stands for a hook that never returns.
-const { source, hasShop, ...options } = JSON.parse(process.env['APP_OPTIONS'], (_, value) =>
-  value === 'hang()' ? () => new Promise(() => {}) : value,
+const { source, hasShop, checkout, ...options } = JSON.parse(
+  process.env['APP_OPTIONS'],
+  (_, value) => (value === 'hang()' ? () => new Promise(() => {}) : value),
 )
 
 export const pool = new pg.Pool({
@@ -17,5 +18,7 @@ export const hookledger = createHookledger({
   sources: { stripe: stripe(source) },
   gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
   ...(hasShop && shopOptions(pool)),
+  // Earlier releases lack its imports, so it is loaded only on request.
+  ...(checkout && (await import('./checkout-shop.ts')).checkoutOptions(pool, checkout)),
   ...options,
 })
