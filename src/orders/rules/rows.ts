@@ -151,13 +151,16 @@ export class AppRows {
     })
   }
 
-  /** The id as PostgreSQL prints it, so that `007` and `7` are one order. Call `shape` first. */
+  /**
+   * The id as PostgreSQL prints it, so that `007` and `7` are one order. An id that no row can have stays as it is,
+   * because it may be a sale's, such as `cs_live_a1B2`. Call `shape` first.
+   */
   canonical(id: string): string {
     const type = this.#shape?.idType
-    if (type === 'bigint') return id.replace(/^0+(?=[1-9])/, '')
+    if (type === 'bigint') return id.replace(/^0+(?=[1-9]\d*$)/, '')
     // A client returns a `char(n)` with its padding.
     if (type === 'bpchar') return id.replace(/(?<=[^ ]) +$/, '')
-    return type === 'uuid' ? id.toLowerCase() : id
+    return type === 'uuid' && idTests[type]?.(id.toLowerCase()) ? id.toLowerCase() : id
   }
 
   async select(sql: Sql, given: readonly string[]): Promise<Selection> {

@@ -275,6 +275,29 @@ describe('creates', () => {
     expect(await numbered.summary()).toBe('paid delivered')
   })
 
+  it.each(['uuid', 'bigint', 'numeric', 'char(40)'])(
+    'fulfills, finds and refunds a sale beside rows whose ids are %s',
+    async (type) => {
+      const shop = await open({
+        rows: `select id::${type}, total, currency, state from shop.carts`,
+      })
+      const [{ id }, confirmed] = [shop.buy(), shop.buy()]
+      expect(id).toMatch(/[A-Z]/)
+      const { orders } = shop.hookledger
+      expect(
+        await orders.confirm({ id: confirmed.id, source: 'stripe', payment: confirmed.id }),
+      ).toMatchObject({ id: confirmed.id, state: 'paid' })
+      await shop.deliver()
+      const tx = await shop.pool.connect()
+      await tx.query('begin')
+      await orders.refund(tx, { id, key: 'all' })
+      await tx.query('commit').finally(() => tx.release())
+      await shop.work().then(() => shop.deliver())
+      expect(await orders.get(id)).toMatchObject({ id, state: 'refunded' })
+      expect(await shop.summary()).toBe('paid refunded delivered delivered')
+    },
+  )
+
   it('is paid through a link by simulateStripe, which reports an error of fulfill', async () => {
     const [shop, simulated] = [await open(), await simulateStripe()]
     onTestFinished(simulated.close)
