@@ -47,7 +47,7 @@ import type { Opening as OpenOrder, OpeningAnswer as OpenOrderResult } from './w
 import type { AppOperation } from './workflow/outbox-port.ts'
 import { defineUntypedWorkflow, type DefineWorkflow } from './workflow/define-workflow.ts'
 import { load } from './runtime/load.ts'
-import type { SaleOrdersOptions } from './orders/rules/options.ts'
+import type { SaleOrdersOptions } from './orders/rules/options/options.ts'
 
 /**
  * Defines a workflow whose events are typed by their provider where the source is named after it.

@@ -43,15 +43,24 @@ export type { CustomKind, CustomRecords, CustomRecordsOptions } from './provider
 export type { CustomEvent, CustomPage, CustomRecord } from './providers/custom-record-checks.ts'
 export { RecordsError, type Fact, type ProviderRecord } from './workflow/records.ts'
 export type { RecordQuery, RecordReference, Records } from './workflow/records.ts'
-export type { PaymentPage, PaymentQuery, Payments, RefundRequest } from './orders/rules/payments.ts'
-export type { CaptureRequest, PaymentCall, PaymentRequest } from './orders/rules/payments.ts'
+export type {
+  PaymentPage,
+  PaymentQuery,
+  Payments,
+  RefundRequest,
+} from './orders/rules/options/payments.ts'
+export type {
+  CaptureRequest,
+  PaymentCall,
+  PaymentRequest,
+} from './orders/rules/options/payments.ts'
 export type {
   ProviderDispute,
   ProviderPayment,
   ProviderRefund,
   ProviderSale,
   SaleNotice,
-} from './orders/rules/payments.ts'
+} from './orders/rules/options/payments.ts'
 export type { Source, EventNames, EventBody } from './providers/provider.ts'
 export { contradict, defer, effect, fulfill, move } from './workflow/decision.ts'
 export { linkedCustomer, mirrored, operation, reverse, skip, state } from './workflow/decision.ts'
@@ -146,7 +155,7 @@ export type {
   OrderStatus,
   SaleHookContext,
   SaleOrdersOptions,
-} from './orders/rules/options.ts'
-export type { Sale, SaleAddress, SaleConditions, SaleItem } from './orders/rules/sales/sale.ts'
-export { hold } from './orders/rules/hold.ts'
+} from './orders/rules/options/options.ts'
+export type { Sale, SaleAddress, SaleConditions, SaleItem } from './orders/rules/options/sale.ts'
+export { hold } from './orders/rules/hooks/hold.ts'
 export type { OrderConfirmation, OrderConfirmRequest, Orders } from './orders/calls/orders-api.ts'

@@ -24,7 +24,7 @@ import type {
   ResolvedEntitlementChanges,
 } from './entitlement-changes-option.ts'
 import type { ConfiguredSource } from './sources.ts'
-import type { OrdersOptions } from '../orders/rules/options.ts'
+import type { OrdersOptions } from '../orders/rules/options/options.ts'
 import type { ResolvedOrders } from './orders.ts'
 import type { EscalateOption, ReconcileConfig } from './reconcile-options.ts'
 import type { TransactionClient } from '../workflow/transaction-client.ts'

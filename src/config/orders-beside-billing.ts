@@ -3,14 +3,14 @@
  * only on its payment looks like any other, so billing fetches that payment before it decides.
  */
 import type { BulkReader, SaleEvents } from '../billing/rules/adapter.ts'
-import { tagKey } from '../orders/rules/options.ts'
-import type { ProviderPayment } from '../orders/rules/payments.ts'
-import { fetchPayment } from '../orders/rules/records.ts'
-import { namedOrder } from '../orders/rules/routing.ts'
+import { tagKey } from '../orders/rules/options/options.ts'
+import type { ProviderPayment } from '../orders/rules/options/payments.ts'
+import { fetchPayment } from '../orders/rules/options/payment-records.ts'
+import { namedOrder } from '../orders/rules/route/find-order.ts'
 import type { Source } from '../providers/provider.ts'
 import type { ResolvedOrders } from './orders.ts'
 import { joinableWorkflow } from '../billing/rules/joined-transaction.ts'
-import { createsFromMs } from '../orders/rules/setup.ts'
+import { createsFromMs } from '../orders/rules/options/setup.ts'
 import { RetryAfter } from '../core/errors.ts'
 import { lazily } from '../runtime/load.ts'
 

@@ -7,7 +7,7 @@ import { load } from '../runtime/load.ts'
 import { unexpectedEvents } from './checks/unexpected-events.ts'
 import { requestDestinations, requireCapture } from './requests/destinations.ts'
 import { requestsJob } from './requests/follow.ts'
-import { recordEarlierRows, startOrders } from './rules/start.ts'
+import { recordEarlierRows, startOrders } from './rules/rows/first-start.ts'
 
 /** Checks and repairs load when they run, because a sale needs neither. */
 export function ordersFeature(

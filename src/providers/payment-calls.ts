@@ -1,6 +1,6 @@
 /** What the built-in `payments` share: the meaning of a failed read, and strict readers. */
 import { isPermanent, PermanentError } from '../core/errors.ts'
-import type { PaymentPage, ProviderPayment } from '../orders/rules/payments.ts'
+import type { PaymentPage, ProviderPayment } from '../orders/rules/options/payments.ts'
 import type { ProviderApi } from '../workflow/provider-api.ts'
 import { KeyRefused, RecordsError } from '../workflow/records.ts'
 

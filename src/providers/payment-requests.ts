@@ -1,6 +1,6 @@
 /** What the built-in refunds, captures and cancellations share: the meaning of a failed call, and its lookup. */
 import { PermanentError } from '../core/errors.ts'
-import type { PaymentCall, PaymentRequest } from '../orders/rules/payments.ts'
+import type { PaymentCall, PaymentRequest } from '../orders/rules/options/payments.ts'
 import type { Receipt } from '../outbox/destination.ts'
 import { isNotDone, NotDone } from '../outbox/destinations/not-done.ts'
 import type { ProviderApi } from '../workflow/provider-api.ts'

@@ -5,7 +5,7 @@
  */
 import type { BillingAdapter } from '../billing/rules/adapter.ts'
 import type { HookledgerError } from '../core/errors.ts'
-import type { Payments } from '../orders/rules/payments.ts'
+import type { Payments } from '../orders/rules/options/payments.ts'
 import type { Environment, UntypedBody } from '../workflow/event.ts'
 import type { ProviderApi } from '../workflow/provider-api.ts'
 import type { Records } from '../workflow/records.ts'

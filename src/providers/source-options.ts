@@ -4,7 +4,7 @@
  */
 import { warnUnknown } from '../core/unknown-options.ts'
 import { HookledgerError } from '../core/errors.ts'
-import type { Payments } from '../orders/rules/payments.ts'
+import type { Payments } from '../orders/rules/options/payments.ts'
 import type { Environment } from '../workflow/event.ts'
 import type { Records } from '../workflow/records.ts'
 import { defaultToleranceSeconds } from './signature.ts'

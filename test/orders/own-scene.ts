@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
 import { createHookledger, type HookledgerOptions, type OrdersOptions } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
-import type { ProviderPayment } from '../../src/orders/rules/payments.ts'
+import type { ProviderPayment } from '../../src/orders/rules/options/payments.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 import { emptyTables } from '../support/probe.ts'
 import {

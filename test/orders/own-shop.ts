@@ -7,8 +7,12 @@ import {
   type OrdersOptions,
 } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
-import { paymentJson } from '../../src/orders/rules/events.ts'
-import type { Payments, ProviderPayment, RefundRequest } from '../../src/orders/rules/payments.ts'
+import { paymentJson } from '../../src/orders/rules/route/read-report.ts'
+import type {
+  Payments,
+  ProviderPayment,
+  RefundRequest,
+} from '../../src/orders/rules/options/payments.ts'
 
 export const shopTables = `
   create table shop.carts (id integer primary key, total numeric default 4900, currency text default 'eur',

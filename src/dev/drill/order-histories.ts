@@ -4,7 +4,7 @@
  */
 import { invalid } from '../../config/config-problem.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
-import type { ProviderPayment } from '../../orders/rules/payments.ts'
+import type { ProviderPayment } from '../../orders/rules/options/payments.ts'
 import { slugOf } from './drill-case.ts'
 import type { DrillConfig } from './drill-config.ts'
 import { heldPayment } from './own-order.ts'

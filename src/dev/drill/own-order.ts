@@ -1,5 +1,5 @@
-import { hold } from '../../orders/rules/hold.ts'
-import type { OrdersOptions } from '../../orders/rules/options.ts'
+import { hold } from '../../orders/rules/hooks/hold.ts'
+import type { OrdersOptions } from '../../orders/rules/options/options.ts'
 import type { DrillConfig } from './drill-config.ts'
 import type { ExpectedOrder } from './oracle/own-order.ts'
 

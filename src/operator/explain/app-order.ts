@@ -6,10 +6,10 @@ import { externalRowAdvice } from '../findings/wording.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
-import { authorizations } from '../../orders/rules/attempts.ts'
-import { OrderFacts, statusOf } from '../../orders/rules/facts.ts'
-import { inspectOrders, type InspectedOrder } from '../../orders/rules/inspect.ts'
-import { ordersWorkflowName } from '../../orders/rules/options.ts'
+import { authorizations } from '../../orders/rules/facts/attempts.ts'
+import { OrderFacts, statusOf } from '../../orders/rules/facts/order-facts.ts'
+import { inspectOrders, type InspectedOrder } from '../../orders/rules/rows/compare-with-ledger.ts'
+import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import {
   balanceOf,
   flawOf,
@@ -17,9 +17,9 @@ import {
   isExternal,
   problemsOf,
   totalOf,
-} from '../../orders/rules/rules.ts'
-import { isOutdated } from '../../orders/rules/unnoticed.ts'
-import { isBrokenQuery, noRows } from '../../orders/rules/rows.ts'
+} from '../../orders/rules/decide/state.ts'
+import { isOutdated } from '../../orders/rules/decide/changes-without-event.ts'
+import { isBrokenQuery, noRows } from '../../orders/rules/rows/app-rows.ts'
 import { derivedHash } from '../../orders/rules/sales/row.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'

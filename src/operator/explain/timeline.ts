@@ -14,7 +14,7 @@ import { answerEntry, lookedFrom, namedEvidence } from './look-story.ts'
 import type { OrderRecord } from './order-record.ts'
 import { repairEntries } from './repair-story.ts'
 import { entryBase, movement, type TimelineEntry } from './timeline-entry.ts'
-import { ordersWorkflowName } from '../../orders/rules/options.ts'
+import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import { textsOf, isRecord } from '../../core/json-values.ts'
 
 /** Entries of the same moment stand in this order: causes first. */

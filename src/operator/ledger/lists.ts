@@ -1,6 +1,6 @@
 /** The lists of orders, decisions, effects and payments, newest first. */
 import { z } from 'zod'
-import { ordersWorkflowName } from '../../orders/rules/options.ts'
+import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { findCustomer } from '../customers/find-customer.ts'

@@ -1,5 +1,5 @@
 /** Orders whose hook fails. Each attempt is rolled back, so only its waiting or dead event names the order. */
-import { ordersWorkflowName } from '../../orders/rules/options.ts'
+import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database } from '../../postgres/executor.ts'
 
 function failedSql(s: string): string {

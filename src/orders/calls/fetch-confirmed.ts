@@ -3,13 +3,13 @@ import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { lazily } from '../../runtime/load.ts'
 import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
-import { accountToFetch, allowedAccount } from '../rules/accounts.ts'
-import { fetchedEvent, paymentJson } from '../rules/events.ts'
-import { fetchPayment } from '../rules/records.ts'
-import { namedOrder } from '../rules/routing.ts'
+import { accountToFetch, allowedAccount } from '../rules/route/accounts.ts'
+import { fetchedEvent, paymentJson } from '../rules/route/read-report.ts'
+import { fetchPayment } from '../rules/options/payment-records.ts'
+import { namedOrder } from '../rules/route/find-order.ts'
 import { saleEvents } from '../rules/sales/events.ts'
 import { withoutTakenPayments } from '../rules/sales/taken-payments.ts'
-import type { OrdersSetup, PayingSource } from '../rules/setup.ts'
+import type { OrdersSetup, PayingSource } from '../rules/options/setup.ts'
 
 const { fetchSale, judgeSale } = lazily(() => import('../rules/sales/fetch.ts'))
 

@@ -7,16 +7,16 @@ import { HookledgerError } from '../../core/errors.ts'
 import { checkAction, warnUnknown } from '../../core/unknown-options.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
-import { detailsOf, sourceNames } from '../rules/details.ts'
-import { OrderFacts, statusOf } from '../rules/facts.ts'
+import { detailsOf, sourceNames } from '../rules/hooks/order-details.ts'
+import { OrderFacts, statusOf } from '../rules/facts/order-facts.ts'
 import {
   ordersWorkflowName,
   tagKey,
   type OrderDetails,
   type OrderStatus,
-} from '../rules/options.ts'
-import { idText } from '../rules/routing.ts'
-import { standingOf } from '../rules/rules.ts'
+} from '../rules/options/options.ts'
+import { idText } from '../rules/route/find-order.ts'
+import { standingOf } from '../rules/decide/state.ts'
 import {
   awaitCapture,
   isCapturing,

@@ -7,7 +7,7 @@ import { discrepancy, type Discrepancy } from '../../reconciliation/findings/dis
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import { inspectNow } from '../rules/inspect.ts'
+import { inspectNow } from '../rules/rows/compare-with-ledger.ts'
 import { openFailures } from '../rules/requests/failures.ts'
 import { isTemporary, noHistory, readHistories } from '../rules/requests/history.ts'
 import { lostOperations, requestSumsSql } from './request-sums.ts'

@@ -3,9 +3,14 @@
  * that wait or have a finding, and a fixed share of the others, so its cost does not grow with the table.
  */
 import type { Database } from '../../postgres/executor.ts'
-import { inspectedKinds, inspectNow, stillHolds, type InspectedOrder } from '../rules/inspect.ts'
-import { ordersWorkflowName } from '../rules/options.ts'
-import type { AppRows } from '../rules/rows.ts'
+import {
+  inspectedKinds,
+  inspectNow,
+  stillHolds,
+  type InspectedOrder,
+} from '../rules/rows/compare-with-ledger.ts'
+import { ordersWorkflowName } from '../rules/options/options.ts'
+import type { AppRows } from '../rules/rows/app-rows.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import { rotatedPerRun } from '../../reconciliation/checks/select-orders.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'

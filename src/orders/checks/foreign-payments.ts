@@ -7,10 +7,10 @@ import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.t
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { KeyRefused, RecordsError } from '../../workflow/records.ts'
-import { authorizations } from '../rules/attempts.ts'
-import { commandEvent } from '../rules/events.ts'
-import { OrderFacts } from '../rules/facts.ts'
-import { fetchPayment } from '../rules/records.ts'
+import { authorizations } from '../rules/facts/attempts.ts'
+import { commandEvent } from '../rules/route/read-report.ts'
+import { OrderFacts } from '../rules/facts/order-facts.ts'
+import { fetchPayment } from '../rules/options/payment-records.ts'
 import { payingAccounts } from './paying-accounts.ts'
 
 const fetchesPerRun = 200

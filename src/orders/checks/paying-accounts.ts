@@ -1,7 +1,7 @@
 /** How to fetch the payments of each stored source. */
 import { sourceIds } from '../../reconciliation/provider/sources.ts'
 import type { ReconcileSetup } from '../../reconciliation/setup.ts'
-import type { Payments } from '../rules/payments.ts'
+import type { Payments } from '../rules/options/payments.ts'
 
 export interface PayingAccount {
   readonly payments: Payments

@@ -1,7 +1,7 @@
 /** Ends the holds of a database move or promotion, once an operator has dismissed its `perhaps lost` finding. */
 import type { Database } from '../../postgres/executor.ts'
-import { doubtedTimes } from '../rules/exclusions.ts'
-import type { OrderFacts } from '../rules/facts.ts'
+import { doubtedTimes } from '../rules/decide/exclusions.ts'
+import type { OrderFacts } from '../rules/facts/order-facts.ts'
 
 /** Before this migration, a dismissal ended no hold. */
 const releasingMigration = 71

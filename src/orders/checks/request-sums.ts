@@ -5,7 +5,7 @@
 import type { Executor } from '../../postgres/executor.ts'
 import { dismissalsSql } from '../rules/requests/history.ts'
 import { requestDestination, requestOperationId } from '../rules/requests/operations.ts'
-import type { OrdersSetup } from '../rules/setup.ts'
+import type { OrdersSetup } from '../rules/options/setup.ts'
 
 /** The facts of order `o`, and its refunds and payments. A pending refund counts as gone back. */
 const moneySql = (s: string): string => `

@@ -1,8 +1,8 @@
 /** Events that Hookledger never expected are recovered without a finding, because they were not lost. */
 import type { EventPagesDeps } from '../../reconciliation/recover/event-pages.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
-import { ordersWorkflowName } from '../rules/options.ts'
-import { readStartMs } from '../rules/start.ts'
+import { ordersWorkflowName } from '../rules/options/options.ts'
+import { readStartMs } from '../rules/rows/first-start.ts'
 
 /**
  * Of the events that only `orders` reads: those from before its first start, which went to the app's previous

@@ -1,6 +1,6 @@
 /** Ends the dead letters of a payment whose hook failed, as for a sold-out order, once its money is going back. */
-import { ordersWorkflowName } from '../rules/options.ts'
-import { capturedName } from '../rules/routing.ts'
+import { ordersWorkflowName } from '../rules/options/options.ts'
+import { capturedName } from '../rules/route/find-order.ts'
 import { replayKeys } from '../../repair/replay/replay.ts'
 import type { RepairContext } from '../../repair/findings/ports.ts'
 

@@ -1,10 +1,10 @@
 /** Fetches the payments of one of the app's orders for a repair, from each of their sources. */
 import { HookledgerError } from '../../core/errors.ts'
-import { otherAccount } from '../rules/accounts.ts'
-import { ordersWorkflowName } from '../rules/options.ts'
-import type { ProviderPayment } from '../rules/payments.ts'
-import { fetchPayment } from '../rules/records.ts'
-import { namedOrder } from '../rules/routing.ts'
+import { otherAccount } from '../rules/route/accounts.ts'
+import { ordersWorkflowName } from '../rules/options/options.ts'
+import type { ProviderPayment } from '../rules/options/payments.ts'
+import { fetchPayment } from '../rules/options/payment-records.ts'
+import { namedOrder } from '../rules/route/find-order.ts'
 import { paymentsNamed, type FindingRow, type SourceRow } from '../../repair/findings/finding.ts'
 import type { RepairContext } from '../../repair/findings/ports.ts'
 

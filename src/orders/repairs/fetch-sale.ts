@@ -2,12 +2,12 @@
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { RepairContext } from '../../repair/findings/ports.ts'
-import { otherAccount } from '../rules/accounts.ts'
-import type { StoredSource } from '../rules/details.ts'
-import { inspectNow } from '../rules/inspect.ts'
+import { otherAccount } from '../rules/route/accounts.ts'
+import type { StoredSource } from '../rules/hooks/order-details.ts'
+import { inspectNow } from '../rules/rows/compare-with-ledger.ts'
 import { fetchSale } from '../rules/sales/fetch.ts'
 import { saleToFetch } from '../rules/sales/for-fulfill.ts'
-import type { Sale } from '../rules/sales/sale.ts'
+import type { Sale } from '../rules/options/sale.ts'
 import type { OrderPayment } from './fetch-payments.ts'
 
 /** Undefined if none is needed. A failure is returned, because it must not block a refund. */

@@ -1,7 +1,7 @@
 /** Plans the repair `retry`, which makes an order's oldest failed request again. */
 import { impossible } from '../../repair/findings/draft.ts'
-import { refundsOf } from '../rules/details.ts'
-import { numbered, refundId, type OrderFacts } from '../rules/facts.ts'
+import { refundsOf } from '../rules/hooks/order-details.ts'
+import { numbered, refundId, type OrderFacts } from '../rules/facts/order-facts.ts'
 import {
   isPending,
   ownKeyPrefix,
@@ -12,7 +12,7 @@ import {
 } from '../rules/requests/facts.ts'
 import { openFailures, stillOwed } from '../rules/requests/failures.ts'
 import type { RequestHistory } from '../rules/requests/history.ts'
-import type { AppRow } from '../rules/rows.ts'
+import type { AppRow } from '../rules/rows/app-rows.ts'
 
 /** `facts` include the stored requests and what was just fetched. @throws HookledgerError HKL_REPAIR_IMPOSSIBLE */
 export function planRetry(

@@ -9,9 +9,14 @@ import { custom, type CustomCall } from '../../outbox/destinations/custom.ts'
 import type { Destinations } from '../../outbox/outbox-port.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
-import { OrderFacts } from '../rules/facts.ts'
-import type { CaptureRequest, PaymentCall, Payments, RefundRequest } from '../rules/payments.ts'
-import { recordPayment } from '../rules/record.ts'
+import { OrderFacts } from '../rules/facts/order-facts.ts'
+import type {
+  CaptureRequest,
+  PaymentCall,
+  Payments,
+  RefundRequest,
+} from '../rules/options/payments.ts'
+import { recordPayment } from '../rules/facts/record-payment.ts'
 import { canceledFirst, rowChanged } from '../rules/requests/automatic.ts'
 import { requestKinds, type RequestKind } from '../rules/requests/facts.ts'
 import {

@@ -7,16 +7,16 @@ import { NotDone } from '../../outbox/destinations/not-done.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { KeyRefused, type RecordsError } from '../../workflow/records.ts'
-import { sourceNames } from '../rules/details.ts'
-import { OrderFacts } from '../rules/facts.ts'
+import { sourceNames } from '../rules/hooks/order-details.ts'
+import { OrderFacts } from '../rules/facts/order-facts.ts'
 import type {
   PaymentRequest,
   Payments,
   ProviderPayment,
   ProviderRefund,
   RefundRequest,
-} from '../rules/payments.ts'
-import { fetchPayment } from '../rules/records.ts'
+} from '../rules/options/payments.ts'
+import { fetchPayment } from '../rules/options/payment-records.ts'
 import { requestsOf } from '../rules/requests/facts.ts'
 import { checkMs, requestDestination, requestOperationId } from '../rules/requests/operations.ts'
 import { claimantsOf, fulfills } from '../rules/requests/recognize.ts'

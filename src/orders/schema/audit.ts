@@ -1,8 +1,8 @@
 /** The checks of the app's own orders. They read only the tables, and share nothing with the rules. */
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { lostOperations, requestSumsSql } from '../checks/request-sums.ts'
-import { ordersWorkflowName as workflow } from '../rules/options.ts'
-import { bucketMask, idHashSql } from '../rules/rows.ts'
+import { ordersWorkflowName as workflow } from '../rules/options/options.ts'
+import { bucketMask, idHashSql } from '../rules/rows/app-rows.ts'
 import type { AuditCheck } from '../../app/audit-check.ts'
 
 const unreported = (s: string, id: string, kinds: string): string =>

@@ -5,7 +5,7 @@ import type {
   PaymentQuery,
   Payments,
   ProviderPayment,
-} from '../../orders/rules/payments.ts'
+} from '../../orders/rules/options/payments.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { pageOf, readDeadline, readFailure } from '../payment-calls.ts'
 import { restCalls, RestError, type RestApi, type RestSettings } from '../seller/rest-api.ts'

@@ -1,6 +1,6 @@
 /** Translates a payment of Mollie's API v2. */
 import type { Money } from '../../core/money.ts'
-import type { ProviderPayment } from '../../orders/rules/payments.ts'
+import type { ProviderPayment } from '../../orders/rules/options/payments.ts'
 import { decimalMoney } from '../decimal-amounts.ts'
 import { dateOfText } from '../event-naming.ts'
 import { meaningOf } from '../payment-calls.ts'

@@ -1,6 +1,6 @@
 /** PayPal's `payments`: its reads and requests, behind one login. */
 import { VerificationFailure } from '../../inbox/source.ts'
-import type { PaymentRequest, Payments } from '../../orders/rules/payments.ts'
+import type { PaymentRequest, Payments } from '../../orders/rules/options/payments.ts'
 import { NotDone } from '../../outbox/destinations/not-done.ts'
 import { KeyRefused, RecordsError } from '../../workflow/records.ts'
 import { readDeadline, readFailure } from '../payment-calls.ts'

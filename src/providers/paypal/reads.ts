@@ -5,7 +5,7 @@ import type {
   PaymentQuery,
   ProviderPayment,
   ProviderRefund,
-} from '../../orders/rules/payments.ts'
+} from '../../orders/rules/options/payments.ts'
 import type { EndpointState } from '../../workflow/records.ts'
 import { pageOf } from '../payment-calls.ts'
 import { orMissing, path, type RestApi } from '../seller/rest-api.ts'

@@ -5,7 +5,7 @@ import type {
   ProviderDispute,
   ProviderPayment,
   ProviderRefund,
-} from '../../orders/rules/payments.ts'
+} from '../../orders/rules/options/payments.ts'
 import { decimalMoney } from '../decimal-amounts.ts'
 import { dateOfText } from '../event-naming.ts'
 import { meaningOf } from '../payment-calls.ts'

@@ -5,7 +5,7 @@ import type {
   PaymentRequest,
   Payments,
   RefundRequest,
-} from '../../orders/rules/payments.ts'
+} from '../../orders/rules/options/payments.ts'
 import type { Receipt } from '../../outbox/destination.ts'
 import { NotDone } from '../../outbox/destinations/not-done.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'

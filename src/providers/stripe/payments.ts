@@ -5,7 +5,7 @@
 import type Stripe from 'stripe'
 import { RetryAfter } from '../../core/errors.ts'
 import { priority } from '../../core/priority.ts'
-import type { Payments, ProviderPayment } from '../../orders/rules/payments.ts'
+import type { Payments, ProviderPayment } from '../../orders/rules/options/payments.ts'
 import { lazily, load } from '../../runtime/load.ts'
 import type { Records } from '../../workflow/records.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
@@ -19,7 +19,7 @@ import { idIn, listIn, recordIn, recordsIn, textIn, type Json } from './records/
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
 import { saleOf, saleTypes } from './sales/notice.ts'
-import { tagKey } from '../../orders/rules/options.ts'
+import { tagKey } from '../../orders/rules/options/options.ts'
 
 const { fetchReturned, fetchSaleObjects } = lazily(() => import('./sales/fetch.ts'))
 

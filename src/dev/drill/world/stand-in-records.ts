@@ -1,6 +1,6 @@
 /** What replaces a source's `records` and `payments` in a drill. Both read the case's history from the provider double. */
 import { anyAccount } from '../../../config/sources.ts'
-import type { Payments, ProviderPayment } from '../../../orders/rules/payments.ts'
+import type { Payments, ProviderPayment } from '../../../orders/rules/options/payments.ts'
 import { customRecords } from '../../../providers/custom-records.ts'
 import { fieldOf, parseJson } from '../../../providers/define-source.ts'
 import type { Source } from '../../../providers/provider.ts'

@@ -1,8 +1,8 @@
 /** What every decision does about its order's requests, before it may fulfill the order. Pure. */
 import { PermanentError } from '../../../core/errors.ts'
-import type { Command, Report } from '../events.ts'
-import { isSame, type OrderFacts } from '../facts.ts'
-import type { RowContext } from '../lookup.ts'
+import type { Command, Report } from '../route/read-report.ts'
+import { isSame, type OrderFacts } from '../facts/order-facts.ts'
+import type { RowContext } from '../rows/lock-rows.ts'
 import { keepsNothing, wantedRequest } from './automatic.ts'
 import { endRequest } from './end.ts'
 import { requestsOf } from './facts.ts'

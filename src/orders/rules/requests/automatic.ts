@@ -1,10 +1,10 @@
 /** `autoCapture`: what to capture or release without being asked. Pure. */
-import { authorizations, debits, type Authorization } from '../attempts.ts'
-import type { Report } from '../events.ts'
-import { sum, type OrderFacts } from '../facts.ts'
-import type { Origin } from '../record.ts'
-import type { AppRow } from '../rows.ts'
-import { balanceOf, flawOf, holdOn, isExternal, isShipped } from '../rules.ts'
+import { authorizations, debits, type Authorization } from '../facts/attempts.ts'
+import type { Report } from '../route/read-report.ts'
+import { sum, type OrderFacts } from '../facts/order-facts.ts'
+import type { Origin } from '../facts/record-payment.ts'
+import type { AppRow } from '../rows/app-rows.ts'
+import { balanceOf, flawOf, holdOn, isExternal, isShipped } from '../decide/state.ts'
 import { isPending, ownKeyPrefix, requestsFor, requestsOf, type Request } from './facts.ts'
 import { addPlan, capturable, covers, isApproval } from './plan.ts'
 

@@ -5,8 +5,8 @@ import { addOperation } from '../../../outbox/operations-part.ts'
 import { windowMsOf } from '../../../outbox/promise.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 import type { EffectOptions } from '../../../workflow/workflow.ts'
-import type { StoredSource } from '../details.ts'
-import type { OrdersSetup } from '../setup.ts'
+import type { StoredSource } from '../hooks/order-details.ts'
+import type { OrdersSetup } from '../options/setup.ts'
 import type { RequestFacts, Target } from './facts.ts'
 import {
   requestContract,

@@ -1,9 +1,9 @@
 /** Ends planned requests, from the order's facts and the state of their operations. Pure. */
 import { formatMoney } from '../../../core/money.ts'
-import { paymentStatus, replacedBy, wasAuthorized } from '../attempts.ts'
-import { refundsOf } from '../details.ts'
-import { isSame, type Capture, type OrderFacts, type PaymentKey } from '../facts.ts'
-import type { ProviderRefund } from '../payments.ts'
+import { paymentStatus, replacedBy, wasAuthorized } from '../facts/attempts.ts'
+import { refundsOf } from '../hooks/order-details.ts'
+import { isSame, type Capture, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import type { ProviderRefund } from '../options/payments.ts'
 import { canceledFirst, rowChanged } from './automatic.ts'
 import { plannedAmount, type Request, type Target } from './facts.ts'
 import type { Operation } from './open.ts'

@@ -1,7 +1,7 @@
 /** Which failed requests are still owed. An equal amount proves nothing, because two tickets have one price. Pure. */
-import { numbered, sum, type OrderFacts, type PaymentKey } from '../facts.ts'
-import type { AppRow } from '../rows.ts'
-import { balanceOf, flawOf } from '../rules.ts'
+import { numbered, sum, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import type { AppRow } from '../rows/app-rows.ts'
+import { balanceOf, flawOf } from '../decide/state.ts'
 import { captureOf, isReleased } from './end.ts'
 import { askedAmount, plannedAmount, requestsOf, triesOf, type Request } from './facts.ts'
 import type { RequestHistory } from './history.ts'

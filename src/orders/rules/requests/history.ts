@@ -1,8 +1,8 @@
 /** Reads what the rules of requests need beyond an order's facts. Orders without requests never get here. */
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
-import { commandType, fetchedType } from '../events.ts'
-import { ordersWorkflowName } from '../options.ts'
-import type { OrdersSetup } from '../setup.ts'
+import { commandType, fetchedType } from '../route/read-report.ts'
+import { ordersWorkflowName } from '../options/options.ts'
+import type { OrdersSetup } from '../options/setup.ts'
 import { requestDestination, requestOperationId } from './operations.ts'
 
 export interface RequestHistory {

@@ -1,7 +1,7 @@
 /** Reads the requests that have not ended, with their operations. */
 import type { Executor, Statement } from '../../../postgres/executor.ts'
 import type { OrderLedger } from '../../../workflow/order.ts'
-import type { OrderFacts } from '../facts.ts'
+import type { OrderFacts } from '../facts/order-facts.ts'
 import { requestsOf, type Asked } from './facts.ts'
 
 /** The operation for one target of a request. It is `missing` if the source has no such call. */

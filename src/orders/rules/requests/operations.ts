@@ -2,7 +2,7 @@
 import type { DestinationContract } from '../../../outbox/destination.ts'
 import { declaredContract } from '../../../outbox/destinations/declared-contract.ts'
 import { appOperationId } from '../../../postgres/permanent-id.ts'
-import type { PaymentCall, RefundRequest } from '../payments.ts'
+import type { PaymentCall, RefundRequest } from '../options/payments.ts'
 import type { RequestKind, Target } from './facts.ts'
 
 export interface RequestBody extends Omit<Target, 'source'> {

@@ -7,9 +7,9 @@ import {
   debits,
   takenOf,
   type Authorization,
-} from '../attempts.ts'
-import { refundsOf } from '../details.ts'
-import { whyExcluded } from '../exclusions.ts'
+} from '../facts/attempts.ts'
+import { refundsOf } from '../hooks/order-details.ts'
+import { whyExcluded } from '../decide/exclusions.ts'
 import {
   isSame,
   least,
@@ -17,11 +17,11 @@ import {
   type Capture,
   type OrderFacts,
   type PaymentKey,
-} from '../facts.ts'
-import { unrefundableOf } from '../limits.ts'
-import type { OrderRefund } from '../options.ts'
-import type { AppRow } from '../rows.ts'
-import { balanceOf, flawOf, isExternal } from '../rules.ts'
+} from '../facts/order-facts.ts'
+import { unrefundableOf } from '../facts/record-limits.ts'
+import type { OrderRefund } from '../options/options.ts'
+import type { AppRow } from '../rows/app-rows.ts'
+import { balanceOf, flawOf, isExternal } from '../decide/state.ts'
 import {
   isPending,
   plannedAmount,
@@ -36,9 +36,7 @@ import {
 export type End = Omit<RequestFacts['requestEnd'], 'name' | 'discards'>
 
 type Verdict =
-  | { readonly targets: readonly Authorization[]; readonly withheld?: string }
-  | End
-  | 'wait'
+  { readonly targets: readonly Authorization[]; readonly withheld?: string } | End | 'wait'
 
 interface Situation {
   readonly row: AppRow | undefined

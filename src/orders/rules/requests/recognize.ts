@@ -1,7 +1,7 @@
 /** Finds the refund that a request has already made, as before a restore, on any of the order's payments. Pure. */
-import { refundsOf } from '../details.ts'
-import { isSame, type OrderFacts } from '../facts.ts'
-import type { ProviderRefund } from '../payments.ts'
+import { refundsOf } from '../hooks/order-details.ts'
+import { isSame, type OrderFacts } from '../facts/order-facts.ts'
+import type { ProviderRefund } from '../options/payments.ts'
 import { askedAmount, requestsOf, triesOf, type Request } from './facts.ts'
 import type { RequestHistory } from './history.ts'
 import type { Operation } from './open.ts'

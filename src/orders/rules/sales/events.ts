@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto'
 import { money, type Money } from '../../../core/money.ts'
 import type { MadeEvent } from '../../../workflow/records.ts'
-import type { Sale } from './sale.ts'
+import type { Sale } from '../options/sale.ts'
 
 export const announcedType = 'hookledger.announced'
 export const saleType = 'hookledger.sale'

@@ -2,14 +2,14 @@
 import { HookledgerError, RetryAfter } from '../../../core/errors.ts'
 import { formatMoney, money } from '../../../core/money.ts'
 import { RecordsError } from '../../../workflow/records.ts'
-import { otherAccount } from '../accounts.ts'
-import { checkedPayment, paymentJson } from '../events.ts'
-import type { ProviderSale } from '../payments.ts'
-import { failure } from '../records.ts'
-import { namedOrder } from '../routing.ts'
-import { createsFromMs, type OrdersSetup } from '../setup.ts'
+import { otherAccount } from '../route/accounts.ts'
+import { checkedPayment, paymentJson } from '../route/read-report.ts'
+import type { ProviderSale } from '../options/payments.ts'
+import { failure } from '../options/payment-records.ts'
+import { namedOrder } from '../route/find-order.ts'
+import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
 import type { SaleParts, Terms } from './events.ts'
-import type { Sale, SaleConditions } from './sale.ts'
+import type { Sale, SaleConditions } from '../options/sale.ts'
 
 export interface FetchedSale extends ProviderSale {
   readonly sale: Sale

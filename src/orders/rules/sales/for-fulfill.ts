@@ -3,12 +3,12 @@ import { HookledgerError } from '../../../core/errors.ts'
 import type { Decision } from '../../../workflow/decision.ts'
 import { extrasOf, withExtras } from '../../../workflow/extras.ts'
 import type { BuiltInApplyInput, DecideInput } from '../../../workflow/workflow.ts'
-import { OrderFacts, type PaymentKey } from '../facts.ts'
-import type { AppRow } from '../rows.ts'
-import { countedCaptures } from '../rules.ts'
-import type { OrdersSetup } from '../setup.ts'
+import { OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import type { AppRow } from '../rows/app-rows.ts'
+import { countedCaptures } from '../decide/state.ts'
+import type { OrdersSetup } from '../options/setup.ts'
 import { announcedEvent, readSale, saleType } from './events.ts'
-import type { Sale } from './sale.ts'
+import type { Sale } from '../options/sale.ts'
 
 /** What to fetch for this order's `fulfill`, and from which source. Undefined if the hook receives no sale. */
 export function saleToFetch(

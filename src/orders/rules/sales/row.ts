@@ -1,6 +1,6 @@
 /** The row of an order that a sale created. The rules treat it like one of the app's. */
-import type { OrderFacts } from '../facts.ts'
-import type { AppRow, AppRows } from '../rows.ts'
+import type { OrderFacts } from '../facts/order-facts.ts'
+import type { AppRow, AppRows } from '../rows/app-rows.ts'
 
 /** A derived row never changes, so a hold on it lasts until an operator decides. */
 export const derivedHash = 'sale'

@@ -1,10 +1,10 @@
 /** A payment counts for one order. If billing or a deposit's order has it already, its sale is held without it. */
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
-import { checkedPayment } from '../events.ts'
-import { largest, sum } from '../facts.ts'
-import { ordersWorkflowName } from '../options.ts'
-import type { ProviderPayment } from '../payments.ts'
-import { refundedOf } from '../records.ts'
+import { checkedPayment } from '../route/read-report.ts'
+import { largest, sum } from '../facts/order-facts.ts'
+import { ordersWorkflowName } from '../options/options.ts'
+import type { ProviderPayment } from '../options/payments.ts'
+import { refundedOf } from '../options/payment-records.ts'
 import type { SaleParts, Terms } from './events.ts'
 
 export async function withoutTakenPayments(

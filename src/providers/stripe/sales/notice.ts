@@ -1,5 +1,5 @@
 /** Which of Stripe's events complete a sale. */
-import type { SaleNotice } from '../../../orders/rules/payments.ts'
+import type { SaleNotice } from '../../../orders/rules/options/payments.ts'
 import { metadataIn } from '../billing/fields.ts'
 import { idIn, objectIn, textIn, type Json } from '../records/json-fields.ts'
 import { invoiceOf } from '../records/stripe-facts.ts'

@@ -1,8 +1,8 @@
 /** Translates the objects of one sale. */
 import type Stripe from 'stripe'
 import { money, type Money } from '../../../core/money.ts'
-import type { ProviderSale } from '../../../orders/rules/payments.ts'
-import type { SaleAddress, SaleItem } from '../../../orders/rules/sales/sale.ts'
+import type { ProviderSale } from '../../../orders/rules/options/payments.ts'
+import type { SaleAddress, SaleItem } from '../../../orders/rules/options/sale.ts'
 import { metadataIn, moneyIn, required, timeIn, wholeNumber } from '../billing/fields.ts'
 import { integerIn, lineTotal } from '../billing/line-amounts.ts'
 import { idIn, listIn, objectIn, recordIn, textIn, type Json } from '../records/json-fields.ts'

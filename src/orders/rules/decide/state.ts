@@ -1,8 +1,8 @@
 /** An order's state and findings, from its facts and its row. Decisions, reconciliation and repairs share these rules. */
-import { fingerprint } from '../../core/fingerprint.ts'
-import { formatMoney } from '../../core/money.ts'
-import type { Flag } from '../../workflow/decision.ts'
-import { isPending, requestsFor, requestsOf } from './requests/facts.ts'
+import { fingerprint } from '../../../core/fingerprint.ts'
+import { formatMoney } from '../../../core/money.ts'
+import type { Flag } from '../../../workflow/decision.ts'
+import { isPending, requestsFor, requestsOf } from '../requests/facts.ts'
 import {
   authorizations,
   capturedPart,
@@ -10,7 +10,7 @@ import {
   underWay,
   wasAuthorized,
   type Authorization,
-} from './attempts.ts'
+} from '../facts/attempts.ts'
 import { whyExcluded } from './exclusions.ts'
 import {
   largest,
@@ -21,10 +21,10 @@ import {
   type PaymentKey,
   type Snapshot,
   type Standing,
-} from './facts.ts'
-import type { OrderState } from './options.ts'
-import type { AppRow } from './rows.ts'
-import { anyRow, isFree } from './sales/row.ts'
+} from '../facts/order-facts.ts'
+import type { OrderState } from '../options/options.ts'
+import type { AppRow } from '../rows/app-rows.ts'
+import { anyRow, isFree } from '../sales/row.ts'
 
 /** The findings about an order's money. Decisions open and close them, under the order's lock. */
 export const moneyKinds: readonly string[] = [

@@ -1,10 +1,10 @@
 /** The `orders` option, and what its hooks receive. */
-import type { Money } from '../../core/money.ts'
-import type { HandlerOutbox } from '../../workflow/outbox-port.ts'
-import type { OnCommit, TransactionClient } from '../../workflow/transaction-client.ts'
-import type { OrderRequestCalls } from './requests/types.ts'
+import type { Money } from '../../../core/money.ts'
+import type { HandlerOutbox } from '../../../workflow/outbox-port.ts'
+import type { OnCommit, TransactionClient } from '../../../workflow/transaction-client.ts'
+import type { OrderRequestCalls } from '../requests/types.ts'
 import type { ProviderPayment } from './payments.ts'
-import type { Sale, SaleConditions } from './sales/sale.ts'
+import type { Sale, SaleConditions } from './sale.ts'
 
 /** The state of one of your orders. It follows from the order's payments and its row. */
 export type OrderState =

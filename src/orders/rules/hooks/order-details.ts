@@ -1,9 +1,9 @@
 /** Derives what hooks and `orders.get` are told about an order. */
-import type { Money } from '../../core/money.ts'
-import type { BuiltInSql } from '../../workflow/built-in.ts'
-import type { SourceIdentity } from '../../workflow/event.ts'
-import { requestsFor, requestsOf } from './requests/facts.ts'
-import { authorizations, isRenewed, paymentStatus, replacedBy } from './attempts.ts'
+import type { Money } from '../../../core/money.ts'
+import type { BuiltInSql } from '../../../workflow/built-in.ts'
+import type { SourceIdentity } from '../../../workflow/event.ts'
+import { requestsFor, requestsOf } from '../requests/facts.ts'
+import { authorizations, isRenewed, paymentStatus, replacedBy } from '../facts/attempts.ts'
 import {
   isSame,
   refundId,
@@ -12,9 +12,9 @@ import {
   type PaymentKey,
   type Snapshot,
   type Standing,
-} from './facts.ts'
-import { isRelease } from './limits.ts'
-import type { OrderDetails, OrderPayment, OrderRefund } from './options.ts'
+} from '../facts/order-facts.ts'
+import { isRelease } from '../facts/record-limits.ts'
+import type { OrderDetails, OrderPayment, OrderRefund } from '../options/options.ts'
 
 /** A row of the table `sources`. */
 export type StoredSource = Omit<SourceIdentity, 'name'>

@@ -1,7 +1,14 @@
 /** The payments of an order that are not captured: attempts, authorizations and approvals. */
-import { isSame, largest, sum, type FactData, type OrderFacts, type PaymentKey } from './facts.ts'
-import type { OrderPaymentStatus } from './options.ts'
-import { groupBy } from '../../core/group-by.ts'
+import {
+  isSame,
+  largest,
+  sum,
+  type FactData,
+  type OrderFacts,
+  type PaymentKey,
+} from './order-facts.ts'
+import type { OrderPaymentStatus } from '../options/options.ts'
+import { groupBy } from '../../../core/group-by.ts'
 
 type Attempt = FactData['attempt']
 

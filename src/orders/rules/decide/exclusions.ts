@@ -1,6 +1,6 @@
 /** Payments that are recorded for an order and must not pay it, until an operator accepts them. */
-import { isSame, type Capture, type OrderFacts, type PaymentKey } from './facts.ts'
-import type { AppRow } from './rows.ts'
+import { isSame, type Capture, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import type { AppRow } from '../rows/app-rows.ts'
 
 /** An app may insert its row this long after the payment. */
 const lateRowMs = 60_000

@@ -1,10 +1,10 @@
 /** What `orders` needs from a payment provider. An implementation only translates, and holds no policy. */
-import type { Money } from '../../core/money.ts'
-import type { LookupOutcome } from '../../outbox/destination.ts'
-import type { CustomOptions } from '../../outbox/destinations/custom.ts'
-import type { EventMeta } from '../../workflow/event.ts'
-import type { EndpointState } from '../../workflow/records.ts'
-import type { Sale } from './sales/sale.ts'
+import type { Money } from '../../../core/money.ts'
+import type { LookupOutcome } from '../../../outbox/destination.ts'
+import type { CustomOptions } from '../../../outbox/destinations/custom.ts'
+import type { EventMeta } from '../../../workflow/event.ts'
+import type { EndpointState } from '../../../workflow/records.ts'
+import type { Sale } from './sale.ts'
 
 /** What a provider reports about one payment. A missing member is unknown, and changes nothing. */
 export interface ProviderPayment {

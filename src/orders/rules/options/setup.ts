@@ -1,7 +1,7 @@
 /** The `orders` option with what the configuration adds to it. */
-import type { StoredSource } from './details.ts'
+import type { StoredSource } from '../hooks/order-details.ts'
 import type { Payments } from './payments.ts'
-import type { Routing } from './routing.ts'
+import type { Routing } from '../route/find-order.ts'
 
 /** A source that has `payments`. */
 export interface PayingSource {

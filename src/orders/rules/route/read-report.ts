@@ -1,14 +1,14 @@
 /** Reads what an event reports about a payment, and makes the events of fetches and commands. */
 import { hash } from 'node:crypto'
-import { PermanentError } from '../../core/errors.ts'
-import { money, type Money } from '../../core/money.ts'
-import { keyText } from '../../workflow/checked-text.ts'
-import type { MadeEvent } from '../../workflow/records.ts'
-import type { AnyEvent } from '../../workflow/workflow.ts'
-import type { FactData, PaymentKey } from './facts.ts'
-import type { Payments, ProviderPayment } from './payments.ts'
-import type { Asked } from './requests/facts.ts'
-import { madeEvent, type Terms } from './sales/events.ts'
+import { PermanentError } from '../../../core/errors.ts'
+import { money, type Money } from '../../../core/money.ts'
+import { keyText } from '../../../workflow/checked-text.ts'
+import type { MadeEvent } from '../../../workflow/records.ts'
+import type { AnyEvent } from '../../../workflow/workflow.ts'
+import type { FactData, PaymentKey } from '../facts/order-facts.ts'
+import type { Payments, ProviderPayment } from '../options/payments.ts'
+import type { Asked } from '../requests/facts.ts'
+import { madeEvent, type Terms } from '../sales/events.ts'
 
 /** A payment as it was fetched or listed. */
 export const fetchedType = 'hookledger.payment'

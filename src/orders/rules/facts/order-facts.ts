@@ -1,15 +1,15 @@
 /** What the ledger holds of one order. Each fact is an effect with a key of its own, so their order does not matter. */
-import { fingerprint } from '../../core/fingerprint.ts'
-import type { AnyEffectClaim } from '../../workflow/decision.ts'
-import { viewEffects } from '../../workflow/fold-context.ts'
-import type { Effect, LedgerPayment, OrderLedger } from '../../workflow/order.ts'
+import { fingerprint } from '../../../core/fingerprint.ts'
+import type { AnyEffectClaim } from '../../../workflow/decision.ts'
+import { viewEffects } from '../../../workflow/fold-context.ts'
+import type { Effect, LedgerPayment, OrderLedger } from '../../../workflow/order.ts'
 import {
   requestsOf,
   unrecordedRefunds,
   hasUnplannedReturn,
   type RequestFacts,
-} from './requests/facts.ts'
-import type { OrderState, OrderStatus } from './options.ts'
+} from '../requests/facts.ts'
+import type { OrderState, OrderStatus } from '../options/options.ts'
 
 /** A payment's id within its source. */
 export type PaymentKey = { readonly source: number; readonly payment: string }

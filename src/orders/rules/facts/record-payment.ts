@@ -1,7 +1,7 @@
 /** Adds what an event reports about one payment to its order's facts. */
-import { money } from '../../core/money.ts'
-import type { PaymentClaim } from '../../workflow/decision.ts'
-import type { EventMeta } from '../../workflow/event.ts'
+import { money } from '../../../core/money.ts'
+import type { PaymentClaim } from '../../../workflow/decision.ts'
+import type { EventMeta } from '../../../workflow/event.ts'
 import {
   least,
   refundId,
@@ -11,9 +11,9 @@ import {
   type OrderFacts,
   type PaymentKey,
   type Sighting,
-} from './facts.ts'
-import { isRelease, recordIfRelease, recordLimits } from './limits.ts'
-import type { ProviderDispute, ProviderPayment } from './payments.ts'
+} from './order-facts.ts'
+import { isRelease, recordIfRelease, recordLimits } from './record-limits.ts'
+import type { ProviderDispute, ProviderPayment } from '../options/payments.ts'
 
 /** Where a payment's report came from. */
 export interface Origin {

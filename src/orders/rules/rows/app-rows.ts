@@ -1,9 +1,9 @@
 /** Reads and locks the app's rows through its `rows` query. */
-import { HookledgerError } from '../../core/errors.ts'
-import type { Statement } from '../../postgres/executor.ts'
-import { sqlstateOf } from '../../postgres/sqlstate.ts'
-import type { BuiltInSql } from '../../workflow/built-in.ts'
-import type { OrdersOptions } from './options.ts'
+import { HookledgerError } from '../../../core/errors.ts'
+import type { Statement } from '../../../postgres/executor.ts'
+import { sqlstateOf } from '../../../postgres/sqlstate.ts'
+import type { BuiltInSql } from '../../../workflow/built-in.ts'
+import type { OrdersOptions } from '../options/options.ts'
 
 /** One row. Its values are as the query returned them, so any of them may be unusable. */
 export interface AppRow {

@@ -1,5 +1,5 @@
 /** Presents a source's `payments.fetch` and `payments.list` as records, which reconciliation scans and compares. */
-import { isPermanent } from '../../core/errors.ts'
+import { isPermanent } from '../../../core/errors.ts'
 import {
   noRecords,
   MalformedRecord,
@@ -9,11 +9,11 @@ import {
   type RecordPage,
   type RecordQuery,
   type Records,
-} from '../../workflow/records.ts'
-import { checkedPayment, fetchedEvent, paymentJson } from './events.ts'
-import { largest, least, sum } from './facts.ts'
+} from '../../../workflow/records.ts'
+import { checkedPayment, fetchedEvent, paymentJson } from '../route/read-report.ts'
+import { largest, least, sum } from '../facts/order-facts.ts'
 import type { Payments, ProviderPayment } from './payments.ts'
-import { capturedName as kind } from './routing.ts'
+import { capturedName as kind } from '../route/find-order.ts'
 
 /** Only for `payments` that can list. A source without `payments.list`, such as Stripe, is reconciled through its own records. */
 export function withPaymentRecords(

@@ -1,17 +1,17 @@
 /** Decides one event about an order, from its facts and its locked row. Pure. */
-import { PermanentError } from '../../core/errors.ts'
-import { formatMoney } from '../../core/money.ts'
-import { NotYet } from '../../workflow/built-in.ts'
-import { maxKeyBytes } from '../../workflow/checked-text.ts'
-import { fulfill, skip, type Decision, type PaymentClaim } from '../../workflow/decision.ts'
-import { withExtras } from '../../workflow/extras.ts'
-import type { LedgerPayment } from '../../workflow/order.ts'
-import type { DecideInput } from '../../workflow/workflow.ts'
-import { advanceRequests } from './requests/advance.ts'
-import { isApprovedAgain, requestAutomatically, wantedRequest } from './requests/automatic.ts'
-import { requestFindings } from './requests/findings.ts'
-import { noHistory } from './requests/history.ts'
-import { hasReturns, type Command, type Report } from './events.ts'
+import { PermanentError } from '../../../core/errors.ts'
+import { formatMoney } from '../../../core/money.ts'
+import { NotYet } from '../../../workflow/built-in.ts'
+import { maxKeyBytes } from '../../../workflow/checked-text.ts'
+import { fulfill, skip, type Decision, type PaymentClaim } from '../../../workflow/decision.ts'
+import { withExtras } from '../../../workflow/extras.ts'
+import type { LedgerPayment } from '../../../workflow/order.ts'
+import type { DecideInput } from '../../../workflow/workflow.ts'
+import { advanceRequests } from '../requests/advance.ts'
+import { isApprovedAgain, requestAutomatically, wantedRequest } from '../requests/automatic.ts'
+import { requestFindings } from '../requests/findings.ts'
+import { noHistory } from '../requests/history.ts'
+import { hasReturns, type Command, type Report } from '../route/read-report.ts'
 import { recordExclusions } from './exclusions.ts'
 import {
   isSame,
@@ -21,12 +21,12 @@ import {
   type FactData,
   type PaymentKey,
   type Snapshot,
-} from './facts.ts'
-import { aboutOf, type HoldNote } from './hold.ts'
-import type { RowContext } from './lookup.ts'
-import { tagKey } from './options.ts'
-import { recordPayment } from './record.ts'
-import type { AppRow } from './rows.ts'
+} from '../facts/order-facts.ts'
+import { aboutOf, type HoldNote } from '../hooks/hold.ts'
+import type { RowContext } from '../rows/lock-rows.ts'
+import { tagKey } from '../options/options.ts'
+import { recordPayment } from '../facts/record-payment.ts'
+import type { AppRow } from '../rows/app-rows.ts'
 import {
   flawOf,
   hashOf,
@@ -44,11 +44,11 @@ import {
   stateOf,
   totalOf,
   wasShipped,
-} from './rules.ts'
-import { isOutdated } from './unnoticed.ts'
-import { saleToFetch, withSaleFetch } from './sales/for-fulfill.ts'
-import { isFree, missedHook } from './sales/row.ts'
-import type { OrdersSetup } from './setup.ts'
+} from './state.ts'
+import { isOutdated } from './changes-without-event.ts'
+import { saleToFetch, withSaleFetch } from '../sales/for-fulfill.ts'
+import { isFree, missedHook } from '../sales/row.ts'
+import type { OrdersSetup } from '../options/setup.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */

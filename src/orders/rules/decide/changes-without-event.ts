@@ -1,9 +1,9 @@
 /** What reconciliation must notice about an order although no event reports it. Pure. */
-import { authorizations, type Authorization } from './attempts.ts'
-import { refundsOf } from './details.ts'
-import { sum, type OrderFacts } from './facts.ts'
-import { isPending, requestsOf } from './requests/facts.ts'
-import type { AppRow } from './rows.ts'
+import { authorizations, type Authorization } from '../facts/attempts.ts'
+import { refundsOf } from '../hooks/order-details.ts'
+import { sum, type OrderFacts } from '../facts/order-facts.ts'
+import { isPending, requestsOf } from '../requests/facts.ts'
+import type { AppRow } from '../rows/app-rows.ts'
 import {
   balanceOf,
   hashOf,
@@ -12,8 +12,8 @@ import {
   problemsOf,
   stateOf,
   usableFor,
-} from './rules.ts'
-import { missedHook } from './sales/row.ts'
+} from './state.ts'
+import { missedHook } from '../sales/row.ts'
 
 /** A day, and an hour for the pause between two reconciliation runs. */
 const warningMs = 25 * 3_600_000

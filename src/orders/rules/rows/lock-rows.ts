@@ -1,20 +1,20 @@
 /** Locks and reads the rows of a batch's orders, before anything is decided about them. */
-import { describeDatabaseError } from '../../postgres/sqlstate.ts'
+import { describeDatabaseError } from '../../../postgres/sqlstate.ts'
 import {
   blockedNote,
   NotYet,
   type BuiltInSql,
   type Lookup,
   type LookupInput,
-} from '../../workflow/built-in.ts'
-import type { AnyEvent } from '../../workflow/workflow.ts'
-import { noHistory, readHistories, type RequestHistory } from './requests/history.ts'
-import { openRequestsSql, type OpenRequest } from './requests/open.ts'
-import type { Report } from './events.ts'
-import type { HoldNote } from './hold.ts'
-import { capturedName } from './routing.ts'
-import { isBrokenQuery, type AppRow } from './rows.ts'
-import type { OrdersSetup } from './setup.ts'
+} from '../../../workflow/built-in.ts'
+import type { AnyEvent } from '../../../workflow/workflow.ts'
+import { noHistory, readHistories, type RequestHistory } from '../requests/history.ts'
+import { openRequestsSql, type OpenRequest } from '../requests/open.ts'
+import type { Report } from '../route/read-report.ts'
+import type { HoldNote } from '../hooks/hold.ts'
+import { capturedName } from '../route/find-order.ts'
+import { isBrokenQuery, type AppRow } from './app-rows.ts'
+import type { OrdersSetup } from '../options/setup.ts'
 
 /** What a decision knows besides its order and its event. */
 export interface RowContext {

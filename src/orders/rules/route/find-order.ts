@@ -1,11 +1,11 @@
 /** Finds the order of a payment: by its tag, by `idOf`, or by an earlier event about the same payment. */
-import { keyText } from '../../workflow/checked-text.ts'
-import type { Name } from '../../workflow/order.ts'
-import { name, notOurs, type Resolution } from '../../workflow/resolution.ts'
-import { hasReturns, type Report } from './events.ts'
-import { tagKey, type OrdersOptions } from './options.ts'
-import type { ProviderPayment } from './payments.ts'
-import type { AppRows } from './rows.ts'
+import { keyText } from '../../../workflow/checked-text.ts'
+import type { Name } from '../../../workflow/order.ts'
+import { name, notOurs, type Resolution } from '../../../workflow/resolution.ts'
+import { hasReturns, type Report } from './read-report.ts'
+import { tagKey, type OrdersOptions } from '../options/options.ts'
+import type { ProviderPayment } from '../options/payments.ts'
+import type { AppRows } from '../rows/app-rows.ts'
 
 /** Until it is captured, a payment can be tagged for another order. So it has one name before, and one after. */
 export const capturedName = 'order_payment'

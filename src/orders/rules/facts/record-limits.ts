@@ -1,7 +1,7 @@
 /** Records what limits a payment's capture and its refunds. */
-import { refundId, type OrderFacts, type PaymentKey } from './facts.ts'
-import type { ProviderPayment, ProviderRefund } from './payments.ts'
-import { requestsFor, requestsOf } from './requests/facts.ts'
+import { refundId, type OrderFacts, type PaymentKey } from './order-facts.ts'
+import type { ProviderPayment, ProviderRefund } from '../options/payments.ts'
+import { requestsFor, requestsOf } from '../requests/facts.ts'
 
 /** A release is reported with its capture, so a later refund of the same amount is a real one. */
 const releaseMs = 60_000

@@ -1,16 +1,16 @@
 /** Reads orders beside their rows, and finds what differs. It writes and locks nothing. */
-import { readOrders } from '../../ledger/read-orders.ts'
-import type { Database, Executor } from '../../postgres/executor.ts'
-import { readOnlySetup } from '../../postgres/keyed-plans.ts'
-import type { OrderLedger } from '../../workflow/order.ts'
-import { addUnseenRequests } from './requests/open.ts'
-import { approvals, underWay } from './attempts.ts'
-import { OrderFacts } from './facts.ts'
-import { ordersWorkflowName } from './options.ts'
-import type { AppRow, AppRows } from './rows.ts'
-import { balanceOf, moneyKinds, problemsOf, refusalOf, rowDifference } from './rules.ts'
-import { expiryWarning } from './unnoticed.ts'
-import { rowOf } from './sales/row.ts'
+import { readOrders } from '../../../ledger/read-orders.ts'
+import type { Database, Executor } from '../../../postgres/executor.ts'
+import { readOnlySetup } from '../../../postgres/keyed-plans.ts'
+import type { OrderLedger } from '../../../workflow/order.ts'
+import { addUnseenRequests } from '../requests/open.ts'
+import { approvals, underWay } from '../facts/attempts.ts'
+import { OrderFacts } from '../facts/order-facts.ts'
+import { ordersWorkflowName } from '../options/options.ts'
+import type { AppRow, AppRows } from './app-rows.ts'
+import { balanceOf, moneyKinds, problemsOf, refusalOf, rowDifference } from '../decide/state.ts'
+import { expiryWarning } from '../decide/changes-without-event.ts'
+import { rowOf } from '../sales/row.ts'
 
 export interface InspectedOrder {
   readonly id: string
