@@ -1,5 +1,7 @@
 /** The tables of the `orders` option, with the worker's rights on each. The console may read them. */
 export const orderTables: Readonly<Record<string, string>> = {
+  creates_answers:
+    'select, insert (source_id, object_id, sale, accepted, items), update (accepted), delete',
   earlier_paid_rows: 'select, insert (bucket, hashes)',
   waiting_orders: 'select, insert, delete, update (fetched_at)',
   order_requests:

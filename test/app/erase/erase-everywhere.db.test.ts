@@ -166,6 +166,8 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
 const byTable: Readonly<Record<string, readonly string[]>> = {
   // A request's key stays, like an operation's name, because a changed one would refund again.
   order_requests: ['key', 'payment', 'origin', 'retries'],
+  // the ids of a sale, its prices and its products
+  creates_answers: ['sale', 'items'],
   // product names and price ids
   credit_lots: ['aliases'],
   card_purchases: ['add_ons'],

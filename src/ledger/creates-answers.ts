@@ -1,0 +1,84 @@
+/**
+ * What `orders.creates` answered. Takings read it to tell a declined sale from a lost one, and billing reads it so
+ * that the question is not decided twice.
+ */
+import { toJson } from '../core/json.ts'
+import { isRecord } from '../core/json-values.ts'
+import { storable } from '../postgres/storable-text.ts'
+import type { BuiltInSql } from '../workflow/built-in.ts'
+
+/** The parts of a sale that are stored. None of them names the buyer. */
+export interface ShownSale {
+  readonly id: string
+  readonly items: readonly {
+    readonly price: string | null
+    readonly product: string | null
+    readonly quantity: number
+  }[]
+  readonly raw: {
+    readonly session: Readonly<Record<string, unknown>> | null
+    readonly invoice: Readonly<Record<string, unknown>> | null
+    readonly intents: readonly unknown[]
+  }
+}
+
+/** An answer as plain JSON, so that it can travel from a fetch to its decision. */
+export interface CreatesAnswer {
+  readonly sale: string
+  readonly accepted: boolean
+  readonly objects: readonly string[]
+  readonly items: ShownSale['items']
+}
+
+const mostItems = 10
+
+/**
+ * An invoice counts as shown only if it is the sale's own, or if the session itself names it. One that merely shares
+ * the session's payment is another sale.
+ */
+export function answerOf({ id, items, raw }: ShownSale, accepted: boolean): CreatesAnswer {
+  const shown = [id, raw.session, raw.session?.['invoice'], raw.invoice, ...raw.intents]
+    .map((each) => (isRecord(each) ? each['id'] : each))
+    .filter((each) => typeof each === 'string')
+  return {
+    sale: id,
+    accepted,
+    objects: [...new Set(shown)],
+    items: (accepted ? [] : items)
+      .slice(0, mostItems)
+      .map(({ price, product, quantity }) => ({ price, product, quantity })),
+  }
+}
+
+/** Stores answers in one statement. An acceptance is final: a later refusal of the same sale does not replace it. */
+export async function storeAnswers(
+  sql: BuiltInSql,
+  answers: readonly (CreatesAnswer & { readonly sourceId: number })[],
+): Promise<void> {
+  if (answers.length === 0) return
+  await sql.query({
+    text: `insert into ${sql.schema}creates_answers as a (source_id, object_id, sale, accepted, items)
+      select g."sourceId", o.id, g.sale, bool_or(g.accepted), (array_agg(g.items) filter (where o.id = g.sale and not g.accepted))[1]
+      from jsonb_to_recordset($1::text::jsonb) g("sourceId" integer, sale text, accepted boolean, objects text[], items jsonb),
+        unnest(g.objects) o(id)
+      group by 1, 2, 3 order by 1, 2, 3
+      on conflict (source_id, object_id, sale) do update set accepted = true where excluded.accepted and not a.accepted`,
+    values: [storable(toJson(answers))],
+    repeated: true,
+  })
+}
+
+/** The id of a sale that `creates` accepted when it was shown one of these objects. Undefined if there is none. */
+export async function acceptedSale(
+  sql: BuiltInSql,
+  sourceId: number,
+  objects: readonly string[],
+): Promise<string | undefined> {
+  const [row] = await sql.query<{ sale: string }>({
+    text: `select sale from ${sql.schema}creates_answers
+      where source_id = $1 and object_id = any ($2::text[]) and accepted order by answered_at, sale limit 1`,
+    values: [sourceId, objects],
+    repeated: true,
+  })
+  return row?.sale
+}
