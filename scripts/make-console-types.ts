@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { compile, type JSONSchema } from 'json-schema-to-typescript'
 import { z } from 'zod'
 import { apiRoutes } from '../src/api/routes.ts'
+import { allKinds } from '../src/features/finding-kinds.ts'
 
 const file = new URL('../console/src/api.generated.ts', import.meta.url)
 const text = await render()
@@ -34,6 +35,9 @@ async function render(): Promise<string> {
   const typed = (tsType: string): z.ZodType => z.null().meta({ tsType })
   return [
     '/** Made by scripts/make-console-types.ts from the table of routes. */',
+    `export const findingLabels = new Map([\n${Object.entries(allKinds)
+      .flatMap(([kind, { label }]) => (label ? `  ${JSON.stringify([kind, label])},\n` : []))
+      .join('')}])`,
     'export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }',
     await routeTypes('Requests', ({ params, query, body }) => ({
       params: params ?? typed('Record<string, never>'),

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readRecords } from '../campaign/record.ts'
 import { documentRows } from '../campaign/summary.ts'
+import { adviceFor, allKinds } from '../src/features/finding-kinds.ts'
 import { apiReference } from './api-reference.ts'
 import { cliReference } from './cli-reference.ts'
 
@@ -22,5 +23,13 @@ function update(path: string, generated: string): void {
 const results = documentRows(readRecords(join(root, 'campaign/results.jsonl')))
 const rows = results.map((row) => `| ${row.join(' | ')} |\n`).join('')
 update('docs/internals/fault-matrix.md', `| Measure | Result |\n|-|-|\n${rows}`)
+const kinds = Object.entries(allKinds).map(
+  ([kind, record]) =>
+    `| \`${kind}\` | ${record.class} | ${record.severity} | ${record.meaning} | ${adviceFor({ kind, evidence: {} })} |\n`,
+)
+update(
+  'docs/reference/findings.md',
+  `| Kind | Class | Severity | Meaning | Action |\n|-|-|-|-|-|\n${kinds.join('')}`,
+)
 update('docs/reference/cli.md', await cliReference())
 update('docs/reference/api.md', apiReference())

@@ -353,7 +353,14 @@ export class HookledgerParts {
   async repairs(): Promise<Repairs> {
     const { config, signals } = this
     const { repairsOf } = await load(import('./repair/findings/create-repairs.ts'))
-    return repairsOf({ db: this.database(), config, signals, features: await this.features() })
+    const { allKinds: kinds } = await load(import('./features/finding-kinds.ts'))
+    return repairsOf({
+      db: this.database(),
+      config,
+      signals,
+      kinds,
+      features: await this.features(),
+    })
   }
 
   /** What a person decides about operations. */

@@ -1,4 +1,26 @@
 /** Made by scripts/make-console-types.ts from the table of routes. */
+export const findingLabels = new Map([
+  ["not_accepted","payment rejected"],
+  ["contradicted","rejected"],
+  ["source_silent","no recent webhooks"],
+  ["endpoint_unfit","endpoint misconfigured"],
+  ["database_went_back","database lost commits"],
+  ["paid_there","payment not recorded"],
+  ["paid_here","payment unknown to provider"],
+  ["refunded_there","refund not recorded"],
+  ["dispute_unseen","dispute not recorded"],
+  ["tampered","changed outside Hookledger"],
+  ["beyond_reach","too old to reconcile"],
+  ["mirror_differs","out of sync with provider"],
+  ["deleted_there","deleted at provider"],
+  ["refund_excess","too much refunded"],
+  ["row_differs","row and payments disagree"],
+  ["approval_uncaptured","approved, but not captured"],
+  ["reversal_unreturned","dispute won, money not back"],
+  ["access_unpaid","access without payment"],
+  ["access_missing","paid, but no access"],
+  ["balance_unbacked","balance without payment"],
+])
 export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }
 interface Requests {
   'GET /acts': {

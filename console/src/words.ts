@@ -1,5 +1,6 @@
 /** Names of the wire as words, and what each state means to somebody who looks at it. */
-import { wordsOf } from '../../src/core/labels.ts'
+import { wordsOf as plainWords } from '../../src/core/labels.ts'
+import { findingLabels } from './api.generated.ts'
 
 /** How loud a state is: nothing to do, under way, look at it, act. */
 export type Tone = 'calm' | 'good' | 'busy' | 'warn' | 'bad'
@@ -58,7 +59,9 @@ export function toneOf(state: string): Tone {
   return tones[state] ?? 'calm'
 }
 
-export { wordsOf }
+export function wordsOf(name: string): string {
+  return findingLabels.get(name) ?? plainWords(name)
+}
 
 /** The first letter large: for headings made from a name. */
 export function sentence(name: string): string {

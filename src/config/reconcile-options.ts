@@ -4,7 +4,8 @@ import {
   settingsProblem,
   type ReconcileSettings,
 } from './reconcile-settings.ts'
-import { findingKinds, type FindingKind } from '../workflow/finding-kinds.ts'
+import { nearest } from '../core/nearest.ts'
+import type { FindingKind } from '../workflow/finding-kinds.ts'
 import { invalid, requireKnown } from './config-problem.ts'
 
 /** Who is sent an operation when a finding has been overdue for so many hours; `[0, 24]` without them. */
@@ -58,11 +59,11 @@ export function resolveReconcileOptions(
   const problem = settingsProblem(settings)
   if (problem !== null) throw invalid(problem)
   for (const kind of autoRepair ?? []) {
-    requireKnown('kind in autoRepair', kind, findingKinds)
-    if (!repairableByRule.includes(kind))
-      throw invalid(
-        `autoRepair: a finding of kind "${kind}" needs an operator; these can be repaired automatically: ${repairableByRule.join(', ')}`,
-      )
+    if (repairableByRule.includes(kind)) continue
+    const near = nearest(kind, repairableByRule)
+    throw invalid(
+      `autoRepair: a finding of kind "${kind}" needs an operator; these can be repaired automatically: ${repairableByRule.join(', ')}${near === null ? '' : `; did you mean "${near}"?`}`,
+    )
   }
   return {
     reconcile: reconcile === false ? null : settings,

@@ -1,6 +1,7 @@
 /** Additions to a decision that built-in workflows use. They are not part of the public API. */
 import type { AnyDecision, Flag } from './decision.ts'
 import { flaggedFinding } from './finding-kinds.ts'
+import type { KindTable } from './kinds/kind.ts'
 import type { Name } from './order.ts'
 import type { FindingDraft, Outcome } from './outcome.ts'
 
@@ -37,12 +38,16 @@ export function extrasOf(decision: AnyDecision): Extras | undefined {
 }
 
 /** Adds the extras to the decision's outcome. */
-export function applyExtras(outcome: Outcome, extras: Extras): Outcome {
+export function applyExtras(
+  outcome: Outcome,
+  extras: Extras,
+  kinds: KindTable | undefined,
+): Outcome {
   if (outcome.kind === 'contradicted') return outcome
   const { learn = [], flags = [], settles = [], memo, refetches, source } = extras
   const order = outcome.orderId
   const flagged = flags.map(({ kind, figures }) => ({
-    ...flaggedFinding(kind, `order:${order}`, { order, ...figures }),
+    ...flaggedFinding(kind, `order:${order}`, { order, ...figures }, kinds),
     ...(source !== undefined && { source }),
   }))
   return {

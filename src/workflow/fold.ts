@@ -270,7 +270,9 @@ function callDecide(at: At, context: FoldContext, shortcut?: Shortcut): Outcome 
   const decision = checkedDecision(returned, workflow, { eventType, outbox, mirrors })
   const outcome = outcomeOf(at, decision, context)
   const extras = extrasOf(decision)
-  return extras === undefined ? outcome : applyExtras(outcome, extras)
+  return extras === undefined
+    ? outcome
+    : applyExtras(outcome, extras, workflow.builtIn?.findingKinds)
 }
 
 function outcomeOf(at: At, decision: AnyDecision, context: FoldContext): Outcome {

@@ -3,6 +3,7 @@
  * `defineWorkflow` builds it; nothing else does.
  */
 import type { Money } from '../core/money.ts'
+import type { KindTable } from './kinds/kind.ts'
 import type { BuiltInSql, FollowUps, Lookup, Projection } from './built-in.ts'
 import type { AnyDecision, Decision, MirrorDecision } from './decision.ts'
 import type { EventMeta, InboxEvent } from './event.ts'
@@ -308,6 +309,8 @@ interface BuiltIn {
   /** The effect types that a start registers. An earlier release refuses to start beside one that it lacks. Default: all. */
   readonly registeredEffects?: readonly string[]
   readonly followUps?: FollowUps
+  /** The kinds that the `flags` of its decisions' extras can name. */
+  readonly findingKinds?: KindTable
   /** Writes the feature's own tables in the commit of the decisions. */
   readonly projection?: {
     readonly schema: string

@@ -2,7 +2,7 @@
 import { mergedSubjectsSql } from '../rules/overview.ts'
 import { memoSql } from '../rules/subscription/memo.ts'
 import type { Executor } from '../../postgres/executor.ts'
-import { finding, type FindingKind } from '../../workflow/finding-kinds.ts'
+import { finding, type FindingKind } from '../rules/finding-kinds.ts'
 import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import type { CheckDeps } from '../../reconciliation/checks/check.ts'
 import { isBilling } from '../../workflow/workflow.ts'

@@ -1,5 +1,5 @@
 /** Reports two catalogues that keep deciding events on one schema, as when a preview uses production's database. */
-import { finding } from '../../workflow/finding-kinds.ts'
+import { finding } from '../rules/finding-kinds.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import {
   resolveOthers,

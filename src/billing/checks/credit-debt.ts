@@ -1,5 +1,5 @@
 /** Finds negative balances: credits were spent and then taken back. */
-import { finding } from '../../workflow/finding-kinds.ts'
+import { finding } from '../rules/finding-kinds.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import {
   resolveOthers,

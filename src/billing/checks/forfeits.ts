@@ -5,7 +5,7 @@ import { formatMoney, money } from '../../core/money.ts'
 import { priority } from '../../core/priority.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { tieredCost } from '../../providers/tiers.ts'
-import { finding } from '../../workflow/finding-kinds.ts'
+import { finding } from '../rules/finding-kinds.ts'
 import {
   discrepancy,
   type Discrepancy,

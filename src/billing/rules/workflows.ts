@@ -5,6 +5,7 @@ import { defineUntypedWorkflow } from '../../workflow/define-workflow.ts'
 import type { FetchInput } from '../../workflow/gathering.ts'
 import { name, present } from '../../workflow/resolution.ts'
 import type { AnyEvent, AnyHandler, Workflow } from '../../workflow/workflow.ts'
+import { billingFindingKinds } from './finding-kinds.ts'
 import type { SaleEvents } from './adapter.ts'
 import { contextLookup } from './context.ts'
 import { pendingRenewalProjection } from './credits/pending-renewals.ts'
@@ -208,6 +209,7 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
       await usageProjection(sql, changes)
   }
   const builtIn: Workflow['builtIn'] = {
+    findingKinds: billingFindingKinds,
     feature: 'billing',
     projection: { schema, project: creditProjection(catalogue), projectEvery },
     carriesFetch: (body) => commandOf(body)?.fetched !== undefined,

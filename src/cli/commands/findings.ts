@@ -3,7 +3,7 @@
  */
 import type { CommandDef } from 'citty'
 import { nearest } from '../../core/nearest.ts'
-import { adviceFor } from '../../operator/findings/wording.ts'
+import { adviceFor } from '../../features/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
   knownFindingKinds,

@@ -11,7 +11,7 @@ import {
   type GivenPlan,
   type Repairs,
 } from '../../repair/findings/create-repairs.ts'
-import { adviceFor } from '../../operator/findings/wording.ts'
+import { adviceFor, allKinds } from '../../features/finding-kinds.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
@@ -115,6 +115,7 @@ async function withRepairs(
   return withDatabase(world, args.config, async (db, { parts }) => {
     const finding = await requireFinding(db, args.finding)
     const repairs = await repairsOf({
+      kinds: allKinds,
       db,
       config: parts.config,
       signals: parts.signals,

@@ -1,7 +1,7 @@
 /** `hookledger status`: counts and ages, and what deserves a look first. */
 import type { CommandDef } from 'citty'
 import { runningOf } from '../../maintenance/registration.ts'
-import { wordings } from '../../operator/findings/wording.ts'
+import { allKinds } from '../../features/finding-kinds.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'
 import { statusAdvice } from '../../operator/status/status-advice.ts'
 import { status, type StatusReport } from '../../operator/status/status.ts'
@@ -152,7 +152,7 @@ function findingsText(report: StatusReport): string[] {
     report.findings.filter(counts).reduce((sum, each) => sum + each.open, 0)
   // Its class is lag, but it never closes by itself.
   const failovers = total(({ kind }) => kind === 'database_went_back')
-  const automatic = total(({ kind }) => wordings.get(kind)?.resolvesItself === true)
+  const automatic = total(({ kind }) => allKinds[kind]?.resolvesItself === true)
   const manual = total((each) => each.class === 'lag') - failovers - automatic
   const totals = [
     `${automatic} lag (resolves automatically)`,

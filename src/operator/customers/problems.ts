@@ -1,6 +1,8 @@
 /** A customer's open problems, each with its cause in one sentence and the action that fixes it. */
 import { z } from 'zod'
+import { allKinds, causeOf } from '../../features/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { chosenBy, recordOf } from '../../workflow/kinds/kind.ts'
 import { text, type View } from '../shared/columns.ts'
 import type { CustomerMatch } from './find-customer.ts'
 
@@ -22,140 +24,6 @@ export async function customerProblems(
   match: CustomerMatch,
 ): Promise<CustomerProblem[]> {
   return (await Promise.all([findings(db, match), events(db, match), operations(db, match)])).flat()
-}
-
-const diagnoses: Readonly<Record<string, Diagnosis>> = {
-  not_accepted: {
-    cause: 'Payment rejected: {paid} paid, which is not an accepted price.',
-    fix: 'accept',
-  },
-  underpaid: { cause: 'Payment rejected: {paid} paid, {expected} expected.', fix: 'accept' },
-  currency_differs: { cause: 'Payment rejected: {paid} paid, {expected} expected.', fix: 'accept' },
-  overpaid: { cause: 'Overpaid: {paid} paid, {expected} expected.', fix: 'repair' },
-  paid_twice: { cause: 'The order was paid twice.', fix: 'repair' },
-  payment_held: { cause: 'Payment held: {reason}. {kept} is kept.', fix: 'repair' },
-  request_failed: { cause: 'A {request} request failed: {reason}.', fix: 'repair' },
-  request_overdue: { cause: 'A {request} request has no result yet.', fix: null },
-  refund_excess: { cause: 'The buyer got {excess} too much back.', fix: null },
-  row_differs: { cause: 'The app and the payments disagree: {reason}.', fix: 'repair' },
-  approval_uncaptured: { cause: 'The buyer approved a payment that nobody captured.', fix: null },
-  reversal_unreturned: { cause: 'A dispute was won, but its money may not be back.', fix: null },
-  paid_there: { cause: 'The provider has a payment that is not recorded here.', fix: 'repair' },
-  paid_here: {
-    cause: 'A payment is recorded here that the provider does not have.',
-    fix: 'repair',
-  },
-  refunded_there: { cause: 'The provider has a refund that is not recorded here.', fix: 'repair' },
-  dispute_unseen: { cause: 'The provider has a dispute that is not recorded here.', fix: 'repair' },
-  event_missing: { cause: 'A webhook from the provider never arrived.', fix: 'repair' },
-  payment_without_order: { cause: 'The payment matches no order.', fix: 'repair' },
-  foreign_account: {
-    cause: 'Payment rejected: it went to another provider account.',
-    fix: 'repair',
-  },
-  tampered: { cause: 'The order was changed directly in the database.', fix: 'repair' },
-  order_stuck: { cause: 'The order has been waiting for payment for too long.', fix: 'repair' },
-  access_unpaid: { cause: 'The customer has {has}, but paid for {paid_for}.', fix: null },
-  access_missing: { cause: 'The customer paid for {paid_for}, but has {has}.', fix: 'grant' },
-  quantity_differs: { cause: 'The subscription has {has}, but billed {paid_for}.', fix: null },
-  credits_differ: { cause: 'The customer got {has}, but paid for {paid_for}.', fix: null },
-  balance_unbacked: {
-    cause: 'The customer got {has}, but paid for {paid_for}. Clear it at the provider.',
-    fix: null,
-  },
-  cancellation_failed: {
-    cause: 'The customer canceled, but was charged afterwards or is still subscribed.',
-    fix: null,
-  },
-  order_unreadable: {
-    cause: 'The order’s stored data is damaged, so it is not checked.',
-    fix: null,
-  },
-  record_differs: {
-    cause: 'The ledger has {recorded}, but the provider sent {stated}.',
-    fix: null,
-  },
-  deleted_there: {
-    cause: 'The provider has deleted the subscription, but it still gives access.',
-    fix: 'repair',
-  },
-  unknown_proration: {
-    cause: 'A plan change granted no credits, because its prorated share is unknown.',
-    fix: null,
-  },
-  refunded_but_running: {
-    cause: 'An invoice was refunded or charged back, but its subscription still runs.',
-    fix: null,
-  },
-  late_cancellation: {
-    cause: 'The subscription renewed before its cancellation reached the provider.',
-    fix: null,
-  },
-  money_forfeited: {
-    cause: 'A change or cancellation left usage or prorations uncollected.',
-    fix: null,
-  },
-  paid_time_cut: { cause: 'The customer paid for {paid_for}, but has {has}.', fix: 'grant' },
-  action_differs: {
-    cause: 'The provider accepted an action, but the subscription is not what was asked for.',
-    fix: null,
-  },
-  unknown_price: {
-    cause: 'The price is missing from the configuration, so it grants nothing.',
-    fix: 'grant',
-  },
-  unknown_status: {
-    cause: 'A subscription or sale has a status that this version does not know.',
-    fix: 'grant',
-  },
-  fetch_overdue: {
-    cause: 'The provider’s API is not responding, so the order cannot be updated.',
-    fix: 'grant',
-  },
-  credit_debt: {
-    cause: 'Credits were spent and then refunded, so the balance is negative.',
-    fix: null,
-  },
-  usage_mismatch: {
-    cause:
-      'The app reported {reported} {meter}, but the provider’s {compared_with} has {provider}.',
-    fix: null,
-  },
-  usage_late: { cause: '{units} {meter} were not sent in time for the invoice.', fix: null },
-  usage_withheld: {
-    cause:
-      '{units} {meter} were not billed, because two subscriptions have this meter, the customer is not linked, or the subscription was sold or recorded without the meter.',
-    fix: null,
-  },
-  mirror_differs: {
-    cause: 'The subscription changed at the provider and is being fetched again.',
-    fix: null,
-  },
-}
-
-function diagnosisOf(kind: string, evidence: object): Diagnosis | undefined {
-  if (kind === 'access_missing' && 'fix' in evidence && String(evidence.fix).startsWith('finalize'))
-    return { cause: 'The customer paid {paid_for}, but still has no access: {fix}.', fix: null }
-  if (kind === 'overpaid' && 'kept' in evidence)
-    return { cause: 'Overpaid: {kept} is kept, and {reason}.', fix: 'repair' }
-  if (kind !== 'paid_twice' || !('earlier_order' in evidence))
-    return Object.hasOwn(diagnoses, kind) ? diagnoses[kind] : undefined
-  if ('fix' in evidence && String(evidence.fix).startsWith('the purchase replaces'))
-    return {
-      cause: 'The customer bought lasting access, and still pays for a subscription. Cancel it.',
-      fix: null,
-    }
-  const cause = String(evidence.earlier_order).includes(':subscription:')
-    ? 'The customer pays for two subscriptions to the same thing. Cancel and refund one.'
-    : 'The customer bought something that they already had. Refund the second payment.'
-  return { cause, fix: null }
-}
-
-/** What happened, for the kinds of finding that concern one customer. */
-export function causeOf(kind: string, evidence: Record<string, unknown>): string | undefined {
-  return diagnosisOf(kind, evidence)?.cause.replace(/\{(\w+)\}/g, (_, key: string) =>
-    typeof evidence[key] === 'string' ? evidence[key] : 'an unknown amount',
-  )
 }
 
 async function findings(
@@ -180,13 +48,15 @@ async function findings(
     values: [orderIds, eventKeys],
   })
   return rows.map(({ id, kind, order_id, evidence, reason }) => {
-    const known = diagnosisOf(kind, evidence)
+    const known = recordOf(allKinds, kind)
+    // The decision's own reason says more than that the workflow rejected the event.
+    const isGeneral = known === undefined || kind === 'contradicted'
     const cause =
-      causeOf(kind, evidence) ??
-      (reason === null
-        ? `The order was flagged: ${kind.replaceAll('_', ' ')}.`
-        : `An event was rejected: ${reason}.`)
-    return { kind: 'finding', id, order_id, cause, fix: known === undefined ? 'repair' : known.fix }
+      isGeneral && reason !== null
+        ? `An event was rejected: ${reason}.`
+        : (causeOf({ kind, evidence }) ?? `The order was flagged: ${kind.replaceAll('_', ' ')}.`)
+    const fix = chosenBy(known?.remedy ?? (known?.repairs === null ? null : 'repair'), evidence)
+    return { kind: 'finding', id, order_id, cause, fix }
   })
 }
 

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
-import { externalRowAdvice } from '../findings/wording.ts'
+import { externalRowAdvice } from '../../orders/rules/finding-kinds.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
 import { readOrders } from '../../ledger/read-orders.ts'

@@ -3,7 +3,7 @@
  * gives the same answers.
  */
 import { z } from 'zod'
-import { wordsOf } from '../../core/labels.ts'
+import { labelOf } from '../../features/finding-kinds.ts'
 import type { FindingView } from '../findings/findings.ts'
 import type { DecisionView, EventView } from '../ledger/views.ts'
 import { openStates } from '../outbox/operations.ts'
@@ -154,7 +154,7 @@ function openFinding(finding: FindingView): OpenThing[] {
   return [
     {
       about: { kind: 'finding', id: finding.finding_id },
-      text: `${wordsOf(kind)} (${severity} severity, owner: ${owner})${overdue ? ', overdue' : ''}${finding.state === 'repairing' ? ', repaired and not verified yet' : ''}`,
+      text: `${labelOf(kind)} (${severity} severity, owner: ${owner})${overdue ? ', overdue' : ''}${finding.state === 'repairing' ? ', repaired and not verified yet' : ''}`,
       at: finding.due_at,
       asks: finding.class === 'contradiction' && finding.state === 'open',
     },

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { findingKinds } from '../../workflow/finding-kinds.ts'
+import { findingKinds } from '../../features/finding-kinds.ts'
 import { count, digits, flag, json, queryView, text, time, type View } from '../shared/columns.ts'
 import { textIn } from '../shared/row-values.ts'
 

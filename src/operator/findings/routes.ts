@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
+import { allKinds } from '../../features/finding-kinds.ts'
 import { applyPlanned, planRepair } from '../../repair/findings/repair-plans.ts'
 import { text, time, type View } from '../shared/columns.ts'
 import {
@@ -141,6 +142,7 @@ export const findingRoutes: readonly ApiRoute[] = [
       return reportAnswer(
         await applyPlanned(
           repairs,
+          allKinds,
           { ...finding, id: finding.finding_id },
           given,
           by(context, body),

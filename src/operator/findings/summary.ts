@@ -1,12 +1,11 @@
 /** The sentences that open a finding's page: what happened, to whom, for how much, and what to do. */
 import { z } from 'zod'
 import { formatMoney } from '../../core/money.ts'
+import { adviceFor, causeOf } from '../../features/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { causeOf } from '../customers/problems.ts'
 import { text, type View } from '../shared/columns.ts'
 import { textIn } from '../shared/row-values.ts'
 import type { FindingView } from './findings.ts'
-import { adviceFor, wordings } from './wording.ts'
 
 export const findingSummary = z.strictObject({
   happened: text,
@@ -19,13 +18,9 @@ export async function summaryOf(
   db: Database,
   finding: Pick<FindingView, 'kind' | 'evidence' | 'order_id'>,
 ): Promise<View<typeof findingSummary>> {
-  const { kind, evidence } = finding
-  const wording = wordings.get(kind)
   return {
     happened:
-      causeOf(kind, Object(evidence) as Record<string, unknown>) ??
-      wording?.cause ??
-      `Your workflow flagged this as "${kind.replaceAll('_', ' ')}".`,
+      causeOf(finding) ?? `Your workflow flagged this as "${finding.kind.replaceAll('_', ' ')}".`,
     concerns: await concernsOf(db, finding),
     action: adviceFor(finding),
   }

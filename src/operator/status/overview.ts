@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { wordsOf } from '../../core/labels.ts'
+import { labelOf } from '../../features/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { gatheringStatus } from '../events/looks.ts'
@@ -134,7 +134,7 @@ async function moneyAdvice(
   })
   return kinds.map((kind) => ({
     code: 'money_differs',
-    text: `${wordsOf(kind)}: ${open(kind)} ${open(kind) === 1 ? 'finding' : 'findings'}`,
+    text: `${labelOf(kind)}: ${open(kind)} ${open(kind) === 1 ? 'finding' : 'findings'}`,
     kind: 'finding',
     id: firsts.find((each) => each.kind === kind)?.id ?? null,
   }))

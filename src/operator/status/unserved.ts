@@ -4,8 +4,8 @@
  * not served: a provider's success only means that its request was stored.
  */
 import { z } from 'zod'
+import { allKinds, findingKinds } from '../../features/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { findingKinds } from '../../workflow/finding-kinds.ts'
 import { count, queryView, text, time, type View } from '../shared/columns.ts'
 import { eventReference, reference } from '../shared/reference.ts'
 import { counted } from '../shared/row-values.ts'
@@ -40,54 +40,25 @@ const sendingMs = 300_000
 /** How many are named. */
 const shown = 20
 
-/** Kinds that leave somebody who paid without what they paid for, or may, in words. */
-const withholding: Readonly<Record<string, string>> = {
-  paid_there: 'paid at the provider, but not recorded here',
-  payment_without_order: 'the payment matches no order',
-  event_missing: 'a webhook never arrived',
-  underpaid: 'paid less than expected: nothing was granted',
-  currency_differs: 'paid in another currency: nothing was granted',
-  not_accepted: 'payment rejected by the workflow',
-  foreign_account: 'paid to another account: nothing was granted',
-  transition_refused: 'the workflow does not allow this state change',
-  name_of_other_order: 'the event leads to two orders',
-  workflow_differs: 'the event belongs to another workflow',
-  two_claims: 'two workflows claim the event',
-  order_differs: 'the order is not what was paid for',
-  contradicted: 'the event contradicts the order',
-  wait_overdue: 'an event has been waiting too long',
-  dead_event: 'an event failed',
-  environment_differs: 'live events reach a test schema: nothing was granted',
-  fetch_overdue: 'the fetch from the provider keeps failing',
-  unknown_price: 'a price is not in the catalogue, so it granted nothing',
-  access_missing: 'has less access than was paid for',
-  tampered: 'was changed outside Hookledger',
-  operation_dead: 'its outbox operation could not be sent',
-  operation_uncertain: 'the outcome of its outbox operation is unknown',
-}
+/** The kinds that may leave a buyer without what they paid for. */
+const withholding = findingKinds.filter((kind) => allKinds[kind]?.unserved)
 
 const notLinked = 'has paid, but is not linked to a user'
 
 /** Whether an item stands for events that wait past their deadline. */
 export function isOverdueWait({ why }: Unserved): boolean {
-  return why === withholding['wait_overdue'] || why.endsWith(notLinked)
+  return why === allKinds['wait_overdue']?.unserved || why.endsWith(notLinked)
 }
 
 /** Of those, the ones that matter also where the order entitles. */
-const evenEntitled = [
-  'access_missing',
-  'tampered',
-  'unknown_price',
-  'operation_dead',
-  'operation_uncertain',
-]
+const evenEntitled = withholding.filter((kind) => allKinds[kind]?.isUnservedDespiteAccess)
 
 /** Reads who may not be served. */
 export async function readUnserved(db: Database): Promise<UnservedReport> {
   const [counts, findings, events, operations] = await Promise.all([
     db.query<{ orders: string; events: string }>({
       text: countsStatement(db.schema),
-      values: [Object.keys(withholding), evenEntitled, findingKinds],
+      values: [withholding, evenEntitled, findingKinds],
     }),
     unservedFindings(db),
     unservedEvents(db),
@@ -155,7 +126,7 @@ async function unservedFindings(db: Database): Promise<Unserved[]> {
     unservedItem,
     {
       text: `${withheld(db.schema, columns, '$1', '$2', '$3')} order by f.first_seen_at, f.finding_id limit ${shown}`,
-      values: [Object.keys(withholding), evenEntitled, findingKinds],
+      values: [withholding, evenEntitled, findingKinds],
     },
     (
       row: Record<'finding_id' | 'kind' | 'order_id', string> & {
@@ -168,7 +139,7 @@ async function unservedFindings(db: Database): Promise<Unserved[]> {
         : { kind: 'finding', id: row.finding_id },
       why:
         row.unlinked === null
-          ? (withholding[row.kind] ?? `${row.kind}: the event was rejected`)
+          ? (allKinds[row.kind]?.unserved ?? `${row.kind}: the event was rejected`)
           : `customer ${row.unlinked} ${notLinked}`,
     }),
   )

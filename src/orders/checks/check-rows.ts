@@ -11,7 +11,7 @@ import {
 } from '../rules/rows/compare-with-ledger.ts'
 import { ordersWorkflowName } from '../rules/options/options.ts'
 import type { AppRows } from '../rules/rows/app-rows.ts'
-import { finding } from '../../workflow/finding-kinds.ts'
+import { finding } from '../rules/finding-kinds.ts'
 import { rotatedPerRun } from '../../reconciliation/checks/select-orders.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import { openFindings } from '../../reconciliation/findings/read.ts'

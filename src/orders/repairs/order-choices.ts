@@ -2,18 +2,29 @@
 import { choicesOf } from '../../repair/findings/choices.ts'
 import { paymentsNamed, type FindingRow } from '../../repair/findings/finding.ts'
 import type { ChoiceName, ChoiceOffer } from '../../repair/findings/plan.ts'
+import { genericKinds, type FindingKind } from '../../workflow/finding-kinds.ts'
+import type { KindTable } from '../../workflow/kinds/kind.ts'
+import { isSaleId, orderFindingKinds } from '../rules/finding-kinds.ts'
 import type { OrderPayment } from './fetch-payments.ts'
 
-const byKind: Readonly<Record<string, readonly ChoiceName[]>> = {
-  payment_held: ['refund', 'accept'],
-  payment_without_order: ['refund', 'accept'],
-  paid_twice: ['refund'],
-  overpaid: ['refund'],
-  row_differs: ['restore', 'refund'],
-  request_failed: ['retry'],
-  tampered: ['restore'],
-  paid_there: ['provider', 'refund'],
-  paid_here: ['target'],
+/** For these generic kinds, an order has other repairs than a workflow's. */
+const genericRepairs: Readonly<Partial<Record<FindingKind, readonly ChoiceName[]>>> = {
+  payment_without_order: ['refund', 'accept', 'keep'],
+  paid_twice: ['refund', 'keep'],
+  overpaid: ['refund', 'keep'],
+  tampered: ['restore', 'keep'],
+  paid_there: ['provider', 'refund', 'keep'],
+  paid_here: ['target', 'keep'],
+}
+
+function repairsOf(kinds: KindTable, finding: FindingRow): readonly ChoiceName[] {
+  const { kind, orderId } = finding
+  const { plain, others } = choicesOf(kinds, finding)
+  // The buyer may have been served elsewhere, so a refund must not come first.
+  if (kind === 'payment_held' && isSaleId(orderId)) return others.toReversed()
+  if (Object.hasOwn(genericRepairs, kind)) return genericRepairs[kind as FindingKind] ?? []
+  if (Object.hasOwn(orderFindingKinds, kind) && !Object.hasOwn(genericKinds, kind)) return others
+  return plain === 'provider' ? ['provider', 'keep'] : ['keep']
 }
 
 const descriptions: Readonly<Partial<Record<ChoiceName, string>>> = {
@@ -26,10 +37,12 @@ const descriptions: Readonly<Partial<Record<ChoiceName, string>>> = {
 }
 
 /** @throws HookledgerError HKL_REPAIR_IMPOSSIBLE for a kind that has no repair */
-export function orderOffers(finding: FindingRow, payments: readonly OrderPayment[]): ChoiceOffer[] {
+export function orderOffers(
+  kinds: KindTable,
+  finding: FindingRow,
+  payments: readonly OrderPayment[],
+): ChoiceOffer[] {
   const { kind } = finding
-  const names =
-    byKind[kind] ?? (choicesOf(kind).plain === 'provider' ? (['provider'] as const) : [])
   const named = paymentsNamed(finding)
   const refunds = payments
     .filter(({ id, canRefund }) => canRefund && (named.length === 0 || named.includes(id)))
@@ -37,7 +50,7 @@ export function orderOffers(finding: FindingRow, payments: readonly OrderPayment
       choice: `refund:${id}`,
       does: `refunds ${kind === 'overpaid' || kind === 'paid_twice' ? 'the excess from ' : ''}payment ${id} through the outbox`,
     }))
-  return [...names, 'keep' as const].flatMap((name) =>
+  return repairsOf(kinds, finding).flatMap((name) =>
     name === 'refund' ? refunds : { choice: name, does: descriptions[name] ?? '' },
   )
 }

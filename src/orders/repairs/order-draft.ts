@@ -82,7 +82,7 @@ async function choose(input: Input): Promise<Chosen> {
   const { context, orders, tx, finding, asked, writes, payments } = input
   const { rows, options } = orders
   const id = finding.orderId ?? ''
-  const choices = orderOffers(finding, payments)
+  const choices = orderOffers(context.kinds, finding, payments)
   const isPlain = choices[0]?.choice === 'provider' || finding.kind === 'tampered'
   const typed =
     asked.choice ?? (asked.to === undefined ? (isPlain ? choices[0]?.choice : undefined) : 'target')

@@ -10,6 +10,7 @@ import type {
   EffectOptions,
   Workflow,
 } from '../../workflow/workflow.ts'
+import { orderFindingKinds } from './finding-kinds.ts'
 import { requestEffects } from './requests/effects.ts'
 import { decideForAccount, otherAccount, requireDistinct } from './route/accounts.ts'
 import { decideOrder, type OrderInput } from './decide/decide.ts'
@@ -84,7 +85,12 @@ export function ordersWorkflow(setup: OrdersSetup): Workflow {
   return Object.freeze({
     ...base,
     handlers,
-    builtIn: { feature: 'orders', registeredEffects, followUps: announcer(setup) } as const,
+    builtIn: {
+      feature: 'orders',
+      findingKinds: orderFindingKinds,
+      registeredEffects,
+      followUps: announcer(setup),
+    } as const,
   })
 }
 

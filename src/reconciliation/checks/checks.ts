@@ -1,7 +1,7 @@
 /**
  * Stage 5: finds what the database alone shows, once per run.
  *
- * To add a check, declare its kind in `src/workflow/finding-kinds.ts`, write a {@link Check} in this
+ * To add a check, declare its kind in `src/workflow/kinds`, write a {@link Check} in this
  * folder, and add it to the list below, or to its feature's `feature.ts`.
  * A rule about single orders goes into `checkOrders` in
  * `orders.ts` instead, which is called with batches of recent and older orders.

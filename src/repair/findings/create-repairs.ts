@@ -10,6 +10,7 @@ import { operationAdder } from '../../outbox/add.ts'
 import { createOutboxPort } from '../../outbox/outbox-port.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/schema/migrate.ts'
+import type { KindTable } from '../../workflow/kinds/kind.ts'
 import type { AskedSource, FeatureRepairs, RepairContext } from './ports.ts'
 import { createRepairs, type Repairs } from './repairs.ts'
 import { DecideAgain } from '../../workflow/built-in.ts'
@@ -40,6 +41,7 @@ export interface RepairParts {
   readonly db: Database
   readonly config: ResolvedConfig
   readonly signals: Signals
+  readonly kinds: KindTable
   readonly features: readonly (ReconcileFeature & {
     readonly repair?: () => Promise<FeatureRepairs>
   })[]
@@ -58,6 +60,7 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
     db,
     source: sourceOf(config),
     callMs,
+    kinds: parts.kinds,
     installationId: installed.id,
     environment,
     workflows: new Map([...registry.workflows, [grantWorkflow.name, grantWorkflow]]),

@@ -36,7 +36,8 @@ export async function makeDraft(
 ): Promise<RepairDraft> {
   const { finding, answers, asked } = input
   if (answers.draft !== undefined) return answers.draft(tx, input)
-  const { plain } = choicesOf(finding.kind)
+  const repairs = choicesOf(context.kinds, finding)
+  const { plain } = repairs
   const held = await orderAsItIs(context, tx, finding.orderId, input.writes)
   const payments = paymentCandidates(finding, answers.facts, held?.before ?? null)
   const restoring =
@@ -46,6 +47,7 @@ export async function makeDraft(
       (each) => each.limits?.(context, finding, held?.workflow ?? null) ?? [],
     )[0] ?? null
   const about = {
+    repairs,
     limits,
     finding,
     workflow: held?.workflow ?? null,
@@ -62,10 +64,10 @@ export async function makeDraft(
     typed === undefined
       ? { name: plainName(all), about: null }
       : checkedChoice(typed, offers, about)
-  requireTold(finding, name, held, await standingOf(context, tx, held))
+  requireTold(finding, plain, name, held, await standingOf(context, tx, held))
   const chosen = await choose(all, name, detail)
   const standing = await standingOf(context, tx, chosen.change)
-  requireTold(finding, name, chosen.change, standing)
+  requireTold(finding, plain, name, chosen.change, standing)
   return plannedDraft(context.installationId, {
     ...input,
     ...chosen,
@@ -81,9 +83,9 @@ export async function makeDraft(
  *
  * @throws HookledgerError HKL_REPAIR_CHOICE where somebody must choose
  */
-function plainName({ input, offers, restoring, limits }: Choosing): ChoiceName {
+function plainName({ context, input, offers, restoring, limits }: Choosing): ChoiceName {
   const { kind } = input.finding
-  const { plain, others } = choicesOf(kind)
+  const { plain, others } = choicesOf(context.kinds, input.finding)
   if (plain === null && limits !== null && others.includes('refund'))
     throw noChoice(`a finding of kind ${kind} needs your decision: ${limits.advice}`, offers)
   if (plain === null)
@@ -110,6 +112,7 @@ export async function standingOf(
  */
 function requireTold(
   { kind }: FindingRow,
+  plain: ChoiceName | null,
   name: ChoiceName,
   change: OrderChange | null,
   standing: Standing | null,
@@ -118,7 +121,7 @@ function requireTold(
   if (change === null || decided === null || decided === change.before.state) return
   if (name === 'target') return
   const { id, state } = change.before
-  if (choicesOf(kind).plain === 'restore' && name !== 'keep') return
+  if (plain === 'restore' && name !== 'keep') return
   // that the row is right is as good an answer as its state by name
   if (kind === 'tampered' && change.workflow.states.has(state)) return
   throw impossible(

@@ -9,24 +9,7 @@ import { stableText } from '../../workflow/difference.ts'
 import type { Entitlement, LedgerEffect, Name } from '../../workflow/order.ts'
 import type { RecordReference } from '../../workflow/records.ts'
 
-/** How a finding can be repaired. */
-export type ChoiceName =
-  /** The facts that the provider's records have and this ledger lacks are recorded, as the workflow decides them. */
-  | 'provider'
-  /** The order and its entitlements become again what their decisions say. */
-  | 'restore'
-  /** The provider's records are recorded although the workflow's checks of money or transition refused them. */
-  | 'accept'
-  /** A person names the state. */
-  | 'target'
-  /** A payment is given back, through the outbox. */
-  | 'refund'
-  /** A failed refund, capture or cancellation is requested again. */
-  | 'retry'
-  /** A compensating effect is recorded; its `apply` runs. */
-  | 'compensate'
-  /** Nothing changes: it is accepted as it is. */
-  | 'keep'
+export type { ChoiceName } from '../../workflow/kinds/kind.ts'
 
 /** A choice as a person types it (`refund:pi_1`), and what it does. */
 export interface ChoiceOffer {

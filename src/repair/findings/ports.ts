@@ -6,6 +6,7 @@ import type { AddOperation } from '../../outbox/add.ts'
 import type { Destinations } from '../../outbox/outbox-port.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
+import type { KindTable } from '../../workflow/kinds/kind.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type {
   Fact,
@@ -154,6 +155,7 @@ export interface RepairContext {
   readonly environment: Environment
   readonly workflows: ReadonlyMap<string, Workflow>
   readonly features: readonly FeatureRepairs[]
+  readonly kinds: KindTable
   readonly orders: ResolvedOrders | null
   readonly ledger: Ledger
   readonly destinations: Destinations

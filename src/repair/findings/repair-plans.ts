@@ -3,6 +3,7 @@
  * browser but its id, and whatever is applied comes out of a plan made anew with that very id.
  */
 import { HookledgerError } from '../../core/errors.ts'
+import type { KindTable } from '../../workflow/kinds/kind.ts'
 import { ChoiceNeeded, choicesOf } from './choices.ts'
 import type { ChoiceOffer, RepairPlan } from './plan.ts'
 import type { RepairChoice } from './ports.ts'
@@ -44,11 +45,12 @@ export async function planRepair(
  */
 export async function applyPlanned(
   repairs: Repairs,
+  kinds: KindTable,
   finding: { readonly id: string; readonly kind: string },
   given: { readonly planId: string | null; readonly choice: string | null },
   by: { readonly reason: string; readonly actor: string },
 ): Promise<RepairReport> {
-  const choice = given.choice ?? choicesOf(finding.kind).plain
+  const choice = given.choice ?? choicesOf(kinds, finding).plain
   if (choice === null)
     throw new HookledgerError('HKL_REPAIR_CHOICE', 'no repair was chosen: create a plan first')
   const plan: GivenPlan = {

@@ -8,7 +8,7 @@ import { isBeyond, routeEvents } from '../../engine/decide/route-and-fold.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { printable } from '../../workflow/checked-text.ts'
-import { findingKinds } from '../../workflow/finding-kinds.ts'
+import { genericKinds } from '../../workflow/finding-kinds.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
 import type { Outcome, PaymentOutcome } from '../../workflow/outcome.ts'
@@ -197,7 +197,7 @@ async function aboutEvent(
   tx: Executor,
   { event, supersedes }: RedecisionTarget,
 ): Promise<{ readonly open: readonly string[]; readonly isRepaired: boolean }> {
-  const ids = findingKinds.map((kind) =>
+  const ids = Object.keys(genericKinds).map((kind) =>
     ledger.findingId(kind, sourceText(event), `event:${event.key}`),
   )
   // by their ids where it has no order

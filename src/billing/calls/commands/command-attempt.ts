@@ -6,7 +6,7 @@ import type { Command, Ending, Loss, Preparation, Refusal } from '../../rules/ac
 import { isSameItems, itemsOf, nextItemsOf, withPlan } from '../../rules/commands/items.ts'
 import { lossesAsFields, scheduleLoss } from '../../rules/commands/losses.ts'
 import type { CallOutcome, LookupOutcome } from '../../../outbox/destination.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
+import { finding } from '../../rules/finding-kinds.ts'
 import { afterFailure, failureOf, flagOperation, inFlightMs, notShown } from '../action-attempt.ts'
 import { openFinding, refused, type Attempt, type Attempts } from '../action-attempt.ts'
 import { nextForecast, settleLosses, unlessRefused } from './command-losses.ts'

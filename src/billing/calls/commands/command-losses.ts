@@ -13,7 +13,7 @@ import {
 } from '../../rules/commands/losses.ts'
 import { smallAmount, stakesOf, withEarlier, type Stakes } from '../../rules/commands/losses.ts'
 import { ruleOf } from '../../rules/commands/rules.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
+import { finding } from '../../rules/finding-kinds.ts'
 import { openFinding, type Attempt } from '../action-attempt.ts'
 import type { Forecast, Reader, Reading, SubscriptionRequest } from './command-types.ts'
 

@@ -4,7 +4,7 @@
  */
 import { groupBy } from '../../../core/group-by.ts'
 import type { Executor } from '../../../postgres/executor.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
+import { finding } from './kinds.ts'
 import {
   discrepancy,
   type Discrepancy,

@@ -5,7 +5,7 @@ import {
   withheldUsage,
   type UsageTrouble,
 } from '../../rules/usage/troubles.ts'
-import { finding, type FindingKind } from '../../../workflow/finding-kinds.ts'
+import { finding, type FindingKind } from '../../rules/finding-kinds.ts'
 import type { CheckDeps, CheckResult } from '../../../reconciliation/checks/check.ts'
 import {
   discrepancy,

@@ -2,7 +2,7 @@
 import { appExecutor } from '../../../adapters/app-transaction.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { DecideAgain, type BuiltInSql } from '../../../workflow/built-in.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
+import { finding } from '../finding-kinds.ts'
 import type { BuiltInApplyInput } from '../../../workflow/workflow.ts'
 import { noNewRequestSql } from '../requests/open.ts'
 import { hookRequests } from '../requests/store.ts'

@@ -1,0 +1,46 @@
+/** Every kind of finding. A database keeps the findings of an earlier configuration, so no option is needed. */
+import { moneyCheckKinds } from '../billing/checks/money/kinds.ts'
+import { billingFindingKinds } from '../billing/rules/finding-kinds.ts'
+import { wordsOf } from '../core/labels.ts'
+import { orderFindingKinds } from '../orders/rules/finding-kinds.ts'
+import {
+  adviceOf,
+  chosenBy,
+  recordOf,
+  type Evidence,
+  type KindTable,
+} from '../workflow/kinds/kind.ts'
+
+export const allKinds: KindTable = {
+  ...orderFindingKinds,
+  ...billingFindingKinds,
+  ...moneyCheckKinds,
+}
+
+export const findingKinds: readonly string[] = Object.keys(allKinds)
+
+interface Found {
+  readonly kind: string
+  readonly evidence: unknown
+}
+
+/** Plain words for a kind of finding, or for any other stored value. */
+export function labelOf(name: string): string {
+  return recordOf(allKinds, name)?.label ?? wordsOf(name)
+}
+
+/** What happened. Undefined for a kind that a workflow flags. */
+export function causeOf({ kind, evidence }: Found): string | undefined {
+  const cause = recordOf(allKinds, kind)?.cause
+  return (
+    cause &&
+    chosenBy(cause, evidence).replace(/\{(\w+)\}/g, (_, key: string) => {
+      const value = (Object(evidence) as Evidence)[key]
+      return typeof value === 'string' ? value : 'an unknown amount'
+    })
+  )
+}
+
+export function adviceFor({ kind, evidence }: Found): string {
+  return adviceOf(recordOf(allKinds, kind), evidence)
+}

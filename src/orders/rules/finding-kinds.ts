@@ -1,0 +1,119 @@
+/** The kinds of finding that `orders` opens. */
+import { genericKinds, type FindingKind as GenericKind } from '../../workflow/finding-kinds.ts'
+import {
+  findingMaker,
+  type Evidence,
+  type FindingMaker,
+  type KindTable,
+} from '../../workflow/kinds/kind.ts'
+
+/** What to do about a paid row that has no recorded payment. */
+export const externalRowAdvice =
+  'If it was settled without Hookledger, have orders.rows return the state external for it, or run hookledger rescan for all such rows.'
+
+export type FindingKind =
+  | GenericKind
+  | 'payment_held'
+  | 'request_failed'
+  | 'request_overdue'
+  | 'refund_excess'
+  | 'row_differs'
+  | 'approval_uncaptured'
+  | 'reversal_unreturned'
+
+export const orderFindingKinds: KindTable<FindingKind> = {
+  ...genericKinds,
+  payment_held: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      'A payment for [one of your orders](orders.md#states) does not fit its row, as after a cancellation, or `fulfill` holds it.',
+    cause: heldCause,
+    advice: heldAdvice,
+    repairs: { plain: null, others: ['refund', 'accept', 'keep'] },
+  },
+  request_failed: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      'A [refund, capture or cancellation](order-requests.md#statuses) for one of your orders did not happen. The app can also make it again with `retries`.',
+    cause: 'A {request} request failed: {reason}.',
+    advice:
+      'Repair this to make the request again, or act in the provider’s dashboard and dismiss this.',
+    repairs: { plain: null, others: ['retry', 'keep'] },
+  },
+  request_overdue: {
+    class: 'lag',
+    severity: 'medium',
+    meaning: 'Such a request has no result after a day, or after 14 if the money is under way.',
+    cause: 'A {request} request has no result yet.',
+    advice:
+      'Check in the provider’s dashboard what became of it. This closes when the request ends.',
+    repairs: null,
+  },
+  refund_excess: {
+    class: 'contradiction',
+    severity: 'high',
+    label: 'too much refunded',
+    meaning:
+      'A requested refund met a dashboard refund or a chargeback, and [together they exceed the payment](order-requests.md#sending), or a request was [refunded beyond its amount](order-requests.md#independent-checks). It closes if a pending refund is canceled.',
+    cause: 'The buyer got {excess} too much back.',
+    advice:
+      'Cancel a refund in the provider’s dashboard if it is still pending. Otherwise settle it with the buyer, and dismiss this.',
+    repairs: null,
+  },
+  row_differs: {
+    class: 'contradiction',
+    severity: 'high',
+    label: 'row and payments disagree',
+    meaning:
+      'Your row and its payments [disagree](orders.md#reconciliation) about whether the order is paid.',
+    cause: 'The app and the payments disagree: {reason}.',
+    advice: `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
+    repairs: { plain: null, others: ['restore', 'refund', 'keep'] },
+  },
+  approval_uncaptured: {
+    class: 'lag',
+    severity: 'medium',
+    label: 'approved, but not captured',
+    meaning:
+      'The buyer approved a PayPal order 15 minutes ago, nobody has captured it, and your row is open.',
+    cause: 'The buyer approved a payment that nobody captured.',
+    advice: 'Have the payment captured, or cancel the order in your app.',
+    repairs: null,
+  },
+  reversal_unreturned: {
+    class: 'contradiction',
+    severity: 'medium',
+    label: 'dispute won, money not back',
+    meaning:
+      "You won a dispute, but PayPal's records do not show its reversal as returned. It still counts as a refund.",
+    cause: 'A dispute was won, but its money may not be back.',
+    advice: 'Check in the provider’s dashboard whether the money is back, then dismiss this.',
+    repairs: null,
+  },
+}
+
+export const finding: FindingMaker<FindingKind> = findingMaker(orderFindingKinds)
+
+/** An order that `creates` made has the id of its Checkout Session, invoice or PaymentIntent. */
+export function isSaleId(order: unknown): boolean {
+  return /^(cs|in|pi)_/.test(String(order))
+}
+
+/** A free sale keeps no money, and neither does a sale whose payment billing has recorded. */
+function heldCause({ kept }: Evidence): string {
+  return kept === '' ? 'Sale held: {reason}.' : 'Payment held: {reason}. {kept} is kept.'
+}
+
+/** Another system may have delivered a held sale, so a refund must not come first. */
+function heldAdvice({ order, kept }: Evidence): string {
+  const sale =
+    'check first whether something else has served the buyer. If so, plan a repair and choose keep. If not, correct the cause, such as a product that fulfill does not know, and choose accept.'
+  const row =
+    'Plan a repair to refund the payment or to accept it, or correct the order in your app.'
+  if (order === undefined) return `${row} For a sale, ${sale}`
+  if (!isSaleId(order))
+    return `${row} If a reset of your test tables has reused an order id, run hookledger reset, which deletes all of Hookledger’s test data.`
+  return `For this sale, ${sale}${kept === '' ? '' : ' Refund it only if nobody can deliver it.'}`
+}

@@ -1,0 +1,212 @@
+/** The kinds of finding that a decision opens. */
+import { anyRepair, type Evidence, type KindTable } from './kind.ts'
+
+type DecisionKind =
+  | 'paid_twice'
+  | 'underpaid'
+  | 'overpaid'
+  | 'currency_differs'
+  | 'not_accepted'
+  | 'foreign_account'
+  | 'transition_refused'
+  | 'over_refunded'
+  | 'fulfilled_twice'
+  | 'amount_differs'
+  | 'name_of_other_order'
+  | 'workflow_differs'
+  | 'two_claims'
+  | 'order_differs'
+  | 'contradicted'
+  | 'unknown_status'
+  | 'unknown_price'
+
+export const decisionKinds: KindTable<DecisionKind> = {
+  paid_twice: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning: 'The same thing was [paid for twice](#paid_twice). Both payments count.',
+    cause: paidTwiceCause,
+    advice: 'Refund or cancel one of the two.',
+    repairs: { plain: null, others: ['refund', 'compensate', 'target', 'keep'] },
+    remedy: (evidence) => ('earlier_order' in evidence ? null : 'repair'),
+  },
+  underpaid: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning: 'The payment is too small. Nothing was granted.',
+    cause: 'Payment rejected: {paid} paid, {expected} expected.',
+    advice: 'Plan a repair to refund the payment or to accept it.',
+    repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
+    remedy: 'accept',
+    unserved: 'paid less than expected: nothing was granted',
+  },
+  overpaid: {
+    class: 'contradiction',
+    severity: 'low',
+    meaning: 'The payment is too large. The order was fulfilled.',
+    cause: (evidence) =>
+      'kept' in evidence
+        ? 'Overpaid: {kept} is kept, and {reason}.'
+        : 'Overpaid: {paid} paid, {expected} expected.',
+    advice: 'Refund the difference, unless it was intended.',
+    repairs: { plain: null, others: ['refund', 'target', 'keep'] },
+  },
+  currency_differs: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning: 'The currency is wrong. Nothing was granted.',
+    cause: 'Payment rejected: {paid} paid, {expected} expected.',
+    advice:
+      'Plan a repair to refund the payment or to accept it, and have a developer check the checkout.',
+    repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
+    remedy: 'accept',
+    unserved: 'paid in another currency: nothing was granted',
+  },
+  not_accepted: {
+    class: 'contradiction',
+    severity: 'high',
+    label: 'payment rejected',
+    meaning: '`accepts` rejected the payment. Nothing was granted.',
+    cause: 'Payment rejected: {paid} paid, which is not an accepted price.',
+    advice:
+      'Plan a repair to refund the payment or to accept it, and have a developer check the price list.',
+    repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
+    remedy: 'accept',
+    unserved: 'payment rejected by the workflow',
+  },
+  foreign_account: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      "The event's account is not allowed. Or a [merchant](merchants.md#ordersaccounts) has paid an order whose row does not name it, or has a [sale](sales.md#creates) that `creates` gives to another. Nothing was granted. See [allowing an account](../operations/security.md#the-webhook-endpoint).",
+    cause: 'Payment rejected: it went to another provider account.',
+    advice: 'Have a developer check which account was paid, and allow it if it is yours.',
+    repairs: anyRepair,
+    unserved: 'paid to another account: nothing was granted',
+  },
+  transition_refused: {
+    class: 'contradiction',
+    severity: 'medium',
+    meaning: 'The workflow forbids the transition. Nothing was granted.',
+    cause:
+      'An event asked for a change of state that the workflow forbids, so nothing was granted.',
+    advice: 'Have a developer check whether the change is valid, and add it to transitions if so.',
+    repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
+    unserved: 'the workflow does not allow this state change',
+  },
+  over_refunded: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      'A refund exceeds its payment and was not recorded, or a recorded refund failed at the provider.',
+    cause: 'The refunds recorded here do not fit the payment.',
+    advice: 'Compare the refunds with the provider’s dashboard.',
+    repairs: { plain: 'provider', others: ['compensate', 'target', 'keep'] },
+  },
+  fulfilled_twice: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      'Two orders claim one payment and the second got nothing, or a missing index allowed a duplicate.',
+    cause: (evidence) =>
+      isOneSale(evidence)
+        ? 'Billing and orders both recorded this sale.'
+        : 'Two orders claim the same payment.',
+    advice: (evidence) =>
+      isOneSale(evidence)
+        ? 'Both orders are the same sale, so do not refund it. Check that the buyer was served once, and then dismiss this.'
+        : 'Find out which order the buyer meant.',
+    repairs: { plain: null, others: ['refund', 'compensate', 'target', 'keep'] },
+  },
+  amount_differs: {
+    class: 'contradiction',
+    severity: 'medium',
+    meaning: 'A known payment appeared with another amount. The first stays.',
+    cause: 'A known payment arrived again with another amount. The first amount still counts.',
+    advice: 'Compare the payment with the provider’s dashboard.',
+    repairs: { plain: 'provider', others: ['refund', 'compensate', 'target', 'keep'] },
+  },
+  name_of_other_order: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning: 'A name belongs to another order. Nothing was granted.',
+    cause: 'An event named a provider id that belongs to another order, so nothing was granted.',
+    advice:
+      'Find out which order it is for. Have a developer check that the workflow learns only unique names.',
+    repairs: anyRepair,
+    unserved: 'the event leads to two orders',
+  },
+  workflow_differs: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning: 'The order belongs to another workflow. Nothing was granted.',
+    cause: 'Two workflows use the same order id, so nothing was granted.',
+    advice: 'Have a developer give them distinct ids.',
+    repairs: anyRepair,
+    unserved: 'the event belongs to another workflow',
+  },
+  two_claims: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning: 'Two workflows or orders claim one event. Nothing was granted.',
+    cause: 'Two workflows or orders claim the same event, so nothing was granted.',
+    advice: 'Have a developer decide which one it belongs to, and return notOurs from the other.',
+    repairs: anyRepair,
+    unserved: 'two workflows claim the event',
+  },
+  order_differs: {
+    class: 'contradiction',
+    severity: 'medium',
+    meaning: '`openOrder` was repeated with other values. The order is unchanged.',
+    cause: 'The app opened this order again with other values. The first values still count.',
+    advice: 'Compare the two checkouts.',
+    repairs: anyRepair,
+    unserved: 'the order is not what was paid for',
+  },
+  contradicted: {
+    class: 'contradiction',
+    severity: 'medium',
+    label: 'rejected',
+    meaning: '`decide` returned `contradict`. Nothing was granted.',
+    cause: 'The workflow rejected an event, so nothing was granted.',
+    advice: 'Read the reason in the event, and then repair or dismiss this.',
+    repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
+    unserved: 'the event contradicts the order',
+  },
+  unknown_status: {
+    class: 'contradiction',
+    severity: 'medium',
+    meaning:
+      'A subscription or sale has an unknown status, billing reason or line type. Access is not reduced.',
+    cause: 'A subscription or sale has a status that this version does not know.',
+    advice: 'Have a developer upgrade Hookledger. This closes when a fetch returns a known status.',
+    repairs: null,
+    remedy: 'grant',
+  },
+  unknown_price: {
+    class: 'contradiction',
+    severity: 'medium',
+    meaning: 'A price is not in the catalogue or `plans`. Current access runs to its end.',
+    cause: 'The price is missing from the configuration, so it grants nothing.',
+    advice:
+      'Have a developer add the price to the configuration. For a catalogue, then run hookledger billing sync.',
+    repairs: null,
+    remedy: 'grant',
+    unserved: 'a price is not in the catalogue, so it granted nothing',
+    isUnservedDespiteAccess: true,
+  },
+}
+
+function paidTwiceCause({ earlier_order: earlier, fix }: Evidence): string {
+  if (typeof earlier !== 'string') return 'The order was paid twice.'
+  if (String(fix).startsWith('the purchase replaces'))
+    return 'The customer bought lasting access, and still pays for a subscription. Cancel it.'
+  return earlier.includes(':subscription:')
+    ? 'The customer pays for two subscriptions to the same thing. Cancel and refund one.'
+    : 'The customer bought something that they already had. Refund the second payment.'
+}
+
+/** After a rollback to billing alone, billing's `stripe:sale:cs_1` can meet the payment of the order `cs_1`. */
+function isOneSale({ order, other_order: other }: Evidence): boolean {
+  return typeof other === 'string' && String(order).includes(':sale:') !== other.includes(':sale:')
+}

@@ -1,0 +1,95 @@
+/** Everything that Hookledger knows about one kind of finding. */
+import type { Figures } from '../decision.ts'
+import type { FindingDraft } from '../outcome.ts'
+
+export type Evidence = Readonly<Record<string, unknown>>
+
+/** A value, or a function that chooses it by the finding's evidence. The manual shows the result for no evidence. */
+type ByEvidence<T> = T | ((evidence: Evidence) => T)
+
+/** What an operator can choose in a repair. */
+export type ChoiceName =
+  /** The facts that the provider's records have and this ledger lacks are recorded, as the workflow decides them. */
+  | 'provider'
+  /** The order and its entitlements become again what their decisions say. */
+  | 'restore'
+  /** The provider's records are recorded although the workflow's checks of money or transition refused them. */
+  | 'accept'
+  /** A person names the state. */
+  | 'target'
+  /** A payment is given back, through the outbox. */
+  | 'refund'
+  /** A failed refund, capture or cancellation is requested again. */
+  | 'retry'
+  /** A compensating effect is recorded; its `apply` runs. */
+  | 'compensate'
+  /** Nothing changes: it is accepted as it is. */
+  | 'keep'
+
+export interface KindRepairs {
+  /** Applied if the operator names no choice. Null if the operator must choose. */
+  readonly plain: 'provider' | 'restore' | null
+  readonly others: readonly ChoiceName[]
+}
+
+export interface KindRecord {
+  /** `lag` means that work is late, and `contradiction` that records disagree. */
+  readonly class: 'lag' | 'contradiction'
+  readonly severity: 'low' | 'medium' | 'high'
+  /** The name in the console. The default is the kind, with spaces for underscores. */
+  readonly label?: string
+  /** When it opens, as Markdown for the table in `docs/reference/findings.md`. */
+  readonly meaning: string
+  /** What happened, for support staff. `{name}` stands for that field of the evidence. */
+  readonly cause: ByEvidence<string>
+  /** How to end it. The console, every command and the manual show this text, so that they cannot disagree. */
+  readonly advice: ByEvidence<string>
+  /** Null if it ends in another way, which `advice` then names. */
+  readonly repairs: KindRepairs | null
+  /** The button on a customer's page. The default is `repair` if it has repairs. */
+  readonly remedy?: ByEvidence<'accept' | 'repair' | 'grant' | null>
+  /** Set if a buyer may have paid without being served. It is the reason that the overview shows. */
+  readonly unserved?: string
+  /** Set if `unserved` also applies while the order gives access. */
+  readonly isUnservedDespiteAccess?: true
+  /** Set if it normally closes without a person. The class `lag` does not imply that. */
+  readonly resolvesItself?: true
+}
+
+export type KindTable<Kind extends string = string> = Readonly<Record<Kind, KindRecord>>
+
+/** For a workflow's own kinds, and for doubts about which order an event belongs to. */
+export const anyRepair: KindRepairs = {
+  plain: null,
+  others: ['refund', 'compensate', 'target', 'keep'],
+}
+
+/** Undefined for a kind that a workflow flags, or that a later release has added. */
+export function recordOf(kinds: KindTable, kind: string): KindRecord | undefined {
+  return Object.hasOwn(kinds, kind) ? kinds[kind] : undefined
+}
+
+export function chosenBy<T extends string | null>(value: ByEvidence<T>, evidence: unknown): T {
+  return typeof value === 'function' ? value(Object(evidence) as Evidence) : value
+}
+
+/** A check that knows more than its kind's record puts its own advice in the evidence, as `fix`. */
+export function adviceOf(record: KindRecord | undefined, evidence: unknown): string {
+  const { fix } = Object(evidence) as Evidence
+  if (typeof fix === 'string') return `${fix.charAt(0).toUpperCase()}${fix.slice(1)}.`
+  return chosenBy(record?.advice ?? 'Read the evidence, and then repair or dismiss this.', evidence)
+}
+
+/** Makes a finding of a kind in one table. The compiler rejects any other kind. */
+export type FindingMaker<Kind extends string> = (
+  kind: Kind,
+  about: string,
+  figures: Figures,
+) => FindingDraft
+
+export function findingMaker<Kind extends string>(kinds: KindTable<Kind>): FindingMaker<Kind> {
+  return (kind, about, figures) => {
+    const { class: findingClass, severity } = kinds[kind]
+    return { kind, class: findingClass, severity, about, figures }
+  }
+}
