@@ -4,6 +4,8 @@ import { join } from 'node:path'
 import { readRecords } from '../campaign/record.ts'
 import { documentRows } from '../campaign/summary.ts'
 import { adviceFor, allKinds } from '../src/features/finding-kinds.ts'
+import { simulatedQuestions } from '../src/dev/testing/stripe/questions/answers.ts'
+import { questions } from '../src/dev/testing/stripe/questions/questions.ts'
 import { apiReference } from './api-reference.ts'
 import { cliReference } from './cli-reference.ts'
 
@@ -30,6 +32,19 @@ const kinds = Object.entries(allKinds).map(
 update(
   'docs/reference/findings.md',
   `| Kind | Class | Severity | Meaning | Action |\n|-|-|-|-|-|\n${kinds.join('')}`,
+)
+const questionTable = (title: string, isSimulated: boolean): string =>
+  `## ${title}\n\n| Name | Question | Answers | Reason for the first | Check in a sandbox |\n|-|-|-|-|-|\n` +
+  Object.entries(questions)
+    .filter(([name]) => name in simulatedQuestions === isSimulated)
+    .map(
+      ([name, { question, answers, why, check }]) =>
+        `| \`${name}\` | ${question} | \`${answers.join('`, `')}\` | ${why} | ${check ?? 'None'} |\n`,
+    )
+    .join('')
+update(
+  'docs/reference/stripe-questions.md',
+  `${questionTable('Questions that the simulation answers each way', true)}\n${questionTable('Other questions', false)}`,
 )
 update('docs/reference/cli.md', await cliReference())
 update('docs/reference/api.md', apiReference())

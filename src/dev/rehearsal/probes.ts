@@ -18,7 +18,6 @@ export interface Lab {
 }
 
 interface Probe {
-  readonly question: string
   run(lab: Lab): Promise<string | null>
 }
 
@@ -104,10 +103,9 @@ async function sendUsage(
 /** Stripe can keep an invoice as a draft for 72 hours. */
 const untilCollected = 74 * hour
 
-/** Every probe by name. */
+/** Every probe, by the name of its question in `questions`. */
 export const probes: Readonly<Record<string, Probe>> = {
   tiers: {
-    question: "Do the quantities of a tiered price's lines add up to the usage?",
     async run({ buyer, ...lab }) {
       const meter = await lab.meter()
       const tiers = [
@@ -127,8 +125,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'invoice-url': {
-    question:
-      'Does a one-off invoice have a payment page after a decline or a demand for 3-D Secure?',
     async run({ api, buyer, ...lab }) {
       const price = await lab.price({ recurring: undefined as never })
       const answers: string[] = []
@@ -143,7 +139,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'metered-change': {
-    question: 'Can an item change from a metered to a licensed price?',
     async run({ api, ...lab }) {
       const { id, items } = await lab.subscribe(await lab.price(metered((await lab.meter()).id)))
       const item = { id: items.data[0]!.id, price: await lab.price(), quantity: 1 }
@@ -151,7 +146,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'bank-debit': {
-    question: 'What does pending_if_incomplete do with a bank account?',
     async run({ api, buyer, ...lab }) {
       const { id, items } = await lab.subscribe(await lab.price())
       await buyer.use('pm_usBankAccount_success')
@@ -160,7 +154,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'debit-retries': {
-    question: "Can an invoice's retries be stopped and restored while its debit is under way?",
     async run({ api, buyer, ...lab }) {
       await buyer.use('pm_usBankAccount_processing')
       const id = String(idOf((await lab.subscribe(await lab.price())).latest_invoice))
@@ -169,8 +162,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   permissions: {
-    question:
-      'Which permissions do previews and schedules need? Only a restricted key can show this.',
     async run({ api, isRestricted, ...lab }) {
       if (!isRestricted) return null
       const { id } = await lab.subscribe(await lab.price())
@@ -179,8 +170,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'final-invoice': {
-    question:
-      "Does Stripe collect the usage of a subscription that is canceled at the period's end?",
     async run(lab) {
       const { id, plan, billed } = await planWithUsage(lab, true)
       await lab.api.subscriptions.update(id, { cancel_at_period_end: true })
@@ -189,7 +178,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'waived-renewal': {
-    question: "Is only the usage due once a credit note cancels a drafted renewal's plan?",
     async run(lab) {
       const { api, buyer } = lab
       const { id, plan } = await planWithUsage(lab, true)
@@ -204,7 +192,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'late-usage': {
-    question: 'Is usage billed if its price is replaced right after it was sent?',
     async run(lab) {
       const { id, plan, item, otherPrice, billed } = await planWithUsage(lab, false)
       const items = [{ id: item, price: otherPrice }]
@@ -214,7 +201,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'pending-usage': {
-    question: 'Is usage still billed after an upgrade that waited for 3-D Secure has expired?',
     async run(lab) {
       const { api, buyer } = lab
       const { id, plan, billed } = await planWithUsage(lab, true)
@@ -229,7 +215,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'latest-end': {
-    question: "Does max_period_end move a scheduled cancellation to the yearly item's end?",
     async run({ api, buyer, ...lab }) {
       const yearly = await lab.price({ recurring: { interval: 'year' } })
       const { id } = await subscribeFlexibly(buyer, [yearly, await lab.price()])
@@ -240,8 +225,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'free-change': {
-    question:
-      'After 1 paid unit became 4 for free, which invoice items do the events of a change to 5 show?',
     async run({ api, buyer, ...lab }) {
       const { id, items } = await subscribeFlexibly(buyer, [await lab.price()])
       for (const quantity of [4, 5])
@@ -259,7 +242,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'scheduled-update': {
-    question: "Does a change of the quantity keep a schedule's next phase of 50 units?",
     async run({ api, ...lab }) {
       const price = await lab.price()
       const { id, items } = await lab.subscribe(price)
@@ -277,7 +259,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'item-currency': {
-    question: "Does an invoice item need a currency if the invoice has its price's second one?",
     async run({ api, buyer: { id: customer }, ...lab }) {
       const currency_options = { eur: { unit_amount: 900 } }
       const price = await lab.price({ recurring: undefined as never, currency_options })
@@ -288,7 +269,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'small-invoice': {
-    question: 'What becomes of a one-off invoice of 49 cents, which is below the smallest charge?',
     async run({ api, buyer, ...lab }) {
       const price = await lab.price({ recurring: undefined as never, unit_amount: 49 })
       const { status, amount_due } = await api.invoices.retrieve(await buyer.invoice([{ price }]))
@@ -296,7 +276,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'canceled-card': {
-    question: 'Does a canceled subscription still name its payment method?',
     async run({ api, buyer, ...lab }) {
       const { id } = await lab.subscribe(await lab.price())
       const card = await api.paymentMethods.attach('pm_card_visa', { customer: buyer.id })
@@ -306,8 +285,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'portal-card': {
-    question:
-      "Does the portal's page for the card also replace a subscription's own card? This needs your browser: pass --only portal-card.",
     async run({ api, buyer: { id: customer }, instruct, ...lab }) {
       if (instruct === undefined) return null
       const usual = async (): Promise<string | null> => {
@@ -328,8 +305,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'managed-schedule': {
-    question:
-      'Does a subscription with Managed Payments accept its own tax settings in a schedule? This needs one with the metadata hookledger_probe=yes.',
     async run({ api }) {
       const { data } = await api.subscriptions.list({ status: 'active', limit: 100 })
       const marked = data.find(
@@ -352,8 +327,6 @@ export const probes: Readonly<Record<string, Probe>> = {
     },
   },
   'discount-permissions': {
-    question:
-      'Does a key need access to coupons and tax rates to apply them? This needs a restricted key without either.',
     async run({ api, isRestricted, ...lab }) {
       if (!isRestricted) return null
       const { id } = await lab.subscribe(await lab.price())

@@ -1,6 +1,7 @@
 /** Gives a probe its own customer, product and clock. */
 import { randomUUID } from 'node:crypto'
 import type Stripe from 'stripe'
+import { questions } from '../testing/stripe/questions/questions.ts'
 import { Buyer } from './buyer.ts'
 import { probes, type Lab } from './probes.ts'
 import { errorText } from './relay.ts'
@@ -14,7 +15,7 @@ export async function runProbe(
   isRestricted: boolean,
   instruct?: Lab['instruct'],
 ): Promise<Answer> {
-  const { question } = probes[probe]!
+  const { question } = questions[probe]!
   try {
     const buyer = await Buyer.create(api, name)
     const { id: product } = await api.products.create({ name })

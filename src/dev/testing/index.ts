@@ -26,6 +26,7 @@ export { recordOperations, type RecordedOperation } from './record-operations.ts
 export { createTestClock, type TestClock } from './test-clock.ts'
 export { simulateStripe, type SimulatedStripe } from './stripe/simulate-stripe.ts'
 export type { StripeBehavior } from './stripe/double/behavior.ts'
+export { drawStripeAnswers, type StripeAnswers } from './stripe/questions/answers.ts'
 export type { SimulatedPrice, SimulatedPrices } from './stripe/catalogue-prices.ts'
 export { createStripeDouble } from './stripe/double/stripe-double.ts'
 export type { StripeDouble, StripeDoubleOptions } from './stripe/double/stripe-double.ts'

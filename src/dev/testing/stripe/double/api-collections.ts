@@ -5,6 +5,7 @@ import type Stripe from 'stripe'
 import { invalidRequest, missing } from './api-error.ts'
 import { hasEnded } from './billing-verbs.ts'
 import type { Parameters } from './form-parameters.ts'
+import { isLate, sessionFilter } from './late-objects.ts'
 import {
   isListed,
   page,
@@ -86,12 +87,18 @@ serve('/v1/promotion_codes', 'promotion_code', [], {
   },
 })
 
-const ofSession = ['customer', 'payment_intent', 'payment_link', 'status', 'subscription'] as const
+const ofSession = ['customer', 'payment_link', 'status', 'subscription'] as const
 serve('/v1/checkout/sessions', 'checkout.session', ofSession, {
-  filters: ['customer_details'],
-  filter: (parameters) => {
+  filters: ['customer_details', 'payment_intent'],
+  filter: (parameters, view) => {
     const email = text(nested(parameters, 'customer_details'), 'email')
-    return (session) => email === undefined || session.customer_details?.email === email
+    const has = sessionFilter(
+      view,
+      text(parameters, 'payment_intent'),
+      text(parameters, 'subscription'),
+    )
+    return (session) =>
+      has(session) && (email === undefined || session.customer_details?.email === email)
   },
 })
 
@@ -183,7 +190,10 @@ export function listPage(
     kind,
     records: view.state.records(view.account, kind),
     positionOf: (id) => view.state.position(view.account, kind, id),
-    shows: (record) => isListed(record, view.lag(), nowMs) && !isForgotten(view, record),
+    shows: (record) =>
+      isListed(record, view.lag(), nowMs) &&
+      !isForgotten(view, record) &&
+      !isLate(view, record, 'list'),
     matches: (object) =>
       (isNarrow || !('test_clock' in object && object.test_clock)) && matches(object),
   }

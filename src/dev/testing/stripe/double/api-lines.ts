@@ -1,4 +1,4 @@
-/** Lists that belong to one object: session line items, invoice lines and subscription items. */
+/** Lists that belong to one object: session line items, the lines of invoices and credit notes, and subscription items. */
 import { missing } from './api-error.ts'
 import type { Parameters } from './form-parameters.ts'
 import { pageOf } from './list-pages.ts'
@@ -24,6 +24,12 @@ export function readLines(
     const lines =
       store.find('invoice_lines', `lines_${invoice}`) ?? store.find('invoice', invoice)?.lines
     return respond('invoice', invoice, lines?.data)
+  }
+  const note = /^\/v1\/credit_notes\/([^/]+)\/lines$/.exec(path)?.[1]
+  if (note) {
+    const lines =
+      store.find('credit_note_lines', `lines_${note}`) ?? store.find('credit_note', note)?.lines
+    return respond('credit_note', note, lines?.data)
   }
   if (path !== '/v1/subscription_items') return undefined
   const id = requiredText(parameters, 'subscription')

@@ -17,6 +17,7 @@ import { expandPaths, type ExpandContext } from './expand.ts'
 import type { FaultRule, Faults } from './faults.ts'
 import { parseParameters, type Parameters } from './form-parameters.ts'
 import { IdempotencyKeys, storedAnswer, type KeyedCall } from './idempotency.ts'
+import { isLate } from './late-objects.ts'
 import { spoilPage } from './list-faults.ts'
 import { objectId } from './object-ids.ts'
 import { apiVersion } from './object-kinds.ts'
@@ -165,7 +166,11 @@ export class ApiServer {
     const context: ExpandContext = {
       find: (kind, id) => state.find(call.account, kind, id),
       findAny: (id) => state.findAny(call.account, id),
-      list: (kind) => state.records(call.account, kind).map((record) => record.object),
+      list: (kind) =>
+        state
+          .records(call.account, kind)
+          .filter((record) => !isLate(view, record, 'expansion'))
+          .map((record) => record.object),
     }
     const found =
       readComputed({ ...context, livemode: this.#options.livemode }, call.path, parameters) ??
@@ -255,7 +260,7 @@ function render(
   const paths = textList(call.parameters, 'expand') ?? []
   const isOld = isOlder(behavior.endpointApiVersion) && isOlder(call.version)
   const expanded = expandPaths(context, found, paths)
-  return JSON.stringify(isOld ? olderShape(context, expanded) : expanded, null, 2)
+  return JSON.stringify(isOld ? olderShape(context, expanded, behavior) : expanded, null, 2)
 }
 
 /** The JSON with a text in the place of every amount that is not zero. */

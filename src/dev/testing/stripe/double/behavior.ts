@@ -1,4 +1,5 @@
 /** What Stripe does that makes a test longer or harder, and that the simulation therefore does only on request. */
+import type { StripeAnswers } from '../questions/answers.ts'
 
 /** Options that bring the simulation closer to Stripe. */
 export interface StripeBehavior {
@@ -27,6 +28,10 @@ export interface StripeBehavior {
    * requests in such a version. Default: the newest.
    */
   readonly endpointApiVersion?: string
+  /** Answers to the open questions about Stripe. `drawStripeAnswers` draws them from a seed. Default: the believed ones. */
+  readonly answers?: StripeAnswers
+  /** How long an answer such as `late` hides an object, in milliseconds of the simulation's clock. Default: 5000. */
+  readonly lateMs?: number
 }
 
 /** The customers of a test clock always get all of it. */

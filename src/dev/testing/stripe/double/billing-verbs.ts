@@ -3,12 +3,13 @@
  * within one second; every event carries the object as it was at that moment.
  */
 import type Stripe from 'stripe'
+import { answerTo } from '../questions/answers.ts'
 import { invalidRequest, refused } from './api-error.ts'
 import { buildSubscription } from './billing-objects.ts'
 import { after, changesInterval, inPeriods, periodOf } from './billing-period.ts'
 import { lacksMethod } from './cards.ts'
 import { redeem, type DiscountInput } from './discounts.ts'
-import { wholePeriod } from './invoice-objects.ts'
+import { wholePeriod, type BillingReason } from './invoice-objects.ts'
 import { bill, voidInvoice } from './invoice-verbs.ts'
 import { usageLine } from './meters.ts'
 import type { LineInput, Metadata } from './object-kinds.ts'
@@ -40,6 +41,8 @@ export interface CreateSubscriptionInput extends NewItem {
   trialDays?: number
   /** When its first period began, in seconds since 1970; now when absent, else as a test clock would have it. */
   start?: number
+  /** `billing_cycle_anchor`, in seconds since 1970. The first period ends then, and is billed as a proration. */
+  anchor?: number
   /** How the first payment goes; `failed` leaves the subscription `incomplete`. With `processing` it is `active`, until `settleDebit`. */
   outcome?: 'paid' | 'failed' | 'processing' | 'unconfirmed'
 }
@@ -69,6 +72,13 @@ export function createSubscription(
   const start = input.start ?? tx.billingNow
   const trialEnd =
     input.trialDays === undefined ? null : start + Math.round(input.trialDays * 86_400)
+  const { anchor } = input
+  const latest = Math.min(...items.map(({ price }) => after(start, price)))
+  if (anchor !== undefined && (anchor <= start || anchor > latest || trialEnd !== null))
+    throw invalidRequest(
+      'The anchor must be within the first period, and is not simulated with a trial.',
+      { param: 'billing_cycle_anchor' },
+    )
   const built = buildSubscription(tx, {
     customer: input.customer,
     items,
@@ -78,7 +88,8 @@ export function createSubscription(
   })
   const subscription = tx.create<Stripe.Subscription>({
     ...built,
-    ...inPeriods(built, ({ price }) => ({ start, end: trialEnd ?? after(start, price) })),
+    ...inPeriods(built, ({ price }) => ({ start, end: trialEnd ?? anchor ?? after(start, price) })),
+    ...(anchor !== undefined && { billing_cycle_anchor: anchor }),
     ...input.settings,
     discounts: redeem(tx, built, input.discounts ?? []),
     test_clock: customer.test_clock ?? null,
@@ -105,7 +116,7 @@ export function createSubscription(
     lines: [
       ...oneTime,
       ...(trialEnd === null
-        ? billedItems(subscription).map(wholePeriod)
+        ? billedItems(subscription).map(anchor === undefined ? wholePeriod : untilAnchor)
         : trialLines(subscription)),
     ],
   })
@@ -114,6 +125,13 @@ export function createSubscription(
     tx.emit('customer.subscription.created', billed)
   }
   return billed
+}
+
+function untilAnchor(item: Stripe.SubscriptionItem): LineInput {
+  const { current_period_start: start, current_period_end: end } = item
+  const line = wholePeriod(item)
+  const amount = Math.round((line.amount * (end - start)) / (after(start, item.price) - start))
+  return { ...line, amount, description: `Time on ${line.description}`, prorated: { start, end } }
 }
 
 /**
@@ -194,7 +212,13 @@ export function cancelSubscription(
   if (input.prorate && subscription.status !== 'trialing')
     addPending(tx, id, unusedTime(tx, subscription, tx.billingNow))
   // The usage of this very second counts too.
-  if (input.invoiceNow) return endWithInvoice(tx, subscription, tx.billingNow + 1)
+  if (input.invoiceNow)
+    return endWithInvoice(
+      tx,
+      subscription,
+      tx.billingNow + 1,
+      answerTo('closing-reason', tx.behavior),
+    )
   if (!input.prorate) tx.remove(`pending_${id}`)
   return end(tx, subscription, 'cancellation_requested')
 }
@@ -204,12 +228,13 @@ function endWithInvoice(
   tx: Transaction,
   subscription: Stripe.Subscription,
   until: number,
+  reason: BillingReason = 'subscription_cycle',
 ): Stripe.Subscription {
   const lines = usageLines(tx, subscription, until, ({ price }) => Boolean(price.recurring?.meter))
   const pending = tx.find('pending_lines', `pending_${subscription.id}`)?.data ?? []
   const canceled = end(tx, subscription, 'cancellation_requested')
   if (lines.length + pending.length === 0) return canceled
-  const billed = bill(tx, canceled, { reason: 'subscription_cycle', lines, waits: true, at: until })
+  const billed = bill(tx, canceled, { reason, lines, waits: true, at: until })
   if (tx.behavior.holdsFinalInvoices) stopCollecting(tx, billed)
   return billed
 }

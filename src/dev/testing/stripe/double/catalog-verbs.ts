@@ -18,6 +18,8 @@ export interface CustomerInput {
   metadata?: Metadata
   /** `invoice_settings.default_payment_method`, which must be attached. An empty string removes it. */
   defaultMethod?: string
+  /** Minor units. Below zero it is credit, which pays the next invoices. */
+  balance?: number
 }
 
 /** Writes a customer down: `customer.created`. */
@@ -28,6 +30,7 @@ export function createCustomer(
   const customer = tx.create<Stripe.Customer>({
     ...defaults.customer,
     id: tx.id('customer'),
+    balance: input.balance ?? 0,
     created: tx.now,
     currency: null,
     customer_account: null,

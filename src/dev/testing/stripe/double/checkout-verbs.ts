@@ -3,11 +3,12 @@
  * (a bank debit under way, whose end comes as an event of its own) or `no_payment_required`.
  */
 import type Stripe from 'stripe'
+import { answerTo } from '../questions/answers.ts'
 import { invalidRequest, refused } from './api-error.ts'
 import { createSubscription } from './billing-verbs.ts'
 import { saveMethod, savePaymentMethod } from './cards.ts'
 import { createCustomer, updateCustomer } from './catalog-verbs.ts'
-import { createPaidInvoice } from './invoice-verbs.ts'
+import { inCheckoutOrder, invoicePurchase, receiptSettings, referenceOf } from './checkout-order.ts'
 import { defaults } from './object-defaults.ts'
 import type { Metadata, SessionPlan } from './object-kinds.ts'
 import { defined } from './parameter-readers.ts'
@@ -100,6 +101,7 @@ export function createSession(
   const session = tx.create({
     ...buildSession(tx, input, { amount, discount, currency }),
     mode,
+    ...(mode === 'payment' && { invoice_creation: receiptSettings(input.invoiceCreation) }),
     ...(input.automaticTax && {
       automatic_tax: { enabled: true, liability: null, provider: null, status: null },
     }),
@@ -242,7 +244,7 @@ export interface CompleteSessionInput {
  * A customer finishes a session. Paid: `payment_intent.created`, `charge.succeeded`,
  * `payment_intent.succeeded`, `checkout.session.completed`, `charge.updated`. Unpaid: the debit's events
  * and `checkout.session.completed`. No payment required: `checkout.session.completed` alone.
- * In subscription mode, the events of the subscription and its first invoice come first.
+ * In subscription mode, the events of the subscription and its first invoice follow those of the payment.
  */
 export function completeSession(
   tx: Transaction,
@@ -267,18 +269,23 @@ export function completeSession(
     savePaymentMethod(tx, intent, input.method === 'ideal')
   const code = tx.find('promotion_code', tx.get('session_plan', planId(id)).promotionCode ?? '')
   if (code) tx.change(code, { times_redeemed: code.times_redeemed + 1 })
-  const done = tx.update('checkout.session.completed', session, {
-    ...(subscribes && subscribe(tx, buying, attempt === 'processing')),
-    ...(attempt === 'succeeded' && invoicePurchase(tx, buying, intent?.id ?? null)),
+  const completion: Partial<Stripe.Checkout.Session> = {
     ...collectShipping(session, input.shipping),
     status: 'complete',
-    payment_status: isAuthorized ? 'unpaid' : outcome,
+    payment_status: isAuthorized ? 'unpaid' : free ? answerTo('free-status', tx.behavior) : outcome,
     payment_intent: intent?.id ?? null,
     customer_details: customerDetails(email, input.name ?? null),
     url: null,
-  })
+  }
+  const made =
+    subscribes &&
+    inCheckoutOrder(tx, buying, completion, () => subscribe(tx, buying, attempt === 'processing'))
+  const announce = () => tx.emit('checkout.session.completed', tx.get('checkout.session', id))
+  tx.change(session, { ...made, ...completion })
+  if (attempt === 'succeeded') invoicePurchase(tx, id, announce)
+  else announce()
   if (intent && attempt === 'succeeded') bookCharge(tx, latestCharge(intent))
-  return done
+  return tx.get('checkout.session', id)
 }
 
 /** The card is declined and the session stays open: `charge.failed`, `payment_intent.payment_failed`. */
@@ -286,8 +293,8 @@ export function declineSession(tx: Transaction, id: string): Stripe.Checkout.Ses
   const session = openSession(tx, id)
   if (session.amount_total === 0) return session
   const email = session.customer_email ?? 'buyer@example.com'
-  const intent = paySession(tx, session, { outcome: 'failed', email })
-  return session.mode === 'payment' ? tx.change(session, { payment_intent: intent.id }) : session
+  paySession(tx, session, { outcome: 'failed', email })
+  return tx.get('checkout.session', id)
 }
 
 /** Checkout creates a customer if it needs one, and saves the email of a customer that has none. */
@@ -304,19 +311,6 @@ function withCustomer(
   if (session.mode === 'payment' && session.customer_creation !== 'always' && !invoiceCreation)
     return session
   return tx.change(session, { customer: createCustomer(tx, { email }).id })
-}
-
-/** The invoice of a paid session that has `invoice_creation`. */
-export function invoicePurchase(
-  tx: Transaction,
-  session: Stripe.Checkout.Session,
-  intent: string | null,
-): { invoice?: string } {
-  const { lines = [], invoiceCreation } = tx.get('session_plan', planId(session.id))
-  if (!invoiceCreation) return {}
-  const customer = session.customer as string
-  const discount = session.total_details?.amount_discount ?? 0
-  return { invoice: createPaidInvoice(tx, { customer, lines, discount }, intent).id }
 }
 
 function subscribe(tx: Transaction, session: Stripe.Checkout.Session, isDelayed: boolean) {
@@ -376,10 +370,13 @@ function paySession(
       amount: session.amount_total ?? 0,
       currency: session.currency ?? 'usd',
       metadata: plan.paymentIntentMetadata,
+      namesMethods: true,
       paymentMethodType: input.outcome === 'processing' ? 'us_bank_account' : 'card',
+      ...defined({ orderReference: referenceOf(tx, session) }),
       ...(plan.description !== null && { description: plan.description }),
       ...(typeof session.customer === 'string' && { customer: session.customer }),
     }).id
+  if (session.mode === 'payment') tx.change(session, { payment_intent: intent })
   return payPaymentIntent(tx, intent, input)
 }
 

@@ -1,6 +1,6 @@
 /** Credit notes: on an open invoice they reduce what is due, and on a paid one they give money back. */
 import type Stripe from 'stripe'
-import { list } from '../stripe-lists.ts'
+import { firstPage } from '../stripe-lists.ts'
 import { refused } from './api-error.ts'
 import { payInvoice } from './invoice-verbs.ts'
 import { refund } from './refund-verbs.ts'
@@ -9,7 +9,7 @@ import type { Transaction } from './transaction.ts'
 /** What a credit note gives back, in minor units. */
 export interface CreditNoteInput {
   invoice: string
-  /** Default: the named lines' amount after discounts, or the invoice's total. */
+  /** Default: the named lines' amount after discounts and with tax, or the invoice's total. */
   amount?: number
   /** The id of the invoice line that it credits, or of several that it credits in full. */
   line?: string | string[]
@@ -22,8 +22,9 @@ export interface CreditNoteInput {
 /** Issues a credit note: its refund's events, `credit_note.created`, and `invoice.paid` if nothing is due any more. */
 export function createCreditNote(tx: Transaction, input: CreditNoteInput): Stripe.CreditNote {
   const invoice = tx.get('invoice', input.invoice, 'invoice')
-  const lines = invoice.lines.data.filter(({ id }) => [input.line].flat().includes(id))
-  const named = lines.reduce((sum, line) => sum + netOf(line), 0)
+  const { data } = tx.find('invoice_lines', `lines_${invoice.id}`) ?? invoice.lines
+  const lines = [input.line].flat().flatMap((wanted) => data.filter(({ id }) => id === wanted))
+  const named = lines.reduce((sum, line) => sum + netOf(line) + taxOf(line), 0)
   const {
     amount = lines.length > 0 ? named : invoice.total,
     refund: refunded = 0,
@@ -75,6 +76,10 @@ function netOf({ amount, discount_amounts: discounts }: Stripe.InvoiceLineItem):
   return (discounts ?? []).reduce((rest, each) => rest - each.amount, amount)
 }
 
+function taxOf(line: Stripe.InvoiceLineItem): number {
+  return line.taxes?.[0]?.amount ?? 0
+}
+
 function refundFor(
   tx: Transaction,
   { id }: Stripe.Invoice,
@@ -102,20 +107,26 @@ function buildCreditNote(
     metadata: {},
     pretax_credit_amounts: [],
   }
+  const taxIn = (line: Stripe.InvoiceLineItem): number =>
+    lines.length > 1
+      ? taxOf(line)
+      : Math.round((amount * taxOf(line)) / (netOf(line) + taxOf(line) || 1))
   const itemOf = (line?: Stripe.InvoiceLineItem, at = 0): Stripe.CreditNoteLineItem => ({
     ...common,
-    ...(line && lines.length > 1 && { amount: netOf(line) }),
+    ...(line && { amount: lines.length > 1 ? netOf(line) : amount - taxIn(line) }),
     id: id.replace('cn_', `cnli_${at || ''}`),
     object: 'credit_note_line_item',
     description: line?.description ?? 'Credit',
     ...(line && { invoice_line_item: line.id }),
     quantity: null,
     tax_rates: [],
-    taxes: [],
+    taxes: line?.taxes?.map((tax) => ({ ...tax, amount: taxIn(line) })) ?? [],
     type: line ? 'invoice_line_item' : 'custom_line_item',
     unit_amount: null,
     unit_amount_decimal: null,
   })
+  const data = lines.length > 0 ? lines.map(itemOf) : [itemOf()]
+  if (data.length > 10) tx.create({ id: `lines_${id}`, object: 'credit_note_lines', data })
   return {
     ...common,
     id,
@@ -127,7 +138,7 @@ function buildCreditNote(
     customer_account: null,
     effective_at: tx.now,
     invoice: invoice.id,
-    lines: list(`/v1/credit_notes/${id}/lines`, lines.length > 0 ? lines.map(itemOf) : [itemOf()]),
+    lines: firstPage(`/v1/credit_notes/${id}/lines`, data),
     memo: null,
     number: `${invoice.number}-CN`,
     pdf: `https://pay.stripe.com/credit_notes/${id}/pdf`,

@@ -1,15 +1,16 @@
 /** A session that completed unpaid gets its money later, or never: by a bank debit or a manual capture. */
 import type Stripe from 'stripe'
 import { refused } from './api-error.ts'
-import { invoicePurchase } from './checkout-verbs.ts'
+import { invoicePurchase } from './checkout-order.ts'
 import { settleDebit } from './invoice-verbs.ts'
 import { capturePaymentIntent, settlePaymentIntent } from './payment-verbs.ts'
 import type { Transaction } from './transaction.ts'
 
 /** The bank debit of an unpaid session ends well: its events and `checkout.session.async_payment_succeeded`. */
 export function asyncPaymentSucceeded(tx: Transaction, id: string): Stripe.Checkout.Session {
-  const paid = markPaid(tx, settle(tx, id, 'succeeded'))
-  return tx.emit('checkout.session.async_payment_succeeded', paid)
+  return markPaid(tx, settle(tx, id, 'succeeded'), () =>
+    tx.emit('checkout.session.async_payment_succeeded', tx.get('checkout.session', id)),
+  )
 }
 
 /** The bank debit of an unpaid session fails: its events and `checkout.session.async_payment_failed`. */
@@ -53,11 +54,14 @@ function settle(
   return session
 }
 
-function markPaid(tx: Transaction, session: Stripe.Checkout.Session): Stripe.Checkout.Session {
-  return tx.change(session, {
-    ...invoicePurchase(tx, session, session.payment_intent as string),
-    payment_status: 'paid',
-  })
+function markPaid(
+  tx: Transaction,
+  session: Stripe.Checkout.Session,
+  announce?: () => unknown,
+): Stripe.Checkout.Session {
+  tx.change(session, { payment_status: 'paid' })
+  invoicePurchase(tx, session.id, announce)
+  return tx.get('checkout.session', session.id)
 }
 
 function unpaidSession(tx: Transaction, id: string): Stripe.Checkout.Session {

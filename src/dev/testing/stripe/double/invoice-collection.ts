@@ -1,8 +1,10 @@
 /** Collecting an open invoice. What its newest invoice comes to is what a subscription becomes. */
 import type Stripe from 'stripe'
+import { answerTo } from '../questions/answers.ts'
 import { cardState, defaultMethod } from './cards.ts'
 import { openDispute } from './dispute-verbs.ts'
 import { buildInvoicePayment } from './invoice-objects.ts'
+import { isOlder } from './older-shapes.ts'
 import { createPaymentIntent, payPaymentIntent } from './payment-verbs.ts'
 import { resolveUpdate } from './pending-updates.ts'
 import type { Transaction } from './transaction.ts'
@@ -150,6 +152,9 @@ function charge(tx: Transaction, invoice: Stripe.Invoice, outcome: Outcome): Str
 }
 
 function intentFor(tx: Transaction, invoice: Stripe.Invoice): Stripe.PaymentIntent {
+  const answer = isOlder(tx.behavior.endpointApiVersion)
+    ? 'invoice'
+    : answerTo('invoice-reference', tx.behavior)
   return createPaymentIntent(tx, {
     amount: invoice.amount_due,
     currency: invoice.currency,
@@ -160,6 +165,9 @@ function intentFor(tx: Transaction, invoice: Stripe.Invoice): Stripe.PaymentInte
         : invoice.parent === null
           ? 'Payment for Invoice'
           : 'Subscription update',
-    orderReference: invoice.id,
+    ...(answer !== 'absent' && {
+      orderReference: answer === 'cut' ? invoice.id.slice(0, 25) : invoice.id,
+    }),
+    namesMethods: true,
   })
 }

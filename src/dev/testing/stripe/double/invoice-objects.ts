@@ -27,6 +27,7 @@ export interface InvoiceInput {
   lines: readonly LineInput[]
   /** Minor units taken off. */
   discount: number
+  taxPercent?: number
   /** The ids of the subscription's discounts. */
   discounts?: readonly string[]
   /** Fields that a request has set, or that a draft keeps. */
@@ -49,8 +50,11 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     ...buildInvoiceLine(tx, id, line, input.period),
     id: input.lineIds?.[index] ?? tx.id('invoice_line'),
     discount_amounts: discountAmounts(shares[index]!, discount),
+    taxes: taxesOn(line.amount - shares[index]!, input.taxPercent),
   }))
   const subtotal = lines.reduce((sum, line) => sum + line.amount, 0)
+  const taxes = lines.flatMap((line) => line.taxes)
+  const tax = taxes.reduce((sum, each) => sum + each.amount, 0)
   const sentAt = Math.max(
     input.period.start,
     input.reason === 'subscription_update' ? tx.billingNow : 0,
@@ -60,7 +64,10 @@ export function buildInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
     ...defaults.invoice,
     id,
     account_name: 'Simulated shop',
-    ...amountsOf(subtotal, input.discount, customer.balance, discount),
+    ...amountsOf(subtotal, input.discount, tax, customer.balance, discount),
+    total_taxes: taxes
+      .slice(0, 1)
+      .map((first) => ({ ...first, amount: tax, taxable_amount: subtotal - input.discount })),
     attempt_count: 0,
     attempted: false,
     auto_advance: true,
@@ -160,8 +167,15 @@ function pricingOf({ id, product, unit_amount_decimal }: Stripe.Price): Stripe.I
 }
 
 /** An invoice that nobody has paid anything of. What the customer has over (a balance below zero) is used first. */
-function amountsOf(subtotal: number, discount: number, balance: number, discountId?: string) {
-  const total = subtotal - Math.min(discount, Math.max(0, subtotal))
+function amountsOf(
+  subtotal: number,
+  discount: number,
+  tax: number,
+  balance: number,
+  discountId?: string,
+) {
+  const net = subtotal - Math.min(discount, Math.max(0, subtotal))
+  const total = net + tax
   const due = Math.max(0, total + balance)
   return {
     amount_due: due,
@@ -172,9 +186,23 @@ function amountsOf(subtotal: number, discount: number, balance: number, discount
     subtotal,
     subtotal_excluding_tax: subtotal,
     total,
-    total_discount_amounts: discountAmounts(subtotal - total, discountId),
-    total_excluding_tax: total,
+    total_discount_amounts: discountAmounts(subtotal - net, discountId),
+    total_excluding_tax: net,
   }
+}
+
+function taxesOn(taxable: number, percent = 0): Stripe.InvoiceLineItem.Tax[] {
+  if (percent === 0) return []
+  return [
+    {
+      amount: Math.round((taxable * percent) / 100),
+      tax_behavior: 'exclusive',
+      tax_rate_details: { tax_rate: 'txr_simulated' },
+      taxability_reason: 'standard_rated',
+      taxable_amount: taxable,
+      type: 'tax_rate_details',
+    },
+  ]
 }
 
 function discountAmounts(amount: number, discount = 'di_simulated') {

@@ -206,6 +206,8 @@ export interface CreateInvoiceInput {
   metadata?: Metadata
   /** Minor units taken off. */
   discount?: number
+  /** A tax that is added to each line. */
+  taxPercent?: number
 }
 
 /** Finalizes an invoice without a subscription: `invoice.created`, `invoice.finalized`. It stays open. */
@@ -245,6 +247,24 @@ export function attachPayment(tx: Transaction, id: string, intent: string): Stri
     : tx.change(invoice, { amount_paid: invoice.amount_paid + amount, amount_remaining: rest })
 }
 
+/** Takes an attached payment off its invoice, which is open again: `invoice.updated`. Stripe has this as a preview. */
+export function detachPayment(tx: Transaction, id: string, intent: string): Stripe.Invoice {
+  const invoice = tx.get('invoice', id)
+  const attached = tx
+    .list('invoice_payment')
+    .find(
+      (each) => each.invoice === id && !each.is_default && each.payment.payment_intent === intent,
+    )
+  if (!attached) throw refused('This payment is not attached to the invoice.')
+  tx.remove(attached.id)
+  return tx.update('invoice.updated', invoice, {
+    status: 'open',
+    amount_paid: invoice.amount_paid - attached.amount_requested,
+    amount_remaining: invoice.amount_remaining + attached.amount_requested,
+    status_transitions: { ...invoice.status_transitions, paid_at: null },
+  })
+}
+
 /** What an invoice without a subscription is made from, at this moment. */
 export function oneOffInput(
   tx: Transaction,
@@ -258,6 +278,7 @@ export function oneOffInput(
     period: { start: tx.billingNow, end: tx.billingNow },
     metadata: input.metadata ?? {},
     discount: input.discount ?? 0,
+    taxPercent: input.taxPercent ?? 0,
     lines,
   }
 }
@@ -266,17 +287,6 @@ function createManualInvoice(tx: Transaction, input: InvoiceInput): Stripe.Invoi
   const invoice = storeInvoice(tx, input)
   tx.emit('invoice.created', invoice)
   return tx.emit('invoice.finalized', invoice)
-}
-
-/** The invoice that Checkout creates after a purchase. It is paid with the session's own intent. */
-export function createPaidInvoice(
-  tx: Transaction,
-  input: CreateInvoiceInput,
-  intent: string | null,
-): Stripe.Invoice {
-  const invoice = createInvoice(tx, input)
-  if (intent === null) return markPaid(tx, invoice)
-  return markPaidBy(tx, invoice, tx.create(buildInvoicePayment(tx, invoice, intent)))
 }
 
 /** Stores an invoice. A draft keeps its input, because its amounts are computed again when it is finalized. */

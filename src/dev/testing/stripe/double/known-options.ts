@@ -4,15 +4,15 @@ import { warnUnknown } from '../../../../core/unknown-options.ts'
 /** Verbs that store any field, such as `updateInvoice`, have no list. */
 const known = {
   createStripeDouble:
-    'account connectedAccounts signingSecret seed dataDir clock listLagMs apiKey livemode hasPortal accountApiVersion webhookEndpoints retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards endpointApiVersion',
+    'account connectedAccounts signingSecret seed dataDir clock listLagMs apiKey livemode hasPortal accountApiVersion webhookEndpoints retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards endpointApiVersion answers lateMs',
   configure:
-    'retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards endpointApiVersion',
+    'retries draftHour holdsFinalInvoices billingMode firstStatus managedPayments portalReplacesCards endpointApiVersion answers lateMs',
   fault: 'match phase delayMs respond reset list garble once',
   'fault.match': 'method path account idempotencyKey continued',
   setKey: 'account permissions',
   setWebhookEndpoints: 'id url status connect enabledEvents apiVersion',
-  createCustomer: 'email name description metadata defaultMethod testClock',
-  updateCustomer: 'email name description metadata defaultMethod',
+  createCustomer: 'email name description metadata defaultMethod testClock balance',
+  updateCustomer: 'email name description metadata defaultMethod balance',
   createProduct: 'id name defaultPrice metadata',
   createPrice:
     'id product currency unitAmount tiers tiersMode taxBehavior interval intervalCount metered meter lookupKey transferLookupKey nickname metadata',
@@ -22,19 +22,19 @@ const known = {
   completeSession: 'outcome email name method shipping',
   openPaymentLink: 'clientReferenceId customerEmail',
   createPaymentIntent:
-    'amount currency metadata customer description receiptEmail paymentMethodType captureMethod orderReference destination applicationFee',
+    'amount currency metadata customer description receiptEmail paymentMethodType captureMethod orderReference namesMethods destination applicationFee',
   payPaymentIntent: 'outcome email name',
   updatePaymentIntent: 'metadata description amount',
   refund: 'charge paymentIntent amount status reason metadata reverseTransfer refundApplicationFee',
   openDispute: 'charge paymentIntent amount reason inquiry',
   createSubscription:
-    'price quantity customer more oneTime discount discounts settings daysUntilDue metadata invoiceMetadata trialDays start outcome',
+    'price quantity customer more oneTime discount discounts settings daysUntilDue metadata invoiceMetadata trialDays start anchor outcome',
   renewSubscription: 'outcome invoiceMetadata early discount',
   changeSubscription:
     'price quantity items metadata proration elapsed at resetsAnchor trialEnd discounts settings outcome',
   resumeSubscription: 'outcome',
   cancelSubscription: 'invoiceNow prorate',
-  createInvoice: 'customer lines metadata discount',
+  createInvoice: 'customer lines metadata discount taxPercent',
   payInvoice: 'outcome',
   createCreditNote: 'invoice amount line refund balance',
   updateSchedule: 'phases endBehavior metadata proration',

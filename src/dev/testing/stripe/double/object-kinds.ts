@@ -47,6 +47,8 @@ export interface ObjectKinds {
   usage_start: { id: string; object: 'usage_start'; at: number }
   /** All lines of an invoice that has more than it embeds. The id is `lines_<invoice>`. */
   invoice_lines: { id: string; object: 'invoice_lines'; data: Stripe.InvoiceLineItem[] }
+  /** The same for a credit note. */
+  credit_note_lines: { id: string; object: 'credit_note_lines'; data: Stripe.CreditNoteLineItem[] }
   /** Prorations that the next invoice will include. The id is `pending_<subscription>`. */
   pending_lines: { id: string; object: 'pending_lines'; data: LineInput[] }
 }

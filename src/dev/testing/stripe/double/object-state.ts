@@ -68,6 +68,9 @@ export class ObjectState {
   behavior: StripeBehavior = {}
   #counter = 0
   #sequence = 0
+  #isDeferring = false
+  /** The steps of a deferred transaction that are still to be made. */
+  #steps: (() => void)[] = []
   /** Called with the account and the new events of each transaction, after it is on disk. */
   onEvents: (account: string, events: Stripe.Event[]) => void = () => {}
 
@@ -104,6 +107,7 @@ export class ObjectState {
    * nothing behind: an error that has to be remembered is stored by a transaction of its own.
    */
   transact<T>(account: string, cause: Cause, work: (tx: Transaction) => T): T {
+    this.finish()
     const now = this.clock()
     const tx = new Transaction({
       account,
@@ -122,10 +126,46 @@ export class ObjectState {
     const { put, removed, counter } = tx.outcome()
     if (put.length + removed.length === 0 && answer === undefined) return result
     const rest = { ...(answer && { answer }), ...(removed.length > 0 && { removed }) }
-    this.#commit(now, account, { counter, put, ...rest })
-    const events = put.filter((object): object is Stripe.Event => object.object === 'event')
-    if (events.length > 0) this.onEvents(account, events)
+    if (!this.#isDeferring) this.#publish(now, account, { counter, put, ...rest })
+    else
+      this.#steps = tx.steps().map((part, at, { length }) => () => {
+        this.#publish(this.clock(), account, { counter, put: part, ...(at === length - 1 && rest) })
+      })
     return result
+  }
+
+  /** Leaves the changes of the last transaction in `run` to `step`. */
+  defer<T>(run: () => T): T {
+    this.#isDeferring = true
+    try {
+      return run()
+    } finally {
+      this.#isDeferring = false
+    }
+  }
+
+  /** Makes the next deferred step. False if there is none. */
+  step(): boolean {
+    const next = this.#steps.shift()
+    next?.()
+    return next !== undefined
+  }
+
+  /** Makes all deferred steps. False if there is none. */
+  finish(): boolean {
+    const hasSteps = this.#steps.length > 0
+    while (this.#steps.length > 0) this.step()
+    return hasSteps
+  }
+
+  #publish(
+    at: number,
+    account: string,
+    changes: Partial<JournalLine> & Pick<JournalLine, 'put'>,
+  ): void {
+    this.#commit(at, account, changes)
+    const events = changes.put.filter((object): object is Stripe.Event => object.object === 'event')
+    if (events.length > 0) this.onEvents(account, events)
   }
 
   /** Takes an object out: it can neither be listed nor retrieved any more. */
@@ -142,6 +182,12 @@ export class ObjectState {
   /** Any object by its id alone. */
   findAny(account: string, id: string): StoredObject | undefined {
     return this.#accounts.get(account)?.records.get(id)?.object
+  }
+
+  /** How long ago an object appeared, or Infinity if there is none. */
+  ageMs(account: string, id: string): number {
+    const createdMs = this.#accounts.get(account)?.records.get(id)?.createdMs ?? -Infinity
+    return Math.max(0, this.clock() - createdMs)
   }
 
   /** All objects of a kind, oldest first. */

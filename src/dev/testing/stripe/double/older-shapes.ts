@@ -1,5 +1,7 @@
 /** Objects as they were before API version 2025-03-31, which moved an invoice's subscription, payment and prices. */
 import type Stripe from 'stripe'
+import { answerTo } from '../questions/answers.ts'
+import type { StripeBehavior } from './behavior.ts'
 import type { ObjectKind, ObjectKinds } from './object-kinds.ts'
 
 interface Store {
@@ -9,6 +11,7 @@ interface Store {
 
 type Moved =
   | Stripe.InvoiceLineItem
+  | Stripe.CreditNoteLineItem
   | ObjectKinds['invoice' | 'payment_intent' | 'charge' | 'checkout.session' | 'subscription']
 
 export function isOlder(version: string | undefined): boolean {
@@ -16,15 +19,27 @@ export function isOlder(version: string | undefined): boolean {
 }
 
 /** Also converts the objects inside this one, but not those of an event, which keeps its version. */
-export function olderShape<T extends object>(store: Store, object: T): T {
+export function olderShape<T extends object>(store: Store, object: T, behavior: StripeBehavior): T {
   const events = new Set<unknown>()
   const text = JSON.stringify(object, (_, value: Moved | Stripe.Event | null) => {
     if (value?.object === 'event') events.add(value.data.object)
     else if (value?.object !== undefined && !events.has(value))
-      return { ...value, ...olderFields(store, value) }
+      return { ...value, ...olderFields(store, value), ...olderTaxes(value, behavior) }
     return value
   })
   return JSON.parse(text) as T
+}
+
+function olderTaxes(line: Moved, behavior: StripeBehavior): object | undefined {
+  if (!('taxes' in line) || !line.taxes) return undefined
+  return {
+    tax_amounts: line.taxes.map(({ amount, tax_behavior, taxable_amount }) => ({
+      amount,
+      inclusive: tax_behavior === 'inclusive',
+      taxable_amount,
+    })),
+    ...(answerTo('older-taxes', behavior) === 'tax_amounts' && { taxes: undefined }),
+  }
 }
 
 /** An undefined value removes its field. */
@@ -55,11 +70,13 @@ function olderFields(store: Store, object: Moved): object | undefined {
       const price = store.find('price', pricing?.price_details?.price as string) ?? null
       return { ...details, type, price, parent: undefined, pricing: undefined }
     }
-    case 'payment_intent':
-      return {
-        payment_details: undefined,
-        invoice: object.payment_details?.order_reference ?? invoiceOf(object.id),
-      }
+    case 'credit_note_line_item':
+      return undefined
+    case 'payment_intent': {
+      const reference = object.payment_details?.order_reference
+      const invoice = store.find('invoice', reference ?? '')?.id ?? invoiceOf(object.id)
+      return { payment_details: undefined, invoice }
+    }
     case 'charge':
       return { invoice: invoiceOf(object.payment_intent) }
     case 'checkout.session':

@@ -28,6 +28,8 @@ export interface CreatePaymentIntentInput {
   captureMethod?: 'automatic' | 'automatic_async' | 'manual'
   /** The invoice that the intent pays. */
   orderReference?: string
+  /** Leaves `automatic_payment_methods` null, as Checkout and invoices do. */
+  namesMethods?: boolean
   /** The connected account of a destination charge. */
   destination?: string
   /** Minor units. */
@@ -46,6 +48,7 @@ export function createPaymentIntent(
     id,
     amount: input.amount,
     amount_received: 0,
+    automatic_payment_methods: input.namesMethods ? null : { enabled: true },
     client_secret: `${id}_secret_simulated`,
     created: tx.now,
     currency: input.currency ?? 'usd',

@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type Stripe from 'stripe'
+import { answerTo, checkAnswers } from '../questions/answers.ts'
 import type { KeyAccess } from './api-keys.ts'
 import { ApiServer } from './api-server.ts'
 import type { DoubleEndpoint } from './api-setup.ts'
@@ -79,6 +80,11 @@ export interface StripeDouble extends StripeVerbs {
   onEvent(listener: (event: Stripe.Event) => void): () => void
   /** Runs verbs (not asynchronously) and gives their events to the caller instead of the listeners. */
   hold<T>(run: () => T): { result: T; events: Stripe.Event[] }
+  /**
+   * Runs a verb, but makes none of its changes yet. Each call of `step` makes the next few, with at most one event,
+   * and returns false if none was left. Any other change first makes all that remain.
+   */
+  stepwise<T>(run: () => T): { result: T; step: () => boolean }
   /** Events of all accounts that nobody has acknowledged and that are not lost, oldest first. */
   unacknowledged(): Stripe.Event[]
   /** Closes the files. */
@@ -95,6 +101,7 @@ export interface StripeDouble extends StripeVerbs {
  */
 export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
   const { account = 'acct_simulated', seed = randomUUID(), clock = Date.now } = options
+  checkAnswers(options.answers)
   const state = new ObjectState({
     seed,
     account,
@@ -148,8 +155,7 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
     ...accounts,
     handleRequest: withPages(api, accounts.ownerOf),
     fault: (rule) => faults.plant(rule),
-    configure: (next) =>
-      void (state.behavior = { ...state.behavior, ...checked('configure', next) }),
+    ...behaviorControls(state),
     setListLag: (next) => void (lag = next),
     setWebhookEndpoints: (next) =>
       void (endpoints = next.map((each) => checked('setWebhookEndpoints', each))),
@@ -174,6 +180,21 @@ export function createStripeDouble(options: StripeDoubleOptions): StripeDouble {
       state.close()
       log.close()
     },
+  }
+}
+
+function behaviorControls(state: ObjectState): Pick<StripeDouble, 'configure' | 'stepwise'> {
+  return {
+    configure(next) {
+      checkAnswers(checked('configure', next).answers)
+      const answers = { ...state.behavior.answers, ...next.answers }
+      state.behavior = { ...state.behavior, ...next, answers }
+    },
+    stepwise: (run) => ({
+      result: state.defer(run),
+      step: () =>
+        answerTo('objects-appear', state.behavior) === 'together' ? state.finish() : state.step(),
+    }),
   }
 }
 

@@ -54,7 +54,7 @@ const phaseNames =
 export const subscriptionEndpoints: readonly WriteEndpoint[] = [
   endpoint(
     'POST /v1/subscriptions',
-    `${settingNames} billing_mode customer days_until_due discounts items metadata off_session payment_behavior trial_period_days`,
+    `${settingNames} billing_cycle_anchor billing_mode customer days_until_due discounts items metadata off_session payment_behavior trial_period_days`,
     prepareSubscription,
   ),
   endpoint(
@@ -107,7 +107,11 @@ function prepareSubscription(given: Parameters): Work {
       ...settings,
       ...(type && { billing_mode: { flexible: type === 'classic' ? null : {}, type } }),
     },
-    ...defined({ trialDays: integer(given, 'trial_period_days'), discounts: readDiscounts(given) }),
+    ...defined({
+      trialDays: integer(given, 'trial_period_days'),
+      anchor: integer(given, 'billing_cycle_anchor'),
+      discounts: readDiscounts(given),
+    }),
     ...(settings.collection_method === 'send_invoice' && {
       daysUntilDue: requiredAmount(given, 'days_until_due'),
     }),

@@ -57,6 +57,8 @@ export class Transaction {
   readonly #base: TransactionBase
   /** Objects in the order of their first write, then events as they were made. */
   readonly #puts = new Map<string, StoredObject>()
+  /** Every version that it has written, in the order in which Stripe would show them. */
+  #writes: StoredObject[] = []
   readonly #removed: string[] = []
   /** The test clock of the customer, subscription or invoice that this transaction works on. */
   #clock: Stripe.TestHelpers.TestClock | undefined
@@ -127,6 +129,7 @@ export class Transaction {
   create<T extends StoredObject>(given: T): T {
     const object = { ...given, ...this.storedFields[given.object] }
     this.#puts.set(object.id, freezeJson(object))
+    this.#writes.push(object)
     return object
   }
 
@@ -135,6 +138,7 @@ export class Transaction {
     const current = (this.#puts.get(object.id) ?? object) as T
     const next = freezeJson({ ...current, ...fields, ...this.storedFields[object.object] })
     this.#puts.set(object.id, next)
+    this.#writes.push(next)
     return next
   }
 
@@ -153,7 +157,7 @@ export class Transaction {
       api_version: version,
       created: this.now,
       data: {
-        object: isOlder(version) ? olderShape(this, object) : object,
+        object: isOlder(version) ? olderShape(this, object, this.#base.behavior) : object,
         ...(previous && { previous_attributes: previous }),
       },
       livemode: this.livemode,
@@ -183,11 +187,34 @@ export class Transaction {
   /** Undoes this transaction's writes of the matching objects. */
   retract(matches: (object: StoredObject) => boolean): void {
     for (const [id, object] of this.#puts) if (matches(object)) this.#puts.delete(id)
+    this.#writes = this.#writes.filter((object) => this.#puts.has(object.id))
+  }
+
+  /** Runs `work`, and orders what it writes by rank. An event has the rank of its object. */
+  reorder<T>(rank: (object: StoredObject) => number, work: () => T): T {
+    const start = this.#writes.length
+    const result = work()
+    const rankOf = (object: StoredObject): number =>
+      rank(object.object === 'event' ? (object.data.object as StoredObject) : object)
+    const ordered = this.#writes.splice(start).sort((one, other) => rankOf(one) - rankOf(other))
+    this.#writes.push(...ordered)
+    return result
+  }
+
+  /** Its writes in parts. Each ends with an event or with a session, which can change without one. */
+  steps(): StoredObject[][] {
+    const parts: StoredObject[][] = [[]]
+    for (const object of this.#writes) {
+      parts.at(-1)!.push(object)
+      if (object.object === 'event' || object.object === 'checkout.session') parts.push([])
+    }
+    return parts.at(-1)!.length === 0 && parts.length > 1 ? parts.slice(0, -1) : parts
   }
 
   /** What has to be written, besides the answer. */
   outcome(): { put: StoredObject[]; removed: string[]; counter: number } {
-    return { put: [...this.#puts.values()], removed: this.#removed, counter: this.#counter }
+    const put = [...new Set(this.#writes.map(({ id }) => id))].map((id) => this.#puts.get(id)!)
+    return { put, removed: this.#removed, counter: this.#counter }
   }
 }
 

@@ -54,6 +54,7 @@ export {
   createInvoice,
   payInvoice,
   attachPayment,
+  detachPayment,
   voidInvoice,
   markUncollectible,
   missDueDate,

@@ -1,0 +1,51 @@
+/** What a list does not show yet, if the answer to its open question is that it lags behind `retrieve`. */
+import type Stripe from 'stripe'
+import { answerTo } from '../questions/answers.ts'
+import type { ObjectState, StoredRecord } from './object-state.ts'
+
+interface View {
+  readonly state: ObjectState
+  readonly account: string
+}
+
+/** Whether a list, or the expansion of a field, still lacks this record. */
+export function isLate(view: View, { object }: StoredRecord, place: 'list' | 'expansion'): boolean {
+  const { behavior } = view.state
+  if (object.object === 'refund')
+    return (
+      place === 'list' && answerTo('refund-listed', behavior) === 'late' && isYoung(view, object.id)
+    )
+  if (object.object !== 'invoice_payment') return false
+  const answer = answerTo('invoice-payments', behavior)
+  return (
+    (answer === 'late' || (answer === 'late-in-list' && place === 'list')) &&
+    isYoung(view, object.id)
+  )
+}
+
+/** The test of the list of sessions for its filters `payment_intent` and `subscription`. */
+export function sessionFilter(
+  view: View,
+  intent: string | undefined,
+  subscription: string | undefined,
+): (session: Stripe.Checkout.Session) => boolean {
+  const { state, account } = view
+  const lags = (name: 'session-by-intent' | 'session-by-subscription', id?: string): boolean =>
+    id !== undefined && answerTo(name, state.behavior) === 'late' && isYoung(view, id)
+  if (lags('session-by-intent', intent) || lags('session-by-subscription', subscription))
+    return () => false
+  if (intent === undefined) return () => true
+  const paid =
+    answerTo('subscription-by-intent', state.behavior) === 'listed'
+      ? state
+          .records(account, 'invoice_payment')
+          .find(({ object }) => object.is_default && object.payment.payment_intent === intent)
+      : undefined
+  return (session) =>
+    session.payment_intent === intent ||
+    (session.mode === 'subscription' && session.invoice === paid?.object.invoice)
+}
+
+function isYoung({ state, account }: View, id: string): boolean {
+  return state.ageMs(account, id) < (state.behavior.lateMs ?? 5000)
+}
